@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// loads are what the benchmarks carry.
+// loads are the benchmark workloads.
 var loads = []struct {
 	name    string
 	payload int
@@ -29,13 +29,13 @@ func BenchmarkReceive(b *testing.B) {
 	for _, load := range loads {
 		b.Run(load.name, func(b *testing.B) {
 			const records = 4096
-			e := open(b, settings.Settings{Path: newPath(b)}, writes("k"))
+			e := open(b, settings.Settings{Path: newPath(b)}, writerUsage("k"))
 			batch := make([]pluginapi.Outgoing, records)
 			for i := range batch {
 				batch[i] = servicetest.Message("k", strings.Repeat("p", load.payload), load.headers...)
 			}
 			e.publish(batch...)
-			var k kept
+			var k resumeRecorder
 			e.conn.(pluginapi.Resumer).ReportResume(k.keep)
 			b.SetBytes(int64(load.payload))
 			b.ReportAllocs()
@@ -69,7 +69,7 @@ func BenchmarkPublish(b *testing.B) {
 	for _, load := range loads {
 		for _, size := range []int{1, 64} {
 			b.Run(fmt.Sprintf("%s, %d at a time", load.name, size), func(b *testing.B) {
-				e := open(b, settings.Settings{Path: newPath(b)}, writes("k"))
+				e := open(b, settings.Settings{Path: newPath(b)}, writerUsage("k"))
 				batch := make([]pluginapi.Outgoing, size)
 				for i := range batch {
 					batch[i] = servicetest.Message("k", strings.Repeat("p", load.payload), load.headers...)

@@ -31,8 +31,7 @@ type conn struct {
 	closed bool
 }
 
-// sharedReader returns the reader that all subscriptions share, opening it on first
-// use.
+// sharedReader lazily opens the reader that all subscriptions share.
 func (c *conn) sharedReader() (*reader.Reader, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

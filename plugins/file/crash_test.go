@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// startedLine is the host's log of a process.
+// startedLine matches the host's log line for a started plugin process.
 var startedLine = regexp.MustCompile(`msg="plugin process started" .*pid=(\d+)`)
 
 // kill kills the newest process of the plugin.
@@ -48,7 +48,7 @@ func TestCrashOfThePlugin(t *testing.T) {
 			s := newService(t, settings.Settings{}, host.WithRestartBackoff(10*time.Millisecond, 10*time.Millisecond))
 			s.Handle(s.read("k", settings.Subscription{Start: start}), servicetest.Always(nil))
 			s.Start()
-			w := open(t, settings.Settings{Path: s.path}, writes("k"))
+			w := open(t, settings.Settings{Path: s.path}, writerUsage("k"))
 			var all []string
 			put := func(n int) {
 				for range n {

@@ -76,7 +76,7 @@ func TestConfigureRefuses(t *testing.T) {
 	}
 }
 
-// inspect asks an endpoint with default settings.
+// inspect calls Inspect on an endpoint with default settings.
 func inspect(t *testing.T, set settings.Settings, u pluginapi.Usage) pluginapi.Inspection {
 	t.Helper()
 	if set.Path == "" {
@@ -85,7 +85,7 @@ func inspect(t *testing.T, set settings.Settings, u pluginapi.Usage) pluginapi.I
 	return configure(t, set, nil).Inspect(u)
 }
 
-// registration is one with options.
+// registration builds a Registration with options.
 func registration(t testing.TB, id uint32, name string, o settings.Subscription) pluginapi.Registration {
 	t.Helper()
 	options, err := pluginapi.EncodeOptions(o)
@@ -168,19 +168,19 @@ func TestInspectRefusesBadNames(t *testing.T) {
 	} {
 		t.Run(tt.name+tt.o.Group, func(t *testing.T) {
 			got := inspect(t, settings.Settings{}, pluginapi.Usage{Registrations: []pluginapi.Registration{registration(t, 0, tt.name, tt.o)}})
-			refused(t, got.Registrations[0].Findings, tt.want)
+			checkFinding(t, got.Registrations[0].Findings, tt.want)
 		})
 	}
 	for _, name := range []string{"", " ", long, "a*", "dead/letters", "SEA_STREAMER_INTERNAL"} {
 		t.Run("to "+name, func(t *testing.T) {
 			got := inspect(t, settings.Settings{}, pluginapi.Usage{Destinations: []pluginapi.Target{{Name: name, Purpose: pluginapi.PurposeDeadLetter}}})
-			refused(t, got.Destinations[0].Findings, "name: ")
+			checkFinding(t, got.Destinations[0].Findings, "name: ")
 		})
 	}
 }
 
-// refused checks for one finding.
-func refused(t *testing.T, fs []pluginapi.Finding, want string) {
+// checkFinding checks for exactly one finding.
+func checkFinding(t *testing.T, fs []pluginapi.Finding, want string) {
 	t.Helper()
 	option, message, _ := strings.Cut(want, ": ")
 	if len(fs) != 1 || fs[0].Warning || fs[0].Option != option || !strings.Contains(fs[0].Message, message) || fs[0].Fix == "" {
@@ -200,7 +200,7 @@ func TestInspectRefusesOnePositionTwice(t *testing.T) {
 			t.Errorf("registration %d: %+v", i, r.Findings)
 		}
 	}
-	refused(t, got.Registrations[3].Findings, "group: one reader")
+	checkFinding(t, got.Registrations[3].Findings, "group: one reader")
 }
 
 // The writer is opened at Connect where something is sure to be published.
@@ -237,7 +237,7 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			// One who writes already shows whether the lock is wanted.
 			path := newPath(t)
-			holder := open(t, settings.Settings{Path: path}, writes("k"))
+			holder := open(t, settings.Settings{Path: path}, writerUsage("k"))
 			_, err := connect(t, settings.Settings{Path: path}, tt.u)
 			if locked := err != nil; locked != tt.want {
 				t.Errorf("got %v", err)

@@ -33,7 +33,7 @@ func benchmarkReplay(b *testing.B, o settings.Subscription) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	endpoint.Inspect(writes("orders"))
+	endpoint.Inspect(writerUsage("orders"))
 	conn, err := endpoint.Connect(b.Context(), nil)
 	if err != nil {
 		b.Fatal(err)

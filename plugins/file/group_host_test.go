@@ -25,7 +25,7 @@ import (
 // by itself when all is settled, and has nothing to do when it starts again.
 func TestGroupOfAService(t *testing.T) {
 	path := newPath(t)
-	refill(t, path, 4)
+	recreateFile(t, path, 4)
 	before := contents(t, path)
 	o := settings.Subscription{Group: "billing", Replay: true}
 	s := newService(t, settings.Settings{Path: path})
@@ -55,8 +55,8 @@ func TestGroupOfAService(t *testing.T) {
 // retries need no lock.
 func TestGroupBesideAWriter(t *testing.T) {
 	path := newPath(t)
-	refill(t, path, 2)
-	writer := open(t, settings.Settings{Path: path}, writes("orders"))
+	recreateFile(t, path, 2)
+	writer := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	defer writer.end()
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", settings.Subscription{Group: "billing", Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
@@ -71,7 +71,7 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 	t.Parallel()
 	const records = 30
 	path := newPath(t)
-	refill(t, path, records)
+	recreateFile(t, path, records)
 	o := settings.Subscription{Group: "billing", Replay: true}
 	hold, release := make(chan struct{}), make(chan struct{})
 	s := newService(t, settings.Settings{Path: path})
@@ -84,12 +84,12 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 	})
 	s.Launch()
 	waittest.Receive(t, hold) // in order: the acks of those before are on their way
-	waittest.Until(t, "the first nine acks are saved", func() bool { return saved(t, path).Unsettled() <= records-9 })
-	first := holder(t, path)
+	waittest.Until(t, "the first nine acks are saved", func() bool { return savedPosition(t, path).Unsettled() <= records-9 })
+	first := positionHolder(t, path)
 	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Until(t, "a new process holds the position", func() bool { return holder(t, path) != first })
+	waittest.Until(t, "a new process holds the position", func() bool { return positionHolder(t, path) != first })
 	close(release)
 	if err := s.Wait(); err != nil {
 		t.Errorf("the host ended with %v\n%s", err, s.Log)
@@ -116,7 +116,7 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 func TestGroupOfTwoServices(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
-	refill(t, path, 1)
+	recreateFile(t, path, 1)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	held := b.subscribe("orders", billing)
 	s := newService(t, settings.Settings{Path: path})
@@ -135,8 +135,8 @@ func TestGroupOfTwoServices(t *testing.T) {
 	b.closeSub(held)
 }
 
-// saved is a copy of the group's position.
-func saved(t *testing.T, path string) *position.Tracker {
+// savedPosition returns a copy of the group's position.
+func savedPosition(t *testing.T, path string) *position.Tracker {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(path+".groups", "billing", "orders.pos"))
 	if err != nil {
@@ -163,7 +163,7 @@ func saved(t *testing.T, path string) *position.Tracker {
 // handled once.
 func TestGroupOfCountedRecords(t *testing.T) {
 	path := newPath(t)
-	w := open(t, settings.Settings{Path: path}, writes("orders"))
+	w := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	w.publish(servicetest.Message("orders", "1"), servicetest.Message("orders", "2", core.CountHeader, "3"))
 	o := settings.Subscription{Group: "billing", Replay: true}
 	s := newService(t, settings.Settings{Path: path})
@@ -182,7 +182,7 @@ func TestGroupOfCountedRecords(t *testing.T) {
 
 func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 	for limit, want := range map[int][]string{3: {"dead 3 x"}, 5: {"dead 4 x", "dead 5 x"}} {
-		set, o := settings.Settings{Path: written(t, "orders x")}, settings.Subscription{Group: "billing", Replay: true}
+		set, o := settings.Settings{Path: fileWith(t, "orders x")}, settings.Subscription{Group: "billing", Replay: true}
 		s := newService(t, set)
 		s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 		s.Launch()
@@ -196,8 +196,8 @@ func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 	}
 }
 
-// holder is the process that has the group's position.
-func holder(t *testing.T, path string) int {
+// positionHolder returns the process that holds the group's position.
+func positionHolder(t *testing.T, path string) int {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(path+".groups", "billing", "orders.pos"))
 	if err != nil {

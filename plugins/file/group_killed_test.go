@@ -25,30 +25,29 @@ import (
 // groupChild names the file that a child process reads until it is killed.
 const groupChild = "LONGSHORE_TEST_GROUP_CHILD"
 
-// readUntilKilled reads with a group and settles at random, at last everything.
-// It says on standard output what happens: "got" what it was handed, "acking"
-// what it is about to ack, "acked" what the subscription has accepted, then
-// "done".
+// readUntilKilled reads with a group and settles at random, until everything is acked.
+// It prints its progress: "got" for a delivery, "acking" before an ack, "acked" after
+// it, and finally "done".
 func readUntilKilled(path string) {
 	ctx := context.Background()
 	raw, err := pluginapi.EncodeSettings(settings.Settings{Path: path})
-	validateSettings(err)
+	check(err)
 	endpoint, err := file.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions(raw), Endpoint: "child", Generation: 1})
-	validateSettings(err)
+	check(err)
 	endpoint.Inspect(pluginapi.Usage{})
 	conn, err := endpoint.Connect(ctx, nil)
-	validateSettings(err)
+	check(err)
 	options, err := pluginapi.EncodeOptions(settings.Subscription{Group: "billing", Replay: true})
-	validateSettings(err)
+	check(err)
 	sub, err := conn.Subscribe(ctx, pluginapi.Registration{Name: "orders", Options: options})
-	validateSettings(err)
+	check(err)
 	random := rand.New(rand.NewPCG(uint64(os.Getpid()), 7))
 	var hand []pluginapi.Delivery // not settled yet
 	for {
 		got, err := sub.Receive(ctx, pluginapi.Room{Messages: 1 + random.IntN(50), Bytes: 1 << 20})
-		validateSettings(err)
+		check(err)
 		hand = append(hand, got.Deliveries...)
-		say("got", got.Deliveries)
+		printDeliveries("got", got.Deliveries)
 		if got.CaughtUp {
 			break
 		}
@@ -68,39 +67,39 @@ func readUntilKilled(path string) {
 				acks = append(acks, d)
 			}
 		}
-		say("acking", acks)
+		printDeliveries("acking", acks)
 		for _, r := range sub.Settle(ctx, vs) {
 			if r.Status != pluginapi.ResultDone {
 				log.Fatalf("settle: %v", r.Status)
 			}
 		}
-		say("acked", acks)
+		printDeliveries("acked", acks)
 		hand = append(hand[:0], hand[n:]...)
 	}
 	fmt.Println("done")
-	validateSettings(sub.Close(ctx))
+	check(sub.Close(ctx))
 	_, err = conn.Close(ctx)
-	validateSettings(err)
+	check(err)
 }
 
-func validateSettings(err error) {
+func check(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// say prints a line for each delivery, in one write.
-func say(what string, ds []pluginapi.Delivery) {
+// printDeliveries prints a line for each delivery, in one write.
+func printDeliveries(what string, ds []pluginapi.Delivery) {
 	var b bytes.Buffer
 	for _, d := range ds {
 		fmt.Fprintf(&b, "%s %s %d\n", what, d.Message.Payload, d.Attempt)
 	}
 	_, err := os.Stdout.Write(b.Bytes())
-	validateSettings(err)
+	check(err)
 }
 
-// witness is what a parent knows of what its children have read.
-type witness struct {
+// childLog is the parent's record of the child processes' progress.
+type childLog struct {
 	t     *testing.T
 	last  map[string]int // attempt of the last delivery that was seen
 	acked map[string]bool
@@ -108,8 +107,8 @@ type witness struct {
 	done  bool
 }
 
-// read takes one line of a child.
-func (w *witness) read(line string) {
+// read processes one line of a child's output.
+func (w *childLog) read(line string) {
 	if line == "done" {
 		w.done = true
 		return
@@ -142,8 +141,8 @@ func (w *witness) read(line string) {
 	}
 }
 
-// round lets a child read and kills it after some lines, 0 = never.
-func (w *witness) round(path string, lines int, meanwhile func(pid int)) {
+// round runs a child and kills it after a number of lines, or never if that is 0.
+func (w *childLog) round(path string, lines int, meanwhile func(pid int)) {
 	w.t.Helper()
 	child := exec.CommandContext(w.t.Context(), os.Args[0])
 	child.Env = append(os.Environ(), groupChild+"="+path)
@@ -183,14 +182,14 @@ func TestGroupThatIsKilled(t *testing.T) {
 	// A child can run about 2,000 records ahead before its output pipe is full.
 	const records, rounds = 16_000, 6
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path}, writes("orders"))
+	b := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	var msgs []pluginapi.Outgoing
 	for i := range records {
 		msgs = append(msgs, servicetest.Message("orders", strconv.Itoa(i)))
 	}
 	b.publish(msgs...)
 	b.end()
-	w := &witness{t: t, last: map[string]int{}, acked: map[string]bool{}, maybe: map[string]bool{}}
+	w := &childLog{t: t, last: map[string]int{}, acked: map[string]bool{}, maybe: map[string]bool{}}
 	for i := range rounds {
 		var meanwhile func(pid int)
 		if i == 0 {

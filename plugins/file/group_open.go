@@ -48,8 +48,7 @@ func (c *conn) openPosition(ctx context.Context, group, name string) (t *positio
 	return t, err
 }
 
-// openCursor opens the cursor at the saved position, or at the configured start for a
-// new group.
+// openCursor opens the cursor at the saved position, or at a new group's start.
 func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 	match := reader.Pattern(g.name)
 	if g.tracker.IsNew() {
@@ -58,8 +57,7 @@ func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 		if g.cursor, err = rd.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
 			return err
 		}
-		// A start time can be in the future, so save no position until a record matches
-		// it.
+		// The start time can be in the future, so save no position before a match.
 		if g.awaitingStart = g.settings.Start.Kind() == settings.StartTime; g.awaitingStart {
 			return nil
 		}

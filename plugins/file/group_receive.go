@@ -82,8 +82,8 @@ func (g *group) redeliver(ctx context.Context, room pluginapi.Room) (b pluginapi
 		}
 		r, rerr := g.cursor.Read(ctx, reader.Place(e.Place))
 		if rerr != nil || !matchesKey(g.name, r.Key) {
-			report, gone := lostRecordReport(e.Place, &r, rerr)
-			if !gone {
+			report, isLost := lostRecordReport(e.Place, &r, rerr)
+			if !isLost {
 				err = rerr
 				break
 			}

@@ -22,20 +22,20 @@ import (
 // hostChild names the file that a child process serves until it is killed.
 const hostChild = "LONGSHORE_TEST_HOST_CHILD"
 
-// received waits until a service has so many deliveries.
+// received waits until the service has the given number of deliveries.
 func (s *service) received(n uint64) {
 	s.t.Helper()
 	s.Eventually("the window is full", func() bool { return s.counters().Received >= n })
 }
 
-// counters are those of a service's one subscription.
+// counters returns the counters of the service's only subscription.
 func (s *service) counters() host.Counters {
 	return s.Health().Endpoints[0].Subscriptions[0].Counters
 }
 
-// stopping tells a service to stop and waits until it has let go of what no
-// handler has begun.
-func (s *service) stopping() {
+// beginShutdown starts shutdown and waits until the service has released the messages
+// that no handler started.
+func (s *service) beginShutdown() {
 	before := s.counters().Released
 	s.Cancel()
 	s.Eventually("queued deliveries are released", func() bool {
@@ -48,7 +48,7 @@ func (s *service) stopping() {
 func TestGroupOverRestarts(t *testing.T) {
 	const records, window, restarts = 1100, 1024, 4
 	path := newPath(t)
-	refill(t, path, records)
+	recreateFile(t, path, records)
 	before := contents(t, path)
 	o := settings.Subscription{Group: "billing", Replay: true}
 	acked := map[string]bool{}
@@ -62,7 +62,7 @@ func TestGroupOverRestarts(t *testing.T) {
 		s.Start()
 		s.received(window)
 		acked[s.Started(1)[0]] = true
-		s.stopping()
+		s.beginShutdown()
 		close(release)
 		s.Ended()
 		servicetest.Expect(t, "file", contents(t, path), before...)
@@ -111,7 +111,7 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := newPath(t)
-			refill(t, path, 3)
+			recreateFile(t, path, 3)
 			end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
 			s := newService(t, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
 			host.Handle(s.prefetch("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -130,7 +130,7 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 				<-begun // the second one, which is acked
 				want = []string{want[0], want[2]}
 			}
-			s.stopping()
+			s.beginShutdown()
 			close(hold)
 			err := s.Wait()
 			close(end)
@@ -145,8 +145,8 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 	}
 }
 
-// serveUntilKilled serves a file with a handler that does not return, and says
-// when the handler runs.
+// serveUntilKilled serves a file with a handler that never returns, and prints when the
+// handler runs.
 func serveUntilKilled(path string) {
 	h := host.New()
 	in := h.Endpoint("in", host.Plugin{Name: "file", Path: os.Getenv(hostChild + "_PLUGIN")}, settings.Settings{Path: path})
@@ -154,7 +154,7 @@ func serveUntilKilled(path string) {
 		fmt.Println("received")
 		select {}
 	})
-	validateSettings(h.Run(context.Background()))
+	check(h.Run(context.Background()))
 }
 
 // Killing the host counts an attempt for every delivered message. The default window
@@ -162,7 +162,7 @@ func serveUntilKilled(path string) {
 func TestGroupWhoseHostIsKilled(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
-	refill(t, path, 3)
+	recreateFile(t, path, 3)
 	child := exec.CommandContext(t.Context(), os.Args[0])
 	child.Env = append(os.Environ(), hostChild+"="+path, hostChild+"_PLUGIN="+pluginPath(t))
 	child.Stderr = os.Stderr
@@ -188,7 +188,7 @@ func TestGroupWhoseHostIsKilled(t *testing.T) {
 
 // An end in order takes back what had no verdict, and leaves what is held.
 func TestGroupFinishes(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")
 	s := b.subscribe("orders", billing)
 	ds := b.wants(s, "1 1", "2 1", "3 1", "4 1", "5 1")
@@ -214,6 +214,6 @@ func TestGroupFinishes(t *testing.T) {
 	b.settle(s, core.VerdictAck, ds...)
 	finish()
 	s = b.subscribe("orders", billing)
-	b.quiet(s)
+	b.expectNothing(s)
 	finish()
 }

@@ -22,7 +22,7 @@ import (
 func failing(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, records uint64) {
 	const n = pluginapi.DefaultMaxHeld + 2000
 	path := newPath(t)
-	refill(t, path, n)
+	recreateFile(t, path, n)
 	s = newService(t, settings.Settings{Path: path}, opts...)
 	host.Handle(s.read("orders", billing), func(context.Context, *host.Message[[]byte]) error {
 		return host.RetryAfter(time.Hour, nil)
@@ -68,7 +68,7 @@ func TestLocalRetriesInAJournalAreNotLimitedByTheDelayQueue(t *testing.T) {
 func TestAReplayingGroupFinishesTheRetriesOfAnotherSubscription(t *testing.T) {
 	t.Parallel()
 	s := newService(t, settings.Settings{})
-	input := s.Endpoint("input", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: written(t, "k 1", "k 2")})
+	input := s.Endpoint("input", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: fileWith(t, "k 1", "k 2")})
 	s.Handle(input.Subscription("k", host.Options(settings.Subscription{Replay: true})), servicetest.Always(host.Retry(nil)),
 		host.MaxAttempts(3), host.Backoff(host.Constant(100*time.Millisecond)), host.RetryTo(s.in.To("again")))
 	s.Handle(s.read("again", settings.Subscription{Group: "g", Replay: true}), servicetest.Always(nil))
@@ -81,7 +81,7 @@ func TestKillingTheOutputPluginCostsNoAttempt(t *testing.T) {
 	t.Parallel()
 	const records = 5000
 	path, output := newPath(t), newPath(t)
-	refill(t, path, records)
+	recreateFile(t, path, records)
 	s := newService(t, settings.Settings{Path: path})
 	out := s.Endpoint("out", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: output})
 	host.Handle(s.read("orders", settings.Subscription{Group: "g", Replay: true}), func(_ context.Context, m *host.Message[[]byte]) error {

@@ -19,11 +19,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// billing reads with a group.
+// billing holds the options for the group "billing".
 var billing = settings.Subscription{Group: "billing"}
 
-// settle settles deliveries, which is accepted.
-func (b *bench) settle(s pluginapi.Subscription, kind core.VerdictKind, ds ...pluginapi.Delivery) {
+// settle settles deliveries and checks that the verdicts succeed.
+func (b *harness) settle(s pluginapi.Subscription, kind core.VerdictKind, ds ...pluginapi.Delivery) {
 	b.t.Helper()
 	var vs []pluginapi.Verdict
 	for _, d := range ds {
@@ -36,15 +36,15 @@ func (b *bench) settle(s pluginapi.Subscription, kind core.VerdictKind, ds ...pl
 	}
 }
 
-func (b *bench) closeSub(s pluginapi.Subscription) {
+func (b *harness) closeSub(s pluginapi.Subscription) {
 	b.t.Helper()
 	if err := s.Close(b.ctx); err != nil {
 		b.t.Error(err)
 	}
 }
 
-// counted shows deliveries as "payload attempt".
-func counted(ds []pluginapi.Delivery) []string {
+// payloadsAndAttempts formats deliveries as "payload attempt".
+func payloadsAndAttempts(ds []pluginapi.Delivery) []string {
 	var out []string
 	for _, d := range ds {
 		out = append(out, fmt.Sprintf("%s %d", d.Message.Payload, d.Attempt))
@@ -52,10 +52,10 @@ func counted(ds []pluginapi.Delivery) []string {
 	return out
 }
 
-func (b *bench) wants(s pluginapi.Subscription, want ...string) []pluginapi.Delivery {
+func (b *harness) wants(s pluginapi.Subscription, want ...string) []pluginapi.Delivery {
 	b.t.Helper()
 	ds, rs := b.take(s, len(want))
-	if d := cmp.Diff(want, counted(ds)); d != "" {
+	if d := cmp.Diff(want, payloadsAndAttempts(ds)); d != "" {
 		b.t.Errorf("deliveries (-want +got):\n%s", d)
 	}
 	if len(rs) > 0 {
@@ -69,7 +69,7 @@ func (b *bench) wants(s pluginapi.Subscription, want ...string) []pluginapi.Deli
 func TestGroup(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path}, writes("orders"))
+	b := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")
 	s := b.subscribe("orders", billing)
 	ds := b.wants(s, "1 1", "2 1", "3 1", "4 1", "5 1")
@@ -83,7 +83,7 @@ func TestGroup(t *testing.T) {
 		t.Errorf("identity (-want +got):\n%s", d)
 	}
 	s.(pluginapi.Releaser).Release([]any{again[1].Handle})
-	b.quiet(s)
+	b.expectNothing(s)
 	b.put("orders", "6")
 	b.wants(s, "6 1")
 	b.closeSub(s)
@@ -96,11 +96,11 @@ func TestGroup(t *testing.T) {
 			t.Errorf("a second verdict: %v", r.Status)
 		}
 	}
-	b.quiet(s)
+	b.expectNothing(s)
 	b.closeSub(s)
 	b.end()
 
-	b = open(t, settings.Settings{Path: path}, writes("orders"))
+	b = open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	b.put("orders", "7")
 	b.wants(b.subscribe("orders", billing), "7 1")
 	b.wants(b.subscribe("orders", settings.Subscription{Group: "audit"}), "1 1", "2 1", "3 1")
@@ -110,7 +110,7 @@ func TestGroup(t *testing.T) {
 // A start holds as long as the group has no position.
 func TestGroupStart(t *testing.T) {
 	t.Parallel()
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3")
 	for name, tt := range map[string]struct {
 		start settings.Start
@@ -131,7 +131,7 @@ func TestGroupStart(t *testing.T) {
 			b.closeSub(s)
 			o.Start = settings.Beginning()
 			s = b.subscribe("orders", o)
-			b.quiet(s)
+			b.expectNothing(s)
 			b.closeSub(s)
 		})
 	}
@@ -145,12 +145,12 @@ func TestGroupStart(t *testing.T) {
 // A time in the future holds until there is something behind it.
 func TestGroupStartsLater(t *testing.T) {
 	t.Parallel()
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	o := settings.Subscription{Group: "later", Start: settings.After(time.Now().Add(time.Hour))}
 	for range 2 {
 		b.put("orders", "1")
 		s := b.subscribe("orders", o)
-		b.quiet(s)
+		b.expectNothing(s)
 		b.closeSub(s)
 	}
 }
@@ -159,17 +159,17 @@ func TestGroupStartsLater(t *testing.T) {
 // back until then comes in this run.
 func TestGroupCatchesUp(t *testing.T) {
 	t.Parallel()
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3")
 	o := billing
 	o.Replay = true
 	s := b.subscribe("orders", o)
 	ds := b.wants(s, "1 1", "2 1", "3 1")
-	b.quiet(s)
+	b.expectNothing(s)
 	b.settle(s, core.VerdictAck, ds[0])
 	b.settle(s, core.VerdictRequeue, ds[1])
 	again := b.wants(s, "2 2")
-	b.quiet(s)
+	b.expectNothing(s)
 	b.settle(s, core.VerdictAck, again...)
 	delayed := pluginapi.Verdict{Handle: ds[2].Handle, Kind: core.VerdictRequeue, Delay: 200 * time.Millisecond}
 	began := time.Now()
@@ -177,7 +177,7 @@ func TestGroupCatchesUp(t *testing.T) {
 		t.Fatalf("delayed requeue: %v", r)
 	}
 	last, err := s.Receive(b.ctx, servicetest.Plenty)
-	if took := time.Since(began); err != nil || last.CaughtUp || took < delayed.Delay || strings.Join(counted(last.Deliveries), " ") != "3 2" {
+	if took := time.Since(began); err != nil || last.CaughtUp || took < delayed.Delay || strings.Join(payloadsAndAttempts(last.Deliveries), " ") != "3 2" {
 		t.Fatalf("received %+v, %v, after %v", last, err, took)
 	}
 	handle := last.Deliveries[0].Handle
@@ -186,7 +186,7 @@ func TestGroupCatchesUp(t *testing.T) {
 		t.Errorf("received %+v, %v", got, err)
 	}
 	b.put("orders", "4")
-	b.quiet(s)
+	b.expectNothing(s)
 	b.closeSub(s)
 	s = b.subscribe("orders", o)
 	ds = b.wants(s, "4 1")
@@ -201,7 +201,7 @@ func TestGroupCatchesUp(t *testing.T) {
 func TestGroupEnds(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path, EndWithEOS: true}, writes("orders"))
+	b := open(t, settings.Settings{Path: path, EndWithEOS: true}, writerUsage("orders"))
 	s := b.subscribe("orders", billing)
 	b.put("orders", "1", "2")
 	b.wants(s, "1 1", "2 1")
@@ -211,11 +211,11 @@ func TestGroupEnds(t *testing.T) {
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s = b.subscribe("orders", billing)
 	ds := b.wants(s, "1 2", "2 2")
-	b.quiet(s)
+	b.expectNothing(s)
 	b.settle(s, core.VerdictRequeue, ds[1])
 	b.settle(s, core.VerdictAck, ds[0])
 	ds = b.wants(s, "2 3")
-	other := open(t, settings.Settings{Path: path, EndWithEOS: true}, writes("orders"))
+	other := open(t, settings.Settings{Path: path, EndWithEOS: true}, writerUsage("orders"))
 	other.put("orders", "3")
 	ds = append(ds, b.wants(s, "3 1")...)
 	other.end()
@@ -227,7 +227,7 @@ func TestGroupEnds(t *testing.T) {
 
 // After a seek nothing from before is there any more, in the next life neither.
 func TestGroupSeeks(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4")
 	s := b.subscribe("orders", billing)
 	old := b.wants(s, "1 1", "2 1", "3 1", "4 1")
@@ -253,7 +253,7 @@ func TestGroupSeeks(t *testing.T) {
 
 // A copy that a run without a group has written counts on.
 func TestGroupCountsCopies(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.publish(servicetest.Message("orders", "a", core.CountHeader, "2"), servicetest.Message("orders", "b", core.CountHeader, "99999999999"), servicetest.Message("orders", "c", core.CountHeader, "x"))
 	s := b.subscribe("orders", billing)
 	ds := b.wants(s, "a 3", "b 4294967295", "c 1")
@@ -264,7 +264,7 @@ func TestGroupCountsCopies(t *testing.T) {
 // A record whose header tells of as many deliveries as the cap allows, or more,
 // is handled once all the same.
 func TestGroupCountsCopiesToItsCap(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("dead"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("dead"))
 	b.publish(servicetest.Message("dead", "a", core.CountHeader, "1"), servicetest.Message("dead", "b", core.CountHeader, "3"), servicetest.Message("dead", "c", core.CountHeader, "99999999999"))
 	r := registration(t, 0, "dead", billing)
 	r.Attempts = 3
@@ -287,7 +287,7 @@ func isFault(err error, code core.FaultCode, text string) bool {
 // context.
 func TestGroupKeepsToItsRoom(t *testing.T) {
 	t.Parallel()
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3")
 	s := b.subscribe("orders", billing)
 	got, err := s.Receive(b.ctx, pluginapi.Room{Messages: 2, Bytes: 100})

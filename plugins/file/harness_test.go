@@ -34,14 +34,14 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// newPath is a path in a folder of the test's own.
+// newPath returns a stream path in a temporary directory.
 func newPath(t testing.TB) string {
 	t.Helper()
 	return filepath.Join(tempdir.Real(t), "orders.ss")
 }
 
-// bench is an endpoint that is called directly.
-type bench struct {
+// harness calls an endpoint directly, without a host.
+type harness struct {
 	t    testing.TB
 	ctx  context.Context //nolint:containedctx // of the test
 	conn pluginapi.Conn
@@ -49,8 +49,8 @@ type bench struct {
 	end  func() []byte // closes the endpoint, once
 }
 
-// writes is the usage of a service that publishes under keys.
-func writes(keys ...string) pluginapi.Usage {
+// writerUsage returns the usage of a service that publishes to keys.
+func writerUsage(keys ...string) pluginapi.Usage {
 	var u pluginapi.Usage
 	for _, k := range keys {
 		u.Destinations = append(u.Destinations, pluginapi.Target{Name: k, Purpose: pluginapi.PurposeApplication})
@@ -58,22 +58,22 @@ func writes(keys ...string) pluginapi.Usage {
 	return u
 }
 
-// configure configures an endpoint that logs to log, nil = nowhere.
+// configure configures an endpoint. A nil log discards its logs.
 func configure(t testing.TB, set settings.Settings, log io.Writer, opts ...file.Option) pluginapi.Endpoint {
 	t.Helper()
 	return servicetest.Configure(t, file.New(opts...), set, nil, log)
 }
 
-// connect connects an endpoint that is used so.
-func connect(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.Option) (*bench, error) {
+// connect connects an endpoint with the given usage.
+func connect(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.Option) (*harness, error) {
 	t.Helper()
 	return resume(t, set, u, nil, opts...)
 }
 
-// resume is connect with what another life handed over.
-func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte, opts ...file.Option) (*bench, error) {
+// resume is like connect, with the resume state of a previous process.
+func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte, opts ...file.Option) (*harness, error) {
 	t.Helper()
-	b := &bench{t: t, log: &servicetest.Log{}}
+	b := &harness{t: t, log: &servicetest.Log{}}
 	e := configure(t, set, b.log, opts...)
 	e.Inspect(u)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
@@ -96,8 +96,8 @@ func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte
 	return b, nil
 }
 
-// open is connect where nothing is refused.
-func open(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.Option) *bench {
+// open is like connect, but fails the test on an error.
+func open(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.Option) *harness {
 	t.Helper()
 	b, err := connect(t, set, u, opts...)
 	if err != nil {
@@ -106,8 +106,8 @@ func open(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.O
 	return b
 }
 
-// subscribe opens a subscription, which is closed with the test.
-func (b *bench) subscribe(name string, o settings.Subscription) pluginapi.Subscription {
+// subscribe opens a subscription and closes it when the test ends.
+func (b *harness) subscribe(name string, o settings.Subscription) pluginapi.Subscription {
 	b.t.Helper()
 	s, err := b.conn.Subscribe(b.ctx, registration(b.t, 0, name, o))
 	if err != nil {
@@ -116,8 +116,8 @@ func (b *bench) subscribe(name string, o settings.Subscription) pluginapi.Subscr
 	return s
 }
 
-// take receives n deliveries, reports besides.
-func (b *bench) take(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
+// take receives n deliveries, and any reports that come with them.
+func (b *harness) take(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
 	b.t.Helper()
 	for len(ds) < n {
 		batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: n - len(ds), Bytes: servicetest.Plenty.Bytes})
@@ -129,8 +129,8 @@ func (b *bench) take(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery, 
 	return ds, rs
 }
 
-// toEnd receives until a replay has caught up or a live subscription has ended.
-func (b *bench) toEnd(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
+// receiveToEnd receives until a replay has caught up or a live subscription has ended.
+func (b *harness) receiveToEnd(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
 	b.t.Helper()
 	for {
 		batch, err := s.Receive(b.ctx, servicetest.Plenty)
@@ -144,8 +144,8 @@ func (b *bench) toEnd(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []p
 	}
 }
 
-// quiet checks that nothing is there to be received.
-func (b *bench) quiet(s pluginapi.Subscription) {
+// expectNothing checks that Receive has nothing to return.
+func (b *harness) expectNothing(s pluginapi.Subscription) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
@@ -156,13 +156,13 @@ func (b *bench) quiet(s pluginapi.Subscription) {
 }
 
 // publish publishes and waits for the receipts.
-func (b *bench) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
+func (b *harness) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	b.t.Helper()
 	return servicetest.Publish(b.ctx, b.t, b.conn, msgs...)
 }
 
-// put publishes payloads under a key, which are confirmed.
-func (b *bench) put(key string, payloads ...string) {
+// put publishes payloads to a key and checks that they are confirmed.
+func (b *harness) put(key string, payloads ...string) {
 	b.t.Helper()
 	var msgs []pluginapi.Outgoing
 	for _, p := range payloads {

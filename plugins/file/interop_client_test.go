@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"
 )
 
-// asRecords are entries without headers as the client takes them.
+// asRecords converts entries without headers to records for the SeaStreamer client.
 func asRecords(entries []writer.Entry) []interop.Record {
 	records := make([]interop.Record, len(entries))
 	for i, e := range entries {
@@ -30,8 +30,8 @@ func asRecords(entries []writer.Entry) []interop.Record {
 	return records
 }
 
-// plain takes the headers off.
-func plain(entries []writer.Entry) []writer.Entry {
+// withoutHeaders strips the headers from entries.
+func withoutHeaders(entries []writer.Entry) []writer.Entry {
 	for i := range entries {
 		entries[i].Headers = nil
 	}
@@ -43,23 +43,23 @@ func TestWritersTakeTurns(t *testing.T) {
 	t.Parallel()
 	for interval, endMark := range map[uint32]bool{1024: true, 3 << 10: false, 1 << 20: false} {
 		for seed := range uint64(2) {
-			t.Run(fmt.Sprintf("%d %s %d", interval, ends(endMark), seed), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%d %s %d", interval, endReason(endMark), seed), func(t *testing.T) {
 				t.Parallel()
 				r := rand.New(rand.NewPCG(seed, uint64(interval)))
 				path := filepath.Join(t.TempDir(), "orders.ss")
 				var all []writer.Entry
 				for turn := range 6 {
-					entries := plain(scattered(r.Uint64(), 1+r.IntN(25), 1+r.IntN(8), 1+r.IntN(2500)))
+					entries := withoutHeaders(mixedEntries(r.Uint64(), 1+r.IntN(25), 1+r.IntN(8), 1+r.IntN(2500)))
 					all = append(all, entries...)
 					if turn%2 == 0 {
 						// Behind an end mark in a file without a beacon the client's reader stops,
 						// so the client's writer leaves none there.
 						mark := endMark && interval == 1024 && len(content(t, path)) > int(interval)
 						interop.Write(t, path, interop.WriteOptions{Interval: interval, EndMark: mark}, asRecords(entries)...)
-						holds(t, both(t, path, ends(mark)), all)
+						checkRecords(t, compareReaders(t, path, endReason(mark)), all)
 					} else {
-						ours(t, path, writer.Options{}, entries...)
-						holds(t, both(t, path, "eof"), all)
+						writeOurs(t, path, writer.Options{}, entries...)
+						checkRecords(t, compareReaders(t, path, "eof"), all)
 					}
 				}
 			})
@@ -67,18 +67,18 @@ func TestWritersTakeTurns(t *testing.T) {
 	}
 }
 
-// both is what both readers see of a file, which may end with remains of an end
-// mark that the client has written over.
-func both(t *testing.T, path string, ends ...string) []interop.Record {
+// compareReaders checks that both readers return the same records, and returns them.
+// The file can end with the remnant of an end mark.
+func compareReaders(t *testing.T, path string, ends ...string) []interop.Record {
 	t.Helper()
 	theirs, why := interop.Replay(t, path)
 	if !slices.Contains(ends, why.Why) {
 		t.Errorf("the client's reader ends by %+v, want one of %q", why, ends)
 	}
-	if len(theirs) > 0 && theirs[0].Key == primer.Key {
+	if len(theirs) > 0 && theirs[0].Key == primingRecord.Key {
 		theirs = theirs[1:]
 	}
-	records, _ := oursReads(t, path, "*", reader.Start{Kind: reader.Beginning})
+	records, _ := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if diff := cmp.Diff(theirs, records); diff != "" {
 		t.Errorf("the records (-client +longshore):\n%s", diff)
 	}
@@ -99,17 +99,17 @@ func content(t *testing.T, path string) []byte {
 func TestBehindAnEndMarkOfTheClient(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	entries := plain(scattered(1, 6, 2, 50))
+	entries := withoutHeaders(mixedEntries(1, 6, 2, 50))
 	interop.Write(t, path, interop.WriteOptions{EndMark: true}, asRecords(entries[:2])...)
 	interop.Write(t, path, interop.WriteOptions{EndMark: true}, asRecords(entries[2:4])...)
-	records, problems := oursReads(t, path, "*", reader.Start{Kind: reader.Beginning})
+	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if len(problems) > 0 {
 		t.Errorf("longshore's reader complains: %v", problems)
 	}
-	holds(t, records, entries[:4])
-	ours(t, path, writer.Options{EndMark: true}, entries[4:]...)
-	records, _ = oursReads(t, path, "*", reader.Start{Kind: reader.Beginning})
-	holds(t, records, entries)
+	checkRecords(t, records, entries[:4])
+	writeOurs(t, path, writer.Options{EndMark: true}, entries[4:]...)
+	records, _ = readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
+	checkRecords(t, records, entries)
 	if theirs, end := interop.Replay(t, path); len(theirs) != 2 || end.Why != "eos" {
 		t.Errorf("the client's reader has %d records and ends by %+v", len(theirs), end)
 	}
@@ -126,9 +126,9 @@ func TestRestOfAnEndMarkOfTheClient(t *testing.T) {
 		interop.Write(t, path, interop.WriteOptions{Interval: 1024, EndMark: true}, asRecords([]writer.Entry{first})...)
 		interop.Write(t, path, interop.WriteOptions{}, asRecords([]writer.Entry{short})...)
 		// The client's own reader takes the rest for a damaged record, sometimes.
-		holds(t, both(t, path, "eof", "error"), []writer.Entry{first, short})
-		ours(t, path, writer.Options{}, first)
-		holds(t, everything(t, path, "eof"), []writer.Entry{first, short, first})
+		checkRecords(t, compareReaders(t, path, "eof", "error"), []writer.Entry{first, short})
+		writeOurs(t, path, writer.Options{}, first)
+		checkRecords(t, compareReadersStrict(t, path, "eof"), []writer.Entry{first, short, first})
 	}
 }
 
@@ -138,25 +138,26 @@ func TestFilesAreTheClients(t *testing.T) {
 	for _, interval := range []uint32{1024, 7 << 10, 1 << 20} {
 		for _, endMark := range []bool{false, true} {
 			for seed := range uint64(2) {
-				t.Run(fmt.Sprintf("%d %s %d", interval, ends(endMark), seed), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%d %s %d", interval, endReason(endMark), seed), func(t *testing.T) {
 					t.Parallel()
 					r := rand.New(rand.NewPCG(seed, uint64(interval)))
-					entries := plain(scattered(seed, 1+r.IntN(150), 1+r.IntN(40), 1+r.IntN(4000)))
+					entries := withoutHeaders(mixedEntries(seed, 1+r.IntN(150), 1+r.IntN(40), 1+r.IntN(4000)))
 					if seed == 0 { // ends at a beacon's place
 						entries = append(entries[:0], writer.Entry{Key: "k", Payload: make([]byte, 1024-128-52-33)})
 					}
-					sameMemory(t, interval, endMark, entries)
+					checkSameBytes(t, interval, endMark, entries)
 				})
 			}
 		}
 	}
 }
 
-// sameMemory writes entries by the client and, with its clock, by longshore.
-func sameMemory(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
+// checkSameBytes checks that the client and longshore write identical files for the
+// same entries and timestamps.
+func checkSameBytes(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
 	t.Helper()
 	theirs := filepath.Join(t.TempDir(), "orders.ss")
-	interop.Write(t, theirs, interop.WriteOptions{Interval: interval, EndMark: endMark}, append([]interop.Record{primer}, asRecords(entries)...)...)
+	interop.Write(t, theirs, interop.WriteOptions{Interval: interval, EndMark: endMark}, append([]interop.Record{primingRecord}, asRecords(entries)...)...)
 	c := interop.Dump(t, theirs)
 	at := &clock{ms: c.Records[0].Time}
 	path := filepath.Join(t.TempDir(), "orders.ss")
@@ -195,13 +196,13 @@ func sameMemory(t *testing.T, interval uint32, endMark bool, entries []writer.En
 func TestClientFollowsOurWriter(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	entries := scattered(10, 60, 3, 5000)
+	entries := mixedEntries(10, 60, 3, 5000)
 	w, err := writer.Open(t.Context(), path, writer.Options{Interval: 2048, EndMark: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	follower := interop.Follow(t, path, "--beginning")
-	if r, end := follower.Next(); end != nil || r.Key != primer.Key {
+	if r, end := follower.Next(); end != nil || r.Key != primingRecord.Key {
 		t.Fatalf("first comes %+v, %+v", r, end)
 	}
 	var got []interop.Record
@@ -225,7 +226,7 @@ func TestClientFollowsOurWriter(t *testing.T) {
 	if r, end := follower.Next(); end == nil || end.Why != "eos" {
 		t.Errorf("at the end mark the client has %+v, %+v", r, end)
 	}
-	holds(t, got, entries)
+	checkRecords(t, got, entries)
 }
 
 // Longshore's live reader follows the client's writer, which comes back behind its
@@ -233,8 +234,8 @@ func TestClientFollowsOurWriter(t *testing.T) {
 func TestOurReaderFollowsTheClient(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	entries := plain(scattered(11, 80, 3, 3000))
-	interop.Write(t, path, interop.WriteOptions{Interval: 2048}, primer)
+	entries := withoutHeaders(mixedEntries(11, 80, 3, 3000))
+	interop.Write(t, path, interop.WriteOptions{Interval: 2048}, primingRecord)
 	r, err := reader.New(path, reader.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -256,7 +257,7 @@ func TestOurReaderFollowsTheClient(t *testing.T) {
 			}
 			ended = b.Ended
 		}
-		holds(t, got, entries[:20*i+20])
+		checkRecords(t, got, entries[:20*i+20])
 	}
 	c.Close()
 	if err := r.Close(t.Context()); err != nil {

@@ -24,18 +24,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// primer is the record that longshore's files begin with, as services of
-// RustStream have it.
-var primer = interop.Record{Key: "ruststream-internal", Payload: interop.Bytes("1")}
+// primingRecord is the first record of files written by longshore or RustStream.
+var primingRecord = interop.Record{Key: "ruststream-internal", Payload: interop.Bytes("1")}
 
 // clock is a time that a test sets.
 type clock struct{ ms int64 }
 
 func (c *clock) now() time.Time { return time.UnixMilli(c.ms) }
 
-// ours writes entries by longshore's writer, each a millisecond after the one
-// before, and returns the sequences.
-func ours(t *testing.T, path string, o writer.Options, entries ...writer.Entry) []uint64 {
+// writeOurs writes entries with longshore's writer, a millisecond apart, and returns
+// their sequences.
+func writeOurs(t *testing.T, path string, o writer.Options, entries ...writer.Entry) []uint64 {
 	t.Helper()
 	c := &clock{ms: time.Now().UnixMilli()}
 	if o.Now == nil {
@@ -61,8 +60,8 @@ func ours(t *testing.T, path string, o writer.Options, entries ...writer.Entry) 
 	return sequences
 }
 
-// oursReads reads by longshore's reader from a start to the end of the file.
-func oursReads(t *testing.T, path, pattern string, start reader.Start) ([]interop.Record, []*reader.Problem) {
+// readOurs reads with longshore's reader from a start to the end of the file.
+func readOurs(t *testing.T, path, pattern string, start reader.Start) ([]interop.Record, []*reader.Problem) {
 	t.Helper()
 	r, err := reader.New(path, reader.Options{})
 	if err != nil {
@@ -95,31 +94,32 @@ func oursReads(t *testing.T, path, pattern string, start reader.Start) ([]intero
 	}
 }
 
-// everything is what both readers see of a file: the same records, laid out as
-// they must be, without the primer. end is why the client's ends.
-func everything(t *testing.T, path, end string) []interop.Record {
+// compareReadersStrict checks the file's layout and that both readers return the same
+// records. It returns them without the priming record. end is the client's expected
+// reason for stopping.
+func compareReadersStrict(t *testing.T, path, end string) []interop.Record {
 	t.Helper()
 	theirs, why := interop.Replay(t, path)
 	if why.Why != end {
 		t.Errorf("the client's reader ends by %+v, want %q", why, end)
 	}
-	if len(theirs) > 0 && theirs[0].Key == primer.Key {
+	if len(theirs) > 0 && theirs[0].Key == primingRecord.Key {
 		theirs = theirs[1:]
 	}
-	records, problems := oursReads(t, path, "*", reader.Start{Kind: reader.Beginning})
+	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if len(problems) > 0 {
 		t.Errorf("longshore's reader complains: %v", problems)
 	}
 	if diff := cmp.Diff(theirs, records); diff != "" {
 		t.Errorf("the records (-client +longshore):\n%s", diff)
 	}
-	laidOut(t, path)
+	checkLayout(t, path)
 	return records
 }
 
-// laidOut checks that a file has its beacons where they must be and ends with its
-// last record.
-func laidOut(t *testing.T, path string) []int64 {
+// checkLayout checks that the beacons are at the right offsets and that the file ends
+// with its last record.
+func checkLayout(t *testing.T, path string) []int64 {
 	t.Helper()
 	c := interop.Dump(t, path)
 	at, err := c.Layout()
@@ -135,8 +135,8 @@ func laidOut(t *testing.T, path string) []int64 {
 	return at
 }
 
-// holds checks that records are what the entries came to, in this order.
-func holds(t *testing.T, records []interop.Record, entries []writer.Entry) {
+// checkRecords checks that the records match the entries, in order.
+func checkRecords(t *testing.T, records []interop.Record, entries []writer.Entry) {
 	t.Helper()
 	if len(records) != len(entries) {
 		t.Fatalf("%d records, want %d", len(records), len(entries))
@@ -153,15 +153,15 @@ func holds(t *testing.T, records []interop.Record, entries []writer.Entry) {
 	}
 }
 
-// random is bytes that follow from a seed.
+// random returns pseudorandom bytes for a seed.
 func random(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(b) // it does not fail
 	return b
 }
 
-// scattered are entries of several keys, some long, some with headers.
-func scattered(seed uint64, n, keys, longest int) []writer.Entry {
+// mixedEntries returns entries for several keys, some long and some with headers.
+func mixedEntries(seed uint64, n, keys, longest int) []writer.Entry {
 	r := rand.New(rand.NewPCG(seed, 78))
 	entries := make([]writer.Entry, n)
 	for i := range entries {
@@ -176,8 +176,8 @@ func scattered(seed uint64, n, keys, longest int) []writer.Entry {
 	return entries
 }
 
-// ends is what the client's reader ends by.
-func ends(endMark bool) string {
+// endReason returns the client reader's expected reason for stopping.
+func endReason(endMark bool) string {
 	if endMark {
 		return "eos"
 	}
@@ -197,21 +197,21 @@ func TestClientReadsOurFiles(t *testing.T) {
 		"headers":   {{Key: "orders", Payload: []byte(`{"id":7}`), Headers: core.Headers{{Name: "x-tenant", Value: []byte("acme")}}}, {Key: "orders", Headers: core.Headers{{Name: "x-pad", Value: []byte(" v")}}}},
 		"empty":     {{Key: "orders"}, {Key: "orders"}},
 		"large":     large,
-		"one key":   scattered(1, 30, 1, 2000),
-		"some keys": scattered(2, 50, 5, 2500),
-		"many keys": scattered(3, 200, 200, 400),
+		"one key":   mixedEntries(1, 30, 1, 2000),
+		"some keys": mixedEntries(2, 50, 5, 2500),
+		"many keys": mixedEntries(3, 200, 200, 400),
 	} {
 		for interval, endMark := range map[uint32]bool{1024: true, 5 << 10: false} {
-			t.Run(fmt.Sprintf("%s %d %s", name, interval, ends(endMark)), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s %d %s", name, interval, endReason(endMark)), func(t *testing.T) {
 				t.Parallel()
 				path := filepath.Join(t.TempDir(), "orders.ss")
 				o := writer.Options{Interval: interval, EndMark: endMark}
-				ours(t, path, o, entries...)
-				holds(t, everything(t, path, ends(endMark)), entries)
+				writeOurs(t, path, o, entries...)
+				checkRecords(t, compareReadersStrict(t, path, endReason(endMark)), entries)
 				// Opened again, with fewer keys.
 				more := entries[:len(entries)/2]
-				ours(t, path, o, more...)
-				holds(t, everything(t, path, ends(endMark)), append(entries[:len(entries):len(entries)], more...))
+				writeOurs(t, path, o, more...)
+				checkRecords(t, compareReadersStrict(t, path, endReason(endMark)), append(entries[:len(entries):len(entries)], more...))
 			})
 		}
 	}
@@ -221,23 +221,23 @@ func TestClientReadsOurFiles(t *testing.T) {
 func TestClientReadsRotatedFiles(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	entries := scattered(4, 300, 6, 900)
-	ours(t, path, writer.Options{Interval: 1024, RotateBytes: 16 << 10, EndMark: true}, entries...)
+	entries := mixedEntries(4, 300, 6, 900)
+	writeOurs(t, path, writer.Options{Interval: 1024, RotateBytes: 16 << 10, EndMark: true}, entries...)
 	segments, err := segment.List(path)
 	if err != nil || len(segments) < 5 {
 		t.Fatalf("%d files, %v", len(segments), err)
 	}
 	var theirs []interop.Record
 	for i, s := range segments {
-		laidOut(t, s.Path)
+		checkLayout(t, s.Path)
 		records, end := interop.Replay(t, s.Path)
-		if last := i == len(segments)-1; end.Why != ends(last) || len(records) < 2 {
+		if last := i == len(segments)-1; end.Why != endReason(last) || len(records) < 2 {
 			t.Errorf("%s: %d records, it ends by %+v", s.Path, len(records), end)
 		}
 		theirs = append(theirs, records[1:]...) // without the primer
 	}
-	holds(t, theirs, entries)
-	records, problems := oursReads(t, path, "*", reader.Start{Kind: reader.Beginning})
+	checkRecords(t, theirs, entries)
+	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if diff := cmp.Diff(theirs, records); diff != "" || len(problems) > 0 {
 		t.Errorf("problems %v, records (-client +longshore):\n%s", problems, diff)
 	}
@@ -252,9 +252,9 @@ func TestPayloadsThatLookLikeEnvelopes(t *testing.T) {
 	for _, p := range []string{"rs1:", "rs2:", "rs1:AAAA", "rs1:AAAAAA==", "rs2:3q2+796tvu8=", "rs1:3q2+796tvu8=", "", "\xff", string(random(5, 2000))} {
 		entries = append(entries, writer.Entry{Key: "orders", Payload: []byte(p)})
 	}
-	ours(t, path, writer.Options{}, entries...)
-	records := everything(t, path, "eof")
-	holds(t, records, entries)
+	writeOurs(t, path, writer.Options{}, entries...)
+	records := compareReadersStrict(t, path, "eof")
+	checkRecords(t, records, entries)
 	for i, r := range records {
 		if plain := bytes.Equal(r.Payload, entries[i].Payload); plain == bytes.HasPrefix(entries[i].Payload, []byte("rs")) {
 			t.Errorf("payload %.20q stands in the file as %.20q", entries[i].Payload, r.Payload)
@@ -284,8 +284,8 @@ func TestAppendAfterATornTail(t *testing.T) {
 			for i := range 10 {
 				entries = append(entries, writer.Entry{Key: "orders", Payload: random(uint64(i), 201)})
 			}
-			ours(t, path, writer.Options{Interval: 1024}, entries...)
-			at := laidOut(t, path)
+			writeOurs(t, path, writer.Options{Interval: 1024}, entries...)
+			at := checkLayout(t, path)
 			if err := os.Truncate(path, cut(at)); err != nil {
 				t.Fatal(err)
 			}
@@ -295,12 +295,12 @@ func TestAppendAfterATornTail(t *testing.T) {
 					whole++
 				}
 			}
-			more := scattered(6, 3, 1, 300)
+			more := mixedEntries(6, 3, 1, 300)
 			for i := range more {
 				more[i].Key = "orders"
 			}
-			ours(t, path, writer.Options{}, more...)
-			holds(t, everything(t, path, "eof"), append(entries[:whole:whole], more...))
+			writeOurs(t, path, writer.Options{}, more...)
+			checkRecords(t, compareReadersStrict(t, path, "eof"), append(entries[:whole:whole], more...))
 		})
 	}
 }
@@ -309,7 +309,7 @@ func TestAppendAfterATornTail(t *testing.T) {
 func TestTornHeader(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	ours(t, path, writer.Options{}, scattered(7, 3, 1, 30)...)
+	writeOurs(t, path, writer.Options{}, mixedEntries(7, 3, 1, 30)...)
 	if err := os.Truncate(path, 60); err != nil {
 		t.Fatal(err)
 	}

@@ -30,8 +30,7 @@ func checkKey(name string) (message, fix string) {
 	return "", ""
 }
 
-// checkPattern validates a subscription name. It returns empty strings if the name is
-// valid.
+// checkPattern is like checkKey for a subscription name, which can be a pattern.
 func checkPattern(name string) (message, fix string) {
 	prefix, pattern := strings.CutSuffix(name, "*")
 	switch {

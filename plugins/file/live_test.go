@@ -20,14 +20,14 @@ import (
 
 // One file has many keys, and each subscription its own, patterns several.
 func TestKeysAndPatterns(t *testing.T) {
-	path := written(t, "orders.eu 1", "orders.us 2", "other 3", "orders 4")
+	path := fileWith(t, "orders.eu 1", "orders.us 2", "other 3", "orders 4")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	for name, want := range map[string]string{
 		"orders": "orders 4", "orders.*": "orders.eu 1, orders.us 2", "o*": "orders.eu 1, orders.us 2, other 3, orders 4",
 		"*": "orders.eu 1, orders.us 2, other 3, orders 4", "none": "", "ruststream*": "",
 	} {
 		s := b.subscribe(name, settings.Subscription{Replay: true})
-		ds, _ := b.toEnd(s)
+		ds, _ := b.receiveToEnd(s)
 		var got []string
 		for _, d := range ds {
 			got = append(got, d.Message.Name+" "+string(d.Message.Payload))
@@ -44,7 +44,7 @@ func TestKeysAndPatterns(t *testing.T) {
 
 // Nothing is read beyond the room, and without room nothing at all.
 func TestRoom(t *testing.T) {
-	b := open(t, settings.Settings{Path: written(t, "k 1111111111", "k 2", "k 3", "k 4")}, pluginapi.Usage{})
+	b := open(t, settings.Settings{Path: fileWith(t, "k 1111111111", "k 2", "k 3", "k 4")}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Start: settings.Beginning()})
 	defer closeSub(t, s)
 	for _, tt := range []struct {
@@ -71,7 +71,7 @@ func TestRoom(t *testing.T) {
 
 // Nothing is acked here.
 func TestSettleIsUnsupported(t *testing.T) {
-	b := open(t, settings.Settings{Path: written(t, "k 1")}, pluginapi.Usage{})
+	b := open(t, settings.Settings{Path: fileWith(t, "k 1")}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)
 	for _, r := range s.Settle(b.ctx, []pluginapi.Verdict{{Kind: core.VerdictAck}, {Kind: core.VerdictRequeue}}) {
@@ -104,7 +104,7 @@ func TestDamageIsReported(t *testing.T) {
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer closeSub(t, s)
-	ds, rs := b.toEnd(s)
+	ds, rs := b.receiveToEnd(s)
 	servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k payload 1 stream-sequence=1", "k payload 2 stream-sequence=2",
 		"k payload 4 stream-sequence=4", "k payload 5 stream-sequence=5")
 	if len(rs) != 1 {
@@ -135,7 +135,7 @@ func TestUndecodable(t *testing.T) {
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer closeSub(t, s)
-	ds, _ := b.toEnd(s)
+	ds, _ := b.receiveToEnd(s)
 	servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k  stream-sequence=1", "k next stream-sequence=2")
 	if u := ds[0].Undecodable; u == nil || u.Code != core.FaultTooLarge || !strings.Contains(u.Message, "record 1 of key k") {
 		t.Errorf("undecodable %v", u)
@@ -148,7 +148,7 @@ func TestUndecodable(t *testing.T) {
 // Through the transport: what happened to the file is reported, and the
 // subscription goes on with the new one.
 func TestReplacedFileIsReported(t *testing.T) {
-	path := written(t, "k 1")
+	path := fileWith(t, "k 1")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)
@@ -176,7 +176,7 @@ func TestReplacedFileIsReported(t *testing.T) {
 // follows.
 func TestRotation(t *testing.T) {
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 1024}}, writes("k"))
+	b := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 1024}}, writerUsage("k"))
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)
 	const n = 60
@@ -195,6 +195,6 @@ func TestRotation(t *testing.T) {
 	}
 	again := b.subscribe("k", settings.Subscription{Replay: true})
 	defer closeSub(t, again)
-	ds, _ = b.toEnd(again)
+	ds, _ = b.receiveToEnd(again)
 	servicetest.Expect(t, "replay", servicetest.Texts(ds), want...)
 }

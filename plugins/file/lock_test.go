@@ -36,7 +36,7 @@ func lockFor(t *testing.T, path string, d time.Duration) {
 }
 
 func TestBriefLockIsWaitedFor(t *testing.T) {
-	for name, u := range map[string]pluginapi.Usage{"a writer": writes("k"), "an endpoint that creates the file": {}} {
+	for name, u := range map[string]pluginapi.Usage{"a writer": writerUsage("k"), "an endpoint that creates the file": {}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				path := newPath(t)
@@ -56,7 +56,7 @@ func TestSecondWriterIsRefusedAfterAWait(t *testing.T) {
 			path := newPath(t)
 			lockFor(t, path, time.Hour)
 			e := configure(t, settings.Settings{Path: path}, nil)
-			e.Inspect(writes("k"))
+			e.Inspect(writerUsage("k"))
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			start := time.Now()
@@ -74,7 +74,7 @@ func TestSecondWriterIsRefusedAfterAWait(t *testing.T) {
 func TestPublishesWaitOnceForEachLockHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := newPath(t)
-		w := open(t, settings.Settings{Path: path}, writes("k"))
+		w := open(t, settings.Settings{Path: path}, writerUsage("k"))
 		b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 		for _, want := range []time.Duration{2 * time.Second, 0, 0} {
 			start := time.Now()
@@ -96,7 +96,7 @@ func TestBriefWritersTakeTurnsOnANewFile(t *testing.T) {
 		payloads := []string{"1", "2", "3", "4"}
 		var all sync.WaitGroup
 		for _, payload := range payloads {
-			for _, u := range []pluginapi.Usage{{}, writes("k")} {
+			for _, u := range []pluginapi.Usage{{}, writerUsage("k")} {
 				all.Go(func() {
 					b, err := connect(t, settings.Settings{Path: path}, u)
 					if err != nil {
@@ -112,13 +112,13 @@ func TestBriefWritersTakeTurnsOnANewFile(t *testing.T) {
 		}
 		all.Wait()
 		servicetest.Expect(t, "file", slices.Sorted(slices.Values(contents(t, path))), "k 1", "k 2", "k 3", "k 4")
-		only(t, path, "orders.ss")
+		checkDirEntries(t, path, "orders.ss")
 	})
 }
 
 func TestReaderStartsDuringRotation(t *testing.T) {
 	path := newPath(t)
-	w := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 4096}, BeaconInterval: 1024}, writes("k"))
+	w := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 4096}, BeaconInterval: 1024}, writerUsage("k"))
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	all.Go(func() {
@@ -129,18 +129,18 @@ func TestReaderStartsDuringRotation(t *testing.T) {
 	})
 	defer all.Wait()
 	for n := 0; ctx.Err() == nil; n++ {
-		b := open(t, settings.Settings{Path: path, ExistingOnly: n%2 == 0}, matchesKey("k"))
+		b := open(t, settings.Settings{Path: path, ExistingOnly: n%2 == 0}, readerUsage("k"))
 		b.closeSub(b.subscribe("k", []settings.Subscription{{}, {Replay: true}, billing}[n%3]))
 		b.end()
 	}
 }
 
 func TestExistingOnlyReadsBetweenTheRenamesOfARotation(t *testing.T) {
-	path := written(t, "k 1")
+	path := fileWith(t, "k 1")
 	if err := os.Rename(path, segment.RotatedPath(path, 1)); err != nil {
 		t.Fatal(err)
 	}
-	b := open(t, settings.Settings{Path: path, ExistingOnly: true}, matchesKey("k"))
+	b := open(t, settings.Settings{Path: path, ExistingOnly: true}, readerUsage("k"))
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer b.closeSub(s)
 	ds, _ := b.take(s, 1)

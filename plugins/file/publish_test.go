@@ -28,7 +28,7 @@ func faulted(err error) *core.Fault {
 
 func TestPublishRefuses(t *testing.T) {
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path}, writes("k"))
+	b := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	late := servicetest.Message("k", "x")
 	late.DeliverAfter = time.Second
 	many := servicetest.Message("k", "x")
@@ -70,7 +70,7 @@ func TestPublishRefuses(t *testing.T) {
 // understand.
 func TestReceiptsHavePositions(t *testing.T) {
 	for _, fsync := range []string{settings.FsyncNone, settings.FsyncInterval, settings.FsyncEach} {
-		b := open(t, settings.Settings{Path: newPath(t), Fsync: fsync}, writes("k"))
+		b := open(t, settings.Settings{Path: newPath(t), Fsync: fsync}, writerUsage("k"))
 		rs := b.publish(servicetest.Message("k", "a"), servicetest.Message("a b", ""), servicetest.Message("other", "b"), servicetest.Message("k", "c"))
 		var got []string
 		for _, r := range rs {
@@ -85,7 +85,7 @@ func TestReceiptsHavePositions(t *testing.T) {
 // stems from; copies, dead letters and replies keep it.
 func TestSequenceHeaderOfPublishes(t *testing.T) {
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path}, writes("k"))
+	b := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	for _, p := range []pluginapi.Purpose{pluginapi.PurposeApplication, pluginapi.PurposeRetry, pluginapi.PurposeDeadLetter} {
 		m := servicetest.Message("k", p.String(), "Stream-Sequence", "7", "a", "b")
 		m.Purpose = p
@@ -143,7 +143,7 @@ func TestArbitraryBytesRoundTrip(t *testing.T) {
 
 // An endpoint that is closed publishes nothing more.
 func TestPublishAfterClose(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("k"))
+	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("k"))
 	b.end()
 	if rs := b.publish(servicetest.Message("k", "x")); rs[0].Status != pluginapi.ReceiptRefused || rs[0].Fault.Code != core.FaultClosed {
 		t.Errorf("got %v", rs[0])

@@ -23,7 +23,7 @@ func TestServiceSeeks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := newPath(t)
-			refill(t, path, 5)
+			recreateFile(t, path, 5)
 			s := newService(t, settings.Settings{Path: path})
 			orders := s.read("orders", o)
 			positions := make(chan []byte, 100)
@@ -50,7 +50,7 @@ func TestServiceSeeks(t *testing.T) {
 				}
 				got := s.Ran(len(step.want))
 				for i, run := range got {
-					if lastWord(run) != step.want[i] {
+					if payloadOfRun(run) != step.want[i] {
 						t.Fatalf("behind %v: %v, want %v", step.to, got, step.want)
 					}
 				}
@@ -59,7 +59,7 @@ func TestServiceSeeks(t *testing.T) {
 				t.Fatalf("%v\n%s", err, s.Log)
 			}
 			s.put("orders", "new")
-			if got := s.Ran(1); lastWord(got[0]) != "new" {
+			if got := s.Ran(1); payloadOfRun(got[0]) != "new" {
 				t.Errorf("behind the latest: %v", got)
 			}
 			s.Stop()
@@ -67,8 +67,8 @@ func TestServiceSeeks(t *testing.T) {
 	}
 }
 
-// lastWord is the payload of a run.
-func lastWord(run string) string {
+// payloadOfRun extracts the payload from the log line of a handler run.
+func payloadOfRun(run string) string {
 	var name, attempt, payload string
 	_, _ = fmt.Sscan(run, &name, &attempt, &payload)
 	return payload
@@ -78,7 +78,7 @@ func lastWord(run string) string {
 // the subscription reads on.
 func TestServiceSeeksInVain(t *testing.T) {
 	path := newPath(t)
-	refill(t, path, 2)
+	recreateFile(t, path, 2)
 	s := newService(t, settings.Settings{Path: path})
 	orders := s.read("orders", settings.Subscription{Start: settings.Beginning()})
 	s.publishes("orders")
@@ -90,7 +90,7 @@ func TestServiceSeeksInVain(t *testing.T) {
 		t.Errorf("a position of another source: %v", err)
 	}
 	s.put("orders", "3")
-	if got := s.Ran(1); lastWord(got[0]) != "3" {
+	if got := s.Ran(1); payloadOfRun(got[0]) != "3" {
 		t.Errorf("after a refusal: %v", got)
 	}
 	if err := orders.Seek(t.Context(), host.AtPosition([]byte("sequence 99"))); !errors.As(err, &f) {

@@ -35,8 +35,8 @@ func pluginPath(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/file/longshore-transport-file")
 }
 
-// newService returns a host whose handlers are still to be set. Without a path
-// of the settings it is a new one.
+// newService returns a host without handlers. If the settings have no path, it uses a
+// new one.
 func newService(t *testing.T, set settings.Settings, opts ...host.Option) *service {
 	t.Helper()
 	if set.Path == "" {
@@ -50,7 +50,7 @@ func newService(t *testing.T, set settings.Settings, opts ...host.Option) *servi
 	return s
 }
 
-// publishes declares keys that put publishes under.
+// publishes declares the destination keys for put.
 func (s *service) publishes(keys ...string) {
 	for _, k := range keys {
 		s.publishers[k] = host.To[core.Message](s.Host, s.in.To(k))
@@ -68,7 +68,7 @@ func (s *service) prefetch(name string, o settings.Subscription) *host.Subscript
 	return s.in.Subscription(name, host.Options(o), host.Window(1024, 0))
 }
 
-// put publishes a payload, which is confirmed.
+// put publishes a payload and checks that it is confirmed.
 func (s *service) put(key, payload string, headers ...string) {
 	s.t.Helper()
 	m := core.Message{Payload: []byte(payload), Headers: servicetest.Headers(headers...)}
@@ -77,14 +77,14 @@ func (s *service) put(key, payload string, headers ...string) {
 	}
 }
 
-// stop stops the host and returns what the file holds then.
+// stop stops the host and returns the file's contents.
 func (s *service) stop() []string {
 	s.t.Helper()
 	s.Stop()
 	return contents(s.t, s.path)
 }
 
-// ended waits for the end without an error and returns what the file holds.
+// ended waits for the host to finish without an error, and returns the file's contents.
 func (s *service) ended() []string {
 	s.t.Helper()
 	s.Ended()
@@ -92,9 +92,9 @@ func (s *service) ended() []string {
 	return contents(s.t, s.path)
 }
 
-// contents reads a file by a reader of its own: each record as "key payload
-// header=value ...", an end mark as "END". The record that begins files is left
-// out. Numbers have to be in order.
+// contents reads a file independently of the plugin. It formats each record as "key
+// payload header=value ..." and an end mark as "END". It omits the priming record and
+// checks that sequences are in order.
 func contents(t *testing.T, path string) []string {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -138,14 +138,14 @@ func shownRecord(t *testing.T, r *format.Record) string {
 	return servicetest.Text(string(r.Key), payload, headers)
 }
 
-// copied is how a copy with a count looks in contents.
+// copied formats a retry copy as contents does.
 func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }
 
-// written writes a file with records "key payload" as RustStream does, and
+// fileWith writes a file with records "key payload" as RustStream does, and
 // returns its path.
-func written(t testing.TB, records ...string) string {
+func fileWith(t testing.TB, records ...string) string {
 	t.Helper()
 	b := formattest.New(format.DefaultInterval)
 	b.Prime()
@@ -160,7 +160,7 @@ func written(t testing.TB, records ...string) string {
 	return path
 }
 
-// sorted returns texts in order, for what has none.
+// sorted sorts strings, for results that have no defined order.
 func sorted(texts []string) []string {
 	slices.Sort(texts)
 	return texts

@@ -85,7 +85,7 @@ func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 	t.Parallel()
 	const d = 300 * time.Millisecond
-	s := newService(t, settings.Settings{Path: written(t, "k x")})
+	s := newService(t, settings.Settings{Path: fileWith(t, "k x")})
 	s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(host.RetryAfter(d, nil)))
 	s.Launch()
 	servicetest.Expect(t, "runs", s.Ran(1), "k 1 x")
@@ -105,7 +105,7 @@ func TestEndMarkEndsTheHost(t *testing.T) {
 	s := newService(t, settings.Settings{})
 	s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(nil))
 	s.Start()
-	w := open(t, settings.Settings{Path: s.path, EndWithEOS: true}, writes("k"))
+	w := open(t, settings.Settings{Path: s.path, EndWithEOS: true}, writerUsage("k"))
 	w.put("k", "1", "2")
 	w.end()
 	servicetest.Expect(t, "runs", s.Ran(2), "k 1 1", "k 1 2")
@@ -114,7 +114,7 @@ func TestEndMarkEndsTheHost(t *testing.T) {
 
 func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 	path := newPath(t)
-	w := open(t, settings.Settings{Path: path}, writes("k"))
+	w := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	w.put("k", "first")
 	old := servicetest.Message("k", "x", "Stream-Sequence", "77", "a", "b")
 	old.Purpose = pluginapi.PurposeRetry // a copy keeps what it has

@@ -108,8 +108,7 @@ func (s *subscription) savePosition(caughtUp bool) {
 	s.resume.update(&s.registration, s.options, s.cursor.Place(), caughtUp)
 }
 
-// Seek moves the subscription. Seeking past the end fails, and ends a live
-// subscription.
+// Seek moves the subscription. A seek past the end fails and ends a live one.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	err := seek(ctx, s.cursor, s.registration.Name, to)
 	if err == nil {

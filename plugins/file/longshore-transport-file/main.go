@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-file is the plugin that reads and writes stream files
-// (.ss).
+// Command longshore-transport-file is the plugin for stream files (.ss).
 package main
 
 import (

@@ -33,8 +33,7 @@ type Marker struct {
 	Checksum uint16
 }
 
-// Beacon is an index entry. Writers insert one at every multiple of the beacon
-// interval.
+// Beacon is the index entry at each multiple of the beacon interval.
 type Beacon struct {
 	Remaining uint32 // bytes of the split record that follow, excluding later beacons
 	Markers   []Marker

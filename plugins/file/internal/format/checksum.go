@@ -13,8 +13,7 @@ const (
 	sliceWidth = 16
 )
 
-// tables[i][b] is the CRC of the byte b followed by i zero bytes, with an initial value
-// of zero.
+// tables[i][b] is the zero-seeded CRC of the byte b followed by i zero bytes.
 var tables = func() *[sliceWidth][256]uint16 {
 	var t [sliceWidth][256]uint16
 	for b := range 256 {

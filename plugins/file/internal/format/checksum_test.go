@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// bitwise is the checksum by its definition.
+// bitwise is the bit-by-bit reference implementation of the checksum.
 func bitwise(crc uint16, p []byte) uint16 {
 	for _, b := range p {
 		for bit := 7; bit >= 0; bit-- {

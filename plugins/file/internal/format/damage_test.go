@@ -12,7 +12,7 @@ import (
 
 // small is a record of 46 bytes: key at 1, payload's length at 31, payload at
 // 35, checksum at 43, closing byte at 45.
-var small = AppendRecord(nil, Head{Key: "orders", Sequence: 7, Time: born}, []byte(`{"id":7}`))
+var small = AppendRecord(nil, Head{Key: "orders", Sequence: 7, Time: vectorTime}, []byte(`{"id":7}`))
 
 func TestTruncated(t *testing.T) {
 	p := Parser{Interval: 1024}
@@ -134,11 +134,11 @@ func TestDamage(t *testing.T) {
 
 // TestDamageAroundBeacons has a record of 1033 bytes from 128 on, cut at 1024.
 func TestDamageAroundBeacons(t *testing.T) {
-	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: born}, []byte(strings.Repeat("A", 1000)))
+	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: vectorTime}, []byte(strings.Repeat("A", 1000)))
 	build := func(b Beacon) []byte {
 		return append(AppendBeacon(append([]byte(nil), record[:896]...), b), record[896:]...)
 	}
-	marked := Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: born}, 0x5d9b}}}
+	marked := Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: vectorTime}, 0x5d9b}}}
 	sound := build(marked)
 	with := func(at int, c byte) []byte {
 		out := append([]byte(nil), sound...)
@@ -242,7 +242,7 @@ func TestBoundary(t *testing.T) {
 }
 
 func TestEndRest(t *testing.T) {
-	mark := AppendEnd(nil, born)
+	mark := AppendEnd(nil, vectorTime)
 	for n := range len(mark) + 1 {
 		if got, want := IsEndRemnant(mark[n:]), n > 0 && n < len(mark); got != want {
 			t.Errorf("without its first %d bytes: got %t, want %t", n, got, want)
@@ -256,7 +256,7 @@ func TestEndRest(t *testing.T) {
 }
 
 func TestBeaconRest(t *testing.T) {
-	b := AppendBeacon(nil, Beacon{Markers: []Marker{{Head: Head{Key: "orders", Sequence: 7}}, {Head: Head{Key: "k", Time: born}}}})
+	b := AppendBeacon(nil, Beacon{Markers: []Marker{{Head: Head{Key: "orders", Sequence: 7}}, {Head: Head{Key: "k", Time: vectorTime}}}})
 	for n := minBeaconLen; n <= len(b); n++ {
 		want := 0 // whole markers of 33 and 28 bytes
 		if n <= beaconHeadLen+33 {

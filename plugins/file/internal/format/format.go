@@ -44,8 +44,7 @@ const (
 	MaxPayload = len("rs1:") + (maxMessage+8*envelope.MaxHeaders+4+2)/3*4
 
 	maxMessage = 64 << 20
-	// fixedLen covers the fields after the key: shard, sequence, time and payload
-	// length.
+	// fixedLen covers the shard, sequence, time and payload length after the key.
 	fixedLen = 8 + 8 + 8 + 4
 	// delimiter ends each header, record and beacon. It also starts each beacon.
 	delimiter = 0x0d

@@ -11,7 +11,7 @@ import (
 )
 
 func FuzzHeader(f *testing.F) {
-	f.Add(Header{Name: "orders.ss", Created: born, Interval: 1 << 20}.Append(nil))
+	f.Add(Header{Name: "orders.ss", Created: vectorTime, Interval: 1 << 20}.Append(nil))
 	f.Add(sample(f, "with-beacons.ss")[:HeaderSize])
 	f.Add([]byte("Ss"))
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -31,7 +31,7 @@ func FuzzHeader(f *testing.F) {
 
 func FuzzBeacon(f *testing.F) {
 	f.Add(AppendBeacon(nil, Beacon{}))
-	f.Add(AppendBeacon(nil, Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: born}, 0x5d9b}}}))
+	f.Add(AppendBeacon(nil, Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: vectorTime}, 0x5d9b}}}))
 	f.Add(sample(f, "with-beacons.ss")[1024:1100])
 	f.Fuzz(func(t *testing.T, in []byte) {
 		b, n, err := ParseBeacon(in)
@@ -92,8 +92,7 @@ func FuzzParser(f *testing.F) {
 	})
 }
 
-// checkRecord writes a record again: without beacons within it has the bytes it
-// was read from.
+// checkRecord checks that a record without beacons encodes back to its input bytes.
 func checkRecord(t *testing.T, rec *Record, from []byte) {
 	if !ValidKey(rec.Key) || Checksum(rec.Payload) != rec.Checksum {
 		t.Fatalf("read as sound: %+v", rec)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestHeaderDamage(t *testing.T) {
-	sound := Header{Name: "orders.ss", Created: born, Interval: 1024}.Append(nil)
+	sound := Header{Name: "orders.ss", Created: vectorTime, Interval: 1024}.Append(nil)
 	with := func(at int, b ...byte) []byte {
 		out := append([]byte(nil), sound...)
 		copy(out[at:], b)
@@ -51,7 +51,7 @@ func TestHeaderNames(t *testing.T) {
 		{"no characters", strings.Repeat("\x80", 200), strings.Repeat("\x80", 108)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			b := Header{Name: test.in, Created: born, Interval: 1024}.Append([]byte("before"))
+			b := Header{Name: test.in, Created: vectorTime, Interval: 1024}.Append([]byte("before"))
 			if len(b) != len("before")+HeaderSize {
 				t.Fatalf("%d bytes", len(b))
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
 
-// read reads all records of b, which begins at off, and where they end.
+// read parses all records of b, which starts at the file offset off.
 func read(p *format.Parser, b []byte, off int64) ([]formattest.AddedRecord, error) {
 	var out []formattest.AddedRecord
 	for at := 0; at < len(b); {
@@ -33,7 +33,7 @@ func read(p *format.Parser, b []byte, off int64) ([]formattest.AddedRecord, erro
 	return out, nil
 }
 
-// written is what read finds in a whole file.
+// written returns the records that read should find in b's file.
 func written(b *formattest.Builder) []formattest.AddedRecord {
 	var out []formattest.AddedRecord
 	for _, r := range b.Records {
@@ -104,8 +104,8 @@ func TestEveryFileReads(t *testing.T) {
 	})
 }
 
-// trimmed is the file without a beacon at its very end: behind it comes nothing
-// that Next could read.
+// trimmed returns the file without a final beacon, because Next expects a record after
+// each beacon.
 func trimmed(b *formattest.Builder) []byte {
 	if len(b.Records) == 0 {
 		return b.Bytes
@@ -143,11 +143,11 @@ func TestOneBadByte(t *testing.T) {
 			if !ok {
 				break
 			}
-			off = goOn(t, p, file, off, got, bad)
+			off = resumeOffset(t, p, file, off, got, bad)
 		}
 		intervals := int64(b.Header.Interval)
 		for _, r := range b.Records {
-			behind := r.At > (int64(at)/intervals+2)*intervals && whole(b, int64(at), r)
+			behind := r.At > (int64(at)/intervals+2)*intervals && clearOfDamage(b, int64(at), r)
 			if (r.End <= int64(at)-intervals || behind) && !ends[r.End] {
 				t.Errorf("byte %d is changed, the record from %d to %d is lost", at, r.At, r.End)
 			}
@@ -155,8 +155,8 @@ func TestOneBadByte(t *testing.T) {
 	})
 }
 
-// goOn is where reading goes on after damage.
-func goOn(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest.AddedRecord, bad *format.DamageError) int64 {
+// resumeOffset returns where parsing continues after damage.
+func resumeOffset(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest.AddedRecord, bad *format.DamageError) int64 {
 	if len(got) > 0 {
 		off = got[len(got)-1].End
 	}
@@ -175,10 +175,9 @@ func goOn(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest
 	return int64(len(file))
 }
 
-// whole reports whether r is not the end of a chain of records that hides the
-// changed byte: a record that begins before the changed byte's next two beacons
-// and goes on behind them.
-func whole(b *formattest.Builder, at int64, r formattest.AddedRecord) bool {
+// clearOfDamage reports whether r is unaffected by a changed byte at offset at: r must
+// follow every record that starts within two beacon intervals after that byte.
+func clearOfDamage(b *formattest.Builder, at int64, r formattest.AddedRecord) bool {
 	for _, o := range b.Records {
 		if o.At <= at+2*int64(b.Header.Interval) && o.End > r.At {
 			return false

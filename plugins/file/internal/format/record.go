@@ -38,14 +38,12 @@ func AppendTail(dst []byte, checksum uint16) []byte {
 	return append(dst, byte(checksum>>8), byte(checksum), delimiter)
 }
 
-// ParseTail decodes the TailLen bytes after a payload. ok is false if the delimiter is
-// wrong.
+// ParseTail decodes a record's TailLen last bytes. ok reports a valid delimiter.
 func ParseTail(b []byte) (checksum uint16, ok bool) {
 	return binary.BigEndian.Uint16(b), b[TailLen-1] == delimiter
 }
 
-// IsDelimiter reports whether b is the byte that ends records and that starts and ends
-// beacons.
+// IsDelimiter reports whether b is the byte that ends records and frames beacons.
 func IsDelimiter(b byte) bool { return b == delimiter }
 
 func appendHead(dst []byte, h Head) []byte {
@@ -56,8 +54,7 @@ func appendHead(dst []byte, h Head) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.Time))
 }
 
-// decodeHead fills r from an encoded head with a key of k bytes. It returns the payload
-// length.
+// decodeHead fills r from a head with a k-byte key and returns the payload length.
 func (r *Record) decodeHead(head []byte, k int) (payload int64) {
 	fixed := head[1+k : 1+k+fixedLen]
 	r.Key = head[1 : 1+k : 1+k]

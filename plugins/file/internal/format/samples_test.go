@@ -24,7 +24,7 @@ func sample(t testing.TB, name string) []byte {
 	return b
 }
 
-// records reads a whole file that is sound.
+// records parses a whole undamaged file.
 func records(t testing.TB, file []byte) (Header, []Record) {
 	t.Helper()
 	h, err := ParseHeader(file)
@@ -45,7 +45,7 @@ func records(t testing.TB, file []byte) (Header, []Record) {
 	return h, out
 }
 
-// text shows a record as the tests want it: key, sequence, headers, payload.
+// text formats a record's key, sequence, headers and payload.
 func text(t *testing.T, r Record) string {
 	t.Helper()
 	headers, payload, err := envelope.Decode(r.Payload)
@@ -109,7 +109,7 @@ func TestSamples(t *testing.T) {
 			}
 			again := h.Append(nil)
 			for i := range recs {
-				again = appendAgain(t, again, file, &recs[i])
+				again = reencode(t, again, file, &recs[i])
 			}
 			if !bytes.Equal(again, file) {
 				t.Error("written again, the file has other bytes")
@@ -118,8 +118,8 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// appendAgain appends a record with the beacons that cut it in file.
-func appendAgain(t *testing.T, dst, file []byte, r *Record) []byte {
+// reencode appends a record, with the beacons that split it in file.
+func reencode(t *testing.T, dst, file []byte, r *Record) []byte {
 	t.Helper()
 	rest := AppendRecord(nil, Head{Key: string(r.Key), Shard: r.Shard, Sequence: r.Sequence, Time: r.Time}, r.Payload)
 	for h, err := ParseHeader(file); len(rest) > 0; {

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// born is the time of the vectors.
-const born = 1_700_000_000_000
+// vectorTime is the timestamp in the test vectors.
+const vectorTime = 1_700_000_000_000
 
 func unhex(t testing.TB, s string) []byte {
 	t.Helper()
@@ -45,29 +45,29 @@ func TestVectors(t *testing.T) {
 		wantBytes int
 	}{
 		{
-			"header", Header{Name: "orders.ss", Created: born, Interval: 1 << 20}.Append(nil),
+			"header", Header{Name: "orders.ss", Created: vectorTime, Interval: 1 << 20}.Append(nil),
 			"537301 09 6f72646572732e7373 0000018bcfe56800 00100000" + strings.Repeat("00", 102) + "0d", 128,
 		},
 		{
-			"prime record", AppendRecord(nil, Head{Key: PrimeKey, Sequence: 1, Time: born}, []byte("1")),
+			"prime record", AppendRecord(nil, Head{Key: PrimeKey, Sequence: 1, Time: vectorTime}, []byte("1")),
 			`13 7275737473747265616d2d696e7465726e616c 0000000000000000 0000000000000001 0000018bcfe56800
 			00000001 31 cd4f 0d`, 52,
 		},
 		{
-			"record", AppendRecord(nil, Head{Key: "orders", Sequence: 1, Time: born + 1}, []byte(`{"id":7}`)),
+			"record", AppendRecord(nil, Head{Key: "orders", Sequence: 1, Time: vectorTime + 1}, []byte(`{"id":7}`)),
 			"06 6f7264657273 0000000000000000 0000000000000001 0000018bcfe56801 00000008 7b226964223a377d 8fbb 0d", 46,
 		},
 		{
-			"copy", AppendRecord(nil, Head{Key: "orders", Sequence: 2, Time: born + 1001}, []byte(copied)),
+			"copy", AppendRecord(nil, Head{Key: "orders", Sequence: 2, Time: vectorTime + 1001}, []byte(copied)),
 			"06 6f7264657273 0000000000000000 0000000000000002 0000018bcfe56be9 00000054" + hex.EncodeToString([]byte(copied)) + "b28a 0d", 122,
 		},
 		{
-			"end of stream", AppendEnd(nil, born+2),
+			"end of stream", AppendEnd(nil, vectorTime+2),
 			`15 5345415f53545245414d45525f494e5445524e414c 0000000000000000 0000000000000000 0000018bcfe56802
 			00000003 454f53 ed7c 0d`, 56,
 		},
 		{
-			"beacon", AppendBeacon(nil, Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: born}, 0x5d9b}}}),
+			"beacon", AppendBeacon(nil, Beacon{Remaining: 137, Markers: []Marker{{Head{Key: "k", Sequence: 1, Time: vectorTime}, 0x5d9b}}}),
 			"0d 00000089 01 01 6b 0000000000000000 0000000000000001 0000018bcfe56800 5d9b 0d", 35,
 		},
 	} {
@@ -94,8 +94,8 @@ func TestSlots(t *testing.T) {
 // beacon.
 func TestCutVector(t *testing.T) {
 	payload := strings.Repeat("A", 1000)
-	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: born}, []byte(payload))
-	file := Header{Name: "b.ss", Created: born, Interval: 1024}.Append(nil)
+	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: vectorTime}, []byte(payload))
+	file := Header{Name: "b.ss", Created: vectorTime, Interval: 1024}.Append(nil)
 	file = append(file, record[:896]...)
 	file = append(file, unhex(t, "0d 00000089 01 01 6b 0000000000000000 0000000000000001 0000018bcfe56800 5d9b 0d")...)
 	file = append(file, record[896:]...)
@@ -108,7 +108,7 @@ func TestCutVector(t *testing.T) {
 	if err != nil || n != len(file)-HeaderSize {
 		t.Fatalf("got %d bytes and error %v, want %d", n, err, len(file)-HeaderSize)
 	}
-	want := Record{Key: []byte("k"), Sequence: 1, Time: born, Payload: []byte(payload), Checksum: 0xe54b}
+	want := Record{Key: []byte("k"), Sequence: 1, Time: vectorTime, Payload: []byte(payload), Checksum: 0xe54b}
 	if diff := cmp.Diff(got, want); diff != "" {
 		t.Errorf("got -, want +:\n%s", diff)
 	}

@@ -15,8 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// linear reads a file from its beginning, record by record: it is sound where
-// nothing is left over.
+// linear parses a file record by record. The file is valid if no bytes remain.
 func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark int64, sound bool) {
 	p := format.Parser{Interval: h.Interval}
 	keys, mark = map[string]index.KeyState{}, -1
@@ -44,7 +43,7 @@ func FuzzFindTail(f *testing.F) {
 		_, file := sample(f, name)
 		f.Add(file[format.HeaderSize:])
 	}
-	b := several(1024, 5, 200, "orders", "other")
+	b := multiKeyFile(1024, 5, 200, "orders", "other")
 	b.End()
 	f.Add(b.Bytes[format.HeaderSize:])
 	f.Add(append(bytes.Clone(b.Bytes[format.HeaderSize:]), make([]byte, 3000)...))

@@ -15,13 +15,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// counting counts the bytes that are read.
-type counting struct {
+// countingReader counts the bytes that are read.
+type countingReader struct {
 	io.ReaderAt
 	n int64
 }
 
-func (c *counting) ReadAt(p []byte, off int64) (int, error) {
+func (c *countingReader) ReadAt(p []byte, off int64) (int, error) {
 	n, err := c.ReaderAt.ReadAt(p, off)
 	c.n += int64(n)
 	return n, err
@@ -29,7 +29,7 @@ func (c *counting) ReadAt(p []byte, off int64) (int, error) {
 
 func findTail(t testing.TB, h format.Header, file []byte) *index.Tail {
 	t.Helper()
-	from := &counting{ReaderAt: bytes.NewReader(file)}
+	from := &countingReader{ReaderAt: bytes.NewReader(file)}
 	tail, err := index.FindTail(from, int64(len(file)), h)
 	if err != nil {
 		t.Fatal(err)
@@ -56,8 +56,8 @@ func sample(t testing.TB, name string) (format.Header, []byte) {
 	return h, b
 }
 
-// several builds a file with n records on each of the keys, in turns.
-func several(interval uint32, n, payload int, keys ...string) *formattest.Builder {
+// multiKeyFile builds a file with n records per key, interleaved.
+func multiKeyFile(interval uint32, n, payload int, keys ...string) *formattest.Builder {
 	b := formattest.New(interval)
 	b.Prime()
 	for range n {
@@ -68,7 +68,7 @@ func several(interval uint32, n, payload int, keys ...string) *formattest.Builde
 	return b
 }
 
-// states is what Keys must be where each record was read.
+// states returns the expected Keys after a scan of every record.
 func states(b *formattest.Builder) map[string]index.KeyState {
 	out := map[string]index.KeyState{}
 	for _, r := range b.Records {
@@ -79,8 +79,8 @@ func states(b *formattest.Builder) map[string]index.KeyState {
 	return out
 }
 
-// withoutChecksums are the states without what differs between a record that
-// was read and one that a beacon names.
+// withoutChecksums clears the checksums, which differ between records and beacon
+// markers.
 func withoutChecksums(in map[string]index.KeyState) map[string]index.KeyState {
 	out := map[string]index.KeyState{}
 	for k, s := range in {

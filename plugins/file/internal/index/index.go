@@ -27,8 +27,7 @@ const (
 	largeRecord = 256 << 10
 )
 
-// file is a buffered view of the first size bytes of a stream file. It ignores data
-// appended later.
+// file is a buffered view of the first size bytes of a stream file.
 type file struct {
 	src       io.ReaderAt
 	size      int64
@@ -115,8 +114,7 @@ func (f *file) readBeacon(beaconOff int64) (b format.Beacon, end int64, ok bool,
 	return b, end, err == nil, err
 }
 
-// isFormatError reports whether err describes bad file contents, as opposed to an I/O
-// failure.
+// isFormatError reports whether err describes bad contents, not an I/O failure.
 func isFormatError(err error) bool {
 	return errors.As(err, new(*format.ShortError)) || errors.As(err, new(*format.BeaconError)) ||
 		errors.As(err, new(*format.DamageError))

@@ -36,14 +36,14 @@ func TestSixteenGiB(t *testing.T) {
 	}
 	t.Logf("the end, torn: %d bytes read", tail.BytesRead)
 
-	from := &counting{ReaderAt: s}
+	from := &countingReader{ReaderAt: s}
 	got, err := index.FindSequence(from, s.Size(), h, "other", 50)
 	if want := (index.SearchResult{Offset: at[99], OK: true, Sequence: 50}); got != want || err != nil || from.n > most {
 		t.Errorf("a sequence: got %+v and error %v, %d bytes read, want %+v", got, err, from.n, want)
 	}
 	t.Logf("a sequence: %d bytes read", from.n)
 
-	from = &counting{ReaderAt: s}
+	from = &countingReader{ReaderAt: s}
 	got, err = index.FindTime(from, s.Size(), h, nil, formattest.CreatedAt+200)
 	if want := (index.SearchResult{Offset: at[201], OK: true, Sequence: 101}); got != want || err != nil || from.n > most {
 		t.Errorf("a time: got %+v and error %v, %d bytes read, want %+v", got, err, from.n, want)

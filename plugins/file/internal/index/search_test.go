@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// bySequence is the answer by looking at every record.
+// bySequence computes the expected result of FindSequence by linear search.
 func bySequence(b *formattest.Builder, key string, seq uint64) index.SearchResult {
 	var last uint64
 	for _, r := range b.Records {
@@ -29,7 +29,7 @@ func bySequence(b *formattest.Builder, key string, seq uint64) index.SearchResul
 	return index.SearchResult{Offset: int64(len(b.Bytes)), Last: last}
 }
 
-// byTime is the answer by looking at every record.
+// byTime computes the expected result of FindTime by linear search.
 func byTime(b *formattest.Builder, key string, ms int64) index.SearchResult {
 	for _, r := range b.Records {
 		if (key == "" || r.Key == key) && r.Time > ms {
@@ -41,7 +41,7 @@ func byTime(b *formattest.Builder, key string, ms int64) index.SearchResult {
 
 func sequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (index.SearchResult, int64) {
 	t.Helper()
-	from := &counting{ReaderAt: bytes.NewReader(b.Bytes)}
+	from := &countingReader{ReaderAt: bytes.NewReader(b.Bytes)}
 	got, err := index.FindSequence(from, int64(len(b.Bytes)), b.Header, key, seq)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func moment(t testing.TB, b *formattest.Builder, key string, ms int64) (index.Se
 	if key == "" {
 		match = nil
 	}
-	from := &counting{ReaderAt: bytes.NewReader(b.Bytes)}
+	from := &countingReader{ReaderAt: bytes.NewReader(b.Bytes)}
 	got, err := index.FindTime(from, int64(len(b.Bytes)), b.Header, match, ms)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestSearch(t *testing.T) {
 	for i := range many {
 		many[i] = fmt.Sprintf("key-%02d", i)
 	}
-	few := several(1024, 40, 100, "orders", "other")
+	few := multiKeyFile(1024, 40, 100, "orders", "other")
 	few.Add("rare", "once")
 	for range 40 {
 		few.Add("orders", "x")
@@ -83,7 +83,7 @@ func TestSearch(t *testing.T) {
 		keys []string
 	}{
 		{"one marker a beacon", few, []string{"orders", "other", "rare", format.PrimeKey, "absent"}},
-		{"more keys than markers", several(4096, 30, 100, many...), []string{"key-00", "key-13", "key-19"}},
+		{"more keys than markers", multiKeyFile(4096, 30, 100, many...), []string{"key-00", "key-13", "key-19"}},
 		{"records over many beacons", large, []string{"large", "absent"}},
 		{"no record", formattest.New(1024), []string{"orders"}},
 	} {
@@ -111,7 +111,7 @@ func TestSearch(t *testing.T) {
 // TestSearchAfterReopen has beacons that do not name a key which earlier ones
 // did.
 func TestSearchAfterReopen(t *testing.T) {
-	b := several(1024, 50, 100, "orders")
+	b := multiKeyFile(1024, 50, 100, "orders")
 	b.Reopen()
 	for range 50 {
 		b.Add("other", "a record of another key, in a later run of the writer")
@@ -126,7 +126,7 @@ func TestSearchAfterReopen(t *testing.T) {
 }
 
 func TestSearchReadsLittle(t *testing.T) {
-	b := several(64<<10, 20_000, 200, "orders", "other")
+	b := multiKeyFile(64<<10, 20_000, 200, "orders", "other")
 	size := int64(len(b.Bytes))
 	for _, seq := range []uint64{1, 777, 19_999, 20_001} {
 		got, read := sequence(t, b, "orders", seq)
@@ -145,7 +145,7 @@ func TestSearchReadsLittle(t *testing.T) {
 // TestSearchBehindDamage has a damaged beacon, and a damaged record in front of
 // what is searched for.
 func TestSearchBehindDamage(t *testing.T) {
-	b := several(1024, 60, 100, "orders")
+	b := multiKeyFile(1024, 60, 100, "orders")
 	want := bySequence(b, "orders", 55)
 	for _, at := range []int64{b.Records[2].At + 3, 2048, 4096 + 5, b.Records[40].End - 1} {
 		file := bytes.Clone(b.Bytes)

@@ -104,8 +104,7 @@ func (t *Tail) updateKey(key string, s KeyState) {
 	}
 }
 
-// updateKeys records a beacon's markers and reports whether they include the priming
-// record.
+// updateKeys records markers and reports whether they list the priming record.
 func (t *Tail) updateKeys(markers []format.Marker) (primed bool) {
 	for _, m := range markers {
 		t.updateKey(m.Key, KeyState{Sequence: m.Sequence, Time: m.Time, Checksum: m.Checksum})

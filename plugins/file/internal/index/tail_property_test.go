@@ -13,8 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// drawFile is a file of any shape: keys of all lengths, end marks, a writer that
-// is opened again.
+// drawFile generates a file with keys of any length, end marks and writer restarts.
 func drawFile(t *rapid.T) *formattest.Builder {
 	b := formattest.New(uint32(rapid.IntRange(1, 4).Draw(t, "interval")) * 1024)
 	if rapid.Bool().Draw(t, "primed") {

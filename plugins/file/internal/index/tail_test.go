@@ -58,7 +58,7 @@ func TestTailOfSmallFiles(t *testing.T) {
 	if tail := findTail(t, empty.Header, empty.Bytes); tail.End != 128 || !tail.Complete || len(tail.Keys) != 0 {
 		t.Errorf("a header alone: got %+v", *tail)
 	}
-	b := several(1024, 1, 5, "orders")
+	b := multiKeyFile(1024, 1, 5, "orders")
 	tail := findTail(t, b.Header, b.Bytes)
 	if diff := cmp.Diff(tail.Keys, states(b)); diff != "" || tail.End != int64(len(b.Bytes)) {
 		t.Errorf("end %d, got -, want +:\n%s", tail.End, diff)
@@ -69,7 +69,7 @@ func TestTailOfSmallFiles(t *testing.T) {
 // payloads that put record ends around the places of beacons.
 func TestTornAnywhere(t *testing.T) {
 	for payload := 440; payload < 452; payload++ {
-		b := several(1024, 3, payload, "orders", "other")
+		b := multiKeyFile(1024, 3, payload, "orders", "other")
 		ends := map[int64]bool{format.HeaderSize: true}
 		for _, r := range b.Records {
 			ends[r.End] = true
@@ -101,7 +101,7 @@ func TestTornAnywhere(t *testing.T) {
 }
 
 func TestTornTails(t *testing.T) {
-	b := several(1024, 4, 100, "orders")
+	b := multiKeyFile(1024, 4, 100, "orders")
 	sound := len(b.Bytes)
 	last := b.Records[len(b.Records)-1]
 	record := b.Bytes[last.At:last.End]
@@ -155,9 +155,9 @@ func TestTornTails(t *testing.T) {
 // TestTornLargeRecord has a torn record whose payload holds whole records: a
 // beacon that says how long it is proves that they are its payload.
 func TestTornLargeRecord(t *testing.T) {
-	b := several(1024, 1, 10, "orders")
+	b := multiKeyFile(1024, 1, 10, "orders")
 	end := len(b.Bytes)
-	inner := several(1024, 200, 10, "inner")
+	inner := multiKeyFile(1024, 200, 10, "inner")
 	b.Put(format.Head{Key: "orders", Sequence: 2}, inner.Bytes)
 	for _, test := range []struct {
 		n    int
@@ -174,7 +174,7 @@ func TestTornLargeRecord(t *testing.T) {
 }
 
 func TestDamageWithinTheLastInterval(t *testing.T) {
-	b := several(1024, 30, 100, "orders")
+	b := multiKeyFile(1024, 30, 100, "orders")
 	lastPlace := len(b.Bytes) / 1024 * 1024
 	var inner formattest.AddedRecord // whole, behind the last beacon, not the last
 	for _, r := range b.Records[:len(b.Records)-1] {
@@ -259,7 +259,7 @@ func TestComplete(t *testing.T) {
 		{"few keys, opened again", many[:5], true, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			b := several(4096, 20, 200, test.keys...)
+			b := multiKeyFile(4096, 20, 200, test.keys...)
 			if test.reopened {
 				b.Reopen()
 				for i := range 100 {
@@ -290,7 +290,7 @@ func TestComplete(t *testing.T) {
 }
 
 func TestReadAllFromABoundary(t *testing.T) {
-	b := several(1024, 10, 100, "orders", "other")
+	b := multiKeyFile(1024, 10, 100, "orders", "other")
 	from := b.Records[12].At
 	var got []int64
 	tail, err := index.ScanHeads(bytes.NewReader(b.Bytes), int64(len(b.Bytes)), b.Header, from,
@@ -305,7 +305,7 @@ func TestReadAllFromABoundary(t *testing.T) {
 }
 
 func TestFileThatShrank(t *testing.T) {
-	b := several(1024, 10, 100, "orders")
+	b := multiKeyFile(1024, 10, 100, "orders")
 	_, err := index.FindTail(bytes.NewReader(b.Bytes[:500]), int64(len(b.Bytes)), b.Header)
 	if !errors.Is(err, io.ErrUnexpectedEOF) || !strings.Contains(err.Error(), "at offset") {
 		t.Errorf("got error %v", err)

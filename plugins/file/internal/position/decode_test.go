@@ -14,7 +14,7 @@ import (
 
 // A position as it stands on disk.
 func TestFormat(t *testing.T) {
-	d := &memory{}
+	d := &fakeDisk{}
 	tr := mustOpen(t, d)
 	s := stream(4)
 	if err := tr.Reset(s[0].Place); err != nil {
@@ -67,7 +67,7 @@ func TestRuns(t *testing.T) {
 // FuzzDecode reads any slot, with checksums that fit. What is understood says
 // the same when it is written anew.
 func FuzzDecode(f *testing.F) {
-	d := &memory{}
+	d := &fakeDisk{}
 	tr := mustOpen(f, d)
 	s := stream(300)
 	if err := tr.Reset(s[0].Place); err != nil {
@@ -86,7 +86,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("lsps"), false)
 	f.Fuzz(func(t *testing.T, b []byte, mend bool) {
 		if mend {
-			b = mended(b)
+			b = withValidChecksums(b)
 		}
 		got, err := decodeSlot(b)
 		if err != nil || got == nil {
@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		if got.end > len(b) || len(got.state.unsettled) > MaxUnsettled {
 			t.Fatalf("end %d of %d, %d unsettled", got.end, len(b), len(got.state.unsettled))
 		}
-		disk := &memory{bytes: append(make([]byte, slotsOffset), b...)}
+		disk := &fakeDisk{bytes: append(make([]byte, slotsOffset), b...)}
 		tr, err := open(disk, "fuzz.pos")
 		if err != nil {
 			t.Fatal(err)
@@ -117,8 +117,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// mended gives a slot and its changes checksums that fit.
-func mended(b []byte) []byte {
+// withValidChecksums recomputes the checksums of a slot and its changes.
+func withValidChecksums(b []byte) []byte {
 	b = bytes.Clone(b)
 	if len(b) < slotHeadLen {
 		return b

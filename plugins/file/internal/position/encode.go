@@ -110,8 +110,7 @@ func appendRuns(b []byte, ids []uint32) []byte {
 	return b
 }
 
-// appendState encodes a snapshot up to its entry count, n. The caller appends the
-// entries.
+// appendState encodes a snapshot, except for its n entries.
 func appendState(b []byte, s *state, n int) []byte {
 	b = appendDelta(b, Place{}, s.next)
 	if s.hasLast {

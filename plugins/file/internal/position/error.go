@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// LockedError says that somebody else reads with the group.
+// LockedError reports that another reader holds the group's position.
 type LockedError struct {
-	Path        string // of the position
+	Path        string // position file
 	Group, Name string
-	Holder      string // "pid owner" of the other one, "" = unknown
+	Holder      string // "pid owner" of the other reader, or "" if unknown
 }
 
 func (e *LockedError) Error() string {
@@ -23,11 +23,11 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("the group's position %s is held by %s, process %s", e.Path, owner, pid)
 }
 
-// CorruptError says that a file is not the position that it should be.
+// CorruptError reports a position file that is damaged or has the wrong owner.
 type CorruptError struct {
 	Path   string
 	Reason string
-	Fix    string // what to do about it
+	Fix    string // advice for the user
 }
 
 func (e *CorruptError) Error() string {
@@ -38,7 +38,7 @@ func corruptError(path, reason string) *CorruptError {
 	return &CorruptError{Path: path, Reason: reason, Fix: "remove it to reset the group"}
 }
 
-// NameError says that a group or subscription cannot have a position.
+// NameError reports an invalid group or subscription name.
 type NameError struct {
 	Field, Value string // "group" or "name"
 	Reason       string
@@ -48,10 +48,10 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("%s %q %s", e.Field, e.Value, e.Reason)
 }
 
-// ioError says what could not be done with a position, and names it once.
-func ioError(doing, path string, err error) error {
-	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // what is around it says more
+// ioError wraps a failed file operation without repeating the path.
+func ioError(op, path string, err error) error {
+	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // unwrapping further would drop context
 		err = e.Err
 	}
-	return fmt.Errorf("%s position %s: %w", doing, path, err)
+	return fmt.Errorf("%s position %s: %w", op, path, err)
 }

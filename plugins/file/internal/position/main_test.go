@@ -15,8 +15,8 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 var errFull = errors.New("no space left on device")
 
-// memory is a disk in memory that can break.
-type memory struct {
+// fakeDisk is an in-memory disk whose writes can fail.
+type fakeDisk struct {
 	bytes  []byte
 	last   write
 	writes int
@@ -26,13 +26,13 @@ type memory struct {
 	closed bool
 }
 
-// write is what a write did.
+// write records the bytes before and after one write.
 type write struct {
 	at       int
 	old, now []byte
 }
 
-func (m *memory) ReadAt(p []byte, at int64) (int, error) {
+func (m *fakeDisk) ReadAt(p []byte, at int64) (int, error) {
 	if at >= int64(len(m.bytes)) {
 		return 0, io.EOF
 	}
@@ -43,7 +43,7 @@ func (m *memory) ReadAt(p []byte, at int64) (int, error) {
 	return n, nil
 }
 
-func (m *memory) WriteAt(p []byte, at int64) (int, error) {
+func (m *fakeDisk) WriteAt(p []byte, at int64) (int, error) {
 	m.writes++
 	var err error
 	if m.failed = m.fail > 0; m.failed {
@@ -58,20 +58,20 @@ func (m *memory) WriteAt(p []byte, at int64) (int, error) {
 	return copy(region, p), err
 }
 
-func (m *memory) Truncate(n int64) error {
+func (m *fakeDisk) Truncate(n int64) error {
 	m.bytes = m.bytes[:min(int(n), len(m.bytes))]
 	return nil
 }
 
-func (m *memory) Close() error { m.closed = true; return nil }
+func (m *fakeDisk) Close() error { m.closed = true; return nil }
 
-// again returns the disk as another process finds it.
-func (m *memory) again() *memory { return &memory{bytes: slices.Clone(m.bytes)} }
+// clone returns the disk as another process would find it.
+func (m *fakeDisk) clone() *fakeDisk { return &fakeDisk{bytes: slices.Clone(m.bytes)} }
 
-// torn returns the disk as it is when only the first n bytes of the last write,
-// or all but the first n, have reached it.
-func (m *memory) torn(n int, first bool) *memory {
-	d := m.again()
+// torn returns a copy of the disk with only part of the last write: its first n bytes,
+// or all the others.
+func (m *fakeDisk) torn(n int, first bool) *fakeDisk {
+	d := m.clone()
 	n = min(n, len(m.last.now))
 	if first {
 		copy(d.bytes[m.last.at+n:], m.last.old[n:])
@@ -93,7 +93,7 @@ func mustOpen(t interface {
 	return tr
 }
 
-// stream is made of records that begin at these places.
+// stream returns n record references that span several segments.
 func stream(n int) []RecordRef {
 	s := make([]RecordRef, n)
 	p := Place{Created: 1_790_000_000_000, Offset: 128}
@@ -107,8 +107,7 @@ func stream(n int) []RecordRef {
 	return s
 }
 
-// pending is what a reopened tracker hands out again, with the attempt that each
-// record had.
+// pending returns the tracker's unsettled records with their attempts.
 func pending(t *Tracker) []savedEntry {
 	var all []savedEntry
 	for e := t.list.first; e != nil; e = e.next {

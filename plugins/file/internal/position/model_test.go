@@ -11,33 +11,32 @@ import (
 	"pgregory.net/rapid"
 )
 
-// truth is what a position should say: how often each unsettled record was
-// handed out and not taken back, and from where on none was.
-type truth struct {
+// wantState is the expected position: the delivery count of each unsettled record, and
+// the first undelivered record.
+type wantState struct {
 	counts map[int]uint32
 	next   int
 }
 
-func (t truth) clone() truth { return truth{counts: maps.Clone(t.counts), next: t.next} }
+func (t wantState) clone() wantState { return wantState{counts: maps.Clone(t.counts), next: t.next} }
 
-// model compares a tracker with the plain truth, through crashes and writes that
-// fail.
+// model compares a tracker with a wantState across crashes and failed writes.
 type model struct {
 	records []RecordRef
-	disk    *memory
+	disk    *fakeDisk
 	tracker *Tracker
-	now     truth  // in memory
-	kept    truth  // on disk
-	prior   truth  // on disk before the last write
-	half    *truth // of a write that failed: the disk is between kept and this
-	whole   bool   // the write before the last one did not fail
-	seen    int    // writes
+	now     wantState  // in memory
+	kept    wantState  // on disk
+	prior   wantState  // on disk before the last write
+	half    *wantState // of a write that failed: the disk is between kept and this
+	whole   bool       // the write before the last one did not fail
+	seen    int        // writes
 	index   map[Place]int
 	out     map[int]*Entry // with the host
 	queued  []int          // to be handed out again, in order
 }
 
-// wrote takes note of a call that may have written the truth.
+// wrote updates the model after a call that might have saved the position.
 func (m *model) wrote(err error) {
 	if m.disk.writes == m.seen {
 		return
@@ -141,7 +140,7 @@ func (m *model) release(t *rapid.T) {
 func (m *model) seek(t *rapid.T) {
 	to := rapid.IntRange(0, m.now.next).Draw(t, "to")
 	old := slices.Collect(maps.Values(m.out))
-	m.now, m.out, m.queued = truth{counts: map[int]uint32{}, next: to}, map[int]*Entry{}, nil
+	m.now, m.out, m.queued = wantState{counts: map[int]uint32{}, next: to}, map[int]*Entry{}, nil
 	m.wrote(m.tracker.Reset(m.records[to].Place))
 	vs := acks(old...)
 	m.wrote(m.tracker.Settle(vs))
@@ -150,10 +149,10 @@ func (m *model) seek(t *rapid.T) {
 	}
 }
 
-// read opens what is on a disk.
-func (m *model) read(t *rapid.T, d *memory) (*Tracker, truth) {
+// read loads the position stored on a disk.
+func (m *model) read(t *rapid.T, d *fakeDisk) (*Tracker, wantState) {
 	tr := mustOpen(t, d)
-	got := truth{counts: map[int]uint32{}, next: m.index[tr.Next()]}
+	got := wantState{counts: map[int]uint32{}, next: m.index[tr.Next()]}
 	last := -1
 	for _, u := range pending(tr) {
 		i := m.index[u.place]
@@ -165,18 +164,18 @@ func (m *model) read(t *rapid.T, d *memory) (*Tracker, truth) {
 	return tr, got
 }
 
-// crash leaves the tracker where it is.
+// crash abandons the tracker without closing it.
 func (m *model) crash(t *rapid.T) { m.reopen(t) }
 
-// reopen opens the disk again and compares it with the truth.
+// reopen opens the disk again and compares it with the expected state.
 func (m *model) reopen(t *rapid.T) {
-	d := &memory{bytes: m.disk.bytes} // the old tracker is discarded, and a copy is slow under -race
+	d := &fakeDisk{bytes: m.disk.bytes} // the old tracker is discarded, and a copy is slow under -race
 	tr, got := m.read(t, d)
 	if m.half != nil {
-		m.between(t, m.kept, *m.half, m.now, got)
+		m.checkTornState(t, m.kept, *m.half, m.now, got)
 		m.kept = got
 	} else if got.next != m.kept.next || !maps.Equal(got.counts, m.kept.counts) {
-		t.Fatalf("position (-want +got):\n%s", cmp.Diff(m.kept, got, cmp.AllowUnexported(truth{})))
+		t.Fatalf("position (-want +got):\n%s", cmp.Diff(m.kept, got, cmp.AllowUnexported(wantState{})))
 	}
 	*m = model{
 		records: m.records, index: m.index, disk: d, tracker: tr, now: m.kept.clone(), kept: m.kept, prior: m.kept.clone(),
@@ -184,8 +183,8 @@ func (m *model) reopen(t *rapid.T) {
 	}
 }
 
-// finish ends in order and takes back what is out, but for some. The last write
-// may fail or be torn.
+// finish shuts down cleanly and refunds the attempts of some in-flight deliveries. The
+// last write can fail or be torn.
 func (m *model) finish(t *rapid.T) {
 	var kept []*Entry
 	for i, e := range m.out {
@@ -206,7 +205,7 @@ func (m *model) finish(t *rapid.T) {
 	m.reopen(t)
 }
 
-// close ends in order.
+// close shuts down cleanly.
 func (m *model) close(t *rapid.T) {
 	m.disk.fail = 0
 	if err := m.tracker.Close(); err != nil || !m.disk.closed {
@@ -222,13 +221,13 @@ func (m *model) tear(t *rapid.T) {
 		return
 	}
 	_, got := m.read(t, m.disk.torn(rapid.IntRange(0, 300).Draw(t, "bytes"), rapid.Bool().Draw(t, "first")))
-	m.between(t, m.prior, m.kept, m.kept, got)
+	m.checkTornState(t, m.prior, m.kept, m.kept, got)
 }
 
-// between checks what writes left that were cut off: the first of them said first,
-// the last one last. No record is left out that they did not settle, and none comes
-// that was settled before.
-func (m *model) between(t *rapid.T, prior, first, last, got truth) {
+// checkTornState checks the state left by interrupted writes, which ranged from the
+// state first to the state last. It must keep every record that they did not settle,
+// and none that was settled earlier.
+func (m *model) checkTornState(t *rapid.T, prior, first, last, got wantState) {
 	if got.next != prior.next && got.next != first.next && got.next != last.next {
 		t.Fatalf("next is %d, want %d, %d or %d", got.next, prior.next, first.next, last.next)
 	}
@@ -256,10 +255,10 @@ func TestModel(t *testing.T) {
 		index[r.Place] = i
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		d := &memory{}
+		d := &fakeDisk{}
 		m := &model{
 			records: records, index: index, disk: d, tracker: mustOpen(t, d),
-			now: truth{counts: map[int]uint32{}}, out: map[int]*Entry{},
+			now: wantState{counts: map[int]uint32{}}, out: map[int]*Entry{},
 		}
 		m.wrote(m.tracker.Reset(records[0].Place))
 		t.Repeat(map[string]func(*rapid.T){

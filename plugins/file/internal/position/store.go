@@ -81,8 +81,7 @@ func lock(f *os.File) error {
 	}
 }
 
-// initHead writes the head of a new file, or checks that an existing head matches group
-// and name.
+// initHead writes the head of a new file, or verifies an existing head.
 func initHead(f *os.File, path, group, name string) error {
 	head := make([]byte, slotsOffset+1)
 	n, err := f.ReadAt(head, 0)
@@ -140,8 +139,7 @@ func (s *store) load() (*state, error) {
 	return &best.state, nil
 }
 
-// readSlot reads slot i up to its capacity, which follows from the snapshot length in
-// its head.
+// readSlot reads slot i. The snapshot length determines how much to read.
 func (s *store) readSlot(i int) ([]byte, error) {
 	at := int64(slotsOffset + i*slotSize)
 	b := make([]byte, slotHeadLen)
@@ -184,8 +182,7 @@ func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 	sum = sealSlot(b, s.counter+1)
 	if err := s.write(b, to, 0); err != nil {
 		if s.counter == 0 {
-			// Remove a partial first snapshot, so that the group loads as new, not as
-			// corrupt.
+			// Remove a partial first snapshot, or the group would load as corrupt.
 			err = errors.Join(err, s.disk.Truncate(slotsOffset))
 		}
 		return 0, err

@@ -123,7 +123,7 @@ func TestTakeBack(t *testing.T) {
 
 // Where taking back cannot be written, all count, and what can be written is.
 func TestTakeBackOnAFullDisk(t *testing.T) {
-	s, d := stream(10), &memory{}
+	s, d := stream(10), &fakeDisk{}
 	tr := mustOpen(t, d)
 	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 	if err := tr.Close(); !errors.Is(err, errFull) || !d.closed {
 		t.Errorf("close: %v, closed %v", err, d.closed)
 	}
-	tr = mustOpen(t, d.again())
+	tr = mustOpen(t, d.clone())
 	if d := cmp.Diff([]uint32{2, 2, 2}, attempts(tr)); d != "" || tr.Next() != s[3].Place {
 		t.Errorf("next %v, attempts (-want +got):\n%s", tr.Next(), d)
 	}
@@ -241,7 +241,7 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 	closed(t, tr)
 }
 
-// withChange adds a change to the position that b is.
+// withChange appends a change to the encoded position b.
 func withChange(b []byte, body ...byte) []byte {
 	s, err := decodeSlot(b[slotsOffset:])
 	if err != nil {
@@ -255,13 +255,13 @@ func withChange(b []byte, body ...byte) []byte {
 // The disk being full loses nothing: what could not be written is written later,
 // or comes again.
 func TestWritesThatFail(t *testing.T) {
-	s, d := stream(10), &memory{}
+	s, d := stream(10), &fakeDisk{}
 	tr := mustOpen(t, d)
 	d.fail, d.short = 1, 30
 	if err := tr.Reset(s[0].Place); !errors.Is(err, errFull) {
 		t.Fatalf("begin: %v", err)
 	}
-	if again := mustOpen(t, d.again()); !again.IsNew() {
+	if again := mustOpen(t, d.clone()); !again.IsNew() {
 		t.Error("half a state makes a position")
 	}
 	es := tr.Deliver(nil, s[:4], s[4].Place)
@@ -273,14 +273,14 @@ func TestWritesThatFail(t *testing.T) {
 	if err := tr.Settle(vs); !errors.Is(err, errFull) || vs[0].Outcome != Done || vs[1].Outcome != Done {
 		t.Fatalf("settle: %v, %+v", err, vs)
 	}
-	if n := mustOpen(t, d.again()).Unsettled(); n != 4 {
+	if n := mustOpen(t, d.clone()).Unsettled(); n != 4 {
 		t.Errorf("%d unsettled on disk, want 4", n)
 	}
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
 	want := []savedEntry{{s[1].Place, 1}, {s[2].Place, 1}, {s[3].Place, 1}}
-	if diff := cmp.Diff(want, pending(mustOpen(t, d.again())), cmp.AllowUnexported(savedEntry{})); diff != "" {
+	if diff := cmp.Diff(want, pending(mustOpen(t, d.clone())), cmp.AllowUnexported(savedEntry{})); diff != "" {
 		t.Errorf("unsettled (-want +got):\n%s", diff)
 	}
 }

@@ -145,8 +145,7 @@ func (s *source) chunkAt(off int64) *chunk {
 	return nil
 }
 
-// nextChunkOffset returns the start of the first cached chunk at or after off, or 0 if
-// there is none.
+// nextChunkOffset returns the start of the next cached chunk from off, or 0.
 func (s *source) nextChunkOffset(off int64) int64 {
 	i, _ := slices.BinarySearchFunc(s.chunks, off, compareChunk)
 	if i < len(s.chunks) {

@@ -61,8 +61,7 @@ type chunk struct {
 	}
 }
 
-// maxLinearKeys is the number of keys up to which a chunk uses linear search instead of
-// a map.
+// maxLinearKeys is the number of keys above which a chunk indexes them in a map.
 const maxLinearKeys = 8
 
 // chunkOverhead is the fixed cache cost of a chunk. It is high to limit the number of
@@ -89,8 +88,7 @@ func (c *chunk) keyIndex(key string) (uint32, bool) {
 	return uint32(k), k >= 0
 }
 
-// search returns the index of the first entry that starts at or after the relative
-// offset at.
+// search returns the index of the first entry at or after the relative offset at.
 func (c *chunk) search(at uint32) int {
 	i, _ := slices.BinarySearchFunc(c.entries, at, func(e entry, at uint32) int { return cmp.Compare(e.at, at) })
 	return i

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// without returns the numbers from 1 to n but those from lost to upTo.
+// without returns the numbers from 1 to n, except those from lost to upTo.
 func without(n, lost, upTo uint64) []uint64 {
 	return slices.DeleteFunc(numbers(1, n), func(i uint64) bool { return lost <= i && i <= upTo })
 }
@@ -38,7 +38,7 @@ func TestDamagedPayload(t *testing.T) {
 			}
 		}
 		other := replayed(t, cursor(t, r, "others", Start{}, true))
-		healthy(t, other)
+		checkNoProblems(t, other)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestDamageAtTheTail(t *testing.T) {
 	if p := g.problems[0]; p.Kind != Damage || p.Offset != int64(at) {
 		t.Errorf("problem %v", p)
 	}
-	none(t, c)
+	expectNothing(t, c)
 	rest := len(s.b)
 	for s.starts[len(s.starts)-1] < 4096 {
 		s.fill("orders", 1, 100)
@@ -119,7 +119,7 @@ func TestDamageAtTheTail(t *testing.T) {
 	s.fill("orders", 5, 100)
 	appendTo(t, path, s.b[rest:])
 	g = count(t, c, 6)
-	healthy(t, g)
+	checkNoProblems(t, g)
 	check(t, g, 100, numbers(first, first+5))
 }
 
@@ -136,8 +136,8 @@ func TestTornTail(t *testing.T) {
 		}
 		r := open(t, path, Options{})
 		live := cursor(t, r, "orders", Start{}, false)
-		healthy(t, count(t, live, 19))
-		none(t, live)
+		checkNoProblems(t, count(t, live, 19))
+		expectNothing(t, live)
 		g := replayed(t, cursor(t, r, "orders", Start{}, true))
 		check(t, g, 300, numbers(1, 19))
 		if len(g.problems) != 1 || g.problems[0].Kind != TornTail || g.problems[0].Skipped != int64(cut)-g.problems[0].Offset {
@@ -152,7 +152,7 @@ func TestTornTail(t *testing.T) {
 		n.fill("orders", 5, 300)
 		appendTo(t, path, n.b[s.starts[19]:])
 		g = count(t, live, 5)
-		healthy(t, g)
+		checkNoProblems(t, g)
 		check(t, g, 300, numbers(20, 24))
 	}
 }
@@ -183,7 +183,7 @@ func TestBeaconAtTheEnd(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{})
 	g := replayed(t, cursor(t, r, "orders", Start{}, true))
-	healthy(t, g)
+	checkNoProblems(t, g)
 	if len(g.records) != 4 {
 		t.Errorf("%d records, want 4", len(g.records))
 	}
@@ -192,7 +192,7 @@ func TestBeaconAtTheEnd(t *testing.T) {
 	s.fill("orders", 1, 100)
 	appendTo(t, path, s.b[from:])
 	g = count(t, live, 1)
-	healthy(t, g)
+	checkNoProblems(t, g)
 	check(t, g, 100, numbers(5, 5))
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// linear reads what stands in a file as the rules say, all at once.
+// linear is a simple reference reader that parses a whole file at once.
 func linear(b []byte, interval uint32) (out []Record) {
 	p := format.Parser{Interval: interval}
 	size := int64(len(b))

@@ -58,7 +58,7 @@ func TestStartsInSixteenGiB(t *testing.T) {
 	}
 }
 
-// bytesRead is how much this process has read, from files too.
+// bytesRead returns the total bytes that this process has read.
 func bytesRead(t *testing.T) int64 {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/io")

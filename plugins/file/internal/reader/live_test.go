@@ -24,8 +24,8 @@ func appendTo(t testing.TB, path string, b []byte) {
 	}
 }
 
-// waiting returns when somebody waits for the reader's next wake.
-func waiting(t testing.TB, r *Reader) {
+// awaitWaiter blocks until a cursor waits on the reader's watcher.
+func awaitWaiter(t testing.TB, r *Reader) {
 	t.Helper()
 	waittest.Until(t, "a cursor waits", func() bool {
 		r.watcher.mu.Lock()
@@ -34,8 +34,8 @@ func waiting(t testing.TB, r *Reader) {
 	})
 }
 
-// ways are how a reader hears of changes.
-var ways = []struct {
+// watchModes are the ways in which a reader can detect changes.
+var watchModes = []struct {
 	name string
 	o    Options
 }{
@@ -44,7 +44,7 @@ var ways = []struct {
 }
 
 func TestLive(t *testing.T) {
-	for _, way := range ways {
+	for _, way := range watchModes {
 		t.Run(way.name, func(t *testing.T) {
 			s := newStream(1024, created)
 			s.fill("orders", 10, 100)
@@ -58,16 +58,16 @@ func TestLive(t *testing.T) {
 				done := make(chan struct{})
 				go func() {
 					defer close(done)
-					waiting(t, r)
+					awaitWaiter(t, r)
 					appendTo(t, path, s.add("orders", payload("orders", 11+i, 100)))
 				}()
 				g := count(t, tail, 1)
 				<-done
-				healthy(t, g)
+				checkNoProblems(t, g)
 				check(t, g, 100, numbers(11+i, 11+i))
 			}
 			g := count(t, all, 20)
-			healthy(t, g)
+			checkNoProblems(t, g)
 			check(t, g, 100, numbers(11, 30))
 		})
 	}
@@ -76,7 +76,7 @@ func TestLive(t *testing.T) {
 // TestRecordInTheMaking is a record of 300 KiB that comes in seven pieces, one
 // of which ends at a beacon's place and one within a beacon.
 func TestRecordInTheMaking(t *testing.T) {
-	for _, way := range ways {
+	for _, way := range watchModes {
 		for _, replaced := range []bool{false, true} {
 			t.Run(way.name, func(t *testing.T) {
 				s := newStream(64<<10, created)
@@ -93,7 +93,7 @@ func TestRecordInTheMaking(t *testing.T) {
 					defer close(done)
 					at := from
 					for _, cut := range cuts {
-						waiting(t, r)
+						awaitWaiter(t, r)
 						appendTo(t, path, s.b[at:cut])
 						at = cut
 						if replaced && cut == 200_000 {
@@ -111,7 +111,7 @@ func TestRecordInTheMaking(t *testing.T) {
 				}()
 				g := count(t, cur, 1)
 				<-done
-				healthy(t, g)
+				checkNoProblems(t, g)
 				if replaced {
 					check(t, g, 290<<10, numbers(4, 4))
 				} else {
@@ -136,8 +136,8 @@ func TestEndMark(t *testing.T) {
 	replay := cursor(t, r, "orders", Start{}, true)
 	g := until(t, live, func(g *got) bool { return g.ended })
 	check(t, g, 100, numbers(1, 5))
-	none(t, live)
-	none(t, tail)
+	expectNothing(t, live)
+	expectNothing(t, tail)
 	if g := replayed(t, replay); g.ended || len(g.records) != 5 {
 		t.Errorf("replay: %d records, ended %v", len(g.records), g.ended)
 	}
@@ -160,15 +160,15 @@ func TestEndMark(t *testing.T) {
 		r.Notify()
 		for _, c := range []*Cursor{live, tail} {
 			g := count(t, c, 1)
-			healthy(t, g)
-			none(t, c)
+			checkNoProblems(t, g)
+			expectNothing(t, c)
 		}
 		if _, err := f.WriteAt(s.add("orders", payload("orders", 7, 100)), at+int64(len(rec))); err != nil {
 			t.Fatal(err)
 		}
 		for _, c := range []*Cursor{live, tail} {
 			g := count(t, c, 1)
-			healthy(t, g)
+			checkNoProblems(t, g)
 			check(t, g, 100, numbers(7, 7))
 		}
 	})
@@ -177,7 +177,7 @@ func TestEndMark(t *testing.T) {
 		appendTo(t, path, b)
 		for _, c := range []*Cursor{live, tail, cursor(t, r, "orders", Start{}, true)} {
 			g := until(t, c, func(g *got) bool { return len(g.records) > 0 && g.records[len(g.records)-1].Sequence == 8 })
-			healthy(t, g)
+			checkNoProblems(t, g)
 			if g.ended {
 				t.Error("ended by a mark that records follow")
 			}
@@ -198,11 +198,11 @@ func TestLargeRecordIsNotReadAgain(t *testing.T) {
 	go func() { done <- count(t, c, 1) }()
 	const piece = 100_000
 	for at := format.HeaderSize; at < len(s.b); at += piece {
-		waiting(t, r)
+		awaitWaiter(t, r)
 		appendTo(t, path, s.b[at:min(len(s.b), at+piece)])
 	}
 	g := <-done
-	healthy(t, g)
+	checkNoProblems(t, g)
 	check(t, g, 8<<20, numbers(1, 1))
 	if n := r.loaded.Load(); n > 2*int64(len(s.b)) {
 		t.Errorf("%d bytes were read for a record of %d", n, len(s.b))

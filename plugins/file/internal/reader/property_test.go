@@ -48,7 +48,7 @@ func TestLiveProperty(t *testing.T) {
 				s.add(key, payload(key, s.seqs[key]+1, size.Draw(rt, "size")))
 				cut := rapid.IntRange(from, len(s.b)).Draw(rt, "cut")
 				appendTo(t, path, s.b[from:cut])
-				lookAll(rt, r, cursors)
+				drainAll(rt, r, cursors)
 				write(cut)
 			},
 			"crash and repair": func(rt *rapid.T) {
@@ -57,7 +57,7 @@ func TestLiveProperty(t *testing.T) {
 				s.add(key, payload(key, s.seqs[key]+1, size.Draw(rt, "size")))
 				cut := rapid.IntRange(from, len(s.b)-1).Draw(rt, "cut")
 				appendTo(t, path, s.b[from:cut])
-				lookAll(rt, r, cursors)
+				drainAll(rt, r, cursors)
 				s.b, s.now = s.b[:from], now+1
 				s.seqs[key]--
 				if err := os.Truncate(path, int64(from)); err != nil {
@@ -68,7 +68,7 @@ func TestLiveProperty(t *testing.T) {
 				from := len(s.b)
 				s.mark()
 				write(from)
-				lookAll(rt, r, cursors)
+				drainAll(rt, r, cursors)
 				s.b = s.b[:from]
 				key := keys.Draw(rt, "key")
 				rec := s.add(key, payload(key, s.seqs[key]+1, size.Draw(rt, "size")))
@@ -98,12 +98,12 @@ func TestLiveProperty(t *testing.T) {
 				}
 				cursors = append(cursors, f)
 			},
-			"look": func(rt *rapid.T) { lookAll(rt, r, cursors) },
+			"look": func(rt *rapid.T) { drainAll(rt, r, cursors) },
 			"": func(rt *rapid.T) {
 				if !rapid.Bool().Draw(rt, "all look") {
 					return
 				}
-				lookAll(rt, r, cursors)
+				drainAll(rt, r, cursors)
 				for _, f := range cursors {
 					for key, n := range s.seqs {
 						if f.c.match.Has(key) && f.last[key] != n {
@@ -119,14 +119,14 @@ func TestLiveProperty(t *testing.T) {
 	})
 }
 
-// follower is a cursor and what it got.
+// follower is a cursor and the records that it has returned.
 type follower struct {
 	c    *Cursor
 	last map[string]uint64 // the last sequence of each key
 }
 
-// lookAll has every cursor see what there is.
-func lookAll(t *rapid.T, r *Reader, all []*follower) {
+// drainAll lets every cursor read all available records.
+func drainAll(t *rapid.T, r *Reader, all []*follower) {
 	r.watcher.wake()
 	for _, f := range all {
 		for f.step(t) {
@@ -136,7 +136,7 @@ func lookAll(t *rapid.T, r *Reader, all []*follower) {
 
 // step takes one batch, if there is one without waiting.
 func (f *follower) step(t *rapid.T) bool {
-	b, err := f.c.Next(&impatient{Context: context.Background()}, 3, 0)
+	b, err := f.c.Next(&noWaitContext{Context: context.Background()}, 3, 0)
 	if errors.Is(err, context.Canceled) {
 		return false
 	}
@@ -155,13 +155,13 @@ func (f *follower) step(t *rapid.T) bool {
 	return true
 }
 
-// impatient is done as soon as somebody waits for it to be.
-type impatient struct {
+// noWaitContext is a context that is canceled as soon as Done is called.
+type noWaitContext struct {
 	context.Context
 	done chan struct{}
 }
 
-func (c *impatient) Done() <-chan struct{} {
+func (c *noWaitContext) Done() <-chan struct{} {
 	if c.done == nil {
 		c.done = make(chan struct{})
 		close(c.done)
@@ -169,7 +169,7 @@ func (c *impatient) Done() <-chan struct{} {
 	return c.done
 }
 
-func (c *impatient) Err() error {
+func (c *noWaitContext) Err() error {
 	if c.done == nil {
 		return nil
 	}

@@ -128,8 +128,7 @@ func New(path string, o Options) (*Reader, error) {
 	}, nil
 }
 
-// Notify wakes waiting cursors after a write, without waiting for a file system
-// notification.
+// Notify wakes waiting cursors after a write, ahead of the file system's event.
 func (r *Reader) Notify() { r.watcher.requestWake() }
 
 // Close closes all cursors, whose calls return [ErrClosed], and waits for the

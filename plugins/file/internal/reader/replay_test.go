@@ -33,7 +33,7 @@ func TestReplay(t *testing.T) {
 			r := open(t, path, Options{Chunk: c.chunk})
 			cur := cursor(t, r, "orders", Start{}, true)
 			g := replayed(t, cur)
-			healthy(t, g)
+			checkNoProblems(t, g)
 			check(t, g, c.size, numbers(1, c.n))
 			for i, rec := range g.records {
 				if want := (Place{created, s.starts[i]}); rec.At != want {
@@ -43,7 +43,7 @@ func TestReplay(t *testing.T) {
 			if want := (Place{created, int64(len(s.b))}); cur.Place() != want {
 				t.Errorf("stands at %v, want %v", cur.Place(), want)
 			}
-			none(t, cur)
+			expectNothing(t, cur)
 		})
 	}
 }
@@ -72,7 +72,7 @@ func TestReplaySmallSteps(t *testing.T) {
 				}
 				g.add(b)
 			}
-			healthy(t, g)
+			checkNoProblems(t, g)
 			same := func(a, b Record) bool { return a.Key == b.Key && a.Sequence == b.Sequence && a.At == b.At }
 			if !slices.EqualFunc(g.records, all.records, same) {
 				t.Errorf("one by one %d records, at once %d, or others", len(g.records), len(all.records))
@@ -122,7 +122,7 @@ func TestCaughtUpWithTheLastRecords(t *testing.T) {
 				t.Errorf("got %d records, caught up %v, %v; want %d, the last ones with the end", len(b.Records), b.CaughtUp, err, n)
 			}
 		}
-		s.more(t, path, 1)
-		none(t, c)
+		s.appendRecords(t, path, 1)
+		expectNothing(t, c)
 	}
 }

@@ -16,10 +16,10 @@ func rotations(t *testing.T) string {
 	t.Helper()
 	s, path := newStream(1024, created), pathOf(t)
 	s.write(t, path)
-	s.more(t, path, 10)
+	s.appendRecords(t, path, 10)
 	for number := range uint64(2) {
 		s = rotate(t, s, path, number+1)
-		s.more(t, path, 10)
+		s.appendRecords(t, path, 10)
 	}
 	return path
 }
@@ -61,7 +61,7 @@ func TestRotatedFilesThatCannotBeRead(t *testing.T) {
 				for _, g := range []got{replayed(t, cursor(t, r, "orders", tt.from, true)), live} {
 					check(t, g, 100, tt.want)
 					if !tt.told {
-						healthy(t, g)
+						checkNoProblems(t, g)
 					} else if len(g.problems) != 1 || g.problems[0].Kind != Damage || g.problems[0].Path != bad {
 						t.Errorf("problems %v, want one about %s", g.problems, bad)
 					}

@@ -38,7 +38,7 @@ func TestManyKeys(t *testing.T) {
 		c := cursor(t, r, key, Start{}, true)
 		wg.Go(func() {
 			g := replayed(t, c)
-			healthy(t, g)
+			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, each))
 		})
 	}
@@ -64,7 +64,7 @@ func TestManyTails(t *testing.T) {
 		c := cursor(t, r, fmt.Sprintf("k%d", k), Start{Kind: End}, false)
 		wg.Go(func() {
 			g := count(t, c, 3)
-			healthy(t, g)
+			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, 3))
 		})
 	}
@@ -139,7 +139,7 @@ func TestCacheKeepsWithinItsBytes(t *testing.T) {
 // rotates.
 func TestWriterInPieces(t *testing.T) {
 	const n = 2000
-	for _, way := range ways {
+	for _, way := range watchModes {
 		t.Run(way.name, func(t *testing.T) {
 			s := newStream(1024, created)
 			path := pathOf(t)
@@ -161,7 +161,7 @@ func TestWriterInPieces(t *testing.T) {
 							t.Errorf("at %d: %v", next, err)
 							return
 						}
-						healthy(t, got{problems: b.Problems})
+						checkNoProblems(t, got{problems: b.Problems})
 						for _, rec := range b.Records {
 							if rec.Sequence != next || string(rec.Payload) != string(payload("orders", next, int(next%700))) {
 								t.Errorf("got %d, want %d", rec.Sequence, next)

@@ -124,8 +124,7 @@ func (s *source) readFull(b []byte, off int64) error {
 	return nil
 }
 
-// updateAnchor moves the anchor to the last record of c, unless the anchor is already
-// further on.
+// updateAnchor moves the anchor to the last record of c, but never backwards.
 func (s *source) updateAnchor(c *chunk) {
 	if len(c.entries) == 0 {
 		return

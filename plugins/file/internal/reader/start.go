@@ -54,8 +54,7 @@ func (c *Cursor) Seek(ctx context.Context, s Start) error {
 	return nil
 }
 
-// startPoint is a resolved Start: a record boundary in a source. It owns a reference to
-// the source.
+// startPoint is a resolved Start. It owns a reference to its source.
 type startPoint struct {
 	src       *source
 	off       int64

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// positions writes 20 records of orders, each behind one of another key, into
-// the number of segments given.
+// positions writes 20 records of "orders", interleaved with another key, across the
+// given number of segments.
 func positions(t *testing.T, interval uint32, segments int) (string, *stream, []int64) {
 	path := pathOf(t)
 	s := newStream(interval, created)
@@ -64,7 +64,7 @@ func TestStarts(t *testing.T) {
 				} {
 					t.Run(c.name, func(t *testing.T) {
 						g := replayed(t, cursor(t, r, "orders", c.start, true))
-						healthy(t, g)
+						checkNoProblems(t, g)
 						check(t, g, 100, c.want)
 						for _, rec := range g.records {
 							again := replayed(t, cursor(t, r, "orders", Start{Kind: At, At: rec.At}, true))
@@ -76,7 +76,7 @@ func TestStarts(t *testing.T) {
 				for _, start := range []Start{{Kind: End}, {Kind: Sequence, Sequence: 21}, {Kind: Time, Time: times[19]}} {
 					live = append(live, cursor(t, r, "orders", start, false))
 				}
-				s.more(t, path, 3)
+				s.appendRecords(t, path, 3)
 				for _, c := range live {
 					check(t, count(t, c, 3), 100, numbers(21, 23))
 				}
@@ -105,7 +105,7 @@ func TestStartAtMark(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{})
 	for _, start := range []Start{{Kind: End}, {Kind: Sequence, Sequence: 6}, {Kind: Time, Time: s.now}} {
-		none(t, cursor(t, r, "orders", start, false))
+		expectNothing(t, cursor(t, r, "orders", start, false))
 	}
 	c := cursor(t, r, "orders", Start{Kind: Sequence, Sequence: 5}, false)
 	until(t, c, func(g *got) bool { return g.ended })
@@ -138,7 +138,7 @@ func TestStartAtUnknownPlace(t *testing.T) {
 	}
 	// No boundary: the first record behind it.
 	g := replayed(t, cursor(t, r, "orders", Start{Kind: At, At: Place{created, s.starts[9] + 30}}, true))
-	healthy(t, g)
+	checkNoProblems(t, g)
 	check(t, g, 100, numbers(11, 20))
 }
 
@@ -183,14 +183,14 @@ func TestSeek(t *testing.T) {
 	if err := c.Seek(t.Context(), Start{Kind: Sequence, Sequence: 22}); !errors.As(err, new(*PositionError)) {
 		t.Errorf("beyond the end: %v", err)
 	}
-	none(t, c) // where it was
+	expectNothing(t, c) // where it was
 
 	live := cursor(t, r, "orders", Start{Kind: End}, false)
 	if err := live.Seek(t.Context(), Start{Kind: Sequence, Sequence: 20}); err != nil {
 		t.Fatal(err)
 	}
 	check(t, count(t, live, 1), 100, numbers(20, 20))
-	s.more(t, path, 1)
+	s.appendRecords(t, path, 1)
 	check(t, count(t, live, 1), 100, numbers(21, 21))
 }
 
@@ -255,7 +255,7 @@ func TestClose(t *testing.T) {
 			errs <- err
 		}()
 	}
-	waiting(t, r)
+	awaitWaiter(t, r)
 	cursors[0].Close()
 	if err := <-errs; !errors.Is(err, ErrClosed) {
 		t.Errorf("closed cursor: %v", err)
@@ -298,5 +298,5 @@ func TestNewRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := replayed(t, cursor(t, open(t, path, Options{}), "*", Start{}, true))
-	healthy(t, g)
+	checkNoProblems(t, g)
 }

@@ -33,7 +33,7 @@ func TestFollowsTheWriter(t *testing.T) {
 			c := cursor(t, r, "orders", start, false)
 			wg.Go(func() {
 				g := until(t, c, func(g *got) bool { return g.ended })
-				healthy(t, g)
+				checkNoProblems(t, g)
 				check(t, g, 200, numbers(1, n))
 			})
 		}
@@ -54,6 +54,6 @@ func TestFollowsTheWriter(t *testing.T) {
 	}
 	wg.Wait()
 	g := replayed(t, cursor(t, r, "*", Start{}, true))
-	healthy(t, g)
+	checkNoProblems(t, g)
 	check(t, g, 200, numbers(1, n))
 }

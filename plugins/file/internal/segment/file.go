@@ -67,8 +67,7 @@ func Open(s Segment) (*File, error) {
 	return &File{File: f, Segment: s, Header: h, ID: id}, nil
 }
 
-// OpenWritable is like Open but also allows appending. It does not create a missing
-// file.
+// OpenWritable is like Open but also allows appending. The file must exist.
 func OpenWritable(s Segment) (*File, error) {
 	f, err := open(s.Path, os.O_RDWR|os.O_APPEND)
 	if err != nil {

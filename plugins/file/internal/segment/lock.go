@@ -192,8 +192,7 @@ func (l *Lock) stillAtPath() (bool, error) {
 	return ours == current, err
 }
 
-// Unlock releases the lock and removes the lock file, unless another file has replaced
-// it.
+// Unlock releases the lock and removes the lock file, unless that was replaced.
 func (l *Lock) Unlock() error {
 	atPath, err := l.stillAtPath()
 	if atPath {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// asNobody calls f as a user to whom files are closed that others cannot write.
+// asNobody calls f as an unprivileged user, so that file permissions apply.
 func asNobody(t *testing.T, f func()) {
 	t.Helper()
 	if os.Geteuid() != 0 {

@@ -23,8 +23,7 @@ import (
 	"strings"
 )
 
-// minDigits is the zero-padded width of a segment number, so that names sort
-// numerically.
+// minDigits is the zero-padded width of segment numbers, so that names sort.
 const minDigits = 6
 
 // MaxNumber is the highest number that a rotated file can have.

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// folder is a test's folder under the one name that it has.
+// folder returns a temporary directory with symbolic links resolved.
 func folder(t *testing.T) string { return tempdir.Real(t) }
 
 func touch(t *testing.T, paths ...string) {

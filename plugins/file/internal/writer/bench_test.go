@@ -13,7 +13,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// benchDir is a folder in memory, where there is one: the disk is not measured.
+// benchDir returns an in-memory directory if possible, so that benchmarks exclude the
+// disk.
 func benchDir(b *testing.B) string {
 	b.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "writer")

@@ -43,8 +43,8 @@ func same(t testing.TB, got, want []byte) {
 // The vectors of the format, end to end.
 func TestAFileIsTheVectorsByteForByte(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
-	now := time.UnixMilli(born)
-	at := func(ms int64) { now = time.UnixMilli(born + ms) }
+	now := time.UnixMilli(startTime)
+	at := func(ms int64) { now = time.UnixMilli(startTime + ms) }
 	w := open(t, path, Options{EndMark: true, Now: func() time.Time { return now }})
 	at(1)
 	put(t, w, plain("orders", `{"id":7}`)...)
@@ -67,7 +67,7 @@ func TestAFileIsTheVectorsByteForByte(t *testing.T) {
 
 func TestABeaconCutsARecordByteForByte(t *testing.T) {
 	b := block{off: format.HeaderSize, interval: 1024, maxMarkers: format.MarkerCapacity(1024)}
-	b.appendRecord(newTable(), "k", nil, bytes.Repeat([]byte("A"), 1000), 1000, false, born)
+	b.appendRecord(newTable(), "k", nil, bytes.Repeat([]byte("A"), 1000), 1000, false, startTime)
 	if got := len(b.bytes); got != 1196-format.HeaderSize {
 		t.Errorf("got %d bytes", got)
 	}

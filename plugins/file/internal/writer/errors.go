@@ -11,35 +11,35 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// ErrClosed is what a closed writer answers.
+// ErrClosed is the error for entries appended after Close.
 var ErrClosed = errors.New("the writer is closed")
 
 // ErrTooManyKeys means that a new key would exceed Options.MaxKeys.
 var ErrTooManyKeys = errors.New("the stream has reached its limit of distinct keys")
 
-// LimitError says that a record would make the file longer than it may become.
-// It stays so.
+// LimitError reports that a record would make the file exceed Options.MaxBytes. It
+// stops the writer, unless the record is too large even for an empty file.
 type LimitError struct {
 	Path  string
-	Size  int64 // of the file
-	Need  int64 // of the record, with beacons
+	Size  int64 // current file size
+	Need  int64 // record size, including beacons
 	Limit int64
 }
 
-// Error names the file, its size and the limit.
+// Error implements error.
 func (e *LimitError) Error() string {
 	return fmt.Sprintf("write %s: a record of %d bytes at offset %d would exceed max_bytes %d", e.Path, e.Need, e.Size, e.Limit)
 }
 
-// WriteError says that a record is not in the file, and nothing of it.
+// WriteError reports a failed write that left no part of the record in the file.
 type WriteError struct {
 	Path      string
 	Offset    int64 // where the file ends
-	Transient bool  // there is no room at present
+	Transient bool  // the disk or quota is full, so a retry can succeed
 	Err       error
 }
 
-// Error names the file and the offset.
+// Error implements error.
 func (e *WriteError) Error() string {
 	return fmt.Sprintf("write %s at offset %d: %v; the partial write was rolled back", e.Path, e.Offset, stripPath(e.Err))
 }
@@ -47,15 +47,14 @@ func (e *WriteError) Error() string {
 // Unwrap returns the cause.
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// SyncError says that the kernel could not bring to disk what was written. The
-// writer writes no more.
+// SyncError reports a failed sync to disk. It stops the writer.
 type SyncError struct {
 	Path    string
-	Unknown bool // the record was written, and may be on disk or not
+	Unknown bool // the record was written, but might not be on disk
 	Err     error
 }
 
-// Error names the file and what to do.
+// Error implements error.
 func (e *SyncError) Error() string {
 	return fmt.Sprintf("sync %s: %v: records written since the last sync may be lost; check the disk and restart", e.Path, stripPath(e.Err))
 }
@@ -63,19 +62,17 @@ func (e *SyncError) Error() string {
 // Unwrap returns the cause.
 func (e *SyncError) Unwrap() error { return e.Err }
 
-// BrokenError says that the file could not be brought back to a whole state
-// after a write that failed. The writer writes no more; the next one that opens
-// the file cuts off what is torn.
+// BrokenError reports that a partial write could not be rolled back. It stops the
+// writer. The next writer to open the file truncates the torn record.
 type BrokenError struct {
 	Path   string
 	Offset int64 // where the torn bytes begin
-	// Unknown says that the record may be in the file: it was part of what could
-	// not be cut off.
+	// Unknown means that the record was in the failed write and might be stored.
 	Unknown bool
 	Err     error
 }
 
-// Error names the file and the offset.
+// Error implements error.
 func (e *BrokenError) Error() string {
 	return fmt.Sprintf("%s has a torn record at offset %d that could not be truncated: %v; restart the service", e.Path, e.Offset, e.Err)
 }
@@ -83,55 +80,54 @@ func (e *BrokenError) Error() string {
 // Unwrap returns the cause.
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// ExternalChangeError says that somebody else has changed the file, lock or not. The
-// writer writes no more: its beacons would stand in the wrong places.
+// ExternalChangeError reports that another program changed the file despite the lock.
+// It stops the writer, whose beacons would otherwise land at the wrong offsets.
 type ExternalChangeError struct {
 	Path   string
 	Reason string
 }
 
-// Error names the file and what was seen.
+// Error implements error.
 func (e *ExternalChangeError) Error() string {
 	return fmt.Sprintf("%s was changed by another writer: %s: a path has one writer", e.Path, e.Reason)
 }
 
-// KeyError says that a record cannot have its key.
+// KeyError reports an invalid or reserved key.
 type KeyError struct{ Key, Reason string }
 
-// Error names the key.
+// Error implements error.
 func (e *KeyError) Error() string { return fmt.Sprintf("key %q: %s", e.Key, e.Reason) }
 
-// SizeError says that a message is longer than a record can be.
+// SizeError reports a message that is too large for a record.
 type SizeError struct {
 	Key         string
 	Size, Limit int
 }
 
-// Error names key and sizes.
+// Error implements error.
 func (e *SizeError) Error() string {
 	return fmt.Sprintf("a message for %s takes %d bytes, the record limit is %d", e.Key, e.Size, e.Limit)
 }
 
-// TornError says that a file ends within a record and must not be cut.
+// TornError reports a torn last record when Options.RefuseTorn is set.
 type TornError struct {
 	Path   string
-	Offset int64 // of the torn record
+	Offset int64 // start of the torn record
 	Bytes  int64
 }
 
-// Error names the file and the offset.
+// Error implements error.
 func (e *TornError) Error() string {
 	return fmt.Sprintf("%s ends with %d bytes of a torn record at offset %d: set torn_tail to cut, or truncate the file", e.Path, e.Bytes, e.Offset)
 }
 
-// DamagedError says that the end of a file is not understood. Nothing was
-// written to it.
+// DamagedError reports that the end of the file is corrupt. The file is left unchanged.
 type DamagedError struct {
 	Path string
 	Err  *format.DamageError
 }
 
-// Error names the file, the offset and the reason.
+// Error implements error.
 func (e *DamagedError) Error() string {
 	return fmt.Sprintf("%s cannot be appended to: its end is damaged: %v; move the file away, or truncate it at that offset", e.Path, e.Err)
 }
@@ -139,24 +135,24 @@ func (e *DamagedError) Error() string {
 // Unwrap returns the damage.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// NameTakenError says that a file which this writer did not make has the name of
-// one that it must make.
+// NameTakenError reports that an unrelated file has a name that the writer needs.
 type NameTakenError = segment.NameTakenError
 
-// ExhaustedError says that a number of the format has come to its end.
+// ExhaustedError reports that a sequence, segment number or creation time has reached
+// its maximum value.
 type ExhaustedError struct {
 	Path string
 	What string
 }
 
-// Error names the file and the number.
+// Error implements error.
 func (e *ExhaustedError) Error() string {
 	return fmt.Sprintf("%s: %s is the highest possible: use another file", e.Path, e.What)
 }
 
-// stripPath is the cause of an error that names its file, for a text that names it.
+// stripPath unwraps a *fs.PathError, for messages that already include the path.
 func stripPath(err error) error {
-	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // what is around it says more
+	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // unwrapping further would drop context
 		return e.Err
 	}
 	return err

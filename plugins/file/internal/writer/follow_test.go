@@ -83,7 +83,7 @@ func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 				}
 			}
 			want := map[string]uint64{}
-			for _, r := range messages(all(t, path)) {
+			for _, r := range messages(parseAllSegments(t, path)) {
 				want[r.Key]++
 			}
 			if fmt.Sprint(last) != fmt.Sprint(want) {

@@ -25,10 +25,10 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// born is when the clocks of tests begin.
-const born = 1_700_000_000_000
+// startTime is the initial time of the test clocks.
+const startTime = 1_700_000_000_000
 
-// clock goes on by a millisecond whenever it is asked.
+// clock advances by a millisecond on every call.
 type clock struct {
 	mu sync.Mutex
 	ms int64
@@ -41,7 +41,7 @@ func (c *clock) now() time.Time {
 	return time.UnixMilli(c.ms - 1)
 }
 
-// folder is a test's folder under the one name that it has.
+// folder returns a temporary directory with symbolic links resolved.
 func folder(t testing.TB) string { return tempdir.Real(t) }
 
 func open(t testing.TB, path string, o Options) *Writer {
@@ -61,7 +61,7 @@ func closed(t testing.TB, w *Writer) {
 	}
 }
 
-// kill leaves a writer's file as it stands, as the end of its process would.
+// kill abandons a writer without closing it cleanly, as a crash would.
 func kill(t testing.TB, w *Writer) {
 	t.Helper()
 	if w.sync != nil {
@@ -137,8 +137,7 @@ type parsed struct {
 	Payload  string
 }
 
-// parse takes a whole file apart. It may end with an end mark, but not within
-// anything.
+// parse decodes a whole file. It accepts a final end mark, but not a torn record.
 func parse(t testing.TB, path string) []parsed {
 	t.Helper()
 	list, err := parseBytes(contents(t, path))
@@ -174,7 +173,7 @@ func parseBytes(b []byte) ([]parsed, error) {
 	return list, nil
 }
 
-// messages leaves out what the format itself writes.
+// messages filters out the priming records and end marks.
 func messages(list []parsed) []parsed {
 	var out []parsed
 	for _, r := range list {
@@ -185,7 +184,7 @@ func messages(list []parsed) []parsed {
 	return out
 }
 
-// entryOf takes a record's payload apart, as a reader does.
+// entryOf decodes a record's payload, as a reader does.
 func entryOf(t testing.TB, key string, payload []byte) Entry {
 	t.Helper()
 	headers, body, err := envelope.Decode(payload)

@@ -22,7 +22,7 @@ import (
 // childTask is set for processes that write until they are killed.
 const childTask = "WRITER_TEST_TASK"
 
-// task is what such a process does.
+// task configures such a child process.
 type task struct {
 	Path        string
 	Interval    uint32
@@ -35,7 +35,7 @@ func (j task) options() Options {
 	return Options{Interval: j.Interval, Sync: j.Sync, SyncEvery: j.SyncEvery, RotateBytes: j.RotateBytes}
 }
 
-// body is the payload of a record: nobody else's, and so long that kills hit it.
+// body returns a unique payload, long enough that kills land in the middle of a write.
 func body(key string, sequence uint64) []byte {
 	r := rand.New(rand.NewPCG(sequence, uint64(key[0])))
 	n := r.IntN(3000)
@@ -79,8 +79,8 @@ func writeUntilKilled(text string) {
 	}
 }
 
-// killed runs a child until a moment after its first confirmations, and says
-// what was confirmed.
+// killed kills a child shortly after its first confirmations, and returns the confirmed
+// records.
 func killed(t *testing.T, job task) map[string]uint64 {
 	t.Helper()
 	text, err := json.Marshal(job)
@@ -164,7 +164,7 @@ func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
 					continue
 				}
 				last := map[string]uint64{}
-				list := messages(all(t, path))
+				list := messages(parseAllSegments(t, path))
 				for _, r := range list {
 					if last[r.Key]++; r.Sequence != last[r.Key] || r.Payload != string(body(r.Key, r.Sequence)) {
 						t.Fatalf("round %d: %s %d follows %d, %d bytes", round, r.Key, r.Sequence, last[r.Key]-1, len(r.Payload))

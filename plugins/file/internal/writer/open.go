@@ -18,19 +18,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// initialSize is how long a file is that holds nothing but the priming record.
+// initialSize is the size of a file with only a header and the priming record.
 const initialSize = format.HeaderSize + format.RecordOverhead + int64(len(format.PrimeKey)+len(primePayload))
 
-// primePayload is what the priming record says.
+// primePayload is the payload of the priming record.
 const primePayload = "1"
 
-// Open locks the path and makes it ready: a missing file is created, what a
-// crash has left behind is mended. A file that is not understood is left as it
-// is.
+// Open locks path and prepares it for appending. It creates a missing file and recovers
+// from an earlier crash. It does not modify a file that has a damaged end or another
+// format.
 //
-// The error is a *segment.LockedError, a *segment.KindError, a *TornError, a
-// *DamagedError, fs.ErrNotExist where Options.Existing asks for a file, or
-// another one of the system.
+// Errors include *segment.LockedError, *segment.NotStreamError, *TornError and
+// *DamagedError. With Options.Existing, a missing file is fs.ErrNotExist.
 func Open(ctx context.Context, path string, o Options) (*Writer, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -79,7 +78,7 @@ func (w *Writer) open(ctx context.Context) error {
 		return err
 	}
 	w.fd = int(w.file.Fd())
-	if w.opts.Sync != SyncNone { // a confirmed record is worth no more than the name of its file
+	if w.opts.Sync != SyncNone { // synced records are durable only if the directory entry is too
 		if err := syncDir(w.path); err != nil {
 			return &SyncError{Path: w.path, Err: err}
 		}
@@ -88,7 +87,7 @@ func (w *Writer) open(ctx context.Context) error {
 	return w.loadTail(ctx)
 }
 
-// openActive opens the file that is written, or creates it.
+// openActive opens the active file, creating it if necessary.
 func (w *Writer) openActive(s segment.Segment) (*segment.File, error) {
 	f, err := segment.OpenWritable(s)
 	var notStream *segment.NotStreamError
@@ -122,7 +121,8 @@ func isEmpty(path string) bool {
 	return err == nil && fi.Size() == 0
 }
 
-// nextHeader is that of a new file: created later than all before it.
+// nextHeader returns the header for a new file. Its creation time is later than that of
+// every earlier segment.
 func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 	h := format.Header{Name: filepath.Base(w.path), Created: now.UnixMilli(), Interval: w.opts.Interval}
 	before, known := int64(0), w.file != nil
@@ -152,8 +152,8 @@ func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 	return h, nil
 }
 
-// skipUnreadable reports whether a rotated file is none that can be read. Writing goes
-// on without it.
+// skipUnreadable reports whether err means that a rotated file is not a stream file,
+// and logs a warning if so. Such a file does not prevent writing.
 func (w *Writer) skipUnreadable(err error) bool {
 	if !errors.As(err, new(*segment.NotStreamError)) {
 		return false
@@ -162,7 +162,7 @@ func (w *Writer) skipUnreadable(err error) bool {
 	return true
 }
 
-// loadTail finds out where the next record goes and what the keys are.
+// loadTail finds the append offset, restores the key table and truncates a torn record.
 func (w *Writer) loadTail(ctx context.Context) error {
 	fi, err := w.file.Stat()
 	if err != nil {
@@ -180,7 +180,7 @@ func (w *Writer) loadTail(ctx context.Context) error {
 	w.block.off = tail.End
 	validEnd := tail.End
 	if tail.EndMark >= 0 {
-		validEnd = w.size - tail.TornBytes // the mark stays until there is a next record
+		validEnd = w.size - tail.TornBytes // keep the end mark until the next record is written
 	}
 	if tail.TornBytes > 0 && w.opts.RefuseTorn {
 		return &TornError{Path: w.path, Offset: validEnd, Bytes: w.size - validEnd}
@@ -202,15 +202,15 @@ func (w *Writer) loadTail(ctx context.Context) error {
 	return w.writePreamble()
 }
 
-// initPrimeChecksum begins the running checksum of a file that this writer has created.
+// initPrimeChecksum sets the priming record's running checksum in a new file.
 func (w *Writer) initPrimeChecksum() {
 	if k := w.table.keys[format.PrimeKey]; k != nil {
 		k.runningChecksum = format.UpdateRunning(format.InitialChecksum, k.lastChecksum)
 	}
 }
 
-// writePreamble writes what must stand before the first record: the priming record, and
-// a beacon where the file ends at the place of one.
+// writePreamble writes the priming record if the file has only a header, or a beacon if
+// the file ends exactly at a beacon offset.
 func (w *Writer) writePreamble() error {
 	needed := w.block.off == format.HeaderSize || w.block.off%int64(w.block.interval) == 0
 	if !needed || w.size > w.block.off {
@@ -228,9 +228,9 @@ func (w *Writer) writePreamble() error {
 	return err
 }
 
-// countingReader counts what is read, and ends with its context.
+// countingReader counts the bytes read and fails once its context is done.
 type countingReader struct {
-	ctx   context.Context //nolint:containedctx // a ReaderAt takes none
+	ctx   context.Context //nolint:containedctx // ReadAt has no context parameter
 	src   io.ReaderAt
 	count *int64
 }

@@ -14,12 +14,12 @@ import (
 // Whatever a file holds, it is refused as it is, or nothing but its torn end
 // goes and the next record is found again.
 func FuzzOpen(f *testing.F) {
-	file := worn()
+	file := fileWithBeacons()
 	body := file.Bytes[format.HeaderSize:]
 	for _, cut := range []int{0, 30, 52, 300, 900, 1100, 2000, 3000, len(body)} {
 		f.Add(body[:cut])
 	}
-	f.Add(format.AppendEnd(bytes.Clone(body[:52]), born))
+	f.Add(format.AppendEnd(bytes.Clone(body[:52]), startTime))
 	f.Add(append(bytes.Clone(body[:300]), make([]byte, 100)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := filepath.Join(folder(t), "orders.ss")

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// machine is a path that is written and reopened, and what it must hold.
+// machine is the state machine for a path and its expected contents.
 type machine struct {
 	t    *rapid.T
 	path string
@@ -67,7 +67,7 @@ func (m *machine) Append(*rapid.T) {
 	}
 }
 
-// Reopen closes the writer and opens the path anew, perhaps otherwise.
+// Reopen closes the writer and opens the path again, possibly with other options.
 func (m *machine) Reopen(*rapid.T) {
 	if err := m.w.Close(context.Background()); err != nil {
 		m.t.Fatal(err)
@@ -75,8 +75,7 @@ func (m *machine) Reopen(*rapid.T) {
 	m.another()
 }
 
-// Kill ends the writer in the middle of a batch, of which any part is in the
-// file, but not the whole.
+// Kill simulates a crash that leaves only part of a batch in the file.
 func (m *machine) Kill(*rapid.T) {
 	if m.w.size > m.w.block.off {
 		return // a mark stands there, which is cut off first
@@ -112,7 +111,7 @@ func (m *machine) another() {
 	m.open()
 }
 
-// Check compares the files with what was confirmed, as far as files are kept.
+// Check compares the retained files with the confirmed records.
 func (m *machine) Check(t *rapid.T) {
 	if !m.changed {
 		return
@@ -152,7 +151,7 @@ func TestFilesHoldWhatWasConfirmed(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		m := &machine{t: rt, path: filepath.Join(sub, "orders.ss"), now: time.UnixMilli(born), last: map[string]uint64{}}
+		m := &machine{t: rt, path: filepath.Join(sub, "orders.ss"), now: time.UnixMilli(startTime), last: map[string]uint64{}}
 		m.o = Options{Now: func() time.Time { return m.now }}
 		m.o.Interval = uint32(1024 * rapid.SampledFrom([]int{1, 2, 5}).Draw(rt, "interval"))
 		m.o.Keep = rapid.SampledFrom([]int{0, 0, 2}).Draw(rt, "keep")

@@ -16,8 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
 
-// worn is a file with beacons between, within and right behind records.
-func worn() *formattest.Builder {
+// fileWithBeacons builds a file with beacons between, inside and directly after
+// records.
+func fileWithBeacons() *formattest.Builder {
 	b := formattest.New(1024)
 	b.Prime()
 	b.Add("a", strings.Repeat("x", 200))
@@ -32,8 +33,9 @@ func worn() *formattest.Builder {
 	return b
 }
 
-// wholeOf says which records end at or before a length, and where the last one does.
-func wholeOf(b *formattest.Builder, size int) (list []parsed, end int64) {
+// completeRecords returns the records that fit within a file length, and the end of the
+// last one.
+func completeRecords(b *formattest.Builder, size int) (list []parsed, end int64) {
 	end = format.HeaderSize
 	for _, r := range b.Records {
 		if r.End <= int64(size) {
@@ -45,11 +47,11 @@ func wholeOf(b *formattest.Builder, size int) (list []parsed, end int64) {
 }
 
 func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
-	file := worn()
+	file := fileWithBeacons()
 	path := filepath.Join(folder(t), "orders.ss")
 	for size := int(file.Records[0].End); size < len(file.Bytes); size += 7 {
 		writeFile(t, path, file.Bytes[:size])
-		_, end := wholeOf(file, size)
+		_, end := completeRecords(file, size)
 		w, err := Open(t.Context(), path, Options{RefuseTorn: true})
 		var torn *TornError
 		switch {
@@ -67,7 +69,7 @@ func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 }
 
 func TestZerosAtTheEndAreCutOff(t *testing.T) {
-	file := worn()
+	file := fileWithBeacons()
 	path := filepath.Join(folder(t), "orders.ss")
 	for _, zeros := range []int{1, 31, 500, 5000} {
 		for _, size := range []int{len(file.Bytes), len(file.Bytes) - 5} { // a length that grew before the bytes came
@@ -75,7 +77,7 @@ func TestZerosAtTheEndAreCutOff(t *testing.T) {
 			w := open(t, path, Options{})
 			put(t, w, plain("a", "after")...)
 			closed(t, w)
-			want, _ := wholeOf(file, size)
+			want, _ := completeRecords(file, size)
 			if got := parse(t, path); len(got) != len(want)+1 {
 				t.Errorf("%d bytes and %d zeros: got %d records, want %d", size, zeros, len(got), len(want)+1)
 			}
@@ -192,7 +194,7 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	w = open(t, path, Options{EndMark: true})
 	closed(t, w)
 	b := contents(t, path)
-	short := format.AppendRecord(nil, format.Head{Key: "a", Sequence: 3, Time: born}, nil)
+	short := format.AppendRecord(nil, format.Head{Key: "a", Sequence: 3, Time: startTime}, nil)
 	copy(b[len(b)-format.EndLen:], short)
 	writeFile(t, path, b)
 	w = open(t, path, Options{})
@@ -207,7 +209,7 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 
 func TestNothingIsWrittenWithoutNeed(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
-	file := worn()
+	file := fileWithBeacons()
 	writeFile(t, path, file.Bytes)
 	closed(t, open(t, path, Options{}))
 	same(t, contents(t, path), file.Bytes)

@@ -45,8 +45,7 @@ func (w *Writer) rotate(now time.Time) error {
 	if err != nil {
 		return w.writeError(err)
 	}
-	// Once the key index is written, recoverInterrupted can finish the rotation after a
-	// crash.
+	// After the key index is written, recoverInterrupted can finish the rotation.
 	n, err := w.writeKeyIndex(ix, file)
 	if err == nil {
 		err = w.renameFiles(w.file.Number)

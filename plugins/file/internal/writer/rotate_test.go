@@ -18,9 +18,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// all takes all files of a path apart, and checks that they were created one
-// after the other.
-func all(t testing.TB, path string) []parsed {
+// parseAllSegments decodes all files of a path and checks that their creation times
+// increase.
+func parseAllSegments(t testing.TB, path string) []parsed {
 	t.Helper()
 	list, err := segment.List(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func TestRotationBySize(t *testing.T) {
 	for _, sync := range []Sync{SyncNone, SyncInterval, SyncEach} {
 		t.Run(fmt.Sprint(sync), func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
-			o := Options{RotateBytes: 4096, Interval: 1024, Sync: sync, Now: (&clock{ms: born}).now}
+			o := Options{RotateBytes: 4096, Interval: 1024, Sync: sync, Now: (&clock{ms: startTime}).now}
 			w := open(t, path, o)
 			var want []parsed
 			for i := range 40 {
@@ -76,7 +76,7 @@ func TestRotationBySize(t *testing.T) {
 				}
 			}
 			closed(t, w)
-			if d := cmp.Diff(want, messages(all(t, path))); d != "" {
+			if d := cmp.Diff(want, messages(parseAllSegments(t, path))); d != "" {
 				t.Errorf("(-want +got)\n%s", d)
 			}
 			list, _ := segment.List(path)
@@ -113,7 +113,7 @@ func TestABatchGoesOnInTheNextFile(t *testing.T) {
 	long := strings.Repeat("y", 2000)
 	put(t, w, plain("a", long, body)...)
 	closed(t, w)
-	if got := messages(all(t, path)); len(got) != 7 || got[5].Payload != long {
+	if got := messages(parseAllSegments(t, path)); len(got) != 7 || got[5].Payload != long {
 		t.Errorf("got %d records", len(got))
 	}
 	if list, _ := segment.List(path); len(list) != 5 {
@@ -123,7 +123,7 @@ func TestABatchGoesOnInTheNextFile(t *testing.T) {
 
 func TestRotationByAge(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
-	now := time.UnixMilli(born)
+	now := time.UnixMilli(startTime)
 	o := Options{RotateAge: time.Hour, Now: func() time.Time { return now }}
 	w := open(t, path, o)
 	now = now.Add(2 * time.Hour) // a file without records is not left
@@ -173,7 +173,7 @@ func TestAnEndMarkIsLeftOutOfRotatedFiles(t *testing.T) {
 	w = open(t, path, o)
 	put(t, w, plain("a", strings.Repeat("x", 200))...)
 	closed(t, w)
-	for i, r := range all(t, path) {
+	for i, r := range parseAllSegments(t, path) {
 		if r.Key == format.EndKey && i != 4 {
 			t.Errorf("record %d is an end mark", i)
 		}
@@ -192,7 +192,7 @@ func TestWithRotationTheSizeLimitRotates(t *testing.T) {
 	}
 	put(t, w, plain("a", "fits")...)
 	closed(t, w)
-	if got := messages(all(t, path)); len(got) != 6 || got[5].Sequence != 6 {
+	if got := messages(parseAllSegments(t, path)); len(got) != 6 || got[5].Sequence != 6 {
 		t.Errorf("got %d records", len(got))
 	}
 }
@@ -229,7 +229,7 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
-			more := format.AppendRecord(nil, format.Head{Key: "foreign", Sequence: 1, Time: born}, nil)
+			more := format.AppendRecord(nil, format.Head{Key: "foreign", Sequence: 1, Time: startTime}, nil)
 			_, err2 := w.file.Write(more)
 			return errors.Join(err, err2, f.Close())
 		}, 1},
@@ -265,7 +265,7 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			closed(t, w)
 			want := []parsed{{"a", 1, "1"}, {"a", 2, "2"}, {"b", 1, "3"}, {"a", 3, "4"}, {"b", 2, "5"}}
 			var got []parsed
-			for _, r := range messages(all(t, path)) {
+			for _, r := range messages(parseAllSegments(t, path)) {
 				if r.Key != "foreign" {
 					got = append(got, r)
 				}
@@ -305,7 +305,7 @@ func TestAFailedRotationIsTakenBack(t *testing.T) {
 		t.Errorf("got %d", got)
 	}
 	closed(t, w)
-	if got := messages(all(t, path)); len(got) != 2 {
+	if got := messages(parseAllSegments(t, path)); len(got) != 2 {
 		t.Errorf("got %d records", len(got))
 	}
 }
@@ -354,12 +354,12 @@ func TestTheActiveFileMayBeMissing(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	w = open(t, path, Options{Now: func() time.Time { return time.UnixMilli(born) }}) // a clock that went back
+	w = open(t, path, Options{Now: func() time.Time { return time.UnixMilli(startTime) }}) // a clock that went back
 	if got := put(t, w, plain("a", "2")...); got[0] != 2 {
 		t.Errorf("got %d", got)
 	}
 	closed(t, w)
-	if got := messages(all(t, path)); len(got) != 2 {
+	if got := messages(parseAllSegments(t, path)); len(got) != 2 {
 		t.Errorf("got %v", got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func TestTornTailsAreCutOff(t *testing.T) {
-	file := worn()
+	file := fileWithBeacons()
 	dir := folder(t)
 	path := filepath.Join(dir, "orders.ss")
 	for size := format.HeaderSize; size <= len(file.Bytes); size++ {
@@ -24,7 +24,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 			continue // cuts in the middle of a payload are all alike
 		}
 		writeFile(t, path, file.Bytes[:size])
-		want, end := wholeOf(file, size)
+		want, end := completeRecords(file, size)
 		if len(want) == 0 {
 			want = []parsed{{format.PrimeKey, 1, "1"}}
 		}

@@ -16,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// held lets a test decide when a sync ends, and how.
-type held struct {
+// syncGate lets a test control when a sync finishes, and its result.
+type syncGate struct {
 	began chan struct{}
 	end   chan error
 }
 
-func hold(w *Writer) *held {
-	h := &held{began: make(chan struct{}), end: make(chan error)}
+func gateSyncs(w *Writer) *syncGate {
+	h := &syncGate{began: make(chan struct{}), end: make(chan error)}
 	w.sync.mu.Lock()
 	w.sync.syncFile = func(*os.File) error {
 		h.began <- struct{}{}
@@ -33,8 +33,8 @@ func hold(w *Writer) *held {
 	return h
 }
 
-// let ends a sync that has begun and all that come.
-func (h *held) let(w *Writer, err error) {
+// releaseAll lets the running sync and all later ones finish.
+func (h *syncGate) releaseAll(w *Writer, err error) {
 	w.sync.mu.Lock()
 	w.sync.syncFile = datasync
 	w.sync.mu.Unlock()
@@ -44,7 +44,7 @@ func (h *held) let(w *Writer, err error) {
 func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{Sync: SyncEach})
-	h := hold(w)
+	h := gateSyncs(w)
 	var confirmed atomic.Int64
 	count := func(_ int, _ uint64, err error) {
 		if err != nil {
@@ -68,7 +68,7 @@ func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 	if got := confirmed.Load(); got != 1 {
 		t.Errorf("%d are confirmed after the first sync", got)
 	}
-	h.let(w, nil)
+	h.releaseAll(w, nil)
 	closed(t, w)
 	if got := confirmed.Load(); got != 21 {
 		t.Errorf("%d are confirmed after the second", got)
@@ -78,7 +78,7 @@ func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{Sync: SyncEach, EndMark: true})
-	h := hold(w)
+	h := gateSyncs(w)
 	outcomes := make(chan error, 3)
 	take := func(_ int, sequence uint64, err error) {
 		if sequence != 0 {
@@ -89,7 +89,7 @@ func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 	w.Append(plain("a", "1"), take)
 	<-h.began
 	w.Append(plain("a", "2"), take) // waits for the next sync, which does not come
-	h.let(w, unix.EIO)
+	h.releaseAll(w, unix.EIO)
 	var failed *SyncError
 	for range 2 {
 		if err := <-outcomes; !errors.As(err, &failed) || !failed.Unknown || !errors.Is(err, unix.EIO) || failed.Path != path {
@@ -161,7 +161,7 @@ func TestAFailedIntervalEndsTheWriting(t *testing.T) {
 func TestAppendWaitsWhereTooManyAreUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncEach})
-		h := hold(w)
+		h := gateSyncs(w)
 		var confirmed atomic.Int64
 		count := func(int, uint64, error) { confirmed.Add(1) }
 		w.Append(plain("a", "0"), count)
@@ -179,7 +179,7 @@ func TestAppendWaitsWhereTooManyAreUnconfirmed(t *testing.T) {
 			t.Error("one more was taken")
 		default:
 		}
-		h.let(w, nil)
+		h.releaseAll(w, nil)
 		<-appended
 		closed(t, w)
 		if got := confirmed.Load(); got != maxPending+2 {
@@ -190,7 +190,7 @@ func TestAppendWaitsWhereTooManyAreUnconfirmed(t *testing.T) {
 
 func TestCloseEndsWithItsContext(t *testing.T) {
 	w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncEach})
-	h := hold(w)
+	h := gateSyncs(w)
 	w.Append(plain("a", "1"), func(int, uint64, error) {})
 	<-h.began
 	ctx, cancel := context.WithCancel(t.Context())
@@ -198,14 +198,14 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 	if err := w.Close(ctx); err == nil {
 		t.Error("it was closed during a sync")
 	}
-	h.let(w, nil)
+	h.releaseAll(w, nil)
 	<-w.sync.ended
 }
 
 func TestNextWriterDoesNotWaitForTheLastSync(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{Sync: SyncInterval, SyncEvery: time.Hour, EndMark: true})
-	h := hold(w)
+	h := gateSyncs(w)
 	w.Append(plain("a", "1"), func(int, uint64, error) {})
 	ended := make(chan error)
 	go func() { ended <- w.Close(t.Context()) }()
@@ -217,7 +217,7 @@ func TestNextWriterDoesNotWaitForTheLastSync(t *testing.T) {
 		next.Append(plain("a", "2"), func(int, uint64, error) {})
 		closed(t, next)
 	}
-	h.let(w, nil)
+	h.releaseAll(w, nil)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}

@@ -304,8 +304,7 @@ func (w *Writer) close(stopErr error) error {
 	return errors.Join(append(errs, w.file.Close())...)
 }
 
-// writeEndMark appends an end mark if configured, unless the file already ends with
-// one.
+// writeEndMark appends an end mark if one is configured and not yet present.
 func (w *Writer) writeEndMark() error {
 	if !w.opts.EndMark || w.size > w.block.off {
 		return nil

@@ -74,7 +74,7 @@ func TestExistingOnlyCreatesNothing(t *testing.T) {
 }
 
 func TestFilesThatHoldNothingAreBegun(t *testing.T) {
-	header := format.Header{Name: "other.ss", Created: born, Interval: 2048}
+	header := format.Header{Name: "other.ss", Created: startTime, Interval: 2048}
 	for name, b := range map[string][]byte{"empty": nil, "header alone": header.Append(nil)} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
@@ -97,7 +97,7 @@ func TestFilesThatHoldNothingAreBegun(t *testing.T) {
 }
 
 func TestFilesOfOtherKindsStayAsTheyAre(t *testing.T) {
-	good := format.Header{Name: "orders.ss", Created: born, Interval: 1024}.Append(nil)
+	good := format.Header{Name: "orders.ss", Created: startTime, Interval: 1024}.Append(nil)
 	version := bytes.Clone(good)
 	version[2] = 9
 	for name, b := range map[string][]byte{
@@ -278,7 +278,7 @@ func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
 	for name, change := range tests {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
-			now := time.UnixMilli(born)
+			now := time.UnixMilli(startTime)
 			w := open(t, path, Options{EndMark: true, Now: func() time.Time { return now }})
 			put(t, w, plain("a", "1")...)
 			if err := change(t, path); err != nil {

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file/settings"
+)
+
+// Inspect reports the capabilities of each subscription and destination, and rejects
+// invalid names and options.
+func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
+	e.usage = u
+	var in pluginapi.Inspection
+	taken := make(map[string]bool)
+	for i := range u.Registrations {
+		in.Registrations = append(in.Registrations, inspectRegistration(&u.Registrations[i], taken))
+	}
+	for i := range u.Destinations {
+		in.Destinations = append(in.Destinations, e.inspectTarget(&u.Destinations[i], u.Registrations))
+	}
+	return in
+}
+
+// inspectRegistration checks one subscription and reports its capabilities. taken holds
+// the group positions that earlier subscriptions use.
+func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) pluginapi.RegistrationReport {
+	var report pluginapi.RegistrationReport
+	add := func(option, message, fix string) {
+		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
+	}
+	if message, fix := checkPattern(r.Name); message != "" {
+		add("name", message, fix)
+	}
+	var o settings.Subscription
+	if err := r.Options.Bind(&o); err != nil {
+		var f *core.Fault
+		if !errors.As(err, &f) {
+			f = &core.Fault{Diagnostics: []core.Diagnostic{{Message: err.Error()}}}
+		}
+		for _, d := range f.Diagnostics {
+			add(d.Path, d.Message, d.Fix)
+		}
+	}
+	if len(report.Findings) > 0 {
+		return report
+	}
+	if o.Start.Kind() == settings.StartSequence && !isExactKey(r.Name) {
+		add("start", "sequences are counted per key, and "+quoteName(r.Name)+" reads several",
+			"start at a timestamp, or subscribe to one key")
+	}
+	switch position := o.Group + "/" + r.Name; {
+	case o.Group == "":
+	case checkGroup(o.Group) != "":
+		add("group", checkGroup(o.Group), groupFix)
+	case taken[position]:
+		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, o.Group),
+			"give one of them another group, or handle its messages in one subscription")
+	default:
+		taken[position] = true
+	}
+	if o.Replay && o.Group == "" && o.Start.Kind() == settings.StartEnd {
+		report.Findings = append(report.Findings, pluginapi.Finding{
+			Warning: true, Option: "start",
+			Message: "a replay that starts at the end reads nothing",
+			Fix:     "choose another start, or remove replay to read new records",
+		})
+	}
+	if replayAppendsCopies(r, &o) {
+		report.Findings = append(report.Findings, pluginapi.Finding{
+			Warning: true, Option: "replay",
+			Message: "a failed message is appended as a copy, so the next replay reads both the original and the copy",
+			Fix:     "give it a group, or send the copies elsewhere with RetryTo",
+		})
+	}
+	report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(capabilitiesOf(r.Name, &o))}
+	return report
+}
+
+// replayAppendsCopies reports whether r is a replay whose retries append copies to the
+// key that it reads. Each such replay can grow the file.
+func replayAppendsCopies(r *pluginapi.Registration, o *settings.Subscription) bool {
+	copies := r.Attempts > 1 || r.Attempts == 0 && (r.Elapsed > 0 || r.Backoff > 0 && r.DeadLetter == "")
+	return o.Replay && o.Group == "" && r.RetryTo == "" && copies
+}
+
+// groupFix is the advice for an invalid group name.
+const groupFix = "use up to 249 letters, digits, dots, underscores and hyphens, and not only dots"
+
+// checkGroup returns an error message for an invalid group name, or "". The name must
+// also be usable as a directory name.
+func checkGroup(name string) string {
+	if message, _ := checkKey(name); message != "" || strings.Trim(name, ".") == "" {
+		return quoteName(name) + " is not a valid group name"
+	}
+	return ""
+}
+
+// inspectTarget reports a destination's capabilities and the subscriptions that read
+// it. That includes replays, which might read the new records only in their next run.
+func (e *endpoint) inspectTarget(t *pluginapi.Target, rs []pluginapi.Registration) pluginapi.TargetReport {
+	report := pluginapi.TargetReport{Publishing: publishing(e.settings.Fsync)}
+	if message, fix := checkKey(t.Name); message != "" {
+		report.Findings = []pluginapi.Finding{{Option: "name", Message: message, Fix: fix}}
+		return report
+	}
+	for i := range rs {
+		r := &rs[i]
+		if message, _ := checkPattern(r.Name); message != "" || !matchesKey(r.Name, t.Name) {
+			continue
+		}
+		report.ReturnsTo = append(report.ReturnsTo, r.ID)
+		if isExactKey(r.Name) {
+			report.Exactly = append(report.Exactly, r.ID)
+		}
+	}
+	return report
+}
+
+// capabilitiesOf derives a subscription's capabilities from its name and options.
+func capabilitiesOf(name string, o *settings.Subscription) core.Capabilities {
+	address := ""
+	if isExactKey(name) {
+		address = name
+	}
+	return capabilities(address, o.Group != "")
+}
+
+// capabilities returns a subscription's native capabilities, before pluginapi.Held adds
+// delayed requeues. Only a group supports acks and requeues.
+func capabilities(address string, group bool) core.Capabilities {
+	if !group {
+		return core.Capabilities{Address: address, Order: core.OrderTotal}
+	}
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueNow, Counts: core.CountNative, Address: address,
+		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
+	}
+}
+
+// publishing returns the capabilities that all destinations share.
+func publishing(fsync string) core.Publishing {
+	p := core.Publishing{
+		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true,
+		MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
+	}
+	if fsync == settings.FsyncEach {
+		p.Confirms = core.ConfirmStored
+	}
+	return p
+}

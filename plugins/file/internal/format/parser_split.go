@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package format
+
+// span is the input range of one fragment of a record.
+type span struct{ from, to int }
+
+// findSpans stores in p.spans the fragments that hold the first want bytes of the
+// record at b[begin], and returns the index after the last one. total is the record's
+// length, or 0 if unknown. Every beacon in b that splits the record must agree with
+// total, even if b is too short for the whole record.
+func (p *Parser) findSpans(b []byte, off int64, begin, want, total int, rec *Record) (int, error) {
+	p.spans = p.spans[:0]
+	at, got := begin, 0
+	for {
+		part := int(min(int64(want-got), p.bytesToBeacon(off+int64(at))))
+		if at+part > len(b) {
+			// Assume beacons of minimum length. A beacon fills at most half an
+			// interval, so the estimate converges in a few calls.
+			beacons := (want - got - part + int(p.Interval) - 1) / int(p.Interval)
+			return 0, &ShortError{Need: at + want - got + beacons*minBeaconLen}
+		}
+		p.spans = append(p.spans, span{at, at + part})
+		at += part
+		if got += part; got == want {
+			return at, nil
+		}
+		size, left, err := p.MeasureBeacon(b[at:])
+		switch err := err.(type) { //nolint:errorlint // MeasureBeacon does not wrap errors
+		case nil:
+		case *ShortError:
+			return 0, &ShortError{Need: at + err.Need + want - got}
+		default:
+			return 0, recordDamage(rec, off+int64(begin), "%v at offset %d, within the record", err, off+int64(at))
+		}
+		if total > 0 && int64(left) != int64(total-got) {
+			return 0, recordDamage(rec, off+int64(begin), "of its %d bytes %d follow the beacon at offset %d, which says %d",
+				total, total-got, off+int64(at), left)
+		}
+		at += size
+	}
+}
+
+// joinSpans concatenates p.spans in p.Spill and returns the result.
+func (p *Parser) joinSpans(b []byte, total int) []byte {
+	if cap(p.Spill)-len(p.Spill) < total {
+		p.Spill = make([]byte, 0, max(total, minSpill))
+	}
+	begin := len(p.Spill)
+	for _, s := range p.spans {
+		p.Spill = append(p.Spill, b[s.from:s.to]...)
+	}
+	return p.Spill[begin:len(p.Spill):len(p.Spill)]
+}
+
+// minSpill is the minimum capacity of Spill, so small records share an array.
+const minSpill = 4 << 10

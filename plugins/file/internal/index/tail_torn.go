@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package index
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/longshore-go/longshore/plugins/file/internal/format"
+)
+
+// checksumBudget limits the payload bytes that findCompleteRecord checksums.
+const checksumBudget = 1 << 30
+
+// CheckTail classifies the unparsable bytes from the record boundary off to the end of
+// the file. It returns nil for a torn record or the remnant of an end mark. It returns
+// damage if complete records follow off, or if no writer could have produced the bytes.
+func CheckTail(from io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
+	f := open(from, size, h)
+	begin, err := f.skipBeacon(off)
+	if err != nil || begin >= size {
+		return nil, err
+	}
+	_, parseErr := f.readRecord(begin, new(format.Record))
+	if parseErr == nil {
+		return nil, nil
+	}
+	if !isFormatError(parseErr) {
+		return nil, parseErr
+	}
+	return f.classifyTail(begin, parseErr)
+}
+
+// classifyTail implements CheckTail for the bytes at begin that caused parseErr.
+func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, error) {
+	if remnant, err := f.isRemnant(begin); remnant || err != nil {
+		return nil, err
+	}
+	written, err := f.trailingZerosStart(begin)
+	if err != nil || written == begin {
+		return nil, err
+	}
+	// A crash can extend a file before its data reaches the disk. A torn record
+	// followed by zeros then looks damaged, so parse it again without the zeros.
+	size := f.size
+	f.size = written
+	_, confirmations, err := f.skim(begin, new(format.Record))
+	f.size = size
+	if err != nil && !isFormatError(err) {
+		return nil, err
+	}
+	damaged, _ := errors.AsType[*format.DamageError](parseErr)
+	if damaged != nil && !errors.As(err, new(*format.ShortError)) {
+		return damaged, nil
+	}
+	if confirmations > 0 {
+		return nil, nil // a beacon inside the record confirms its length
+	}
+	recordOff, err := f.findCompleteRecord(begin, written)
+	if err != nil || recordOff == 0 {
+		return nil, err
+	}
+	if damaged == nil {
+		damaged = &format.DamageError{Offset: begin}
+	}
+	damaged.Reason = fmt.Sprintf("an incomplete record is followed by a complete one at offset %d", recordOff)
+	return damaged, nil
+}
+
+var zeros [readAhead]byte
+
+// trailingZerosStart returns where the file's trailing zeros start, at least begin.
+func (f *file) trailingZerosStart(begin int64) (int64, error) {
+	for end := f.size; end > begin; {
+		from := max(begin, end-readAhead)
+		b, err := f.peek(from, int(end-from), 0)
+		if err != nil {
+			return 0, err
+		}
+		if b = b[:end-from]; !bytes.Equal(b, zeros[:len(b)]) {
+			return from + int64(len(bytes.TrimRight(b, "\x00"))), nil
+		}
+		end = from
+	}
+	return begin, nil
+}
+
+// findCompleteRecord returns the offset of the first complete record that starts after
+// begin and fits before end, or 0 if there is none. When checksumBudget runs out, it
+// assumes that it has found one.
+func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
+	region, err := f.peek(begin, int(end-begin), 0)
+	if err != nil {
+		return 0, err
+	}
+	region = region[:min(int64(len(region)), end-begin)]
+	checked := 0
+	for i := 1; i < len(region); i++ {
+		payload, ok := f.plausibleRecord(region[i:], begin+int64(i))
+		if !ok {
+			continue
+		}
+		if checked += payload; checked > checksumBudget {
+			return begin + int64(i), nil
+		}
+		f.parser.Spill = f.parser.Spill[:0]
+		if _, err := f.parser.Next(region[i:], begin+int64(i), new(format.Record)); err == nil {
+			return begin + int64(i), nil
+		}
+	}
+	return 0, nil
+}
+
+// plausibleRecord is a cheap test of whether b, at the file offset off, could start
+// with a complete record. It also returns the payload length, or 0 if a beacon splits
+// the head.
+func (f *file) plausibleRecord(b []byte, off int64) (payload int, ok bool) {
+	k := int(b[0])
+	if k == 0 || k > format.MaxKey || len(b) < format.RecordOverhead+k || off%f.interval() == 0 {
+		return 0, false
+	}
+	length := 1 + k + 8 + 8 + 8
+	if int64(length+4) > f.interval()-off%f.interval() {
+		return 0, true
+	}
+	n := int64(b[length])<<24 | int64(b[length+1])<<16 | int64(b[length+2])<<8 | int64(b[length+3])
+	return int(n), n <= int64(len(b)-length-4-format.TailLen) && format.ValidKey(b[1:1+k])
+}

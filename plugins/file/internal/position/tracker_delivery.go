@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package position
+
+import "slices"
+
+// Deliver records first deliveries and appends their entries to dst. The records must
+// be in stream order, and next is the read position after them. Call Save before
+// passing them to the host.
+func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entry {
+	if len(records) == 0 {
+		return dst
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.encodeBatched()
+	tracked := t.track(records, next)
+	for i, r := range records {
+		e := t.slab.alloc()
+		*e = Entry{Place: r.Place, Attempt: 1, untracked: i >= tracked}
+		if i < tracked {
+			e.id = t.nextID
+			t.nextID++
+		}
+		t.list.push(e)
+		dst = append(dst, e)
+	}
+	return dst
+}
+
+// track advances the stored position over as many records as MaxUnsettled allows, and
+// returns their number.
+func (t *Tracker) track(records []RecordRef, next Place) int {
+	if t.frozen {
+		return 0
+	}
+	n := min(len(records), MaxUnsettled-t.list.tracked)
+	if n < len(records) {
+		t.frozen, next = true, records[n].Place
+	}
+	t.stored.next, t.moved, t.dirty = next, n == 0, true
+	if n > 0 {
+		t.stored.last, t.stored.hasLast = records[n-1], true
+		t.addDeliverChange(records[:n])
+	}
+	return n
+}
+
+// PeekRedelivery returns the first entry of the redelivery queue, or nil. The entry
+// stays queued until Redeliver or DropRedelivery.
+func (t *Tracker) PeekRedelivery() *Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.queue.head()
+}
+
+// Redeliver dequeues the first redelivery and returns a new entry for it, with the next
+// attempt number. Call Save before passing it to the host.
+func (t *Tracker) Redeliver() *Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.queue.pop()
+	e := t.slab.alloc()
+	*e = *old
+	e.Attempt, e.stage = saturatingInc(old.Attempt), inFlight
+	t.list.replace(old, e)
+	old.stage = finished
+	if !e.untracked {
+		t.redelivered = append(t.redelivered, e.id)
+		t.dirty = true
+	}
+	return e
+}
+
+// DropRedelivery settles the first redelivery, whose record is unreadable.
+func (t *Tracker) DropRedelivery() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.queue.pop()
+	e.stage = finished
+	t.list.remove(e)
+	t.recordSettled(e)
+}
+
+// Settle applies the verdicts, sets their outcomes and saves the position. If the save
+// fails, the verdicts still apply and are saved with the next change. A crash before
+// that redelivers the records.
+func (t *Tracker) Settle(vs []Verdict) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range vs {
+		v := &vs[i]
+		v.Outcome = Done
+		switch e := v.Entry; {
+		case e.stage != inFlight:
+			v.Outcome = Stale
+		case v.Requeue:
+			e.stage = queued
+			t.queue.push(e)
+		default:
+			e.stage = finished
+			t.list.remove(e)
+			t.recordSettled(e)
+		}
+	}
+	return t.flush()
+}
+
+// recordSettled adds e to the settled records of the next save.
+func (t *Tracker) recordSettled(e *Entry) {
+	if !e.untracked {
+		t.settled = append(t.settled, e.id)
+		t.dirty = true
+	}
+}
+
+// Release marks deliveries that will get no verdict. They are redelivered when the
+// group is reopened.
+func (t *Tracker) Release(es ...*Entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range es {
+		t.release(e)
+	}
+}
+
+func (t *Tracker) release(e *Entry) {
+	if e.stage == inFlight {
+		e.stage = released
+		t.released++
+	}
+}
+
+// RefundAttempts uncounts the attempt of each in-flight delivery, because no handler
+// started it. Released deliveries and those in except stay counted. The caller must not
+// deliver or settle afterwards.
+//
+// Close saves the refund as a new snapshot, so a failed write leaves the attempts
+// counted. Pending changes are saved first, because that smaller write can succeed even
+// if Close fails.
+func (t *Tracker) RefundAttempts(except ...*Entry) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.flush()
+	for _, e := range except {
+		t.release(e)
+	}
+	for e := t.list.first; e != nil; e = e.next {
+		if e.stage != inFlight {
+			continue
+		}
+		e.stage = finished
+		e.Attempt--
+		if !e.untracked {
+			t.needSnapshot, t.dirty = true, true
+		}
+	}
+	return err
+}
+
+// queue is the FIFO queue of entries that wait for redelivery.
+type queue struct {
+	items []*Entry
+	first int
+}
+
+func (q *queue) push(e *Entry) { q.items = append(q.items, e) }
+
+func (q *queue) head() *Entry {
+	if q.first == len(q.items) {
+		return nil
+	}
+	return q.items[q.first]
+}
+
+func (q *queue) pop() *Entry {
+	e := q.items[q.first]
+	q.items[q.first] = nil
+	q.first++
+	if q.first > len(q.items)/2 {
+		q.items = slices.Delete(q.items, 0, q.first)
+		q.first = 0
+	}
+	return e
+}

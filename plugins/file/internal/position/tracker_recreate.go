@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package position
+
+import (
+	"fmt"
+	"os"
+	"time"
+)
+
+// pathCheckInterval is the minimum time between checks that the position file is still
+// at its path. Only saves trigger the check.
+const pathCheckInterval = time.Second
+
+// RecreatedError reports that a position file was removed or replaced while in use, and
+// that the tracker has recreated it.
+type RecreatedError struct{ Path string }
+
+func (e *RecreatedError) Error() string {
+	return fmt.Sprintf("position %s was removed while in use and has been recreated; to reset the group, stop its reader before removing the file", e.Path)
+}
+
+// file is an open, locked position file.
+type file struct {
+	*os.File
+	reopen    func() (*os.File, error) // opens and locks the file now at the path
+	lastCheck time.Time
+}
+
+// detached reports whether the file was removed or replaced. It checks at most once per
+// pathCheckInterval.
+func (f *file) detached(now time.Time) bool {
+	if now.Sub(f.lastCheck) < pathCheckInterval {
+		return false
+	}
+	f.lastCheck = now
+	opened, err := f.Stat()
+	if err != nil {
+		return false // let the write report the error
+	}
+	current, err := os.Stat(f.Name())
+	return os.IsNotExist(err) || err == nil && !os.SameFile(opened, current)
+}
+
+// recreateIfDetached reopens the path if the position file was removed or replaced, and
+// reports whether it did. The next write overwrites any state found there, because this
+// tracker is the group's reader. The caller holds t.mu.
+func (t *Tracker) recreateIfDetached() (bool, error) {
+	old, ok := t.store.disk.(*file)
+	if !ok || !old.detached(time.Now()) {
+		return false, nil
+	}
+	fail := func(err error) (bool, error) {
+		old.lastCheck = time.Time{} // check again on the next write
+		t.needSnapshot = true
+		return false, err
+	}
+	f, err := old.reopen()
+	if err != nil {
+		return fail(err)
+	}
+	s := store{disk: &file{File: f, reopen: old.reopen, lastCheck: old.lastCheck}, path: t.store.path}
+	if _, err := s.load(); err != nil {
+		f.Close() //nolint:errcheck // nothing was written
+		return fail(err)
+	}
+	old.Close() //nolint:errcheck // the file is no longer at its path
+	t.store, t.needSnapshot = s, true
+	return true, nil
+}

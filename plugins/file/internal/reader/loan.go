@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reader
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/plugins/internal/poison"
+)
+
+// With a single cursor, caching consumed chunks has no benefit. Their buffers are
+// recycled instead, once all payloads are released. A recycled buffer is likely to be
+// in the CPU cache, and needs no zeroing or garbage collection.
+
+// maxSpare is the maximum number of recycled buffers kept.
+const maxSpare = 4
+
+// Loan keeps a batch's payloads valid until Release. The zero value is empty.
+type Loan struct {
+	r      *Reader
+	chunks []*chunk
+}
+
+// Lend transfers the last batch's payloads to l, so that they can be released after
+// later calls to Next. l must be empty or released.
+func (c *Cursor) Lend(l *Loan) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.r = c.r
+	l.chunks, c.borrowed = append(l.chunks[:0], c.borrowed...), c.borrowed[:0]
+}
+
+// Release allows the payloads' memory to be recycled. It is safe to call concurrently
+// with the cursor's methods, and after the cursor is closed.
+func (l *Loan) Release() {
+	if len(l.chunks) == 0 {
+		return
+	}
+	k := &l.r.cache
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, ch := range l.chunks {
+		ch.loans.Add(-1)
+		k.recycle(ch)
+	}
+	clear(l.chunks)
+	l.chunks = l.chunks[:0]
+}
+
+// ReleaseBatch allows the memory of the last batch's payloads to be recycled.
+func (c *Cursor) ReleaseBatch() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, ch := range c.borrowed {
+		ch.loans.Add(-1)
+	}
+	clear(c.borrowed)
+	c.borrowed = c.borrowed[:0]
+}
+
+// dropLastBatch forgets the last batch and evicts the chunks that it consumed.
+func (c *Cursor) dropLastBatch() {
+	clear(c.borrowed) // never released, so these buffers are left to the garbage collector
+	c.borrowed = c.borrowed[:0]
+	for _, ch := range c.consumed {
+		c.r.evictConsumed(ch)
+	}
+	clear(c.consumed)
+	c.consumed = c.consumed[:0]
+}
+
+// evictConsumed evicts a fully read chunk, unless another cursor is open. The check is
+// safe because cursorCount includes a cursor from before its first read until Close.
+func (r *Reader) evictConsumed(ch *chunk) {
+	k := &r.cache
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	i, ok := slices.BinarySearchFunc(ch.src.chunks, ch.off, compareChunk)
+	if !ok || ch.src.chunks[i] != ch || r.cursorCount.Load() > 1 {
+		return
+	}
+	k.remove(ch)
+	ch.evicted = true
+	k.recycle(ch)
+}
+
+// recycle moves the buffer of an evicted, unreferenced chunk to the spare list. The
+// caller holds c.mu.
+func (c *cache) recycle(ch *chunk) {
+	if !ch.evicted || ch.memory == nil || ch.escaped || ch.loans.Load() > 0 {
+		return
+	}
+	poison.Bytes(ch.memory)
+	if len(c.spare) < maxSpare {
+		c.spare = append(c.spare, ch.memory)
+	}
+	ch.memory, ch.buf = nil, nil
+}
+
+// allocBuffer returns an unused buffer of n bytes, recycled if possible.
+func (r *Reader) allocBuffer(n int) []byte {
+	if n == r.chunk && n > maxSlabAlloc {
+		k := &r.cache
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if last := len(k.spare) - 1; last >= 0 {
+			b := k.spare[last]
+			k.spare[last] = nil
+			k.spare = k.spare[:last]
+			return b
+		}
+	}
+	return r.slab.alloc(n)
+}

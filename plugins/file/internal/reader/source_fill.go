@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reader
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/longshore-go/longshore/plugins/file/internal/format"
+)
+
+// maxBeaconLen is an upper bound on the length of a beacon.
+const maxBeaconLen = 72 << 10
+
+// builders pools the scratch space for building chunks.
+var builders = sync.Pool{New: func() any { return new(builder) }}
+
+// fill reads the chunk at the record boundary off, or classifies the bytes there if
+// they hold no record. A nonzero limit ends the chunk where the next cached chunk
+// starts.
+func (s *source) fill(off, limit int64) (probeResult, error) {
+	size, fileChange, err := s.stat()
+	if err != nil {
+		return probeResult{}, err
+	}
+	f := probeResult{size: size, change: fileChange}
+	switch {
+	case fileChange != nil:
+		f.kind = foundChange
+		return f, nil
+	case size < off:
+		f.kind = foundChange
+		f.change = &change{Shrunk, fmt.Sprintf("the file has %d bytes now, fewer than were already read", size)}
+		return f, nil
+	case size == off:
+		f.kind = foundEOF
+		return f, nil
+	}
+	if p := s.stillPartial(off, size); p != nil {
+		f.kind, f.problem = foundPartial, p
+		return f, nil
+	}
+	b := builders.Get().(*builder)
+	defer builders.Put(b)
+	window := min(s.readSize(), size-off)
+	if limit > off {
+		window = min(window, limit-off)
+	}
+	// Read a record longer than the window only after the next beacon has confirmed its
+	// length. This bounds the cost of a corrupt length field.
+	beacon := format.NextBeaconOffset(off+1, s.header.Interval) + min(int64(s.header.Interval), maxBeaconLen)
+	verifyLen := min(size-off, max(int64(s.r.chunk), beacon-off))
+	for {
+		buf, err := s.read(off, window)
+		if err != nil {
+			return probeResult{}, err
+		}
+		if int64(len(buf)) < window {
+			// The file shrank during the read. The next probe reports that.
+			size = off + int64(len(buf))
+			f.size = size
+			if len(buf) == 0 {
+				f.kind = foundEOF
+				return f, nil
+			}
+		}
+		b.reset(s.header.Interval)
+		stop := b.parse(buf, off, size, s.r.intern)
+		s.r.parsed.Add(int64(stop.at))
+		s.adjustReadSize(stop.damage == nil)
+		if stop.at > 0 {
+			used, retained := s.r.slab.trim(buf, stop.at)
+			f.chunk = b.build(s, off, off+int64(stop.at), used, retained)
+			if cap(buf) == s.r.chunk && cap(buf) > maxSlabAlloc {
+				f.chunk.memory = buf[:cap(buf)]
+			}
+			s.setProblemPaths(f.chunk)
+			s.updateAnchor(f.chunk)
+			return f, nil
+		}
+		have := int64(len(buf))
+		if stop.need > 0 && (b.atEOF(buf, 0, off, size) || int64(len(buf)) == size-off && format.IsEndRemnant(buf)) {
+			s.r.slab.trim(buf, 0)
+			f.kind = foundEOF
+			return f, nil
+		}
+		if stop.need > 0 {
+			need := max(int64(stop.need), have+1)
+			switch {
+			case have < verifyLen && have < need:
+				window = min(max(need, int64(s.r.chunk)), verifyLen)
+			case off+need <= size:
+				// need assumes beacons of minimum length, so read extra.
+				window = min(need+int64(s.r.chunk), size-off)
+			default:
+				f.kind, f.problem = foundPartial, s.tornProblem(buf, off, need, size)
+				until := off + need
+				if beacon > size {
+					until = min(until, beacon)
+				}
+				s.rememberPartial(off, until, buf, f.problem)
+				s.r.slab.trim(buf, 0)
+				return f, nil
+			}
+			s.r.slab.trim(buf, 0)
+			continue
+		}
+		err = s.classifyStop(&f, stop, buf, off, size)
+		s.r.slab.trim(buf, 0)
+		return f, err
+	}
+}
+
+// minReadSize is the read size after damage.
+const minReadSize = 4 << 10
+
+// readSize returns the number of bytes to read for the next chunk.
+func (s *source) readSize() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(s.r.chunk) >> s.readShift
+}
+
+// adjustReadSize drops the read size to the minimum after damage, and doubles it after
+// each clean chunk. Damage often repeats, and each occurrence wastes the rest of a
+// read.
+func (s *source) adjustReadSize(clean bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case !clean:
+		for s.r.chunk>>s.readShift > minReadSize {
+			s.readShift++
+		}
+	case s.readShift > 0:
+		s.readShift--
+	}
+}
+
+// read reads up to n bytes at off into a buffer that the caller owns.
+func (s *source) read(off, n int64) ([]byte, error) {
+	buf := s.r.allocBuffer(int(n))
+	got, err := s.file.ReadAt(buf, off)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read %s at offset %d: %w", s.file.Path, off, err)
+	}
+	s.r.loaded.Add(int64(got))
+	return buf[:got], nil
+}
+
+// classifyStop fills in f when parsing stopped before the first record. If a later
+// beacon allows skipping the damage, the result is a chunk without records.
+func (s *source) classifyStop(f *probeResult, stop parseEnd, buf []byte, off, size int64) error {
+	if stop.damage == nil {
+		f.kind = foundEndMark
+		return nil
+	}
+	p := s.damageProblem(stop.damage)
+	next, err := s.resync(stop.damage.Offset, size)
+	switch {
+	case err != nil:
+		return err
+	case next > 0:
+		p.Skipped = next - p.Offset
+		p.Reason += fmt.Sprintf("; reading continues after the beacon before offset %d", next)
+		f.chunk = &chunk{src: s, off: off, next: next, damaged: []damagedRange{{problem: p}}}
+	case int64(len(buf)) == size-off && format.IsEndRemnant(buf):
+		f.kind = foundEOF
+	case len(bytes.TrimLeft(buf, "\x00")) == 0:
+		f.kind, f.problem = foundPartial, &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: "zeros where a record would begin"}
+	default:
+		f.kind, f.problem = foundDamage, p
+	}
+	return nil
+}
+
+// resync returns the record boundary that the first readable beacon after the damage at
+// offset at identifies. It returns 0 if there is none yet.
+func (s *source) resync(at, size int64) (int64, error) {
+	parser := format.Parser{Interval: s.header.Interval}
+	interval := int64(s.header.Interval)
+	longest := min(interval, maxBeaconLen)
+	var buf []byte // can cover several beacons if the interval is small
+	var from int64
+	n := longest // start small, because the first beacon is usually valid
+	for beaconOff := format.NextBeaconOffset(at+1, s.header.Interval); beaconOff < size; beaconOff += interval {
+		if rest := from + int64(len(buf)) - beaconOff; rest < min(longest, size-beaconOff) {
+			var err error
+			if buf, err = s.readInto(buf, beaconOff, n); err != nil {
+				return 0, err
+			}
+			from, n = beaconOff, max(longest, min(2*n, resyncReadSize))
+		}
+		b := buf[beaconOff-from:]
+		if len(b) > 0 && !format.IsDelimiter(b[0]) { // not the start of a beacon
+			continue
+		}
+		next, ok, err := parser.BoundaryAfterBeacon(b, beaconOff)
+		switch {
+		case err == nil && ok && next <= size:
+			return next, nil
+		case err == nil && ok, errors.Is(err, io.ErrUnexpectedEOF) && beaconOff+int64(len(b)) >= size:
+			return 0, nil // the beacon or its record is still being written
+		}
+	}
+	return 0, nil
+}
+
+// resyncReadSize is the size to which reads grow while resync searches for a beacon.
+const resyncReadSize = 256 << 10
+
+// readInto reads up to n bytes at off into buf, reallocating it if it is too small.
+func (s *source) readInto(buf []byte, off, n int64) ([]byte, error) {
+	if int64(cap(buf)) < n {
+		buf = make([]byte, n)
+	}
+	got, err := s.file.ReadAt(buf[:n], off)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read %s at offset %d: %w", s.file.Path, off, err)
+	}
+	return buf[:got], nil
+}
+
+// damageProblem converts a parser error to a Problem.
+func (s *source) damageProblem(d *format.DamageError) *Problem {
+	return &Problem{Kind: Damage, Path: s.file.Path, Offset: d.Offset, Key: d.Key, Sequence: d.Sequence, Reason: d.Reason}
+}
+
+// setProblemPaths sets the file path in a chunk's problems.
+func (s *source) setProblemPaths(c *chunk) {
+	for _, f := range c.damaged {
+		f.problem.Path = s.file.Path
+	}
+}
+
+// tornProblem describes an incomplete record, with its key and sequence if known.
+func (s *source) tornProblem(buf []byte, off, need, size int64) *Problem {
+	p := &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: fmt.Sprintf("incomplete record: %d of at least %d bytes", size-off, need)}
+	if off%int64(s.header.Interval) == 0 {
+		return p
+	}
+	if k := int(buf[0]); len(buf) >= 1+k+16 && int64(1+k+16) <= format.NextBeaconOffset(off, s.header.Interval)-off {
+		p.Key, p.Sequence = string(buf[1:1+k]), binary.BigEndian.Uint64(buf[1+k+8:])
+	}
+	return p
+}

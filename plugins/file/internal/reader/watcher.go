@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reader
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fsnotify/fsnotify"
+)
+
+// Without notifications, polling starts at minPoll after new data and doubles up to
+// maxPoll. With them, backupPoll covers file systems that lose events.
+const (
+	minPoll    = time.Millisecond
+	maxPoll    = 1024 * time.Millisecond
+	backupPoll = time.Second
+)
+
+// wakeDelayPerWaiter throttles wakes. After waking n cursors, the watcher delays the
+// next wake by n times this, so that many cursors are not all woken for every write.
+const wakeDelayPerWaiter = 5 * time.Microsecond
+
+// watcher wakes the cursors that wait for a stream's files to change. Each wake
+// increments the generation. A cursor gets the generation before it reads the file and
+// then waits for a later one, so it cannot miss a change.
+type watcher struct {
+	base, stem   string // "orders.ss", "orders."
+	notify       *fsnotify.Watcher
+	minInterval  time.Duration // bounds of the polling interval
+	maxInterval  time.Duration
+	log          *slog.Logger
+	stop         chan struct{}
+	stopped      chan struct{}
+	arm          chan struct{} // capacity 1; asks run to start the poll timer
+	wakeRequests chan struct{} // capacity 1; asks run to wake the waiters
+
+	mu       sync.Mutex
+	gen      uint64
+	changed  chan struct{} // closed by the next wake; nil while nobody waits
+	waiters  int
+	interval time.Duration // delay before the next poll
+	armed    time.Duration // duration of the running poll timer, or 0
+}
+
+// newWatcher watches the directory of path, or polls if that is not possible.
+func newWatcher(path string, o Options) *watcher {
+	base := filepath.Base(path)
+	w := &watcher{
+		base: base, stem: strings.TrimSuffix(base, filepath.Ext(base)) + ".",
+		log: o.Logger, minInterval: minPoll, maxInterval: maxPoll,
+		stop: make(chan struct{}), stopped: make(chan struct{}), arm: make(chan struct{}, 1), wakeRequests: make(chan struct{}, 1),
+	}
+	if !o.NoNotify {
+		w.notify = w.watchDir(filepath.Dir(path))
+	}
+	if w.notify != nil {
+		w.minInterval, w.maxInterval = backupPoll, backupPoll
+	}
+	if o.Poll > 0 {
+		w.minInterval, w.maxInterval = o.Poll, o.Poll
+	}
+	w.interval = w.minInterval
+	go w.run()
+	return w
+}
+
+// watchDir subscribes to notifications for dir, or logs why not and returns nil.
+func (w *watcher) watchDir(dir string) *fsnotify.Watcher {
+	n, err := fsnotify.NewWatcher()
+	if err == nil {
+		if err = n.Add(dir); err == nil {
+			return n
+		}
+		_ = n.Close()
+	}
+	w.log.Warn("cannot watch the directory; polling instead", "path", dir, "error", err)
+	return nil
+}
+
+// close stops the watcher and waits for its goroutine.
+func (w *watcher) close() {
+	close(w.stop)
+	<-w.stopped
+}
+
+// run turns notifications and polls into wakes.
+func (w *watcher) run() {
+	defer close(w.stopped)
+	var events chan fsnotify.Event
+	var errs chan error
+	if w.notify != nil {
+		defer func() {
+			if err := w.notify.Close(); err != nil {
+				w.log.Warn("failed to close the directory watcher", "path", w.base, "error", err)
+			}
+		}()
+		events, errs = w.notify.Events, w.notify.Errors
+	}
+	timer, throttle := stoppedTimer(), stoppedTimer()
+	defer timer.Stop()
+	defer throttle.Stop()
+	var next time.Time // earliest time of the next throttled wake
+	onChange := func() {
+		now := time.Now()
+		if wait := next.Sub(now); wait > 0 {
+			throttle.Reset(wait)
+			return
+		}
+		next = now.Add(time.Duration(w.wake()) * wakeDelayPerWaiter)
+	}
+	for {
+		select {
+		case <-w.stop:
+			return
+		case e, ok := <-events:
+			if !ok {
+				events = nil
+			} else if w.isRelevant(e) {
+				onChange()
+			}
+		case <-w.wakeRequests:
+			onChange()
+		case <-throttle.C:
+			onChange()
+		case err, ok := <-errs:
+			if !ok {
+				errs = nil
+			} else if w.wake(); !errors.Is(err, fsnotify.ErrEventOverflow) {
+				w.log.Warn("directory watcher failed; polling continues", "path", w.base, "error", err)
+			}
+		case <-w.arm:
+			timer.Reset(w.armTimer())
+		case <-timer.C:
+			w.onPoll()
+		}
+	}
+}
+
+// stoppedTimer returns a timer that does not run.
+func stoppedTimer() *time.Timer {
+	t := time.NewTimer(maxPoll)
+	t.Stop()
+	return t
+}
+
+// isRelevant reports whether an event concerns one of the stream's segments.
+func (w *watcher) isRelevant(e fsnotify.Event) bool {
+	if e.Op == fsnotify.Chmod {
+		return false
+	}
+	name := filepath.Base(e.Name)
+	return name == w.base || strings.HasPrefix(name, w.stem) && filepath.Ext(name) == filepath.Ext(w.base)
+}
+
+// generation returns the count of wakes so far.
+func (w *watcher) generation() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.gen
+}
+
+// requestWake asks run to wake the waiters, subject to throttling.
+func (w *watcher) requestWake() {
+	select {
+	case w.wakeRequests <- struct{}{}:
+	default:
+	}
+}
+
+// wake starts a new generation and returns the number of waiters woken.
+func (w *watcher) wake() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.wakeLocked()
+}
+
+func (w *watcher) wakeLocked() int {
+	n := w.waiters
+	w.gen++
+	w.waiters = 0
+	if w.changed != nil {
+		close(w.changed)
+		w.changed = nil
+	}
+	return n
+}
+
+// resetBackoff restores the minimum polling interval.
+func (w *watcher) resetBackoff() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.interval = w.minInterval
+}
+
+// armTimer marks the poll timer as running and returns its duration.
+func (w *watcher) armTimer() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.armed = w.interval
+	return w.armed
+}
+
+// onPoll wakes all waiters and doubles the polling interval. The next call to wait
+// restarts the timer.
+func (w *watcher) onPoll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.armed = 0
+	w.interval = min(2*w.interval, w.maxInterval)
+	w.wakeLocked()
+}
+
+// wait blocks until the generation differs from gen.
+func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, gen uint64) error {
+	w.mu.Lock()
+	if w.gen != gen {
+		w.mu.Unlock()
+		return nil
+	}
+	if w.changed == nil {
+		w.changed = make(chan struct{})
+	}
+	changed := w.changed
+	w.waiters++
+	if w.armed == 0 || w.interval < w.armed {
+		select {
+		case w.arm <- struct{}{}:
+		default:
+		}
+	}
+	w.mu.Unlock()
+	select {
+	case <-changed:
+		return nil
+	case <-closed:
+		return ErrClosed
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/longshore-go/longshore/plugins/file/internal/format"
+	"github.com/longshore-go/longshore/plugins/file/internal/index"
+	"github.com/longshore-go/longshore/plugins/file/internal/segment"
+)
+
+// keyIndexInterval is the number of bytes appended between saves of the key index. It
+// bounds the scan after a crash. scheduleKeyIndex lengthens it for a large index.
+const keyIndexInterval = 64 << 20
+
+// restoreKeys fills the key table. It uses the tail of the active file if that lists
+// every key. Otherwise it loads the key index and scans the later records, or scans all
+// records if there is no usable index.
+func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *index.Tail) error {
+	if tail.Complete && len(w.rotated) == 0 {
+		w.loadKeysFromTail(tail, true)
+		return nil
+	}
+	ix, fileIndex := w.findKeyIndex(ctx, active)
+	if ix == nil {
+		w.opts.Logger.Info("no usable key index; scanning all record headers", "path", w.path)
+		fileIndex, ix = 0, &keyIndex{offset: format.HeaderSize}
+	}
+	for _, k := range ix.keys {
+		w.table.restore(k.name, k.sequence, k.time, k.lastChecksum, k.inActive && fileIndex == len(w.rotated))
+	}
+	from := ix.offset
+	for _, r := range w.rotated[min(fileIndex, len(w.rotated)):] {
+		if err := w.loadKeysFromRotated(ctx, r, from); err != nil {
+			return err
+		}
+		from = format.HeaderSize
+	}
+	if tail.Complete {
+		w.loadKeysFromTail(tail, true)
+	} else if err := w.loadKeysFromHeads(active, w.block.off, w.file.Header, from, tail, true); err != nil {
+		return err
+	}
+	if ix.created == w.file.Header.Created {
+		w.nextKeyIndexAt = ix.offset + keyIndexInterval
+	}
+	return nil
+}
+
+// findKeyIndex returns the key index and the index in w.rotated of the file that it
+// describes. len(w.rotated) means the active file. It returns nil if the key index
+// matches no file.
+func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*keyIndex, int) {
+	ix, err := readKeyIndex(w.path + keyIndexSuffix)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			w.opts.Logger.Warn("ignoring unusable key index", "path", w.path+keyIndexSuffix, "err", err)
+		}
+		return nil, 0
+	}
+	if ix.created == w.file.Header.Created {
+		if ix.matches(active, w.block.off) {
+			return ix, len(w.rotated)
+		}
+		return nil, 0
+	}
+	for i, r := range slices.Backward(w.rotated) {
+		f, err := segment.Open(r)
+		if err != nil {
+			continue
+		}
+		fits := false
+		if fi, err := f.Stat(); err == nil && f.Header.Created == ix.created {
+			fits = ix.matches(&countingReader{ctx: ctx, src: f, count: &w.bytesRead}, fi.Size())
+		}
+		_ = f.Close() // it was only read
+		if fits {
+			return ix, i
+		}
+	}
+	return nil, 0
+}
+
+// matches reports whether f still has the bytes that the index was saved for.
+func (ix *keyIndex) matches(f *countingReader, end int64) bool {
+	if ix.offset > end {
+		return false
+	}
+	sum, err := digest(f, ix.offset)
+	return err == nil && sum == ix.digest
+}
+
+// loadKeysFromTail adds the keys of tail to the key table.
+func (w *Writer) loadKeysFromTail(tail *index.Tail, inActive bool) {
+	for name, k := range tail.Keys {
+		w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
+	}
+}
+
+// loadKeysFromRotated adds the keys of a rotated file to the key table. Damage in the
+// file is not an error.
+func (w *Writer) loadKeysFromRotated(ctx context.Context, s segment.Segment, from int64) error {
+	f, err := segment.Open(s)
+	if w.skipUnreadable(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // it is only read
+	fi, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	in := &countingReader{ctx: ctx, src: f, count: &w.bytesRead}
+	tail, err := index.FindTail(in, fi.Size(), f.Header)
+	if err != nil {
+		return fmt.Errorf("read the end of %s: %w", s.Path, err)
+	}
+	if tail.Complete && tail.Damage == nil {
+		w.loadKeysFromTail(tail, false)
+		return nil
+	}
+	return w.loadKeysFromHeads(in, fi.Size(), f.Header, from, tail, false)
+}
+
+// loadKeysFromHeads scans the record heads between from and end into the key table. It
+// also merges the keys of last, whose beacon can list records that damage hides from
+// the scan.
+func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header, from int64, last *index.Tail, inActive bool) error {
+	if from < end {
+		tail, err := index.ScanHeads(f, end, h, from, nil)
+		if err != nil {
+			return fmt.Errorf("scan the record headers of %s: %w", w.path, err)
+		}
+		w.loadKeysFromTail(tail, inActive)
+	}
+	for name, k := range last.Keys {
+		if known := w.table.keys[name]; known == nil || known.sequence < k.Sequence {
+			w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
+		}
+	}
+	return nil
+}
+
+// needsKeyIndex reports whether the active file's last beacon is insufficient to
+// restore all keys.
+func (w *Writer) needsKeyIndex() bool {
+	if len(w.rotated) > 0 {
+		return true
+	}
+	prime := w.table.keys[format.PrimeKey]
+	listed := w.table.len() < w.block.maxMarkers && prime != nil && prime.inActive
+	return !listed && w.block.off > int64(w.block.interval)
+}
+
+func (w *Writer) keyIndexDue() bool {
+	return w.block.off >= w.nextKeyIndexAt && w.needsKeyIndex()
+}
+
+// saveKeyIndex saves the key index. It only logs a failure, because the next Open can
+// scan the files instead.
+func (w *Writer) saveKeyIndex() {
+	ix := &keyIndex{created: w.file.Header.Created, offset: w.block.off, keys: w.table.list()}
+	n, err := w.writeKeyIndex(ix, w.file)
+	w.scheduleKeyIndex(n)
+	if err != nil {
+		w.opts.Logger.Warn("failed to write key index", "path", w.path+keyIndexSuffix, "err", err)
+	}
+}
+
+// scheduleKeyIndex sets the file size at which to save the key index again. n is the
+// size of the index just written.
+func (w *Writer) scheduleKeyIndex(n int) {
+	w.nextKeyIndexAt = w.block.off + max(keyIndexInterval, 16*int64(n))
+}
+
+// writeKeyIndex saves ix with the digest of f and returns the encoded size.
+func (w *Writer) writeKeyIndex(ix *keyIndex, f *segment.File) (int, error) {
+	var err error
+	if ix.digest, err = digest(f, ix.offset); err != nil {
+		return 0, err
+	}
+	b := ix.encode()
+	return len(b), replaceKeyIndex(w.path+keyIndexSuffix, b, w.opts.Sync != SyncNone)
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package writer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/plugins/file/internal/format"
+	"github.com/longshore-go/longshore/plugins/file/internal/segment"
+)
+
+// nextSuffix is appended to a path to name the temporary file that will replace it.
+const nextSuffix = ".next"
+
+// magic is the prefix of every stream file.
+var magic = format.Header{}.Append(nil)[:3]
+
+// initialBytes returns the contents of a new file: the header and the priming record.
+func initialBytes(h format.Header, primeSequence uint64, at int64) []byte {
+	return format.AppendRecord(h.Append(nil),
+		format.Head{Key: format.PrimeKey, Sequence: primeSequence, Time: at}, []byte(primePayload))
+}
+
+// create atomically creates the active file. If the file system has hard links, it
+// never replaces an existing file.
+func (w *Writer) create(h format.Header) error {
+	next := w.path + nextSuffix
+	if err := writeNew(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), 0o644, w.opts.Sync != SyncNone); err != nil {
+		return fmt.Errorf("create %s: %w", w.path, err)
+	}
+	err := os.Link(next, w.path)
+	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.ENOSYS) {
+		// The file system does not support hard links.
+		err = os.Rename(next, w.path)
+	} else {
+		err = errors.Join(err, os.Remove(next))
+	}
+	if err == nil && w.opts.Sync != SyncNone {
+		err = syncDir(w.path)
+	}
+	if err != nil {
+		return fmt.Errorf("create %s: %w", w.path, err)
+	}
+	return nil
+}
+
+// initEmpty writes the header and priming record to an existing empty file.
+func (w *Writer) initEmpty(h format.Header) error {
+	path := w.path
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return fmt.Errorf("begin %s: %w", path, err)
+	}
+	if _, err = f.Write(initialBytes(h, 1, w.opts.Now().UnixMilli())); err != nil {
+		err = errors.Join(err, f.Truncate(0))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("begin %s: %w", path, err)
+	}
+	return nil
+}
+
+// writeNew creates a file with contents b. It fails if the file exists, and removes the
+// file if writing fails.
+func writeNew(path string, b []byte, mode fs.FileMode, sync bool) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if errors.Is(err, fs.ErrExist) {
+		return &NameTakenError{Path: path}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	if err == nil && sync {
+		err = datasync(f)
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
+
+// syncDir syncs the directory that contains path.
+func syncDir(path string) error {
+	d, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	err = d.Sync()
+	if errors.Is(err, unix.EINVAL) { // some file systems cannot sync a directory
+		err = nil
+	}
+	return errors.Join(err, d.Close())
+}
+
+// recoverInterrupted completes or undoes a creation or rotation after a crash.
+func (w *Writer) recoverInterrupted() error {
+	created, complete, err := w.inspectNext()
+	if err != nil || !complete {
+		return err
+	}
+	active, err := segment.Open(segment.Segment{Path: w.path})
+	var notStream *segment.NotStreamError
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
+		return os.Rename(w.path+nextSuffix, w.path)
+	case errors.As(err, &notStream):
+		return w.removeNext()
+	case err != nil:
+		return err
+	}
+	fi, err := active.Stat()
+	old := active.Header.Created
+	if err := errors.Join(err, active.Close()); err != nil {
+		return err
+	}
+	ix, err := readKeyIndex(w.path + keyIndexSuffix)
+	if err != nil || ix.created != created || ix.prevCreated != old || ix.prevSize != fi.Size() {
+		return w.removeNext() // the active file has changed, or the key index is for another file
+	}
+	list, err := segment.List(w.path)
+	if err != nil {
+		return err
+	}
+	w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
+	return w.renameFiles(list[len(list)-1].Number)
+}
+
+// inspectNext examines the .next file left by a crash or a failed rotation. It removes
+// the file if it is incomplete.
+func (w *Writer) inspectNext() (created int64, complete bool, err error) {
+	f, err := segment.Open(segment.Segment{Path: w.path + nextSuffix})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return 0, false, nil
+	case errors.As(err, new(*segment.NotStreamError)):
+		return 0, false, w.removeNext()
+	case err != nil:
+		return 0, false, err
+	}
+	complete, err = w.checkNext(f)
+	if err = errors.Join(err, f.Close()); err == nil && !complete {
+		err = w.removeNext()
+	}
+	return f.Header.Created, complete, err
+}
+
+// checkNext reports whether the .next file f is complete. It returns a *NameTakenError
+// if f belongs to another stream or contains messages.
+func (w *Writer) checkNext(f *segment.File) (bool, error) {
+	fi, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	if current, err := segment.IdentifyPath(w.path); err == nil && current == f.ID {
+		return false, os.Remove(f.Path) // create left a hard link to the active file
+	}
+	named, err := format.ParseHeader(format.Header{Name: filepath.Base(w.path), Interval: format.IntervalUnit}.Append(nil))
+	if err == nil && (f.Header.Name != named.Name || fi.Size() > initialSize) {
+		err = &NameTakenError{Path: f.Path}
+	}
+	return fi.Size() == initialSize, err
+}
+
+// removeNext removes the .next file. It returns a *NameTakenError instead if a writer
+// could not have left that file.
+func (w *Writer) removeNext() error {
+	b, err := readPrefix(w.path+nextSuffix, int(initialSize)+1)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	header := len(bytes.TrimRight(b, "\x00")) == 0 || bytes.HasPrefix(b, magic[:min(len(b), len(magic))])
+	if !header || len(b) > int(initialSize) {
+		return &NameTakenError{Path: w.path + nextSuffix}
+	}
+	w.opts.Logger.Info("removed a partly created file", "path", w.path+nextSuffix)
+	return os.Remove(w.path + nextSuffix)
+}
