@@ -2,23 +2,25 @@
 
 package conform
 
-// Case is one promise of the protocol and the trial of it.
+// Case tests one requirement of the protocol.
 type Case struct {
-	ID      string // "area/what", for cards and --run
-	Claim   string // one sentence: what the plugin has to do
-	Section string // of docs/protocol.md, its heading
-	// Applies says why the case does not concern such a plugin, "" where it does.
-	// nil: it concerns every plugin.
-	Applies func(a *About) string
-	// Needs says what the subject lacks for the case to run, "" for nothing.
-	Needs func(a *About) string
-	Alone bool // no other case runs meanwhile, since it measures
+	ID      string // "area/name", as used in reports and by --run
+	Claim   string // the requirement, in one sentence
+	Fix     string // what to change in the plugin; added to the first failure
+	Section string // heading in docs/protocol.md
+	// Applies returns "" if the case applies to the plugin, or else the reason why it
+	// does not. If Applies is nil, the case always applies.
+	Applies func(info *PluginInfo) string
+	// Needs names a part of the test setup that the case requires and the subject
+	// lacks. It returns "" if the case can run.
+	Needs     func(info *PluginInfo) string
+	Exclusive bool // run with no other case in parallel
 	// ReadsBacklog is set if the case subscribes only after it has published.
 	ReadsBacklog bool
 	Run          func(t *Trial)
 }
 
-// Cases returns all cases in the order of cards.
+// Cases returns all cases in report order.
 func Cases() []Case {
 	var all []Case
 	for _, area := range [][]Case{

@@ -19,8 +19,8 @@ func TestCasesAreUniqueAndComplete(t *testing.T) {
 			t.Errorf("duplicate id %s", c.ID)
 		}
 		seen[c.ID] = true
-		if c.Section == "" || !strings.HasSuffix(c.Claim, ".") || c.Run == nil {
-			t.Errorf("%s needs a section, a claim that is a sentence, and a Run function", c.ID)
+		if c.Section == "" || !strings.HasSuffix(c.Claim, ".") || !strings.HasSuffix(c.Fix, ".") || c.Run == nil {
+			t.Errorf("%s needs a section, a claim and a fix that are sentences, and a Run function", c.ID)
 		}
 	}
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Digest returns "sha256:" and the hex digest of what a plugin promises of one
-// subscription and one destination, so that a host can see whether what Inspect
-// answers is what a card was made for. It is made of this text, each line ended
-// by a newline, words as core prints them, limits in nanoseconds:
+// Digest returns "sha256:" and a hex digest of the capabilities of one subscription and
+// one destination. A host can use it to check that a report matches the capabilities
+// that Inspect returns.
+//
+// The hashed text has the form below. Each line ends with a newline, enum values are
+// spelled as in core, and durations are in nanoseconds:
 //
 //	longshore capabilities 1
 //	profile ack=single requeue=none max_delay=0 max_hold=0 extend=false reject=drops counts=none address=true unsettled=lost durable=false order=total
 //	publishing confirms=stored retains=transport max_delay=0 dedups=false headers=native-bytes repeats=true max_bytes=0 max_headers=0
 //
-// There is one line for each profile, sorted, doubles left out, since the order
-// of profiles promises nothing; the last line is "publishing none" where nothing
-// can be published. Of an address only whether there is one counts: it is
-// another one for every name.
+// Profile lines are sorted and deduplicated, because their order has no meaning. Only
+// the presence of an address counts, because its value differs for each subscription.
+// If publishing is nil, the last line is "publishing none".
 func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 	lines := make([]string, len(profiles))
 	for i, c := range profiles {

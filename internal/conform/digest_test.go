@@ -42,18 +42,18 @@ func TestDigestFields(t *testing.T) {
 	add("a destination of zeros", Digest(nil, &core.Publishing{}))
 	for field := range reflect.TypeFor[core.Capabilities]().Fields() {
 		c := core.Capabilities{}
-		change(reflect.ValueOf(&c).Elem().FieldByIndex(field.Index))
+		setNonzero(reflect.ValueOf(&c).Elem().FieldByIndex(field.Index))
 		add("profile with "+field.Name, Digest([]core.Capabilities{c}, nil))
 	}
 	for field := range reflect.TypeFor[core.Publishing]().Fields() {
 		p := core.Publishing{}
-		change(reflect.ValueOf(&p).Elem().FieldByIndex(field.Index))
+		setNonzero(reflect.ValueOf(&p).Elem().FieldByIndex(field.Index))
 		add("destination with "+field.Name, Digest(nil, &p))
 	}
 }
 
-// change gives a field another value than zero.
-func change(v reflect.Value) {
+// setNonzero sets a field to a nonzero value.
+func setNonzero(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Bool:
 		v.SetBool(true)

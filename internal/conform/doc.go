@@ -1,18 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package conform proves from outside that a transport plugin keeps the
-// promises of docs/protocol.md.
+// Package conform tests that a transport plugin follows docs/protocol.md. It runs the
+// built binary as a host would and uses only the wire protocol, so the plugin can be
+// written in any language.
 //
-//  1. Run starts the built binary as a host would, asks what it is, hands over
-//     the settings and connects once. What is wrong then is an error, and no
-//     case has run.
-//  2. It chooses the cases by the capabilities that the plugin advertises. Each
-//     case has processes, names and messages of its own, and speaks with them
-//     over the protocol alone.
-//  3. It returns a Report. Every case has passed, failed, does not apply to
-//     these capabilities, or was not run because the subject lacks what it
-//     needs.
+// [Run] takes a [Subject], which is the plugin with its settings, and works in three
+// steps:
 //
-// Beside what a case asks, every stream is watched for what holds always: ids,
-// credit, the order of results, the end.
+//  1. It starts the plugin, configures it and connects once to learn its capabilities
+//     ([PluginInfo]). A problem here is returned as an error.
+//  2. It runs each [Case] that applies to those capabilities. A case gets a [Trial],
+//     which works like testing.T and has its own plugin processes, directory and
+//     messages.
+//  3. It returns a [Report], in which each case is passed, failed, not applicable or
+//     not run.
+//
+// # The path of a message
+//
+// A case starts a [Process] and opens a [Sub]. Trial.Feed creates a message with a
+// unique key in its payload, and sends it through the subject's injector or the
+// plugin's [Publisher]. The Sub receives it as a [Delivery]. The case finds the
+// delivery by key, sends a verdict and checks the result. Publish cases read the
+// destination with a [Collector] instead.
+//
+// Sub, Publisher and Process also check the rules that hold in every case, such as
+// sequential ids, credit limits and the order of results.
+//
+// The cases are in the files case_*.go. All other files are the harness.
 package conform

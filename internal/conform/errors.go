@@ -4,8 +4,8 @@ package conform
 
 import "github.com/longshore-go/longshore/core"
 
-// SettingsError says that the plugin refuses the settings, the subscription or
-// the destination that it was given. No case has run.
+// SettingsError reports that the plugin rejected the settings, subscription or
+// destination. No case has run.
 type SettingsError struct {
 	Plugin string
 	Step   string // "settings", "subscription", "destination"
@@ -20,13 +20,13 @@ func (e *SettingsError) Error() string {
 // Unwrap returns the fault.
 func (e *SettingsError) Unwrap() error { return e.Fault }
 
-// ConnectError says that the plugin cannot reach its transport. No case has run.
+// ConnectError reports that the plugin cannot reach its transport. No case has run.
 type ConnectError struct {
 	Plugin string
 	Err    error
 }
 
-// Error names the plugin and what it says.
+// Error returns the plugin's name and the cause.
 func (e *ConnectError) Error() string {
 	return "plugin " + e.Plugin + " does not connect: " + e.Err.Error()
 }
@@ -34,7 +34,7 @@ func (e *ConnectError) Error() string {
 // Unwrap returns the cause.
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// SubjectError says that the subject itself lacks something. No case has run.
+// SubjectError reports a mistake in the Subject. No case has run.
 type SubjectError struct{ Field, Reason, Fix string }
 
 // Error names the field, the reason and the fix.

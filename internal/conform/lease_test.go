@@ -32,14 +32,14 @@ func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	// The number is how many injections to leave alone: settle/beside begins without credit.
 	for id, skip := range map[string]int{"credit/release": 0, "settle/release": 0, "settle/identity": 0, "settle/beside": 2, "unsettled/after-close": 0} {
 		t.Run(id, func(t *testing.T) {
-			trial := newTrial(t.Context(), subject, Options{}, unsafeWord.ReplaceAllString(id, "-"))
-			trial.About = about
+			trial := newTrial(t.Context(), subject, Options{}, unsafeNameChars.ReplaceAllString(id, "-"))
+			trial.Info = about
 			trial.Subject.Inject = func(_ context.Context, at Place, ms []core.Message) error {
 				for i, m := range ms {
 					if skip <= 0 && i > 0 && i == len(ms)-1 {
 						s, d := awaitDelivery(t, trial, keyOf(ms[0].Payload))
 						b.Void(at.Name, true, nil)
-						waittest.Until(t, "the suite has seen the void", func() bool { return s.voided(d) })
+						waittest.Until(t, "the suite has seen the void", func() bool { return s.isVoid(d) })
 					}
 					b.Publish(at.Name, memory.Message{Headers: m.Headers, Payload: m.Payload})
 				}
@@ -62,7 +62,7 @@ func awaitDelivery(t *testing.T, trial *Trial, key string) (sub *Sub, delivery *
 	t.Helper()
 	waittest.Until(t, "the suite has received "+key, func() bool {
 		for _, s := range trial.processes[len(trial.processes)-1].subs {
-			for _, d := range s.allOf() {
+			for _, d := range s.deliveries() {
 				if d.Key == key {
 					sub, delivery = s, d
 				}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -19,48 +20,48 @@ import (
 )
 
 const (
-	// endLimit is how long a plugin may live without its leash (protocol, "The
-	// leash"), stretched.
-	endLimit = 2 * time.Second
+	// exitTimeout is how long a plugin may run after its stdin closes. It is scaled by
+	// load.
+	exitTimeout = 2 * time.Second
 
-	// closeLimit is what Close gets for flushing, stretched.
-	closeLimit = 5 * time.Second
+	// closeTimeout is the time that Close gets to flush. It is scaled by load.
+	closeTimeout = 5 * time.Second
 )
 
-// Process is one generation of the plugin under trial.
+// Process is one generation of the plugin under test.
 type Process struct {
 	t     *Trial
-	stdio *stdio // nil unless the plugin wants it
+	stdio *stdio // nil unless the plugin uses the host's standard streams
 	proc  *process.Process
 	link  link.Link
 
-	endLimit time.Duration // between leash and kill
+	exitTimeout time.Duration // from closing stdin until SIGKILL
 
-	ctx    context.Context // of its streams
-	cancel context.CancelFunc
-	beats  sync.WaitGroup
-	watch  supervision
+	ctx         context.Context // parent of the stream contexts
+	cancel      context.CancelFunc
+	supervisors sync.WaitGroup
+	heartbeats  supervision
 
-	mu        sync.Mutex
-	publisher *Publisher
-	subs      []*Sub
-	links     []*transportpb.LinkState
-	changed   chan struct{} // closed at every change of links
-	ended     bool          // by the trial
+	mu         sync.Mutex
+	publisher  *Publisher
+	subs       []*Sub
+	linkStates []*transportpb.LinkState
+	changed    chan struct{} // closed when a link state arrives
+	stopping   bool          // the trial has begun to stop the process
 }
 
-// stdio is the standard input and output of a host, as two pipes.
+// stdio is a pair of pipes that stand in for the host's stdin and stdout.
 type stdio struct {
-	in, out         *os.File // the trial's ends
-	theirIn, theirs *os.File
+	in, out             *os.File // the suite's ends of the pipes
+	pluginIn, pluginOut *os.File
 }
 
-// Start executes the plugin's next generation and supervises it. The case ends
-// where it does not start.
+// Start starts a new plugin process and begins to send heartbeats. A failure ends the
+// case.
 func (t *Trial) Start() *Process {
 	p, err := t.start()
 	if err != nil {
-		t.Fatalf("start the plugin: %v", err)
+		t.abortf(fixStart, "the plugin did not start: %v", err)
 	}
 	return p
 }
@@ -71,20 +72,20 @@ func (t *Trial) start() (*Process, error) {
 	generation := t.generation
 	t.mu.Unlock()
 	p := &Process{t: t, changed: make(chan struct{})}
-	o := t.options.process(t.Subject)
-	p.endLimit = o.EndLimit
-	o.Logger, o.Stray = t.log.logger(), t.log.stray
-	if t.About != nil && t.About.Describe.GetWantsStdio() {
+	o := t.options.processOptions(t.Subject)
+	p.exitTimeout = o.EndLimit
+	o.Logger, o.Stray = t.log.logger(), t.log.addStdout
+	if t.Info != nil && t.Info.Describe.GetWantsStdio() {
 		var err error
 		if p.stdio, err = newStdio(); err != nil {
 			return nil, err
 		}
-		o.Stdio = &process.Stdio{In: p.stdio.theirIn, Out: p.stdio.theirs}
+		o.Stdio = &process.Stdio{In: p.stdio.pluginIn, Out: p.stdio.pluginOut}
 	}
 	proc, err := process.Start(t.Ctx, generation, o)
 	if p.stdio != nil {
-		_ = p.stdio.theirIn.Close()
-		_ = p.stdio.theirs.Close()
+		_ = p.stdio.pluginIn.Close()
+		_ = p.stdio.pluginOut.Close()
 	}
 	if err != nil {
 		if p.stdio != nil {
@@ -98,24 +99,24 @@ func (t *Trial) start() (*Process, error) {
 	t.processes = append(t.processes, p)
 	t.mu.Unlock()
 	if t.Subject.Collect == nil {
-		p.drain()
+		p.discardOutput()
 	}
 	p.supervise()
 	return p, nil
 }
 
 func newStdio() (*stdio, error) {
-	theirIn, in, err := os.Pipe()
+	pluginIn, in, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	out, theirs, err := os.Pipe()
+	out, pluginOut, err := os.Pipe()
 	if err != nil {
-		_, _ = theirIn.Close(), in.Close()
+		_, _ = pluginIn.Close(), in.Close()
 		return nil, err
 	}
-	_, _ = theirIn.Fd(), theirs.Fd() // blocking, as a shell hands them over
-	return &stdio{in: in, out: out, theirIn: theirIn, theirs: theirs}, nil
+	_, _ = pluginIn.Fd(), pluginOut.Fd() // Fd sets blocking mode, as for a shell's pipes
+	return &stdio{in: in, out: out, pluginIn: pluginIn, pluginOut: pluginOut}, nil
 }
 
 func (s *stdio) close() {
@@ -123,33 +124,33 @@ func (s *stdio) close() {
 	_ = s.out.Close()
 }
 
-// PID is the process's number.
+// PID returns the process id.
 func (p *Process) PID() int { return p.proc.PID() }
 
-// Description is what Describe answered at the start.
+// Description returns the Describe response from startup.
 func (p *Process) Description() *transportpb.DescribeResponse { return p.proc.Description() }
 
-// Link is the connection itself, for calls that the methods here do not make.
+// Link returns the RPC connection, for calls that Process does not wrap.
 func (p *Process) Link() link.Link { return p.link }
 
-// keep takes resume bytes for the next generation.
-func (t *Trial) keep(resume []byte) {
+// saveResume stores resume state for the next generation.
+func (t *Trial) saveResume(resume []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resume = resume
 }
 
-// unexpected reports whether a stream's error is one while nobody has ended the
-// process or its streams.
-func (p *Process) unexpected(err error) bool {
+// isUnexpected reports whether a stream failed with err although the trial had not
+// stopped the process or canceled the stream.
+func (p *Process) isUnexpected(err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.ended && p.ctx.Err() == nil && !errors.Is(err, context.Canceled)
+	return !p.stopping && p.ctx.Err() == nil && !errors.Is(err, context.Canceled)
 }
 
-// Configure hands the settings over; nil = accepted.
+// Configure sends settings and returns nil if the plugin accepts them.
 func (p *Process) Configure(settings []byte) *core.Fault {
-	ctx, cancel := p.t.limited()
+	ctx, cancel := p.t.stepContext()
 	defer cancel()
 	r, err := p.link.Configure(ctx, &transportpb.ConfigureRequest{
 		Endpoint: "conform", Generation: p.proc.Generation(), Settings: settings, Stdio: p.stdio != nil,
@@ -160,44 +161,45 @@ func (p *Process) Configure(settings []byte) *core.Fault {
 	return convert.ToFault(r.GetFault())
 }
 
-// Usage is what the trial's host wants: the subscription and, where something
-// can be published, the destination for each purpose that a host has.
-func (t *Trial) Usage() *transportpb.InspectRequest {
-	u := &transportpb.InspectRequest{}
-	if t.About == nil || len(t.About.Profiles) > 0 {
-		u.Registrations = append(u.Registrations, t.registration())
+// InspectRequest returns a request for the case's subscription and destination. It
+// omits whichever the plugin does not support.
+func (t *Trial) InspectRequest() *transportpb.InspectRequest {
+	req := &transportpb.InspectRequest{}
+	if t.Info == nil || len(t.Info.Profiles) > 0 {
+		req.Registrations = append(req.Registrations, t.registration())
 	}
-	if t.About == nil || t.About.Publishing != nil {
-		u.Destinations = append(u.Destinations, &transportpb.Target{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.Send})
+	if t.Info == nil || t.Info.Publishing != nil {
+		req.Destinations = append(req.Destinations, &transportpb.Target{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.SendOptions})
 	}
-	return u
+	return req
 }
 
 func (t *Trial) registration() *transportpb.Registration {
 	return &transportpb.Registration{Name: t.Subscription(), Options: t.Options}
 }
 
-// Inspect asks what registrations and destinations can do.
-func (p *Process) Inspect(u *transportpb.InspectRequest) *transportpb.InspectResponse {
-	ctx, cancel := p.t.limited()
+// Inspect calls Inspect and checks the number of reports. A failure ends the case.
+func (p *Process) Inspect(req *transportpb.InspectRequest) *transportpb.InspectResponse {
+	ctx, cancel := p.t.stepContext()
 	defer cancel()
-	r, err := p.link.Inspect(ctx, u)
+	r, err := p.link.Inspect(ctx, req)
 	if err != nil {
-		p.t.Fatalf("Inspect: %v", err)
+		p.t.abortf(fixCall, "Inspect failed on a valid request: %v", err)
 	}
-	if len(r.GetRegistrations()) != len(u.GetRegistrations()) || len(r.GetDestinations()) != len(u.GetDestinations()) {
-		p.t.Fatalf("Inspect was given %d registrations and %d destinations, but returned %d and %d reports",
-			len(u.GetRegistrations()), len(u.GetDestinations()), len(r.GetRegistrations()), len(r.GetDestinations()))
+	if len(r.GetRegistrations()) != len(req.GetRegistrations()) || len(r.GetDestinations()) != len(req.GetDestinations()) {
+		p.t.abortf(fixReports, "Inspect was given %d registrations and %d destinations, but returned %d and %d reports",
+			len(req.GetRegistrations()), len(req.GetDestinations()), len(r.GetRegistrations()), len(r.GetDestinations()))
 	}
 	return r
 }
 
-// Connect opens the endpoint with what the last generation handed over.
+// Connect calls Connect with the previous generation's resume state. A failure ends the
+// case.
 func (p *Process) Connect() {
-	ctx, cancel := p.t.limited()
+	ctx, cancel := p.t.stepContext()
 	defer cancel()
 	if err := p.connect(ctx); err != nil {
-		p.t.Fatalf("Connect: %v", err)
+		p.t.abortf(fixCall, "Connect failed with settings that connected earlier: %v", err)
 	}
 }
 
@@ -207,104 +209,143 @@ func (p *Process) connect(ctx context.Context) error {
 	p.t.mu.Unlock()
 	r, err := p.link.Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
 	if err == nil {
-		p.t.keep(r.GetResume())
+		p.t.saveResume(r.GetResume())
 	}
 	return err
 }
 
-// Connected starts a generation and brings it as far as a host that is about to
-// subscribe and publish.
-func (t *Trial) Connected() *Process {
-	p := t.Configured()
-	p.Inspect(t.Usage())
+// StartConnected starts a plugin process and calls Configure, Inspect and Connect.
+func (t *Trial) StartConnected() *Process {
+	p := t.StartConfigured()
+	p.Inspect(t.InspectRequest())
 	p.Connect()
 	return p
 }
 
-// Configured starts a generation and hands the settings over.
-func (t *Trial) Configured() *Process {
+// StartConfigured starts a plugin process and calls Configure.
+func (t *Trial) StartConfigured() *Process {
 	p := t.Start()
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure rejected settings that it accepted earlier: %v", fault)
+		t.abortf(fixConfigure, "Configure rejected settings that it accepted earlier: %v", fault)
 	}
 	return p
 }
 
-// Close ends the process as a host does that stops: Close, then the leash. It
-// notes what does not end by itself.
+// Close shuts the plugin down as a host does: it calls Close and then closes stdin.
 func (p *Process) Close() {
-	p.leave()
-	limit := stretched(closeLimit)
+	p.markStopping()
+	limit := scaleByLoad(closeTimeout)
 	ctx, cancel := context.WithTimeout(p.t.Ctx, limit+p.t.Subject.Wait)
 	defer cancel()
 	r, err := p.link.Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
 	if err != nil {
-		p.t.Errorf("Close: %v", err)
+		p.t.failf(fixCall, "Close failed, want success: %v", err)
 	} else {
-		p.t.keep(r.GetResume())
+		p.t.saveResume(r.GetResume())
 	}
-	p.Unleash()
+	p.CloseStdin()
 }
 
-// leave notes that what ends now ends because of the trial.
-func (p *Process) leave() {
+// markStopping records that the trial is stopping the process, so that stream errors
+// are expected.
+func (p *Process) markStopping() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ended = true
+	p.stopping = true
 }
 
-// Unleash lets go of the leash, as the end of a host does, and waits for the
-// process to end by itself.
-func (p *Process) Unleash() {
-	p.leave()
+// CloseStdin closes the plugin's stdin, as a host's exit would. It fails the case if
+// the plugin then has to be killed.
+func (p *Process) CloseStdin() {
+	p.markStopping()
 	if err := p.proc.End(context.WithoutCancel(p.t.Ctx)); err != nil {
-		p.t.Errorf("end the process: %v", err)
+		p.t.failf(fixExit, "the plugin could not be stopped: %v", err)
 	}
 	if exit := p.proc.Exit(); exit.Signal != nil {
-		p.t.Errorf("the plugin did not exit within %v of stdin closing and was killed (%v)", p.endLimit, exit)
+		p.t.failf(fixExit, "the plugin did not exit within %v of stdin closing and was killed (%v)", p.exitTimeout, exit)
 	}
 	p.release()
 }
 
-// Kill kills the process with SIGKILL and waits until nothing of it is left.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
-	p.leave()
+	p.markStopping()
 	p.t.killed.Store(true)
-	_ = syscall.Kill(p.PID(), syscall.SIGKILL) // it may have ended
+	_ = syscall.Kill(p.PID(), syscall.SIGKILL) // it may have exited already
 	p.discard()
 }
 
-// discard ends what is left of the process, however.
+// discard stops the process without checking how it exits.
 func (p *Process) discard() {
-	p.leave()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.t.Ctx), p.endLimit)
+	p.markStopping()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.t.Ctx), p.exitTimeout)
 	defer cancel()
-	_ = p.proc.End(ctx) // the case is over
+	_ = p.proc.End(ctx) // cleanup errors do not affect the result
 	p.release()
 }
 
-// release ends what the trial holds of an ended process.
+// release stops the goroutines and closes the pipes of an exited process.
 func (p *Process) release() {
 	p.cancel()
-	p.beats.Wait()
+	p.supervisors.Wait()
 	p.mu.Lock()
 	subs, publisher := p.subs, p.publisher
 	p.mu.Unlock()
 	for _, s := range subs {
-		s.wait.Wait()
+		s.wg.Wait()
 	}
 	if publisher != nil {
-		publisher.wait.Wait()
+		publisher.wg.Wait()
 	}
 	if p.stdio != nil {
 		p.stdio.close()
 	}
 }
 
-// drain reads what a stdio plugin prints where nobody else does, so that it
-// can go on.
-func (p *Process) drain() {
+// discardOutput drains the output of a stdio plugin, which would otherwise block on a
+// full pipe.
+func (p *Process) discardOutput() {
 	if p.stdio != nil {
-		go func() { _, _ = io.Copy(io.Discard, p.stdio.out) }() // ends when release closes it
+		go func() { _, _ = io.Copy(io.Discard, p.stdio.out) }() // ends when release closes the pipe
 	}
+}
+
+// callClose calls Close but leaves stdin open, so the process keeps running.
+func (p *Process) callClose() {
+	p.markStopping()
+	limit := scaleByLoad(closeTimeout)
+	ctx, cancel := context.WithTimeout(p.t.Ctx, limit+p.t.Subject.Wait)
+	defer cancel()
+	r, err := p.link.Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
+	if err != nil {
+		p.t.abortf(fixCall, "Close failed, want success: %v", err)
+	}
+	p.t.saveResume(r.GetResume())
+}
+
+func (p *Process) hasExited() bool {
+	select {
+	case <-p.proc.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+// waitExit reports whether the process exits within the timeout.
+func (p *Process) waitExit(timeout time.Duration) bool {
+	wait := time.NewTimer(timeout)
+	defer wait.Stop()
+	select {
+	case <-p.proc.Done():
+	case <-wait.C:
+	}
+	return p.hasExited()
+}
+
+func (p *Process) forgetSub(s *Sub) {
+	s.wg.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.subs = slices.DeleteFunc(p.subs, func(other *Sub) bool { return other == s })
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// descendants returns the children of a process and all of theirs, as far as
-// /proc tells; nothing where there is none.
+// descendants returns the ids of all processes descended from pid. It returns nil on
+// systems without /proc.
 func descendants(pid int) []int {
 	children := map[int][]int{}
-	entries, _ := os.ReadDir("/proc") // another system has none
+	entries, _ := os.ReadDir("/proc") // empty on systems without /proc
 	for _, e := range entries {
 		if child, err := strconv.Atoi(e.Name()); err == nil {
 			if parent, _, ok := procStat(child); ok {
@@ -34,8 +34,8 @@ func descendants(pid int) []int {
 	return all
 }
 
-// zombie reports whether a process has ended and nobody has taken its status.
-func zombie(pid int) bool {
+// isZombie reports whether a process has exited but has not been reaped.
+func isZombie(pid int) bool {
 	_, state, ok := procStat(pid)
 	return ok && (state == 'Z' || state == 'X')
 }
@@ -46,7 +46,7 @@ func procStat(pid int) (parent int, state byte, ok bool) {
 	if err != nil {
 		return 0, 0, false
 	}
-	// The name in parentheses may hold anything.
+	// Skip the command name, which is in parentheses and may contain any character.
 	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
 	if len(fields) < 2 {
 		return 0, 0, false
@@ -55,35 +55,34 @@ func procStat(pid int) (parent int, state byte, ok bool) {
 	return parent, fields[0][0], err == nil
 }
 
-// procReason says why nothing can be said of other processes, "" where /proc
-// tells.
-func procReason() string {
+// missingProcfs returns a skip reason on systems without /proc, or else "".
+func missingProcfs() string {
 	if runtime.GOOS != "linux" {
 		return "a system with /proc; this is " + runtime.GOOS
 	}
 	return ""
 }
 
-// family returns the descendants of a process, and those of its generation that
-// have left it: the folder of their generation stands in their environment.
-func family(pid int) []int {
+// spawnedProcesses returns the descendants of pid, including orphaned ones. It
+// recognizes orphans by the LONGSHORE_RUN_DIR in their environment.
+func spawnedProcesses(pid int) []int {
 	all := descendants(pid)
-	mark := runDirOf(pid)
-	if mark == "" {
+	runDir := runDirOf(pid)
+	if runDir == "" {
 		return all
 	}
-	entries, _ := os.ReadDir("/proc") // another system has none
+	entries, _ := os.ReadDir("/proc") // empty on systems without /proc
 	for _, e := range entries {
 		other, err := strconv.Atoi(e.Name())
-		if err == nil && other != pid && !slices.Contains(all, other) && runDirOf(other) == mark {
+		if err == nil && other != pid && !slices.Contains(all, other) && runDirOf(other) == runDir {
 			all = append(all, other)
 		}
 	}
 	return all
 }
 
-// runDirOf is the folder of the generation that a process belongs to, "" where
-// its environment is not to be read or names none.
+// runDirOf returns the LONGSHORE_RUN_DIR of a process, or "" if it is unset or
+// unreadable.
 func runDirOf(pid int) string {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {
@@ -97,39 +96,39 @@ func runDirOf(pid int) string {
 	return ""
 }
 
-// alive reports whether a process is there and has not ended.
-func alive(pid int) bool {
-	return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) && !zombie(pid)
+func isAlive(pid int) bool {
+	return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) && !isZombie(pid)
 }
 
-// holding is what a process holds of the system.
-type holding struct {
+// resourceUsage is a snapshot of the operating system resources of a process.
+type resourceUsage struct {
 	fds, sockets int
-	files        []string // regular files and folders that it has open
+	files        []string // open regular files and directories
 	threads      int
 	rss          int64 // bytes
 	children     []int
 }
 
-// held looks at what a process holds. What ends while it looks is left out.
-func held(pid int) holding {
-	h := holding{children: descendants(pid)}
+// readUsage reads the resource usage of pid from /proc. It omits descriptors that close
+// during the scan.
+func readUsage(pid int) resourceUsage {
+	usage := resourceUsage{children: descendants(pid)}
 	base := "/proc/" + strconv.Itoa(pid)
-	entries, _ := os.ReadDir(base + "/fd") // it may have ended
+	entries, _ := os.ReadDir(base + "/fd") // the process may have exited
 	for _, e := range entries {
 		to, err := os.Readlink(base + "/fd/" + e.Name())
 		if err != nil {
 			continue
 		}
-		h.fds++
+		usage.fds++
 		switch {
 		case strings.HasPrefix(to, "socket:"):
-			h.sockets++
-		case strings.HasPrefix(to, "/") && !ofSystem(to):
-			h.files = append(h.files, to)
+			usage.sockets++
+		case strings.HasPrefix(to, "/") && !isSystemPath(to):
+			usage.files = append(usage.files, to)
 		}
 	}
-	status, _ := os.ReadFile(base + "/status") // likewise
+	status, _ := os.ReadFile(base + "/status") // the process may have exited
 	for line := range bytes.Lines(status) {
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		number, _, _ := bytes.Cut(bytes.TrimSpace(value), []byte(" "))
@@ -137,17 +136,17 @@ func held(pid int) holding {
 		switch {
 		case err != nil:
 		case string(name) == "Threads":
-			h.threads = int(n)
+			usage.threads = int(n)
 		case string(name) == "VmRSS":
-			h.rss = n << 10 // it is in KiB
+			usage.rss = n << 10 // VmRSS is in KiB
 		}
 	}
-	return h
+	return usage
 }
 
-// nonblocking reports whether a descriptor of a process has O_NONBLOCK set;
-// known = /proc tells.
-func nonblocking(pid, fd int) (set, known bool) {
+// isNonblocking reports whether descriptor fd of a process has O_NONBLOCK set. known is
+// false if /proc is unreadable.
+func isNonblocking(pid, fd int) (set, known bool) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/fdinfo/" + strconv.Itoa(fd))
 	if err != nil {
 		return false, false
@@ -161,8 +160,8 @@ func nonblocking(pid, fd int) (set, known bool) {
 	return false, false
 }
 
-// ofSystem reports whether a path is of devices or of the kernel, which
-// runtimes read by themselves.
-func ofSystem(path string) bool {
+// isSystemPath reports whether path is a device or kernel file. Language runtimes open
+// those on their own.
+func isSystemPath(path string) bool {
 	return strings.HasPrefix(path, "/dev/") || strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/sys/")
 }

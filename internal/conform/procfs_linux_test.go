@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-func TestHeld(t *testing.T) {
-	before := held(os.Getpid())
+func TestReadUsage(t *testing.T) {
+	before := readUsage(os.Getpid())
 	path := filepath.Join(tempdir.Real(t), "file")
 	f, err := os.Create(path)
 	if err != nil {
@@ -32,8 +32,8 @@ func TestHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	after := held(os.Getpid())
-	if files := added(before.files, after.files); !slices.Equal(files, []string{path}) {
+	after := readUsage(os.Getpid())
+	if files := addedFiles(before.files, after.files); !slices.Equal(files, []string{path}) {
 		t.Errorf("files %q, want %q", files, path)
 	}
 	if after.sockets != before.sockets+1 {
@@ -44,9 +44,9 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-// TestFamily finds a child in a session of its own, and one whose parent has
+// TestSpawnedProcesses finds a child in a session of its own, and one whose parent has
 // ended, by the folder in its environment.
-func TestFamily(t *testing.T) {
+func TestSpawnedProcesses(t *testing.T) {
 	dir := t.TempDir()
 	start := func(script string) (*exec.Cmd, int) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", script)
@@ -86,12 +86,12 @@ func TestFamily(t *testing.T) {
 		name, _ := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/comm")
 		return string(name) == "sleep\n" && runDirOf(orphan) == dir
 	})
-	all := family(parent.Process.Pid)
+	all := spawnedProcesses(parent.Process.Pid)
 	for _, pid := range []int{child, orphan} {
 		if !slices.Contains(all, pid) {
 			t.Errorf("the family of %d is %v, without %d", parent.Process.Pid, all, pid)
 		}
-		if !alive(pid) {
+		if !isAlive(pid) {
 			t.Errorf("process %d is not alive", pid)
 		}
 	}
@@ -110,7 +110,7 @@ func TestNonblocking(t *testing.T) {
 		if err := unix.SetNonblock(fds[0], want); err != nil {
 			t.Fatal(err)
 		}
-		if set, known := nonblocking(os.Getpid(), fds[0]); set != want || !known {
+		if set, known := isNonblocking(os.Getpid(), fds[0]); set != want || !known {
 			t.Errorf("got %v, %v, want %v", set, known, want)
 		}
 	}

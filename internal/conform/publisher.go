@@ -16,131 +16,131 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// publishWindow is how many messages without a receipt a host has, and
-// publishBytes how many bytes of them (protocol, "5. Publishing").
+// A host's limits on the messages and bytes that await receipts.
 const (
 	publishWindow = 1024
 	publishBytes  = 8 << 20
 )
 
-// Publisher is the publish stream of a process.
+// Publisher is the host's end of a Publish stream. It checks that each message gets
+// exactly one receipt.
 type Publisher struct {
 	p      *Process
 	t      *Trial
 	stream link.PublishStream
 	cancel context.CancelFunc
-	wait   sync.WaitGroup
-	send   sync.Mutex
+	wg     sync.WaitGroup
+	sendMu sync.Mutex
 
-	mu       sync.Mutex
-	changed  chan struct{}
-	sent     []*Sending // by id - 1
-	missing  int        // receipts to come
-	bytes    int        // of them
-	halved   bool
-	canceled bool
-	over     bool
-	err      error
+	mu           sync.Mutex
+	changed      chan struct{}
+	sent         []*SentMessage // indexed by id - 1
+	pending      int            // messages that await a receipt
+	pendingBytes int            // total size of those messages
+	halfClosed   bool
+	canceled     bool
+	streamDone   bool
+	err          error
 }
 
-// Sending is one message on its way. Its receipt is valid once it is there.
-type Sending struct {
+// SentMessage is a published message. Receipt is valid once HasReceipt is true.
+type SentMessage struct {
 	frame.Outgoing
-	Receipt frame.Receipt
-	There   bool
-	At      time.Time // of the receipt
+	Receipt    frame.Receipt
+	HasReceipt bool
+	At         time.Time // when the receipt arrived
 }
 
 // Publisher returns the process's publish stream, opened at the first call.
 func (p *Process) Publisher() *Publisher {
 	p.mu.Lock()
-	b := p.publisher
+	pub := p.publisher
 	p.mu.Unlock()
-	if b != nil {
-		return b
+	if pub != nil {
+		return pub
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	stream, err := p.link.Publish(ctx)
 	if err != nil {
 		cancel()
-		p.t.Fatalf("open Publish: %v", err)
+		p.t.abortf(fixCall, "the Publish stream could not be opened: %v", err)
 	}
-	b = &Publisher{p: p, t: p.t, stream: stream, cancel: cancel, changed: make(chan struct{})}
+	pub = &Publisher{p: p, t: p.t, stream: stream, cancel: cancel, changed: make(chan struct{})}
 	p.mu.Lock()
-	p.publisher = b
+	p.publisher = pub
 	p.mu.Unlock()
-	b.wait.Go(b.receive)
-	return b
+	pub.wg.Go(pub.receive)
+	return pub
 }
 
-func (b *Publisher) receive() {
-	defer b.cancel()
+func (pub *Publisher) receive() {
+	defer pub.cancel()
 	for {
-		rs, err := b.stream.Recv(nil)
-		b.mu.Lock()
+		rs, err := pub.stream.Recv(nil)
+		pub.mu.Lock()
 		for _, r := range rs {
-			b.take(r)
+			pub.handleReceipt(r)
 		}
 		if err != nil {
-			b.over, b.err = true, err
+			pub.streamDone, pub.err = true, err
 			switch {
-			case b.canceled || !b.p.unexpected(err) && !errors.Is(err, io.EOF):
+			case pub.canceled || !pub.p.isUnexpected(err) && !errors.Is(err, io.EOF):
 			case !errors.Is(err, io.EOF):
-				b.t.Errorf("the publish stream broke: %v", err)
-			case !b.halved:
-				b.t.Errorf("the publish stream ended before the host half-closed it")
-			case b.missing > 0:
-				b.t.Errorf("the publish stream ended without %d receipts", b.missing)
+				pub.t.failf(pub.t.caseFixAnd(fixIfManyFail), "the Publish stream failed while it should have stayed open: %v", err)
+			case !pub.halfClosed:
+				pub.t.failf(fixStreamOpen, "the Publish stream ended before the host half-closed it")
+			case pub.pending > 0:
+				pub.t.failf(fixReceipts, "the Publish stream ended with %d receipts missing", pub.pending)
 			}
 		}
-		close(b.changed)
-		b.changed = make(chan struct{})
-		b.mu.Unlock()
+		close(pub.changed)
+		pub.changed = make(chan struct{})
+		pub.mu.Unlock()
 		if err != nil {
 			return
 		}
 	}
 }
 
-// take takes one receipt; the lock is held.
-func (b *Publisher) take(r frame.Receipt) {
-	if r.ID == 0 || r.ID > uint64(len(b.sent)) {
-		b.t.Errorf("a receipt arrived for message %d, and %d were sent", r.ID, len(b.sent))
+// handleReceipt records one receipt. The caller holds pub.mu.
+func (pub *Publisher) handleReceipt(r frame.Receipt) {
+	if r.ID == 0 || r.ID > uint64(len(pub.sent)) {
+		pub.t.failf(fixReceipts, "got a receipt for message %d, but the host sent only ids 1 to %d", r.ID, len(pub.sent))
 		return
 	}
-	s := b.sent[r.ID-1]
-	if s.There {
-		b.t.Errorf("a second receipt arrived for message %d", r.ID)
+	s := pub.sent[r.ID-1]
+	if s.HasReceipt {
+		pub.t.failf(fixReceipts, "got a second receipt for message %d, want exactly one", r.ID)
 		return
 	}
-	s.Receipt, s.There, s.At = r, true, time.Now()
-	b.missing--
-	b.bytes -= frame.Weight(&s.Message)
+	s.Receipt, s.HasReceipt, s.At = r, true, time.Now()
+	pub.pending--
+	pub.pendingBytes -= frame.Weight(&s.Message)
 }
 
-// Publish sends messages without waiting for their receipts, but for room in a
-// host's window. What is ready goes out in one frame, as a host's does.
-func (b *Publisher) Publish(out ...frame.Outgoing) []*Sending {
-	var all []*Sending
+// Publish sends messages in as few frames as a host would. It waits for room in the
+// publish window, but not for the receipts.
+func (pub *Publisher) Publish(out ...frame.Outgoing) []*SentMessage {
+	var all []*SentMessage
 	for len(out) > 0 {
-		room := func() bool { return b.missing == 0 || b.missing < publishWindow && b.bytes < publishBytes }
-		if !b.until(func() bool { return room() || b.over }) {
-			b.t.Fatalf("%d receipts did not arrive within %v", b.missing, b.t.Subject.Wait)
+		hasRoom := func() bool { return pub.pending == 0 || pub.pending < publishWindow && pub.pendingBytes < publishBytes }
+		if !pub.waitFor(func() bool { return hasRoom() || pub.streamDone }) {
+			pub.t.abortf(fixReceipts, "%d receipts did not arrive within %v", pub.pending, pub.t.Subject.Wait)
 		}
-		n := b.fits(out)
-		all = append(all, b.publish(out[:n])...)
+		n := pub.nextFrameLen(out)
+		all = append(all, pub.sendFrame(out[:n])...)
 		out = out[n:]
 	}
 	return all
 }
 
-// fits is how many messages go out in the next frame: one at least.
-func (b *Publisher) fits(out []frame.Outgoing) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// nextFrameLen returns how many of the messages fit in the next frame, and at least 1.
+func (pub *Publisher) nextFrameLen(out []frame.Outgoing) int {
+	pub.mu.Lock()
+	defer pub.mu.Unlock()
 	n, bytes := 0, 0
-	for n < min(len(out), frame.MaxItems, publishWindow-b.missing) {
-		if bytes += frame.Weight(&out[n].Message); n > 0 && (bytes > frame.MaxBytes || b.bytes+bytes > publishBytes) {
+	for n < min(len(out), frame.MaxItems, publishWindow-pub.pending) {
+		if bytes += frame.Weight(&out[n].Message); n > 0 && (bytes > frame.MaxBytes || pub.pendingBytes+bytes > publishBytes) {
 			break
 		}
 		n++
@@ -148,129 +148,129 @@ func (b *Publisher) fits(out []frame.Outgoing) int {
 	return max(n, 1)
 }
 
-// publish sends one frame.
-func (b *Publisher) publish(out []frame.Outgoing) []*Sending {
-	b.send.Lock()
-	defer b.send.Unlock()
+func (pub *Publisher) sendFrame(out []frame.Outgoing) []*SentMessage {
+	pub.sendMu.Lock()
+	defer pub.sendMu.Unlock()
 	f := frame.NewPublishes()
-	all := make([]*Sending, len(out))
-	b.mu.Lock()
+	all := make([]*SentMessage, len(out))
+	pub.mu.Lock()
 	for i, o := range out {
-		o.ID = uint64(len(b.sent)) + 1
+		o.ID = uint64(len(pub.sent)) + 1
 		if o.Purpose == 0 {
 			o.Purpose = uint8(transportpb.Purpose_PURPOSE_APPLICATION)
 		}
 		if o.Options == nil {
-			o.Options = b.t.Send
+			o.Options = pub.t.SendOptions
 		}
-		all[i] = &Sending{Outgoing: o}
-		b.sent = append(b.sent, all[i])
-		b.missing++
-		b.bytes += frame.Weight(&o.Message)
+		all[i] = &SentMessage{Outgoing: o}
+		pub.sent = append(pub.sent, all[i])
+		pub.pending++
+		pub.pendingBytes += frame.Weight(&o.Message)
 		f.Items = append(f.Items, o)
 	}
-	b.mu.Unlock()
-	err := b.t.sends(b.cancel, func() error { return b.stream.Send(f) })
+	pub.mu.Unlock()
+	err := pub.t.sendWithTimeout(pub.cancel, func() error { return pub.stream.Send(f) })
 	if err != nil {
-		b.t.Fatalf("publish %d messages from message %d on: %v", len(all), all[0].ID, err)
+		pub.t.abortf(fixKeepReading, "could not send %d messages, starting at id %d, on the Publish stream: %v", len(all), all[0].ID, err)
 	}
 	return all
 }
 
-// Send publishes messages and returns them with their receipts.
-func (b *Publisher) Send(out ...frame.Outgoing) []*Sending {
-	all := b.Publish(out...)
-	b.Await(all)
+// PublishAndWait publishes messages and waits for their receipts.
+func (pub *Publisher) PublishAndWait(out ...frame.Outgoing) []*SentMessage {
+	all := pub.Publish(out...)
+	pub.Await(all)
 	return all
 }
 
-// Await waits for receipts. The case ends where they do not come.
-func (b *Publisher) Await(all []*Sending) {
+// Await waits for the receipts of all. A missing receipt ends the case.
+func (pub *Publisher) Await(all []*SentMessage) {
 	missing := func() int {
 		n := 0
 		for _, s := range all {
-			if !s.There {
+			if !s.HasReceipt {
 				n++
 			}
 		}
 		return n
 	}
-	ok := b.until(func() bool { return missing() == 0 || b.over })
-	b.mu.Lock()
-	n, err := missing(), b.err
-	b.mu.Unlock()
+	ok := pub.waitFor(func() bool { return missing() == 0 || pub.streamDone })
+	pub.mu.Lock()
+	n, err := missing(), pub.err
+	pub.mu.Unlock()
 	if n > 0 {
 		if ok {
-			b.t.Fatalf("the publish stream ended without %d of %d receipts: %v", n, len(all), err)
+			pub.t.abortf(fixReceipts, "the Publish stream ended with %d of %d receipts missing: %v", n, len(all), err)
 		}
-		b.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(all), b.t.Subject.Wait)
+		pub.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(all), pub.t.Subject.Wait)
 	}
 }
 
-// Confirmed publishes messages and ends the case where one is not confirmed.
-func (b *Publisher) Confirmed(out ...frame.Outgoing) []*Sending {
-	all := b.Publish(out...)
-	b.taken(all)
+// MustPublish publishes messages and ends the case unless all are confirmed.
+func (pub *Publisher) MustPublish(out ...frame.Outgoing) []*SentMessage {
+	all := pub.Publish(out...)
+	pub.awaitConfirmed(all)
 	return all
 }
 
-// taken waits for receipts and ends the case where one is not CONFIRMED.
-func (b *Publisher) taken(all []*Sending) {
-	b.Await(all)
+// awaitConfirmed waits for the receipts of all and ends the case unless each is
+// CONFIRMED.
+func (pub *Publisher) awaitConfirmed(all []*SentMessage) {
+	pub.Await(all)
 	for _, s := range all {
 		if s.Receipt.Status != frame.ReceiptConfirmed {
-			b.t.Fatalf("message %d of %d bytes was not confirmed but %s: %v", s.ID, len(s.Message.Payload), receiptWord(s.Receipt.Status), s.Receipt.Fault)
+			pub.t.Fatalf("message %d of %d bytes got the receipt %s, want CONFIRMED: %v", s.ID, len(s.Message.Payload), receiptName(s.Receipt.Status), s.Receipt.Fault)
 		}
 	}
 }
 
-// receiptWord is the protocol's word for a status.
-func receiptWord(s frame.ReceiptStatus) string {
+// receiptName formats a receipt status as the protocol spells it.
+func receiptName(s frame.ReceiptStatus) string {
 	return strings.TrimPrefix(transportpb.ReceiptStatus(s).String(), "RECEIPT_STATUS_")
 }
 
-// HalfClose says that nothing more is published and waits for the orderly end.
-func (b *Publisher) HalfClose() {
-	b.mu.Lock()
-	b.halved = true
-	b.mu.Unlock()
-	b.send.Lock()
-	err := b.stream.CloseSend()
-	b.send.Unlock()
+// HalfClose closes the sending side and waits for the plugin to end the stream.
+func (pub *Publisher) HalfClose() {
+	pub.mu.Lock()
+	pub.halfClosed = true
+	pub.mu.Unlock()
+	pub.sendMu.Lock()
+	err := pub.stream.CloseSend()
+	pub.sendMu.Unlock()
 	if err != nil {
-		b.t.Errorf("half-close the publish stream: %v", err)
+		pub.t.failf(fixStreamOpen, "could not half-close the Publish stream: %v", err)
 	}
-	if !b.until(func() bool { return b.over }) {
-		b.t.Fatalf("the publish stream did not end within %v after the host's half-close", b.t.Subject.Wait)
+	if !pub.waitFor(func() bool { return pub.streamDone }) {
+		pub.t.abortf(fixHalfClose, "the Publish stream did not end within %v after the host's half-close", pub.t.Subject.Wait)
 	}
 }
 
-// Cancel breaks the stream as the loss of the host does.
-func (b *Publisher) Cancel() {
-	b.mu.Lock()
-	b.canceled = true
-	b.mu.Unlock()
-	b.cancel()
-	b.wait.Wait()
+// Cancel aborts the stream, as a host crash would.
+func (pub *Publisher) Cancel() {
+	pub.mu.Lock()
+	pub.canceled = true
+	pub.mu.Unlock()
+	pub.cancel()
+	pub.wg.Wait()
 }
 
-func (b *Publisher) change() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.changed
+func (pub *Publisher) nextChange() <-chan struct{} {
+	pub.mu.Lock()
+	defer pub.mu.Unlock()
+	return pub.changed
 }
 
-func (b *Publisher) until(ok func() bool) bool {
-	ctx, cancel := b.t.limited()
+func (pub *Publisher) waitFor(ok func() bool) bool {
+	ctx, cancel := pub.t.stepContext()
 	defer cancel()
-	return eventually(ctx, b.change, func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
+	return eventually(ctx, pub.nextChange, func() bool {
+		pub.mu.Lock()
+		defer pub.mu.Unlock()
 		return ok()
 	})
 }
 
-// Outgoing makes messages to publish of messages.
+// Outgoing wraps messages for publishing.
 func Outgoing(ms ...core.Message) []frame.Outgoing {
 	out := make([]frame.Outgoing, len(ms))
 	for i, m := range ms {

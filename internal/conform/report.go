@@ -8,56 +8,56 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Status is what became of a case.
+// Status is the outcome of a case.
 type Status string
 
 // The statuses.
 const (
 	Passed        Status = "passed"
 	Failed        Status = "failed"
-	NotApplicable Status = "not applicable" // the plugin does not advertise what it is about
-	NotRun        Status = "not run"        // the subject lacks what it needs
+	NotApplicable Status = "not applicable" // the case does not match the plugin's capabilities
+	NotRun        Status = "not run"        // the test setup cannot exercise the case
 )
 
-// Result is what became of one case.
+// Result is the outcome of one case, with its details.
 type Result struct {
-	Case    string // its id
-	Claim   string // what the plugin has to do
-	Section string // of docs/protocol.md
+	Case    string // Case.ID
+	Claim   string // the requirement that was tested
+	Section string // heading in docs/protocol.md
 	Status  Status
-	Reason  string        // why it does not apply or was not run
-	Faults  []string      // what was wrong, in order
-	Notes   []string      // what is worth knowing of a case that passed: duplicates, times
-	Log     []string      // last lines of the plugin's log, of failed cases
-	Time    time.Duration // that it took
+	Reason  string   // why the case was skipped
+	Faults  []string // failure messages in order, with advice on fixing them
+	Notes   []string // observations such as duplicates and timings
+	Log     []string // last lines of the plugin's log, if the case failed
+	Time    time.Duration
 }
 
-// Report is what a run has found.
+// Report holds the results of a run.
 type Report struct {
 	Plugin   Plugin
 	Started  time.Time
 	Time     time.Duration
 	Results  []Result // in the order of Cases
-	Selected bool     // not all cases were asked for
+	Selected bool     // Options.Only excluded some cases
 }
 
-// Plugin says what was proved.
+// Plugin describes the plugin that was tested.
 type Plugin struct {
 	Name         string
 	Version      string
 	Path         string
 	Checksum     string // "sha256:hex" of the file
 	Protocol     int
-	Digest       string // of the capabilities, "sha256:hex"
+	Digest       string // "sha256:hex" of the capabilities; see Digest
 	Subscription string // as given, with placeholders
 	Destination  string
-	Settings     map[string]any // as given, secrets left out
-	Options      map[string]any // of the subscription, likewise
+	Settings     map[string]any // as given, with secrets redacted
+	Options      map[string]any // subscription options, with secrets redacted
 	Profiles     []core.Capabilities
-	Publishing   *core.Publishing // nil = nothing can be published there
+	Publishing   *core.Publishing // nil if the plugin cannot publish to Destination
 }
 
-// Count returns how many cases ended so.
+// Count returns the number of cases with status s.
 func (r *Report) Count(s Status) int {
 	n := 0
 	for i := range r.Results {

@@ -2,10 +2,10 @@
 
 package conform
 
-// Sections of docs/protocol.md, as cards name them.
+// Headings of docs/protocol.md, as reports cite them.
 const (
 	sectionHandshake    = "1. Process, Handshake"
-	sectionLeash        = "1. Process, The leash"
+	sectionParentExit   = "1. Process, The leash"
 	sectionEnvironment  = "1. Process, Environment"
 	sectionSignals      = "1. Process, Signals"
 	sectionStdio        = "1. Process, Standard input and output of the host"

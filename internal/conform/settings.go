@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// checkSettings checks settings against the plugin's own schema, as a host does
-// before it hands them over.
+// checkSettings validates settings against the plugin's schema, as a host does before
+// Configure.
 func checkSettings(d *transportpb.DescribeResponse, settings []byte) error {
 	found, err := schemacheck.Check(d.GetSettingsSchema(), settings)
 	if err != nil {
@@ -23,10 +23,10 @@ func checkSettings(d *transportpb.DescribeResponse, settings []byte) error {
 	return &SettingsError{Plugin: d.GetName(), Step: "settings", Fault: &core.Fault{Code: core.FaultInvalid, Message: "schema validation failed", Diagnostics: found}}
 }
 
-// secretMark is the schema's word for a value that is never shown.
-const secretMark = "writeOnly"
+// secretKeyword is the JSON Schema keyword that marks a secret.
+const secretKeyword = "writeOnly"
 
-// redact hides the values of an object that its schema marks, and passwords of URLs.
+// redact replaces the secrets in object, and the passwords in its URLs, in place.
 func redact(object, schema map[string]any) {
 	properties, _ := schema["properties"].(map[string]any)
 	for name, value := range object {
@@ -34,7 +34,7 @@ func redact(object, schema map[string]any) {
 		if !ok {
 			s, _ = schema["additionalProperties"].(map[string]any)
 		}
-		if hidden, _ := s[secretMark].(bool); hidden {
+		if hidden, _ := s[secretKeyword].(bool); hidden {
 			object[name] = core.NewSecret("").String()
 			continue
 		}
@@ -42,7 +42,6 @@ func redact(object, schema map[string]any) {
 	}
 }
 
-// redactValue returns a value without what is not shown.
 func redactValue(value any, schema map[string]any) any {
 	switch v := value.(type) {
 	case string:
@@ -52,7 +51,7 @@ func redactValue(value any, schema map[string]any) any {
 	case []any:
 		items, _ := schema["items"].(map[string]any)
 		for i := range v {
-			if hidden, _ := items[secretMark].(bool); hidden {
+			if hidden, _ := items[secretKeyword].(bool); hidden {
 				v[i] = core.NewSecret("").String()
 			} else {
 				v[i] = redactValue(v[i], items)
@@ -62,12 +61,12 @@ func redactValue(value any, schema map[string]any) any {
 	return value
 }
 
-// shown is a JSON object without its secrets.
-func shown(v any, schema []byte) (map[string]any, error) {
+// redactedObject converts v to a JSON object with its secrets redacted.
+func redactedObject(v any, schema []byte) (map[string]any, error) {
 	if v == nil {
 		return nil, nil
 	}
-	raw, err := encode("settings", v)
+	raw, err := encodeObject("settings", v)
 	if err != nil {
 		return nil, err
 	}

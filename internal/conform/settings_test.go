@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// A card shows no secret, and no password of a URL.
-func TestShownHidesSecrets(t *testing.T) {
+// A report shows neither secrets nor the passwords in URLs.
+func TestReportRedactsSecrets(t *testing.T) {
 	schema := []byte(`{"properties":{"url":{"type":"string"},"token":{"type":"string","writeOnly":true},
 		"peers":{"items":{"type":"string"}},"tls":{"properties":{"key":{"type":"string","writeOnly":true}}}}}`)
-	got, err := shown(json.RawMessage(`{"url":"mqtt://ann:s3cret@host","token":"s3cret","peers":["tcp://a:s3cret@b","c"],"tls":{"key":"s3cret","ca":"f"},"n":1}`), schema)
+	got, err := redactedObject(json.RawMessage(`{"url":"mqtt://ann:s3cret@host","token":"s3cret","peers":["tcp://a:s3cret@b","c"],"tls":{"key":"s3cret","ca":"f"},"n":1}`), schema)
 	if err != nil {
 		t.Fatal(err)
 	}

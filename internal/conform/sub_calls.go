@@ -5,10 +5,12 @@ package conform
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -19,22 +21,21 @@ func (s *Sub) Credit(messages, bytes uint64) {
 	s.mu.Lock()
 	s.windows = append(s.windows, c)
 	s.mu.Unlock()
-	s.request(&frame.SubscribeRequest{Credit: &c})
+	s.sendRequest(&frame.SubscribeRequest{Credit: &c})
 }
 
-// request sends one message.
-func (s *Sub) request(r *frame.SubscribeRequest) {
-	s.send.Lock()
-	defer s.send.Unlock()
-	if err := s.t.sends(s.cancel, func() error { return s.stream.Send(r) }); err != nil {
-		s.t.Errorf("send on the subscription's stream: %v", err)
+func (s *Sub) sendRequest(r *frame.SubscribeRequest) {
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+	if err := s.t.sendWithTimeout(s.cancel, func() error { return s.stream.Send(r) }); err != nil {
+		s.t.failf(fixKeepReading, "could not send on the Subscribe stream: %v", err)
 	}
 }
 
-// Take returns the next n deliveries. The case ends where they do not come.
+// Take returns the next n deliveries. A timeout ends the case.
 func (s *Sub) Take(n int) []*Delivery {
-	if !s.until(func() bool { return len(s.queue) >= n || s.over }) || s.pending() < n {
-		s.t.Fatalf("%d of %d deliveries arrived within %v%s", s.pending(), n, s.t.Subject.Wait, s.state())
+	if !s.waitFor(func() bool { return len(s.queue) >= n || s.streamDone }) || s.queueLen() < n {
+		s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "only %d of %d expected deliveries arrived within %v%s", s.queueLen(), n, s.t.Subject.Wait, s.stateSuffix())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,32 +47,32 @@ func (s *Sub) Take(n int) []*Delivery {
 // Next returns the next delivery.
 func (s *Sub) Next() *Delivery { return s.Take(1)[0] }
 
-// pending is how many deliveries the case has not taken.
-func (s *Sub) pending() int {
+func (s *Sub) queueLen() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queue)
 }
 
-// state says what else is known of the stream, for messages.
-func (s *Sub) state() string {
+// stateSuffix describes the stream's end and reported errors, to be appended to a
+// failure message.
+func (s *Sub) stateSuffix() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var b strings.Builder
-	if s.over {
+	if s.streamDone {
 		fmt.Fprintf(&b, "; the stream has ended (%v)", s.err)
 	}
 	if s.ended != nil {
-		fmt.Fprintf(&b, "; the subscription has ended (%v)", s.ended.GetFault().GetMessage())
+		fmt.Fprintf(&b, "; the plugin ended the subscription%s", faultSuffix(convert.ToFault(s.ended.GetFault())))
 	}
 	for _, r := range s.reports {
-		fmt.Fprintf(&b, "; it reported %q", r.GetFault().GetMessage())
+		fmt.Fprintf(&b, "; the plugin reported %q", r.GetFault().GetMessage())
 	}
 	return b.String()
 }
 
-// TakeKeys takes deliveries until each key has come, and returns the first of
-// each key. What else comes is returned beside it, in order.
+// TakeKeys takes deliveries until every key has arrived. It returns the first delivery
+// of each key, and all other deliveries in arrival order.
 func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Delivery) {
 	first = map[string]*Delivery{}
 	missing := map[string]bool{}
@@ -79,14 +80,14 @@ func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Deliv
 		missing[k] = true
 	}
 	for len(missing) > 0 {
-		if !s.until(func() bool { return len(s.queue) > 0 || s.over }) || s.pending() == 0 {
+		if !s.waitFor(func() bool { return len(s.queue) > 0 || s.streamDone }) || s.queueLen() == 0 {
 			lost := make([]string, 0, len(missing))
 			for _, k := range keys {
 				if missing[k] {
 					lost = append(lost, k)
 				}
 			}
-			s.t.Fatalf("%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, some(lost), s.state())
+			s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
 		}
 		d := s.Next()
 		if missing[d.Key] {
@@ -99,8 +100,8 @@ func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Deliv
 	return first, more
 }
 
-// some lists the first of many names.
-func some(names []string) string {
+// abbreviate joins the first few names and counts the rest.
+func abbreviate(names []string) string {
 	const shown = 5
 	if len(names) > shown {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
@@ -108,14 +109,15 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// Within takes the deliveries that come within a time.
-func (s *Sub) Within(d time.Duration) []*Delivery {
+// TakeAfter waits for d, or until the stream ends, and then takes all queued
+// deliveries.
+func (s *Sub) TakeAfter(d time.Duration) []*Delivery {
 	ctx, cancel := context.WithTimeout(s.t.Ctx, d)
 	defer cancel()
-	eventually(ctx, s.change, func() bool {
+	eventually(ctx, s.nextChange, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.over
+		return s.streamDone
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,39 +126,39 @@ func (s *Sub) Within(d time.Duration) []*Delivery {
 	return ds
 }
 
-// Settle sends verdicts, of which results come only where something is wrong.
+// Settle sends verdicts without waiting for their results.
 func (s *Sub) Settle(runs ...frame.VerdictRun) []*verdict {
 	var sent []*verdict
-	s.send.Lock() // verdicts are noted in the order sent
-	defer s.send.Unlock()
+	s.sendMu.Lock() // keeps s.verdicts in the order sent
+	defer s.sendMu.Unlock()
 	s.mu.Lock()
 	for _, r := range runs {
 		for id := r.First; id < r.First+max(r.Count, 1); id++ {
-			v := &verdict{id: id, kind: r.Kind, asked: r.WantResult}
+			v := &verdict{id: id, kind: r.Kind, wantResult: r.WantResult}
 			s.verdicts = append(s.verdicts, v)
 			sent = append(sent, v)
-			if id == 0 || id > uint64(len(s.all)) {
+			if id == 0 || id > uint64(len(s.received)) {
 				continue
 			}
-			d := s.all[id-1]
+			d := s.received[id-1]
 			v.voided = d.void
-			if r.Kind != core.VerdictExtend && !d.decided {
-				if d.decided = true; !d.void {
-					s.open--
-					s.bytes -= d.weight
+			if r.Kind != core.VerdictExtend && !d.hasVerdict {
+				if d.hasVerdict = true; !d.void {
+					s.unsettled--
+					s.unsettledBytes -= d.size
 				}
 			}
 		}
 	}
 	s.mu.Unlock()
-	err := s.t.sends(s.cancel, func() error { return s.stream.Send(&frame.SubscribeRequest{Settle: runs}) })
+	err := s.t.sendWithTimeout(s.cancel, func() error { return s.stream.Send(&frame.SubscribeRequest{Settle: runs}) })
 	if err != nil {
-		s.t.Errorf("send verdicts: %v", err)
+		s.t.failf(fixKeepReading, "could not send verdicts: %v", err)
 	}
 	return sent
 }
 
-// Ack acks deliveries, each by itself.
+// Ack sends a separate ACK for each delivery.
 func (s *Sub) Ack(ds ...*Delivery) {
 	runs := make([]frame.VerdictRun, 0, len(ds))
 	for _, d := range ds {
@@ -167,27 +169,27 @@ func (s *Sub) Ack(ds ...*Delivery) {
 	}
 }
 
-// Results sends verdicts and returns the result of each.
-func (s *Sub) Results(runs ...frame.VerdictRun) []frame.SettleResult {
+// SettleAndWait sends verdicts and returns the result of each.
+func (s *Sub) SettleAndWait(runs ...frame.VerdictRun) []frame.SettleResult {
 	for i := range runs {
 		runs[i].WantResult = true
 	}
 	sent := s.Settle(runs...)
 	answered := func() bool {
 		for _, v := range sent {
-			if !v.settled {
+			if !v.resolved {
 				return false
 			}
 		}
 		return true
 	}
-	if !s.until(func() bool { return answered() || s.over }) {
-		s.t.Fatalf("the results of %d verdicts did not arrive within %v%s", len(sent), s.t.Subject.Wait, s.state())
+	if !s.waitFor(func() bool { return answered() || s.streamDone }) {
+		s.t.Fatalf("the results of %d verdicts did not arrive within %v%s", len(sent), s.t.Subject.Wait, s.stateSuffix())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !answered() {
-		s.t.Fatalf("the stream ended before the results of %d verdicts: %v", len(sent), s.err)
+		s.t.abortf(fixStreamOpen, "the Subscribe stream ended before the results of %d verdicts arrived: %v", len(sent), s.err)
 	}
 	out := make([]frame.SettleResult, len(sent))
 	for i, v := range sent {
@@ -196,34 +198,34 @@ func (s *Sub) Results(runs ...frame.VerdictRun) []frame.SettleResult {
 	return out
 }
 
-// Result sends one verdict and returns its result.
-func (s *Sub) Result(run frame.VerdictRun) frame.SettleResult { return s.Results(run)[0] }
+// SettleOne sends one verdict and returns its result.
+func (s *Sub) SettleOne(run frame.VerdictRun) frame.SettleResult { return s.SettleAndWait(run)[0] }
 
-// Verdict decides one delivery and returns what became of it.
-func (s *Sub) Verdict(d *Delivery, kind core.VerdictKind) frame.SettleStatus {
-	return s.Result(frame.VerdictRun{First: d.ID, Kind: kind}).Status
+// SettleStatus sends a verdict for d and returns the status of its result.
+func (s *Sub) SettleStatus(d *Delivery, kind core.VerdictKind) frame.SettleStatus {
+	return s.SettleOne(frame.VerdictRun{First: d.ID, Kind: kind}).Status
 }
 
-// Done decides one delivery and says what is wrong where that is not DONE.
-func (s *Sub) Done(d *Delivery, kind core.VerdictKind) {
-	if r := s.Result(frame.VerdictRun{First: d.ID, Kind: kind}); r.Status != frame.SettleDone {
-		s.t.Errorf("%v of delivery %d returned %s instead of DONE: %v", kind, d.ID, statusWord(r.Status), r.Fault)
+// MustSettle sends a verdict for d and fails the case unless the result is DONE.
+func (s *Sub) MustSettle(d *Delivery, kind core.VerdictKind) {
+	if r := s.SettleOne(frame.VerdictRun{First: d.ID, Kind: kind}); r.Status != frame.SettleDone {
+		s.t.Errorf("%v of delivery %d returned %s instead of DONE: %v", kind, d.ID, statusName(r.Status), r.Fault)
 	}
 }
 
-// statusWord is the protocol's word for a status.
-func statusWord(s frame.SettleStatus) string {
+// statusName formats a result status as the protocol spells it.
+func statusName(s frame.SettleStatus) string {
 	return strings.TrimPrefix(transportpb.SettleStatus(s).String(), "SETTLE_STATUS_")
 }
 
-// Barrier waits until everything that the plugin had sent before it read this
-// has arrived, and until the last window is the only one in force.
+// Barrier makes a round trip to the plugin. Afterwards, all earlier deliveries and
+// results have arrived, and the plugin is using the latest window.
 func (s *Sub) Barrier() {
 	s.mu.Lock()
 	before := len(s.windows)
 	s.mu.Unlock()
-	if r := s.Result(frame.VerdictRun{Kind: core.VerdictRelease}); r.Status != frame.SettleStale {
-		s.t.Errorf("RELEASE of delivery 0, which does not exist, returned %s instead of STALE", statusWord(r.Status))
+	if r := s.SettleOne(frame.VerdictRun{Kind: core.VerdictRelease}); r.Status != frame.SettleStale {
+		s.t.failf(fixUnknownID, "RELEASE of delivery 0, which does not exist, returned %s instead of STALE", statusName(r.Status))
 	}
 	s.mu.Lock()
 	if before > 0 {
@@ -232,56 +234,54 @@ func (s *Sub) Barrier() {
 	s.mu.Unlock()
 }
 
-// Stop ends intake and waits for ended.
+// Stop sends stop and waits for ended.
 func (s *Sub) Stop() {
 	s.mu.Lock()
 	s.stopped = true
 	s.mu.Unlock()
-	s.request(&frame.SubscribeRequest{Stop: true})
-	if !s.until(func() bool { return s.ended != nil || s.over }) {
-		s.t.Fatalf("stop was not answered with ended within %v", s.t.Subject.Wait)
+	s.sendRequest(&frame.SubscribeRequest{Stop: true})
+	if !s.waitFor(func() bool { return s.ended != nil || s.streamDone }) {
+		s.t.abortf(fixEnded, "the plugin did not answer stop with an ended message within %v", s.t.Subject.Wait)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended == nil {
-		s.t.Fatalf("the stream ended after stop without ended: %v", s.err)
+		s.t.abortf(fixEnded, "the plugin answered stop by closing the stream, want an ended message: %v", s.err)
 	}
 }
 
-// HalfClose says that no verdict follows and waits for the orderly end of the
-// stream.
+// HalfClose closes the sending side and waits for the plugin to end the stream.
 func (s *Sub) HalfClose() {
 	s.mu.Lock()
-	s.closed = true
+	s.halfClosed = true
 	s.mu.Unlock()
-	s.send.Lock()
+	s.sendMu.Lock()
 	err := s.stream.CloseSend()
-	s.send.Unlock()
+	s.sendMu.Unlock()
 	if err != nil {
-		s.t.Errorf("half-close the subscription's stream: %v", err)
+		s.t.failf(fixStreamOpen, "could not half-close the Subscribe stream: %v", err)
 	}
-	if !s.until(func() bool { return s.over }) {
-		s.t.Fatalf("the stream did not end within %v after the host's half-close", s.t.Subject.Wait)
+	if !s.waitFor(func() bool { return s.streamDone }) {
+		s.t.abortf(fixHalfClose, "the Subscribe stream did not end within %v after the host's half-close", s.t.Subject.Wait)
 	}
 }
 
-// End stops and half-closes.
+// End closes the subscription gracefully, with Stop and HalfClose.
 func (s *Sub) End() {
 	s.Stop()
 	s.HalfClose()
 }
 
-// Cancel ends the stream as the loss of the host does.
+// Cancel aborts the stream, as a host crash would.
 func (s *Sub) Cancel() {
 	s.mu.Lock()
 	s.canceled = true
 	s.mu.Unlock()
 	s.cancel()
-	s.wait.Wait()
+	s.wg.Wait()
 }
 
-// Finish lets go of deliveries for good, each as its profile allows: by an ack,
-// else by a release.
+// Finish acks each delivery, or releases it if its profile has no acks.
 func (s *Sub) Finish(ds ...*Delivery) {
 	runs := make([]frame.VerdictRun, 0, len(ds))
 	for _, d := range ds {
@@ -294,4 +294,18 @@ func (s *Sub) Finish(ds ...*Delivery) {
 	if len(runs) > 0 {
 		s.Settle(runs...)
 	}
+}
+
+func (s *Sub) deliveries() []*Delivery {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.received)
+}
+
+func (s *Sub) takeQueued() []*Delivery {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ds := s.queue
+	s.queue = nil
+	return ds
 }

@@ -13,67 +13,67 @@ import (
 
 // Placeholders in names, options and settings.
 const (
-	// CaseWord stands for a word of its own for each case.
+	// CasePlaceholder expands to a string that is unique to the case and the run.
 	CaseWord = "{case}"
-	// DirWord stands for a folder of its own for each case, removed behind it.
+	// DirPlaceholder expands to a temporary directory that is removed after the case.
 	DirWord = "{dir}"
 )
 
-// Place is where a case's messages go or come from.
+// Place tells a Subject's callbacks which subscription or destination to use.
 type Place struct {
-	Name string // of the subscription or destination, placeholders filled in
-	Dir  string // the case's folder
-	// Settings are what the case's plugin got, as JSON, placeholders filled in and
-	// secrets written out.
+	Name string // subscription or destination name, with placeholders expanded
+	Dir  string // the case's temporary directory
+	// Settings are the plugin's settings as JSON, with placeholders expanded. Secrets
+	// are not redacted.
 	Settings []byte
-	// Stdin is the writing end of the plugin's standard input and Stdout the
-	// reading end of its standard output, where the plugin wants them, else nil.
+	// Stdin writes to the plugin's input and Stdout reads its output. Both are nil
+	// unless the plugin uses the host's standard streams.
 	Stdin, Stdout *os.File
 }
 
-// Subject is what is to be proved: a plugin, its settings, and the way to reach
-// what is behind it. Zero fields have defaults.
+// Subject is the plugin under test, with its settings and optional ways to reach its
+// broker directly. Zero fields have defaults.
 type Subject struct {
 	Path     string   // the plugin's binary
 	Settings any      // a settings struct, a map, or JSON; nil is {}
-	Env      []string // names of the environment passed on to the plugin
+	Env      []string // names of environment variables to pass to the plugin
 
-	// Subscription is what is read; default "conform-{case}". Where no placeholder
-	// stands in it, in Destination, Settings or Options, cases run one at a time, and
-	// each begins by acking whatever lies there.
+	// Subscription is the name to subscribe to. The default is "conform-{case}". If
+	// Subscription, Destination, Settings and Options contain no placeholder, cases run
+	// one at a time and each first acks any leftover messages.
 	Subscription string
-	Options      any // of the subscription
-	// SendOnly leaves the subscription out: nothing is read, as by a service that
-	// only publishes or only asks.
+	Options      any // subscription options
+	// SendOnly tests the plugin without a subscription, as used by a service that only
+	// publishes or makes requests.
 	SendOnly    bool
-	Destination string // what is published to; default the subscription's name
-	SendOptions any    // of each message published
+	Destination string // name to publish to; defaults to Subscription
+	SendOptions any    // options for each published message
 
-	// Inject puts messages where the subscription reads them, in order, and
-	// returns when the transport has them. nil: they are published through the
-	// plugin, whose destination must return to the subscription.
+	// Inject sends messages to the subscription in order, and returns once the
+	// transport has them. If it is nil, the suite publishes through the plugin, and
+	// Destination must route to Subscription.
 	Inject func(ctx context.Context, at Place, messages []core.Message) error
-	// Collect reads what reaches the destination and calls got with each message,
-	// until ctx ends; it calls ready once, as soon as nothing published from then
-	// on is missed. nil: they are read through the plugin.
+	// Collect reads the destination and calls got for each message until ctx ends. It
+	// calls ready once, when it is sure to see all later publishes. If Collect is nil,
+	// the suite reads through the plugin.
 	Collect func(ctx context.Context, at Place, ready func(), got func(core.Message)) error
-	// Disconnect cuts the plugin's connection to its transport, which takes a new
-	// one right away. nil: cases that need it are not run.
+	// Disconnect drops the plugin's broker connection. The broker must accept a new one
+	// immediately. If Disconnect is nil, cases that need it are not run.
 	Disconnect func(ctx context.Context, at Place) error
-	// Restart restarts the transport itself, and returns when it takes connections
-	// again. nil: the case that needs it is not run.
+	// Restart restarts the broker and returns when it accepts connections again. If
+	// Restart is nil, the case that needs it is not run.
 	Restart func(ctx context.Context, at Place) error
-	// Stalled is the name of a destination that takes nothing and answers nothing.
-	// "": the case that needs it is not run.
+	// Stalled names a destination that never accepts or confirms a message. If it is
+	// empty, the case that needs it is not run.
 	Stalled string
-	// Echo is the name of a destination that answers each request with its payload.
-	// "": the case that needs it is not run.
+	// Echo names a destination that replies to each request with its payload. If it is
+	// empty, the case that needs it is not run.
 	Echo string
 
-	Wait    time.Duration // the longest that anything may take; default 1 min
-	Quiet   time.Duration // how long nothing may come where nothing may come; default 500 ms
-	Late    time.Duration // the latest that something delayed may come after its time; default 10 s
-	MaxHold time.Duration // cases that outlast a longer hold are not run; default 1 min
+	Wait    time.Duration // timeout of each step; default 1 min
+	Quiet   time.Duration // how long to watch for unwanted messages; default 500 ms
+	Late    time.Duration // how late a delayed message may arrive; default 10 s
+	MaxHold time.Duration // longest lease that a case waits out; default 1 min
 }
 
 // The defaults of Subject.
@@ -85,12 +85,12 @@ const (
 	DefaultMaxHold      = time.Minute
 )
 
-// apart reports whether each case has messages of its own: by a name, or by
-// settings or options, in which a placeholder stands.
-func (s Subject) apart() bool {
+// isolatesCases reports whether a placeholder in the names, settings or options gives
+// each case its own messages.
+func (s Subject) isolatesCases() bool {
 	texts := []string{s.Subscription, s.Destination}
 	for _, v := range []any{s.Settings, s.Options} {
-		if raw, err := encode("settings", v); err == nil {
+		if raw, err := encodeObject("settings", v); err == nil {
 			texts = append(texts, string(raw))
 		}
 	}
@@ -98,7 +98,6 @@ func (s Subject) apart() bool {
 	return strings.Contains(all, CaseWord) || strings.Contains(all, DirWord)
 }
 
-// withDefaults fills in what is zero.
 func (s Subject) withDefaults() Subject {
 	if s.Subscription == "" {
 		s.Subscription = DefaultSubscription

@@ -26,37 +26,37 @@ import (
 
 // Options tune a run.
 type Options struct {
-	Only     func(id string) bool // cases to run; nil = all
-	Parallel int                  // cases at a time; default 4
-	Progress func(r Result)       // called as cases end, one at a time; nil = nobody
-	Logger   *slog.Logger         // of the plugins; nil discards
-	// Host returns a command that acts as a host, by HostMain, and is killed. nil:
-	// the cases that need it are not run.
+	Only     func(id string) bool // selects cases; nil runs all
+	Parallel int                  // number of concurrent cases; default 4
+	Progress func(r Result)       // optional; called after each case, never concurrently
+	Logger   *slog.Logger         // receives the plugin's log; nil discards it
+	// Host returns the command line of a program that calls HostMain. The suite kills
+	// that program to simulate a host crash. If Host is nil, cases that need it are not
+	// run.
 	Host func() (command []string, err error)
 }
 
 const (
-	// defaultParallel is how many cases run at a time: most of them wait.
+	// defaultParallel can exceed the number of CPUs because cases mostly wait.
 	defaultParallel = 4
 
-	// trialWaits is how many times the subject's Wait a whole case may take: every
-	// step has its own limit, this one ends what has none.
-	trialWaits = 10
+	// caseTimeoutFactor times Subject.Wait is the timeout of a whole case. It catches
+	// steps that have no timeout of their own.
+	caseTimeoutFactor = 10
 
-	// startLimit is how long a plugin may take until it has described itself: no
-	// case is about that.
-	startLimit = time.Minute
+	// startTimeout covers plugin startup through Describe. It is generous because no
+	// case tests startup time.
+	startTimeout = time.Minute
 )
 
-// process returns how the subject's plugin is run.
-func (Options) process(s Subject) process.Options {
+func (Options) processOptions(s Subject) process.Options {
 	return process.Options{
 		Name: transportName(s.Path), Path: s.Path, Env: s.Env, Endpoint: "conform", Host: "longshore conform",
-		StartLimit: startLimit, EndLimit: stretched(endLimit), Heartbeat: -1,
+		StartLimit: startTimeout, EndLimit: scaleByLoad(exitTimeout), Heartbeat: -1,
 	}
 }
 
-// transportName is the transport that a file's name stands for.
+// transportName derives the transport's name from the path of its binary.
 func transportName(path string) string {
 	base := path[strings.LastIndexByte(path, os.PathSeparator)+1:]
 	if name, ok := strings.CutPrefix(base, handshake.FilePrefix); ok {
@@ -65,39 +65,40 @@ func transportName(path string) string {
 	return base
 }
 
-// Run runs the suite. Its error is a *process.StartError where there is no
-// plugin, a *SubjectError, a *SettingsError, a *ConnectError, or the context's;
-// the report is nil then. A plugin that breaks its promises is no error.
+// Run runs the suite. Failed cases appear in the report and are not an error.
+//
+// If the suite cannot run, Run returns a nil report and a *process.StartError,
+// *SubjectError, *SettingsError or *ConnectError, or the context's error.
 func Run(ctx context.Context, s Subject, o Options) (*Report, error) {
 	s = s.withDefaults()
-	begun := time.Now()
-	word, err := runWord()
+	start := time.Now()
+	runID, err := newRunID()
 	if err != nil {
 		return nil, err
 	}
-	about, err := preflight(ctx, s, o, word)
+	info, err := preflight(ctx, s, o, runID)
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{Started: begun}
-	if report.Plugin, err = describe(about); err != nil {
+	report := &Report{Started: start}
+	if report.Plugin, err = describePlugin(info); err != nil {
 		return nil, err
 	}
-	r := &runner{ctx: ctx, about: about, options: o, word: word}
+	r := &runner{ctx: ctx, info: info, options: o, runID: runID}
 	cases := slices.DeleteFunc(Cases(), func(c Case) bool { return o.Only != nil && !o.Only(c.ID) })
 	if err := r.checkSetup(cases); err != nil && ctx.Err() == nil {
 		return nil, err
 	}
-	report.Results, report.Selected = r.all(cases), len(cases) < len(Cases())
-	report.Time = time.Since(begun)
+	report.Results, report.Selected = r.runAll(cases), len(cases) < len(Cases())
+	report.Time = time.Since(start)
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
 	return report, nil
 }
 
-// runWord is a word that no other run has.
-func runWord() (string, error) {
+// newRunID returns a random string that keeps names unique across runs.
+func newRunID() (string, error) {
 	b := make([]byte, 4)
 	if _, err := rand.Read(b); err != nil {
 		return "", fmt.Errorf("generate a unique name: %w", err)
@@ -105,89 +106,89 @@ func runWord() (string, error) {
 	return hex.EncodeToString(b), nil
 }
 
-// describe says what is proved.
-func describe(a *About) (Plugin, error) {
-	s := a.Subject
+func describePlugin(info *PluginInfo) (Plugin, error) {
+	s := info.Subject
 	sum, err := process.Checksum(s.Path)
 	if err != nil {
 		return Plugin{}, err
 	}
 	p := Plugin{
-		Name: a.Describe.GetName(), Version: a.Describe.GetVersion(), Path: s.Path, Checksum: sum,
-		Protocol: handshake.Version, Digest: Digest(a.Profiles, a.Publishing),
-		Subscription: s.Subscription, Destination: s.Destination, Profiles: a.Profiles, Publishing: a.Publishing,
+		Name: info.Describe.GetName(), Version: info.Describe.GetVersion(), Path: s.Path, Checksum: sum,
+		Protocol: handshake.Version, Digest: Digest(info.Profiles, info.Publishing),
+		Subscription: s.Subscription, Destination: s.Destination, Profiles: info.Profiles, Publishing: info.Publishing,
 	}
-	if p.Settings, err = shown(s.Settings, a.Describe.GetSettingsSchema()); err != nil {
+	if p.Settings, err = redactedObject(s.Settings, info.Describe.GetSettingsSchema()); err != nil {
 		return Plugin{}, err
 	}
-	p.Options, err = shown(s.Options, a.Describe.GetSubscriptionSchema())
+	p.Options, err = redactedObject(s.Options, info.Describe.GetSubscriptionSchema())
 	return p, err
 }
 
-// runner runs cases.
 type runner struct {
 	ctx     context.Context
-	about   *About
+	info    *PluginInfo
 	options Options
-	word    string
+	runID   string
 
-	mu sync.Mutex // of Progress
+	mu sync.Mutex // serializes calls to Options.Progress
 }
 
-// all runs the cases that are asked for: those that measure alone at the end.
-func (r *runner) all(cases []Case) []Result {
+// runAll runs the cases concurrently, except that exclusive cases run one by one at the
+// end.
+func (r *runner) runAll(cases []Case) []Result {
 	results := make([]Result, len(cases))
 	n := r.options.Parallel
 	if n <= 0 {
 		n = defaultParallel
 	}
-	if r.about.Shared { // they would take each other's messages
+	if r.info.SharedNames { // parallel cases would take each other's messages
 		n = 1
 	}
-	places := make(chan struct{}, n)
+	slots := make(chan struct{}, n)
 	var wait sync.WaitGroup
 	for i := range cases {
-		if cases[i].Alone {
+		if cases[i].Exclusive {
 			continue
 		}
-		places <- struct{}{}
+		slots <- struct{}{}
 		wait.Go(func() {
-			defer func() { <-places }()
-			results[i] = r.one(&cases[i])
+			defer func() { <-slots }()
+			results[i] = r.runCase(&cases[i])
 		})
 	}
 	wait.Wait()
 	for i := range cases {
-		if cases[i].Alone {
-			results[i] = r.one(&cases[i])
+		if cases[i].Exclusive {
+			results[i] = r.runCase(&cases[i])
 		}
 	}
 	return results
 }
 
-// unsafeWord is what must not stand in a name made of a case's id.
-var unsafeWord = regexp.MustCompile(`[^a-z0-9]+`)
+// unsafeNameChars matches the parts of a case id that are not safe in a subscription
+// name.
+var unsafeNameChars = regexp.MustCompile(`[^a-z0-9]+`)
 
-// one runs one case.
-func (r *runner) one(c *Case) Result {
+// runCase runs c, or skips it if it does not apply or lacks its setup.
+func (r *runner) runCase(c *Case) Result {
 	if r.ctx.Err() != nil {
 		return Result{Case: c.ID, Claim: c.Claim, Section: c.Section, Status: NotRun, Reason: "the run was stopped"}
 	}
 	result := Result{Case: c.ID, Claim: c.Claim, Section: c.Section}
 	if c.Applies != nil {
-		result.Reason = c.Applies(r.about)
+		result.Reason = c.Applies(r.info)
 		result.Status = NotApplicable
 	}
 	if result.Reason == "" && c.Needs != nil {
-		if lacks := c.Needs(r.about); lacks != "" {
-			result.Reason, result.Status = "needs "+lacks, NotRun
+		if missing := c.Needs(r.info); missing != "" {
+			result.Reason, result.Status = "needs "+missing, NotRun
 		}
 	}
 	if result.Reason == "" {
-		result = r.trial(c)
+		result = r.runTrial(c)
 	}
 	if r.ctx.Err() != nil {
-		return result // what the end of the run did to it is no verdict
+		return result // do not report failures caused by canceling the run
 	}
 	if r.options.Progress != nil {
 		r.mu.Lock()
@@ -197,52 +198,52 @@ func (r *runner) one(c *Case) Result {
 	return result
 }
 
-func (r *runner) trial(c *Case) Result {
-	ctx, cancel := context.WithTimeout(r.ctx, trialWaits*r.about.Subject.Wait)
+func (r *runner) runTrial(c *Case) Result {
+	ctx, cancel := context.WithTimeout(r.ctx, caseTimeoutFactor*r.info.Subject.Wait)
 	defer cancel()
-	t := newTrial(ctx, r.about.Subject, r.options, unsafeWord.ReplaceAllString(c.ID, "-")+"-"+r.word)
-	t.About = r.about
-	begun := time.Now()
+	t := newTrial(ctx, r.info.Subject, r.options, unsafeNameChars.ReplaceAllString(c.ID, "-")+"-"+r.runID)
+	t.Info = r.info
+	start := time.Now()
 	t.run(c)
-	return t.result(c, time.Since(begun))
+	return t.result(c, time.Since(start))
 }
 
-func newTrial(ctx context.Context, s Subject, o Options, word string) *Trial {
-	return &Trial{Ctx: ctx, Subject: s, Word: word, options: o, log: newLogbook(o.Logger)}
+func newTrial(ctx context.Context, s Subject, o Options, id string) *Trial {
+	return &Trial{Ctx: ctx, Subject: s, ID: id, options: o, log: newPluginLog(o.Logger), reported: map[string]bool{}}
 }
 
-// preflight starts the plugin once and brings it as far as a subscription.
-func preflight(ctx context.Context, s Subject, o Options, word string) (about *About, err error) {
-	t := newTrial(ctx, s, o, "preflight-"+word)
-	defer t.clean()
+// preflight starts the plugin, connects and subscribes once to learn its capabilities.
+func preflight(ctx context.Context, s Subject, o Options, runID string) (info *PluginInfo, err error) {
+	t := newTrial(ctx, s, o, "preflight-"+runID)
+	defer t.tearDown()
 	defer func() {
 		if p := recover(); p != nil {
 			if _, ok := p.(stopTrial); !ok {
 				panic(p)
 			}
-			about, err = nil, errors.New(t.faults[0])
+			info, err = nil, errors.New(t.failures[0])
 		}
 	}()
 	if t.Dir, err = os.MkdirTemp("", "longshore-conform-"); err != nil {
 		return nil, err
 	}
 	t.cleanup(func() { _ = os.RemoveAll(t.Dir) })
-	if err := t.prepare(); err != nil {
+	if err := t.expandSettings(); err != nil {
 		return nil, err
 	}
-	asked, err := t.start() // without standard input and output: only to ask
+	first, err := t.start() // without stdio, until Describe says whether the plugin needs it
 	if err != nil {
 		return nil, err
 	}
-	d := asked.Description()
-	about = &About{Subject: s, Describe: d}
+	d := first.Description()
+	info = &PluginInfo{Subject: s, Describe: d}
 	if err := checkSettings(d, t.Settings); err != nil {
 		return nil, err
 	}
-	p := asked
+	p := first
 	if d.GetWantsStdio() {
-		asked.discard()
-		t.About = &About{Subject: s, Describe: d, Profiles: []core.Capabilities{{}}, Publishing: &core.Publishing{}}
+		first.discard()
+		t.Info = &PluginInfo{Subject: s, Describe: d, Profiles: []core.Capabilities{{}}, Publishing: &core.Publishing{}}
 		if p, err = t.start(); err != nil {
 			return nil, err
 		}
@@ -250,80 +251,82 @@ func preflight(ctx context.Context, s Subject, o Options, word string) (about *A
 	if fault := p.Configure(t.Settings); fault != nil {
 		return nil, &SettingsError{Plugin: d.GetName(), Step: "settings", Fault: fault}
 	}
-	if err := about.inspect(t, p); err != nil {
+	if err := info.inspect(t, p); err != nil {
 		return nil, err
 	}
-	limited, cancel := t.limited()
+	stepCtx, cancel := t.stepContext()
 	defer cancel()
-	if err := p.connect(limited); err != nil {
+	if err := p.connect(stepCtx); err != nil {
 		return nil, &ConnectError{Plugin: d.GetName(), Err: err}
 	}
-	if about.Unreadable == "" {
+	if info.NoSubscribeReason == "" {
 		sub, err := p.open(t.registration())
 		if err != nil {
 			return nil, &ConnectError{Plugin: d.GetName(), Err: fmt.Errorf("subscribe to %s: %w", t.Subscription(), err)}
 		}
-		about.Profiles = sub.Profiles()
+		info.Profiles = sub.Profiles()
 		sub.Cancel()
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resume = nil
-	about.Shared = !d.GetWantsStdio() && !s.apart()
-	return about, about.reachable()
+	info.SharedNames = !d.GetWantsStdio() && !s.isolatesCases()
+	return info, info.checkReachable()
 }
 
-// inspect asks what the subscription and the destination can do.
-func (a *About) inspect(t *Trial, p *Process) error {
-	s := a.Subject
-	u := &transportpb.InspectRequest{
-		Destinations: []*transportpb.Target{{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.Send}},
+// inspect calls Inspect and records the capabilities of the subscription and the
+// destination.
+func (info *PluginInfo) inspect(t *Trial, p *Process) error {
+	s := info.Subject
+	req := &transportpb.InspectRequest{
+		Destinations: []*transportpb.Target{{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.SendOptions}},
 	}
 	if s.SendOnly {
-		a.Unreadable = "the endpoint is send-only"
+		info.NoSubscribeReason = "the endpoint is send-only"
 	} else {
-		u.Registrations = []*transportpb.Registration{t.registration()}
+		req.Registrations = []*transportpb.Registration{t.registration()}
 	}
-	limited, cancel := t.limited()
+	ctx, cancel := t.stepContext()
 	defer cancel()
-	r, err := p.link.Inspect(limited, u)
+	r, err := p.link.Inspect(ctx, req)
 	if err != nil {
-		return &SettingsError{Plugin: a.Describe.GetName(), Step: "subscription", Fault: link.AsFault(err)}
+		return &SettingsError{Plugin: info.Describe.GetName(), Step: "subscription", Fault: link.AsFault(err)}
 	}
-	if len(r.GetRegistrations()) != len(u.Registrations) || len(r.GetDestinations()) != 1 {
-		return &SettingsError{Plugin: a.Describe.GetName(), Step: "subscription", Fault: &core.Fault{
-			Code: core.FaultInternal, Message: fmt.Sprintf("Inspect was given %d registrations and one destination, but returned %d and %d reports", len(u.Registrations), len(r.GetRegistrations()), len(r.GetDestinations())),
+	if len(r.GetRegistrations()) != len(req.Registrations) || len(r.GetDestinations()) != 1 {
+		return &SettingsError{Plugin: info.Describe.GetName(), Step: "subscription", Fault: &core.Fault{
+			Code: core.FaultInternal, Message: fmt.Sprintf("Inspect was given %d registrations and one destination, but returned %d and %d reports", len(req.Registrations), len(r.GetRegistrations()), len(r.GetDestinations())),
 		}}
 	}
-	if fault := refusal(r.GetFindings()); fault != nil {
-		return &SettingsError{Plugin: a.Describe.GetName(), Step: "settings", Fault: fault}
+	if fault := blockingFault(r.GetFindings()); fault != nil {
+		return &SettingsError{Plugin: info.Describe.GetName(), Step: "settings", Fault: fault}
 	}
-	var read *core.Fault
+	var subscribeFault *core.Fault
 	if !s.SendOnly {
-		read = refusal(r.GetRegistrations()[0].GetFindings())
+		subscribeFault = blockingFault(r.GetRegistrations()[0].GetFindings())
 	}
-	write := refusal(r.GetDestinations()[0].GetFindings())
+	publishFault := blockingFault(r.GetDestinations()[0].GetFindings())
 	switch {
-	case read != nil && (s.Subscription != DefaultSubscription || s.Options != nil || write != nil):
-		return &SettingsError{Plugin: a.Describe.GetName(), Step: "subscription", Fault: read}
-	case write != nil && s.Destination != s.Subscription:
-		return &SettingsError{Plugin: a.Describe.GetName(), Step: "destination", Fault: write}
+	case subscribeFault != nil && (s.Subscription != DefaultSubscription || s.Options != nil || publishFault != nil):
+		return &SettingsError{Plugin: info.Describe.GetName(), Step: "subscription", Fault: subscribeFault}
+	case publishFault != nil && s.Destination != s.Subscription:
+		return &SettingsError{Plugin: info.Describe.GetName(), Step: "destination", Fault: publishFault}
 	}
-	if read != nil {
-		a.Unreadable = read.Error()
+	if subscribeFault != nil {
+		info.NoSubscribeReason = subscribeFault.Error()
 	}
-	if write != nil {
-		a.Unwritable = write.Error()
+	if publishFault != nil {
+		info.NoPublishReason = publishFault.Error()
 		return nil
 	}
 	publishing := convert.ToPublishing(r.GetDestinations()[0].GetPublishing())
-	a.Publishing = &publishing
-	a.Returns = len(r.GetDestinations()[0].GetReturnsTo()) > 0 && a.Unreadable == ""
+	info.Publishing = &publishing
+	info.Loopback = len(r.GetDestinations()[0].GetReturnsTo()) > 0 && info.NoSubscribeReason == ""
 	return nil
 }
 
-// refusal is what refuses a start, nil for nothing.
-func refusal(findings []*transportpb.Finding) *core.Fault {
+// blockingFault combines the findings that would fail startup into one fault. It
+// returns nil if all are warnings.
+func blockingFault(findings []*transportpb.Finding) *core.Fault {
 	var fault *core.Fault
 	for _, f := range findings {
 		if f.GetWarning() {
@@ -337,17 +340,18 @@ func refusal(findings []*transportpb.Finding) *core.Fault {
 	return fault
 }
 
-// reachable says what is missing to try anything at all.
-func (a *About) reachable() error {
-	s := a.Subject
-	if len(a.Profiles) > 0 && s.Inject == nil && !a.Returns {
+// checkReachable returns an error if the suite has no way to feed the subscription or
+// to read the destination.
+func (info *PluginInfo) checkReachable() error {
+	s := info.Subject
+	if len(info.Profiles) > 0 && s.Inject == nil && !info.Loopback {
 		return &SubjectError{
 			Field:  "inject",
 			Reason: fmt.Sprintf("messages published to %s do not reach the subscription %s", s.Destination, s.Subscription),
 			Fix:    "provide an injector, or a destination that routes to the subscription",
 		}
 	}
-	if a.Publishing != nil && s.Collect == nil && !a.Returns {
+	if info.Publishing != nil && s.Collect == nil && !info.Loopback {
 		return &SubjectError{
 			Field:  "collect",
 			Reason: fmt.Sprintf("messages published to %s are not read by the subscription %s", s.Destination, s.Subscription),

@@ -14,105 +14,120 @@ import (
 	"time"
 )
 
-// Trial is one run of one case. Its methods may be called from any goroutine,
-// but Fatalf and what waits only from the case's own.
+// Trial is one run of one case. Like testing.T, it records failures and cleans up
+// afterwards. Fatalf, Skipf and methods that wait must be called from the case's
+// goroutine. Other methods are safe for concurrent use.
 type Trial struct {
-	Ctx     context.Context // ends with the run, or when the case takes far too long
-	About   *About
-	Subject Subject // defaults filled in
-	Word    string  // this case's own, for names
-	Dir     string  // this case's own folder
+	Ctx     context.Context // ends when the run is canceled or the case times out
+	Info    *PluginInfo
+	Subject Subject // with defaults applied
+	ID      string  // unique to this trial; replaces {case}
+	Dir     string  // temporary directory; replaces {dir}
 
-	Settings []byte // JSON, placeholders filled in
-	Options  []byte // of the subscription, likewise
-	Send     []byte // options of messages, likewise; nil = none
+	Settings    []byte // JSON, with placeholders expanded
+	Options     []byte // subscription options, in the same form
+	SendOptions []byte // message options, in the same form; may be nil
 
-	options Options
-	log     *logbook
-	fed     atomic.Uint64 // messages made
-	killed  atomic.Bool   // a process of the plugin was
-	// payloads has the SHA-256 of each message made, by key.
-	payloads sync.Map
+	options      Options
+	fix          string // the Fix of the running case
+	log          *pluginLog
+	messageCount atomic.Uint64 // numbers the test messages
+	killed       atomic.Bool   // the case has killed a plugin process
+	// payloadHashes maps the key of each test message to the SHA-256 of its payload.
+	payloadHashes sync.Map
 
-	mu         sync.Mutex
-	faults     []string
-	notes      []string
-	skipped    string
-	exempt     bool // skipped, and the plugin is not concerned
-	processes  []*Process
-	generation uint64
-	resume     []byte   // what the newest generation handed over
-	cleanups   []func() // run last first
+	mu            sync.Mutex
+	failures      []string
+	reported      map[string]bool // messages and fixes already in failures
+	notes         []string
+	skipReason    string
+	notApplicable bool // report the skip as NotApplicable instead of NotRun
+	processes     []*Process
+	generation    uint64
+	resume        []byte   // latest resume state, for the next Connect
+	cleanups      []func() // run in reverse order
 }
 
-// faultLimit is how many faults of one case are kept; the first ones tell most.
-const faultLimit = 20
+// maxFailures limits the failures kept for one case. The first are the most useful.
+const maxFailures = 20
 
-// stopTrial unwinds a case.
+// stopTrial is the panic value with which Fatalf and Skipf end a case.
 type stopTrial struct{}
 
-// Errorf notes what the plugin did wrong; the case goes on.
-func (t *Trial) Errorf(format string, args ...any) {
+// Errorf records a failure with the case's Fix, and lets the case continue. The message
+// should say what happened and what was expected.
+func (t *Trial) Errorf(format string, args ...any) { t.failf(t.fix, format, args...) }
+
+// Fatalf is like Errorf but ends the case.
+func (t *Trial) Fatalf(format string, args ...any) { t.abortf(t.fix, format, args...) }
+
+// failf is like Errorf but advises fix. It is for failures that can occur in any case.
+// Repeated messages are dropped, and each fix is shown only once.
+func (t *Trial) failf(fix, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch text := fmt.Sprintf(format, args...); {
-	case slices.Contains(t.faults, text):
-	case len(t.faults) < faultLimit:
-		t.faults = append(t.faults, text)
+	text := fmt.Sprintf(format, args...)
+	if t.reported[text] || len(t.failures) >= maxFailures {
+		return
 	}
+	t.reported[text] = true
+	if fix != "" && !t.reported[fix] {
+		t.reported[fix] = true
+		text += ". Fix: " + fix
+	}
+	t.failures = append(t.failures, text)
 }
 
-// Fatalf notes what the plugin did wrong and ends the case.
-func (t *Trial) Fatalf(format string, args ...any) {
-	t.Errorf(format, args...)
+// abortf is like failf but ends the case.
+func (t *Trial) abortf(fix, format string, args ...any) {
+	t.failf(fix, format, args...)
 	panic(stopTrial{})
 }
 
-// Notef notes what is worth knowing though it is not wrong.
+// Notef adds a note to the result without failing the case.
 func (t *Trial) Notef(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if text := fmt.Sprintf(format, args...); len(t.notes) < faultLimit && !slices.Contains(t.notes, text) {
+	if text := fmt.Sprintf(format, args...); len(t.notes) < maxFailures && !slices.Contains(t.notes, text) {
 		t.notes = append(t.notes, text)
 	}
 }
 
-// Skipf ends a case that cannot be run here.
+// Skipf ends the case with the status NotRun.
 func (t *Trial) Skipf(format string, args ...any) {
 	t.mu.Lock()
-	t.skipped = fmt.Sprintf(format, args...)
+	t.skipReason = fmt.Sprintf(format, args...)
 	t.mu.Unlock()
 	panic(stopTrial{})
 }
 
-// Exemptf ends a case that turns out not to concern the plugin.
-func (t *Trial) Exemptf(format string, args ...any) {
+// NotApplicablef ends the case with the status NotApplicable.
+func (t *Trial) NotApplicablef(format string, args ...any) {
 	t.mu.Lock()
-	t.exempt = true
+	t.notApplicable = true
 	t.mu.Unlock()
 	t.Skipf(format, args...)
 }
 
-// Failed reports whether something was wrong so far.
+// Failed reports whether the case has recorded a failure.
 func (t *Trial) Failed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.faults) > 0
+	return len(t.failures) > 0
 }
 
-// cleanup runs f at the end of the case.
 func (t *Trial) cleanup(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cleanups = append(t.cleanups, f)
 }
 
-// limited returns a context for one step, which may take the subject's Wait.
-func (t *Trial) limited() (context.Context, context.CancelFunc) {
+// stepContext returns a context that times out after Subject.Wait.
+func (t *Trial) stepContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(t.Ctx, t.Subject.Wait)
 }
 
-// Place is where the messages of a name are, for p's injector or collector.
+// place returns the argument for a Subject callback that acts on name. p may be nil.
 func (t *Trial) place(p *Process, name string) Place {
 	at := Place{Name: name, Dir: t.Dir, Settings: t.Settings}
 	if p != nil && p.stdio != nil {
@@ -121,49 +136,48 @@ func (t *Trial) place(p *Process, name string) Place {
 	return at
 }
 
-// fill fills placeholders in.
-func (t *Trial) fill(text string) string { return Place{Dir: t.Dir}.filler(t.Word)(text) }
+func (t *Trial) expand(text string) string { return Place{Dir: t.Dir}.expander(t.ID)(text) }
 
-// Subscription is the name that this case reads.
-func (t *Trial) Subscription() string { return t.fill(t.Subject.Subscription) }
+// Subscription returns the name that this case subscribes to.
+func (t *Trial) Subscription() string { return t.expand(t.Subject.Subscription) }
 
-// Destination is the name that this case publishes to.
-func (t *Trial) Destination() string { return t.fill(t.Subject.Destination) }
+// Destination returns the name that this case publishes to.
+func (t *Trial) Destination() string { return t.expand(t.Subject.Destination) }
 
-// run runs the case and everything that has to be undone behind it.
 func (t *Trial) run(c *Case) {
+	t.fix = c.Fix
 	dir, err := os.MkdirTemp("", "longshore-conform-")
 	if err != nil {
-		t.Errorf("create the case's directory: %v", err)
+		t.failf(fixEnvironment, "create the case's directory: %v", err)
 		return
 	}
 	t.Dir = dir
 	t.cleanup(func() { _ = os.RemoveAll(dir) })
-	defer t.clean()
+	defer t.tearDown()
 	defer func() {
 		if p := recover(); p != nil {
 			if _, ok := p.(stopTrial); !ok {
-				t.Errorf("internal error in the conformance suite, not in the plugin: %v\n%s", p, debug.Stack())
+				t.failf(fixSuite, "internal error in the conformance suite, not in the plugin: %v\n%s", p, debug.Stack())
 			}
 		}
 	}()
-	if err := t.prepare(); err != nil {
-		t.Fatalf("the suite cannot prepare the case: %v", err)
+	if err := t.expandSettings(); err != nil {
+		t.abortf(fixEnvironment, "the suite cannot prepare the case: %v", err)
 	}
-	if t.About.Shared {
-		t.sweep()
+	if t.Info.SharedNames {
+		t.drainLeftovers()
 	}
 	c.Run(t)
 }
 
-// sweep takes what cases before have left where all cases read one name.
-func (t *Trial) sweep() {
-	if !t.About.All(canAck) || t.About.feeds() != "" {
+// drainLeftovers acks messages that earlier cases left in a shared subscription.
+func (t *Trial) drainLeftovers() {
+	if !t.Info.All(canAck) || t.Info.whyCannotFeed() != "" {
 		return
 	}
-	p := t.Connected()
+	p := t.StartConnected()
 	s := p.Subscribe()
-	for ds := s.Within(t.Subject.Quiet); len(ds) > 0; ds = s.Within(t.Subject.Quiet) {
+	for ds := s.TakeAfter(t.Subject.Quiet); len(ds) > 0; ds = s.TakeAfter(t.Subject.Quiet) {
 		s.Finish(ds...)
 	}
 	s.Barrier()
@@ -171,20 +185,21 @@ func (t *Trial) sweep() {
 	p.Close()
 }
 
-// prepare fills the settings of this case in.
-func (t *Trial) prepare() error {
+// expandSettings encodes the subject's settings and options and expands their
+// placeholders.
+func (t *Trial) expandSettings() error {
 	at := Place{Dir: t.Dir}
 	for _, f := range []struct {
 		name string
 		from any
 		to   *[]byte
-	}{{"settings", t.Subject.Settings, &t.Settings}, {"options", t.Subject.Options, &t.Options}, {"send options", t.Subject.SendOptions, &t.Send}} {
+	}{{"settings", t.Subject.Settings, &t.Settings}, {"options", t.Subject.Options, &t.Options}, {"send options", t.Subject.SendOptions, &t.SendOptions}} {
 		if f.from == nil && f.to != &t.Settings {
 			continue
 		}
-		raw, err := encode(f.name, f.from)
+		raw, err := encodeObject(f.name, f.from)
 		if err == nil {
-			*f.to, err = at.expand(raw, t.Word)
+			*f.to, err = at.expandJSON(raw, t.ID)
 		}
 		if err != nil {
 			return err
@@ -193,8 +208,8 @@ func (t *Trial) prepare() error {
 	return nil
 }
 
-// clean ends what the case has left running, then undoes the rest.
-func (t *Trial) clean() {
+// tearDown stops the remaining plugin processes and then runs the cleanups.
+func (t *Trial) tearDown() {
 	t.mu.Lock()
 	processes, cleanups := t.processes, t.cleanups
 	t.mu.Unlock()
@@ -206,25 +221,24 @@ func (t *Trial) clean() {
 	}
 }
 
-// result is what became of the case.
 func (t *Trial) result(c *Case, took time.Duration) Result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := Result{Case: c.ID, Claim: c.Claim, Section: c.Section, Status: Passed, Time: took, Notes: t.notes}
 	switch {
-	case len(t.faults) > 0:
-		r.Status, r.Faults, r.Log = Failed, t.faults, t.log.last()
-	case t.skipped != "":
-		if r.Status, r.Reason = NotRun, t.skipped; t.exempt {
+	case len(t.failures) > 0:
+		r.Status, r.Faults, r.Log = Failed, t.failures, t.log.tail()
+	case t.skipReason != "":
+		if r.Status, r.Reason = NotRun, t.skipReason; t.notApplicable {
 			r.Status = NotApplicable
 		}
 	}
 	return r
 }
 
-// sends sends something on a stream, which cancel ends where it is not read: a
-// plugin that has stopped reading would hold up the whole case.
-func (t *Trial) sends(cancel context.CancelFunc, send func() error) error {
+// sendWithTimeout calls send, and cancels the stream if send blocks for Subject.Wait.
+// Otherwise a plugin that stopped reading would hang the case.
+func (t *Trial) sendWithTimeout(cancel context.CancelFunc, send func() error) error {
 	var stuck atomic.Bool
 	limit := time.AfterFunc(t.Subject.Wait, func() {
 		stuck.Store(true)
@@ -238,8 +252,8 @@ func (t *Trial) sends(cancel context.CancelFunc, send func() error) error {
 	return err
 }
 
-// eventually waits until ok is true, looked at again behind each change, and
-// returns false when it took too long.
+// eventually waits until ok returns true, checking again after each change. It returns
+// false if ctx ends first.
 func eventually(ctx context.Context, changed func() <-chan struct{}, ok func() bool) bool {
 	for {
 		next := changed()
@@ -254,5 +268,20 @@ func eventually(ctx context.Context, changed func() <-chan struct{}, ok func() b
 	}
 }
 
-// tooLong says whether a step ran into its limit rather than into an error.
-func tooLong(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
+func isTimeout(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
+
+// poller returns a function that sleeps briefly and reports whether time remains before
+// the timeout.
+func (t *Trial) poller(timeout time.Duration) func() bool {
+	const interval = 20 * time.Millisecond
+	until := time.Now().Add(timeout)
+	return func() bool {
+		wait := time.NewTimer(interval)
+		defer wait.Stop()
+		select {
+		case <-wait.C:
+		case <-t.Ctx.Done():
+		}
+		return time.Now().Before(until) && t.Ctx.Err() == nil
+	}
+}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-conform-host is a host that conformance tests kill. It
-// reads what to do from standard input.
+// Command longshore-conform-host is the test host that the conformance suite kills to
+// simulate a host crash. It reads its configuration from stdin; see conform.HostMain.
 package main
 
 import (

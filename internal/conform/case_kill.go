@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"syscall"
+	"time"
+)
+
+func killCases() []Case {
+	return []Case{
+		{
+			ID: "kill/plugin", Section: sectionSupervision,
+			Claim:   "After SIGKILL under load, a new process resumes; every message is settled or redelivered unless the profile allows loss.",
+			Fix:     "Ack a message at the source only after the host's ACK, or declare that unsettled messages are lost.",
+			Applies: ifSubscribes, Needs: needFeed, Run: killPlugin,
+		},
+		{
+			ID: "kill/host", Section: sectionParentExit,
+			Claim:   "After SIGKILL of the host, the plugin exits within two seconds and unsettled messages are redelivered or lost as the profile declares.",
+			Fix:     "Exit when stdin reaches EOF, and leave unsettled messages unacked at the source.",
+			Applies: ifSubscribes,
+			Needs: func(info *PluginInfo) string {
+				if why := info.whyCannotFeed(); why != "" {
+					return why
+				}
+				if info.Describe.GetWantsStdio() && info.Subject.Inject != nil {
+					return "an injector that works with a separate host, because the plugin reads the host's stdin"
+				}
+				return ""
+			},
+			Run: killHost,
+		},
+	}
+}
+
+// killPlugin repeatedly kills the plugin while messages flow, then checks that none was
+// lost.
+func killPlugin(t *Trial) {
+	const kills, batch = 3, 60
+	fed, settled, seen := []string{}, map[string]bool{}, map[string]int{}
+	lost := 0 // upper bound on the messages that the profile may lose
+	take := func(s *Sub, n int) {
+		for _, d := range s.Take(n) {
+			seen[d.Key]++
+			if len(seen)%3 == 0 {
+				continue // left unsettled
+			}
+			s.Finish(d)
+			settled[d.Key] = true
+		}
+	}
+	for range kills {
+		p := t.StartConnected()
+		s := p.Subscribe()
+		fed = append(fed, t.Feed(p, batch)...)
+		take(s, batch/2)
+		p.Kill()
+		if !t.Info.All(redelivers) {
+			lost += batch
+		}
+	}
+	p := t.StartConnected()
+	s := p.Subscribe()
+	missing := func() (keys []string) {
+		for _, k := range fed {
+			if !settled[k] {
+				keys = append(keys, k)
+			}
+		}
+		return keys
+	}
+	if lost == 0 {
+		first, more := s.TakeKeys(missing())
+		for _, d := range first {
+			seen[d.Key]++
+			s.Finish(d)
+		}
+		s.Finish(more...)
+		for _, d := range more {
+			seen[d.Key]++
+		}
+	}
+	duplicates := 0
+	for _, n := range seen {
+		duplicates += n - 1
+	}
+	if duplicates > 0 {
+		t.Notef("%d of %d messages were delivered more than once over %d kills (%d duplicate deliveries)", duplicates, len(fed), kills, duplicates)
+	}
+	s.Barrier()
+	s.End()
+	p.Close()
+}
+
+// killHost kills a separate host process that has unsettled deliveries.
+func killHost(t *Trial) {
+	if t.options.Host == nil {
+		t.Skipf("no test host command is available")
+	}
+	const messages = 12
+	settle := 0
+	if t.Info.All(acksSingle) {
+		settle = messages / 3
+	}
+	host := t.startTestHost(messages, settle)
+	host.nextStatus()
+	if t.Subject.Inject != nil {
+		t.Feed(nil, messages)
+	}
+	status := host.nextStatus()
+	pids := append([]int{status.PID}, descendants(status.PID)...)
+	killed := time.Now()
+	host.kill()
+	t.expectExit(pids, killed)
+	if !t.Info.All(redelivers) {
+		return
+	}
+	p := t.StartConnected()
+	s := p.Subscribe()
+	first, more := s.TakeKeys(status.Open)
+	for _, d := range first {
+		s.Finish(d)
+	}
+	s.Finish(more...)
+	redelivered := 0
+	for _, k := range status.Settled {
+		for _, d := range more {
+			if d.Key == k {
+				redelivered++
+			}
+		}
+	}
+	if redelivered > 0 {
+		t.Notef("%d of %d acked messages were redelivered: the host was killed before the acks reached the source", redelivered, len(status.Settled))
+	}
+	s.Barrier()
+	s.End()
+	p.Close()
+}
+
+// expectExit waits for the processes to exit within exitTimeout of since. It reports
+// and kills any that remain.
+func (t *Trial) expectExit(pids []int, since time.Time) {
+	const pollInterval = 5 * time.Millisecond
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		running := pids[:0:0]
+		for _, pid := range pids {
+			if isAlive(pid) {
+				running = append(running, pid)
+			}
+		}
+		if len(running) == 0 {
+			return
+		}
+		if limit := scaleByLoad(exitTimeout); time.Since(since) > limit {
+			t.failf(fixExit, "%v after the host exited, the plugin or one of its children is still running: %v", limit, running)
+			for _, pid := range running {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-t.Ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+func publishCases() []Case {
+	needReadBack := func(info *PluginInfo) string {
+		if why := info.whyCannotFeed(); why != "" && info.Subject.Collect == nil {
+			return why
+		}
+		return info.whyCannotCollect()
+	}
+	ifRetained := func(info *PluginInfo) string {
+		if !info.outlivesProcess() {
+			return "the destination does not retain messages for another process"
+		}
+		return ""
+	}
+	all := append(headerCases(), payloadCases()...)
+	return append(all,
+		Case{
+			ID: "publish/receipts", Section: sectionPublishing,
+			Claim:   "Each message gets exactly one receipt, however messages are split into frames.",
+			Fix:     "Publish every message of each frame once, and send one receipt for each.",
+			Applies: ifPublishes, Needs: needReadBack, Run: publishReceipts,
+		},
+		Case{
+			ID: "publish/order", Section: sectionPublishing,
+			Claim:   "On an ordered source, messages arrive in publish order.",
+			Fix:     "Publish the messages for one destination in id order, or declare a weaker order.",
+			Applies: applies(ifPublishes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needReadBack, Run: publishOrder,
+		},
+		Case{
+			ID: "publish/unread", Section: sectionPublishing,
+			Claim:   "Publishes to a subscription's own address are confirmed even while it has no credit.",
+			Fix:     "Send receipts without waiting for the subscription to read the messages.",
+			Applies: applies(ifPublishes, ifAnyProfile("its own address", hasAddress), ifLoopback), Run: publishWithoutCredit,
+		},
+		Case{
+			ID: "publish/stalled", Section: sectionPublishing,
+			Claim:   "A stalled destination does not block others.",
+			Fix:     "Give each destination its own queue, and keep reading the Publish stream while one is blocked.",
+			Applies: ifPublishes,
+			Needs: func(info *PluginInfo) string {
+				if info.Subject.Stalled == "" {
+					return "a stalled destination (--stalled)"
+				}
+				return ""
+			},
+			Run: publishStalled,
+		},
+		Case{
+			ID: "publish/confirms", Section: sectionCapabilities,
+			Claim: "A message confirmed as handed over or stored arrives even if the plugin is killed immediately.",
+			Fix:   "Send CONFIRMED only after the transport has the message, or declare confirms as QUEUED.",
+			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+				if info.Publishing.Confirms < core.ConfirmHandedOver {
+					return "a receipt does not guarantee that the message has left the plugin"
+				}
+				return ""
+			}, ifRetained),
+			Needs: needReadBack, ReadsBacklog: true, Run: publishConfirms,
+		},
+		Case{
+			ID: "publish/flush", Section: sectionCalls,
+			Claim:   "Close flushes accepted publishes: each message arrives or its receipt reports otherwise.",
+			Fix:     "Flush accepted messages before Close returns, and do not confirm those that could not be sent.",
+			Applies: applies(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: publishFlush,
+		},
+		Case{
+			ID: "publish/leash-flush", Section: sectionParentExit,
+			Claim:   "Confirmed messages arrive even if the host exits.",
+			Fix:     "When stdin reaches EOF, flush accepted messages for up to one second before exiting.",
+			Applies: applies(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: publishFlushOnEOF,
+		},
+		Case{
+			ID: "publish/half-close", Section: sectionPublishing,
+			Claim:   "After the host's half-close the stream ends with OK once the last receipt is sent.",
+			Fix:     fixHalfClose,
+			Applies: ifPublishes, Run: publishHalfClose,
+		},
+		Case{
+			ID: "publish/deliver-after", Section: sectionPublishing,
+			Claim: "A message with deliver_after arrives on time and does not block later messages.",
+			Fix:   "Pass deliver_after to the broker without holding up other messages, or declare a max_delay of 0.",
+			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+				if info.Publishing.MaxDelay == 0 {
+					return "the destination does not support delays"
+				}
+				return ""
+			}),
+			Needs: needReadBack, Run: publishDeliverAfter,
+		},
+		Case{
+			ID: "publish/dedup", Section: sectionPublishing,
+			Claim: "Messages with the same dedup_id arrive once.",
+			Fix:   "Pass dedup_id to the broker's deduplication, or do not declare dedups.",
+			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+				if !info.Publishing.Dedups {
+					return "the destination does not deduplicate"
+				}
+				return ""
+			}),
+			Needs: needReadBack, Run: publishDedup,
+		},
+	)
+}
+
+// publishReceipts publishes single messages, full frames and messages larger than a
+// frame. Publisher detects duplicate receipts.
+func publishReceipts(t *Trial) {
+	const lone, burst, large = 5, 1000, 3
+	p := t.StartConnected()
+	c := t.Collect(p)
+	pub := p.Publisher()
+	name := t.Destination()
+	var keys []string
+	for _, m := range t.Messages(name, lone, 0) {
+		pub.MustPublish(Outgoing(m)...)
+		keys = append(keys, keyOf(m.Payload))
+	}
+	ms := t.Messages(name, burst, 0)
+	if t.fitsDestination(200 << 10) {
+		ms = append(ms, t.Messages(name, large, 200<<10)...)
+	}
+	pub.MustPublish(Outgoing(ms...)...)
+	keys = append(keys, Keys(ms)...)
+	if _, duplicates := c.Await(keys); duplicates > 0 {
+		t.reportDuplicate("%d of %d messages arrived more than once, although each was published once", duplicates, len(keys))
+	}
+	c.Stop()
+	p.Close()
+}
+
+func (t *Trial) fitsDestination(bytes int64) bool {
+	if t.Info.Publishing == nil {
+		return true
+	}
+	limit := t.Info.Publishing.MaxBytes
+	return limit == 0 || bytes <= limit
+}
+
+// clampSize limits a payload size to the destination's max_bytes.
+func (t *Trial) clampSize(bytes int) int {
+	if t.fitsDestination(int64(bytes)) {
+		return bytes
+	}
+	return int(t.Info.Publishing.MaxBytes)
+}
+
+func publishOrder(t *Trial) {
+	const n = 300
+	p := t.StartConnected()
+	c := t.Collect(p)
+	ms := t.Messages(t.Destination(), n, 0)
+	p.Publisher().MustPublish(Outgoing(ms...)...)
+	keys := Keys(ms)
+	c.Await(keys)
+	at := 0
+	for _, a := range c.Arrivals(n) {
+		if at < len(keys) && a.Key == keys[at] {
+			at++
+		}
+	}
+	if at < n && t.Info.All(func(c core.Capabilities) bool { return c.Order == core.OrderTotal }) {
+		t.Errorf("message %d of %d (%s) arrived out of order, although the profile declares total order", at+1, n, keys[at])
+	}
+	c.Stop()
+	p.Close()
+}
+
+// ifLoopback requires that the suite feeds the subscription through the plugin itself.
+func ifLoopback(info *PluginInfo) string {
+	if !info.Loopback || info.Subject.Inject != nil {
+		return "the subscription is not fed by the plugin's own publishes"
+	}
+	return ""
+}
+
+func publishWithoutCredit(t *Trial) {
+	const n = 2000
+	p := t.StartConnected()
+	s := p.Open(t.registration()) // without credit
+	ms := t.Messages(s.Profiles()[0].Address, n, t.clampSize(512))
+	t.FeedMessages(p, ms)
+	s.Credit(windowMessages, windowBytes)
+	seen := 0
+	for seen < n {
+		ds := s.Take(1)
+		s.Finish(ds...)
+		seen++
+	}
+	s.End()
+	p.Close()
+}
+
+func publishStalled(t *Trial) {
+	const n = 50
+	p := t.StartConnected()
+	c := t.Collect(p)
+	pub := p.Publisher()
+	stalled := t.expand(t.Subject.Stalled)
+	waiting := pub.Publish(Outgoing(t.Messages(stalled, n, 0)...)...)
+	ms := t.Messages(t.Destination(), n, 0)
+	pub.MustPublish(Outgoing(ms...)...)
+	c.Await(Keys(ms))
+	pub.Publish(Outgoing(t.Messages(stalled, 1, 0)...)...)
+	pub.mu.Lock()
+	answered := 0
+	for _, s := range waiting {
+		if s.HasReceipt && s.Receipt.Status == frame.ReceiptConfirmed {
+			answered++
+		}
+	}
+	pub.mu.Unlock()
+	if answered == n {
+		t.Notef("the destination %s confirmed all messages: it does not stall", stalled)
+	}
+	c.Stop()
+	p.Close() // the stalled messages end as UNKNOWN
+}
+
+// publishConfirms kills the plugin right after the last receipt, before it has read any
+// message.
+func publishConfirms(t *Trial) {
+	const n = 40
+	var keys []string
+	c := t.externalCollector()
+	p := t.StartConnected()
+	ms := t.Messages(t.Destination(), n, 0)
+	p.Publisher().MustPublish(Outgoing(ms...)...)
+	p.Kill()
+	keys = Keys(ms)
+	t.expectArrival(c, keys, "was confirmed before the process was killed")
+}
+
+// externalCollector starts Subject.Collect and must be called before publishing. It
+// returns nil if the subject has no collector.
+func (t *Trial) externalCollector() *Collector {
+	if t.Subject.Collect == nil {
+		return nil
+	}
+	return t.Collect(nil)
+}
+
+// expectArrival checks that every key reaches the destination. If c is nil, it reads
+// through a new plugin process.
+func (t *Trial) expectArrival(c *Collector, keys []string, what string) {
+	var p *Process
+	if c == nil {
+		p = t.StartConnected()
+		c = t.Collect(p)
+	}
+	if _, duplicates := c.Await(keys); duplicates > 0 {
+		t.Notef("%d of %d messages arrived more than once; each %s", duplicates, len(keys), what)
+	}
+	c.Stop()
+	if p != nil {
+		p.Close()
+	}
+}
+
+// publishFlush shuts down while receipts are pending.
+func publishFlush(t *Trial) {
+	const n = 600
+	c := t.externalCollector()
+	p := t.StartConnected()
+	pub := p.Publisher()
+	all := pub.Publish(Outgoing(t.Messages(t.Destination(), n, t.clampSize(512))...)...)
+	pub.HalfClose()
+	p.Close()
+	t.expectArrival(c, t.confirmedKeys(all, false), "was confirmed before Close returned")
+}
+
+// confirmedKeys returns the keys of the confirmed messages. A refusal fails the case
+// unless exiting is set, because an exiting plugin may refuse new messages.
+func (t *Trial) confirmedKeys(all []*SentMessage, exiting bool) (keys []string) {
+	var unknown, refused int
+	for _, s := range all {
+		switch {
+		case !s.HasReceipt || s.Receipt.Status == frame.ReceiptUnknown:
+			unknown++
+		case s.Receipt.Status == frame.ReceiptConfirmed:
+			keys = append(keys, keyOf(s.Message.Payload))
+		case exiting:
+			refused++
+		default:
+			t.Errorf("message %d was REFUSED, want CONFIRMED: %v", s.ID, s.Receipt.Fault)
+		}
+	}
+	if unknown+refused > 0 {
+		t.Notef("of %d messages, %d had an unknown outcome when the plugin exited, and %d were refused", len(all), unknown, refused)
+	}
+	return keys
+}
+
+// publishFlushOnEOF closes stdin while receipts are pending.
+func publishFlushOnEOF(t *Trial) {
+	const n = 600
+	c := t.externalCollector()
+	p := t.StartConnected()
+	pub := p.Publisher()
+	all := pub.Publish(Outgoing(t.Messages(t.Destination(), n, t.clampSize(512))...)...)
+	if !pub.waitFor(func() bool { return pub.pending < n || pub.streamDone }) {
+		t.Fatalf("no receipt arrived within %v", t.Subject.Wait)
+	}
+	p.CloseStdin()
+	t.expectArrival(c, t.confirmedKeys(all, true), "was confirmed before the host exited")
+}
+
+func publishHalfClose(t *Trial) {
+	const n = 20
+	p := t.StartConnected()
+	if t.Info.NoSubscribeReason == "" && t.Info.Loopback {
+		p.Subscribe() // some destinations need a subscriber
+	}
+	pub := p.Publisher()
+	pub.Publish(Outgoing(t.Messages(t.Destination(), n, 0)...)...)
+	pub.HalfClose()
+	p.Close()
+}
+
+func publishDeliverAfter(t *Trial) {
+	const delay = 700 * time.Millisecond
+	if limit := t.Info.Publishing.MaxDelay; delay >= limit {
+		t.Skipf("max_delay is %v, but the case needs a delay of %v", limit, delay)
+	}
+	p := t.StartConnected()
+	c := t.Collect(p)
+	pub := p.Publisher()
+	ms := t.Messages(t.Destination(), 2, 0)
+	out := Outgoing(ms...)
+	out[0].DeliverAfter = delay
+	sent := time.Now()
+	pub.MustPublish(out...)
+	keys := Keys(ms)
+	first, duplicates := c.Await(keys)
+	if duplicates > 0 {
+		t.reportDuplicate("a delayed message arrived more than once")
+	}
+	late := first[keys[0]].At.Sub(sent)
+	if late < delay {
+		t.Errorf("a message with deliver_after %v arrived too early, after %v", delay, late)
+	}
+	if late > delay+t.Subject.Late {
+		t.Errorf("a message with deliver_after %v arrived after %v, more than %v late", delay, late, t.Subject.Late)
+	}
+	if !first[keys[1]].At.Before(first[keys[0]].At) {
+		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")
+	}
+	t.Notef("deliver_after %v was %v late", delay, (late - delay).Round(time.Millisecond))
+	c.Stop()
+	p.Close()
+}
+
+func publishDedup(t *Trial) {
+	p := t.StartConnected()
+	c := t.Collect(p)
+	pub := p.Publisher()
+	ms := t.Messages(t.Destination(), 3, 0)
+	first, other := Outgoing(ms[0])[0], Outgoing(ms[1])[0]
+	first.DedupID, other.DedupID = t.ID+"-1", t.ID+"-2"
+	pub.MustPublish(first)
+	pub.MustPublish(first, other, first)
+	pub.MustPublish(Outgoing(ms[2])...)
+	_, duplicates := c.Await(Keys(ms))
+	if duplicates > 0 {
+		t.Errorf("a message that was sent three times under one dedup_id arrived %d times, want once", duplicates+1)
+	}
+	c.Stop()
+	p.Close()
+}

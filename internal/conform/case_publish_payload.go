@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"bytes"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// payloadCases send payloads of boundary sizes.
+func payloadCases() []Case {
+	size := func(id, claim string, bytes func(info *PluginInfo) int) Case {
+		return Case{
+			ID: "publish/payload-" + id, Section: sectionLimits, Claim: claim,
+			Fix: "Pass payloads through as raw bytes. Declare the real size limit as max_bytes, and refuse larger messages with a permanent TOO_LARGE fault.",
+			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+				if n := bytes(info); n < 0 {
+					return "the destination has no size limit below the protocol's"
+				}
+				return ""
+			}),
+			Needs: needCollect,
+			Run:   func(t *Trial) { t.checkPayloadSize(bytes(t.Info)) },
+		}
+	}
+	fixed := func(n int) func(*PluginInfo) int { return func(*PluginInfo) int { return n } }
+	return []Case{
+		size("0", "An empty payload arrives empty.", fixed(0)),
+		size("1", "Any one-byte payload arrives unchanged.", fixed(1)),
+		size("5mib", "A 5 MiB payload arrives unchanged, or is refused if it exceeds max_bytes.", fixed(5<<20)),
+		size("max", "A payload as large as the destination allows arrives byte for byte.", func(info *PluginInfo) int { return int(maxPayload(info)) }),
+		size("over", "A payload one byte over max_bytes is REFUSED as TOO_LARGE, and the next message succeeds.", func(info *PluginInfo) int {
+			if maxPayload(info) >= frame.MaxPayload {
+				return -1
+			}
+			return int(maxPayload(info)) + 1
+		}),
+	}
+}
+
+// maxPayload returns the largest payload that the destination accepts without headers.
+func maxPayload(info *PluginInfo) int64 {
+	if info.Publishing == nil {
+		return 0
+	}
+	if limit := info.Publishing.MaxBytes; limit > 0 && limit < frame.MaxPayload {
+		return limit
+	}
+	return frame.MaxPayload
+}
+
+// largePayload is the size above which timeouts are tripled.
+const largePayload = 16 << 20
+
+// checkPayloadSize publishes a payload of n bytes, followed by a small message.
+func (t *Trial) checkPayloadSize(n int) {
+	if n > largePayload {
+		t.Subject.Wait *= 3
+	}
+	p := t.StartConnected()
+	c := t.Collect(p)
+	pub := p.Publisher()
+	name := t.Destination()
+	payload := make([]byte, n)
+	for i := range payload {
+		payload[i] = byte(i ^ i>>8)
+	}
+	if n == 1 {
+		payload[0] = 0xff
+	}
+	sent := pub.PublishAndWait(frame.Outgoing{Message: core.Message{Name: name, Payload: payload}})[0]
+	followUp := t.Messages(name, 1, 0)
+	pub.MustPublish(Outgoing(followUp...)...)
+	tooLarge := int64(n) > maxPayload(t.Info)
+	fault := sent.Receipt.Fault
+	switch status := sent.Receipt.Status; {
+	case status == frame.ReceiptConfirmed && tooLarge:
+		t.Errorf("a payload of %d bytes was CONFIRMED, want REFUSED because max_bytes is %d", n, t.Info.Publishing.MaxBytes)
+	case status == frame.ReceiptRefused && tooLarge:
+		if fault == nil || fault.Code != core.FaultTooLarge {
+			t.Errorf("a payload of %d bytes was refused with %v, want TOO_LARGE", n, fault)
+		} else if fault.Transient {
+			t.Errorf("a payload of %d bytes was refused as transient, but retrying cannot help", n)
+		}
+	case status == frame.ReceiptRefused && n <= 1 && t.isClearRefusal(fault):
+		t.Notef("a payload of %d bytes is refused: %v", n, fault)
+	case status != frame.ReceiptConfirmed:
+		t.Errorf("a payload of %d bytes got the receipt %s, want CONFIRMED within max_bytes and REFUSED above it: %v", n, receiptName(status), fault)
+	}
+	want := 2
+	if sent.Receipt.Status != frame.ReceiptConfirmed {
+		want = 1
+	}
+	c.Await(Keys(followUp))
+	got := c.Arrivals(want)
+	for _, a := range got {
+		if a.Key == "" && sent.Receipt.Status == frame.ReceiptConfirmed {
+			t.comparePayload(a.Payload, payload)
+		}
+	}
+	if len(got) > want {
+		t.reportDuplicate("%d messages arrived, want %d", len(got), want)
+	} else if len(got) < want {
+		t.Errorf("%d messages arrived, want %d", len(got), want)
+	}
+	c.Stop()
+	p.Close()
+}
+
+// isClearRefusal reports whether f is a permanent refusal with a reason. A text-only
+// transport may refuse a payload in this way.
+func (t *Trial) isClearRefusal(f *core.Fault) bool {
+	return f != nil && f.Message != "" && !f.Transient && (f.Code == core.FaultInvalid || f.Code == core.FaultUnsupported)
+}
+
+func (t *Trial) comparePayload(got, want []byte) {
+	if bytes.Equal(got, want) {
+		return
+	}
+	at := 0
+	for at < min(len(got), len(want)) && got[at] == want[at] {
+		at++
+	}
+	t.Errorf("a payload of %d bytes arrived with %d bytes; it must be unchanged, but first differs at byte %d", len(want), len(got), at)
+}

@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+func settleOrderCases() []Case {
+	return []Case{
+		{
+			ID: "settle/cumulative", Section: sectionVerdicts,
+			Claim:   "A cumulative ACK does not settle later deliveries or other scopes.",
+			Fix:     "Commit only up to the acked delivery, and only in its scope.",
+			Applies: applies(ifSubscribes, ifAnyProfile("cumulative acks", acksCumulative)), Needs: needFeed, Run: settleCumulative,
+		},
+		{
+			ID: "settle/order", Section: sectionCapabilities,
+			Claim:   "Messages arrive in the declared order, overall or within each scope.",
+			Fix:     "Deliver messages in the order that the source provides them, or declare a weaker order.",
+			Applies: applies(ifSubscribes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needFeed, Run: settleOrder,
+		},
+		{
+			ID: "settle/identity", Section: sectionDeliveries,
+			Claim:   "Each message has a unique identity that is stable across redeliveries.",
+			Fix:     fixIdentity,
+			Applies: ifSubscribes, Needs: needFeed, Run: settleIdentity,
+		},
+		{
+			ID: "settle/caught-up", Section: sectionDeliveries,
+			Claim:   "caught_up is sent only when the backlog is empty.",
+			Fix:     "Send caught_up each time the last backlog message has been delivered, or never send it.",
+			Applies: ifSubscribes, Needs: needFeed, Run: settleCaughtUp,
+		},
+		{
+			ID: "settle/published-at", Section: sectionDeliveries,
+			Claim:   "published_at is the publish time in Unix nanoseconds, or 0.",
+			Fix:     "Convert the broker's timestamp to Unix nanoseconds, or leave published_at at 0.",
+			Applies: ifSubscribes, Needs: needFeed, Run: settlePublishedAt,
+		},
+	}
+}
+
+// settleCumulative acks the third delivery of a scope before the first two. After a
+// restart, it acks only the second delivery. Each time, all later messages must be
+// redelivered. The unacked first delivery is not checked, because the plugin may defer
+// a cumulative ack.
+func settleCumulative(t *Trial) {
+	_, s := t.startSubscribed()
+	ds := t.requireProfile(s.feedAndTake(12), "cumulative acks", acksCumulative)
+	firstScope := func(ds []*Delivery) (scope []*Delivery) {
+		for _, d := range ds {
+			if d.Scope == ds[0].Scope {
+				scope = append(scope, d)
+			}
+		}
+		return scope
+	}
+	scope := firstScope(ds)
+	if len(scope) < 3 {
+		t.Skipf("only %d of %d messages arrived in one scope", len(scope), len(ds))
+	}
+	acked := map[uint64]bool{}
+	for _, i := range []int{2, 0, 1} {
+		r := s.SettleOne(frame.VerdictRun{First: scope[i].ID, Kind: core.VerdictAck})
+		if acked[scope[i].ID] = true; r.Status != frame.SettleDone && (i == 2 || r.Status != frame.SettleStale) {
+			t.Errorf("ACK of delivery %d returned %s instead of DONE%s", scope[i].ID, statusName(r.Status), faultSuffix(r.Fault))
+		}
+	}
+	var unacked []*Delivery
+	for _, d := range ds {
+		if !acked[d.ID] && redelivers(d.Caps) {
+			unacked = append(unacked, d)
+		}
+	}
+	s.End()
+	s.p.Close()
+
+	_, s = t.startSubscribed()
+	again := nonNil(s.expectRedelivery(unacked, keysOf(scope[:3]), "they were acked before a graceful restart"))
+	if len(again) < 4 {
+		s.shutDown()
+		return
+	}
+	scope = firstScope(again)
+	if len(scope) < 2 {
+		s.shutDown()
+		return
+	}
+	s.expectDone(core.VerdictAck, scope[1])
+	s.End()
+	s.p.Close()
+
+	_, s = t.startSubscribed()
+	unacked = nil
+	for _, d := range again {
+		if d != scope[0] && d != scope[1] {
+			unacked = append(unacked, d)
+		}
+	}
+	s.expectRedelivery(unacked, nil, "")
+	s.shutDown()
+}
+
+// settleOrder feeds more messages than fit in a frame and checks the order of first
+// deliveries. If the transport keeps messages, it builds a backlog before granting
+// credit.
+func settleOrder(t *Trial) {
+	const messages = 300
+	p := t.StartConnected()
+	s := p.Open(t.registration())
+	if !t.Info.All(redelivers) { // this transport may drop messages without credit
+		s.Credit(windowMessages, windowBytes)
+	}
+	keys := t.Feed(p, messages)
+	s.Credit(windowMessages, windowBytes)
+	index := map[string]int{}
+	for i, k := range keys {
+		index[k] = i
+	}
+	ds := s.awaitKeys(keys)
+	byID := make([]*Delivery, len(ds))
+	copy(byID, ds)
+	sortByID(byID)
+	last := map[string]*Delivery{}
+	for _, d := range byID {
+		scope, within := "", "overall"
+		switch d.Caps.Order {
+		case core.OrderNone:
+			continue
+		case core.OrderPerScope:
+			scope, within = "scope "+d.Scope, "within scope "+d.Scope
+		case core.OrderTotal:
+		}
+		if before := last[scope]; before != nil && index[before.Key] > index[d.Key] {
+			t.Fatalf("message %d of %d arrived after message %d; publish order must be kept %s", index[d.Key]+1, messages, index[before.Key]+1, within)
+		}
+		last[scope] = d
+	}
+	s.shutDown()
+}
+
+// settleIdentity compares identities across requeues and a restart, and between two
+// messages with the same payload.
+func settleIdentity(t *Trial) {
+	p, s := t.startSubscribed()
+	ds := s.feedAndTake(6)
+	withIdentity := 0
+	for i, d := range ds {
+		if len(d.Identity) == 0 {
+			continue
+		}
+		withIdentity++
+		for _, other := range ds[:i] {
+			if bytes.Equal(d.Identity, other.Identity) && d.Scope == other.Scope {
+				t.Errorf("messages %s and %s share the identity %q; identities must be unique", other.Key, d.Key, d.Identity)
+			}
+		}
+	}
+	if withIdentity == 0 {
+		s.shutDown()
+		t.NotApplicablef("no delivery has an identity")
+	}
+	t.checkEqualPayloads(p, s)
+	var requeued, unsettled []*Delivery
+	for i, d := range ds {
+		switch {
+		case i%2 == 0 && canRequeue(d.Caps):
+			requeued = append(requeued, d)
+		case redelivers(d.Caps) && d.Caps.Unsettled != core.UnsettledOnTimeout:
+			unsettled = append(unsettled, d)
+		}
+	}
+	requeued = s.expectDone(core.VerdictRequeue, requeued...)
+	again := s.expectRedelivery(requeued, nil, "")
+	s.checkRedeliveries(requeued, again, causeRequeue)
+	s.dismiss(nonNil(again)...)
+	unsettled = s.replaceRewound(unsettled)
+	s.End()
+	p.Close()
+	if len(unsettled) == 0 {
+		return
+	}
+	_, s = t.startSubscribed()
+	s.checkRedeliveries(unsettled, s.expectRedelivery(unsettled, nil, ""), causeShutdown)
+	s.shutDown()
+}
+
+// checkEqualPayloads sends one payload twice and expects two different identities.
+func (t *Trial) checkEqualPayloads(p *Process, s *Sub) {
+	m := t.Messages(t.feedName(), 1, 0)[0]
+	t.FeedMessages(p, []core.Message{m, m})
+	var came []*Delivery
+	s.waitUpTo(min(t.Subject.Wait/4, 5*time.Second), func() bool { return len(s.queue) >= 2 || s.streamDone })
+	for _, d := range s.TakeAfter(0) {
+		if d.Key == keyOf(m.Payload) {
+			came = append(came, d)
+		}
+	}
+	if len(came) < 2 {
+		t.Notef("got %d of two messages with the same payload", len(came))
+	} else if a, b := came[0], came[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope && !s.isVoid(a) {
+		t.Errorf("two messages with the same payload share the identity %q; identities must be unique", a.Identity)
+	}
+	s.dismiss(came...)
+}
+
+// settleCaughtUp feeds more messages than fit in the window, so that a premature
+// caught_up is likely to show.
+func settleCaughtUp(t *Trial) {
+	const messages = 40
+	p := t.StartConnected()
+	s := p.Open(t.registration())
+	window := uint64(windowMessages) // a transport without acks may drop a backlog
+	if t.Info.All(canAck) {
+		window = 4
+	}
+	s.Credit(window, windowBytes)
+	keys := t.Feed(p, messages)
+	s.Barrier() // ignore any caught_up sent during feeding
+	s.mu.Lock()
+	skip := len(s.caughtUp)
+	s.mu.Unlock()
+	seen := map[string]bool{}
+	for len(seen) < messages {
+		d := s.Next()
+		if t.ownsKey(d.Key) {
+			seen[d.Key] = true
+		}
+		s.Finish(d)
+	}
+	s.dismissUnexpected(s.TakeAfter(t.Subject.Quiet))
+	s.mu.Lock()
+	for _, n := range s.caughtUp[skip:] {
+		delivered := map[string]bool{}
+		for _, d := range s.received[:n] {
+			delivered[d.Key] = true
+		}
+		missing := 0
+		for _, k := range keys {
+			if !delivered[k] {
+				missing++
+			}
+		}
+		if missing > 0 {
+			t.Errorf("caught_up arrived while %d of %d messages had not been delivered; it must follow the whole backlog", missing, messages)
+		}
+	}
+	caughtUps := len(s.caughtUp)
+	s.mu.Unlock()
+	if caughtUps == 0 {
+		t.Notef("the plugin never sent caught_up, which is optional")
+		s.shutDown()
+		return
+	}
+	s.awaitKeys(t.Feed(p, 1))
+	if !s.waitFor(func() bool { return len(s.caughtUp) > caughtUps }) {
+		t.Errorf("caught_up was not repeated within %v of a new delivery; send it each time the backlog empties", t.Subject.Wait)
+	}
+	s.shutDown()
+}
+
+// settlePublishedAt detects timestamps that are in the wrong unit or far from the
+// publish time.
+func settlePublishedAt(t *Trial) {
+	const skew = 10 * time.Minute // allowed error of the transport's clock
+	p, s := t.startSubscribed()
+	before := time.Now().Add(-skew)
+	ds := s.awaitKeys(t.Feed(p, 3))
+	after := time.Now().Add(skew)
+	known := 0
+	for _, d := range ds {
+		if d.PublishedAt == 0 {
+			continue
+		}
+		known++
+		if at := time.Unix(0, d.PublishedAt); at.Before(before) || at.After(after) {
+			t.Errorf("published_at of delivery %d is %d (%v); it must be Unix nanoseconds, or 0 if unknown", d.ID, d.PublishedAt, at.UTC())
+		}
+	}
+	s.shutDown()
+	if known == 0 {
+		t.NotApplicablef("no delivery has published_at")
+	}
+}

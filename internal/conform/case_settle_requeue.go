@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+func requeueCases() []Case {
+	return []Case{
+		{
+			ID: "settle/requeue", Section: sectionVerdicts,
+			Claim:   "Each REQUEUE redelivers the message unchanged and increments a native delivery count.",
+			Fix:     "On REQUEUE, have the source redeliver the message immediately, or do not declare requeue.",
+			Applies: applies(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: settleRequeue,
+		},
+		{
+			ID: "settle/requeue-delayed", Section: sectionVerdicts,
+			Claim:   "A delayed REQUEUE waits for its delay, returns credit immediately and does not block other messages.",
+			Fix:     "On a delayed REQUEUE, free the credit immediately and redeliver when the delay ends. The delay is in nanoseconds.",
+			Applies: applies(ifSubscribes, ifAnyProfile("a delayed requeue", canDelay)), Needs: needFeed, Run: settleDelayed,
+		},
+		rewindCase(),
+		{
+			ID: "settle/reject", Section: sectionVerdicts,
+			Claim:   "REJECT removes the message permanently, even across a restart.",
+			Fix:     "On REJECT, remove the message at the source, or do not declare reject.",
+			Applies: applies(ifSubscribes, ifAnyProfile("reject support", canReject)), Needs: needFeed, Run: settleReject,
+		},
+		{
+			ID: "settle/release", Section: sectionVerdicts,
+			Claim:   "RELEASE does not notify the source. Once the stream closes, and not before, the message is redelivered or lost as the profile declares.",
+			Fix:     "On RELEASE, forget the delivery without acking or requeuing it at the source.",
+			Applies: ifSubscribes, Needs: needs(needFeed, needTimelyRedelivery), Run: settleRelease,
+		},
+		{
+			ID: "settle/extend", Section: sectionVerdicts,
+			Claim:   "EXTEND keeps a delivery valid beyond max_hold, without a void or redelivery.",
+			Fix:     "On EXTEND, renew the lease at the source and reset the plugin's own expiry timer, or do not declare extend.",
+			Applies: applies(ifSubscribes, ifAnyProfile("an extendable lease", canExtend)),
+			Needs:   needs(needFeed, needShortLease(canExtend)), Run: settleExtend,
+		},
+	}
+}
+
+// needShortLease requires a profile that satisfies f and has a lease of at most
+// Subject.MaxHold.
+func needShortLease(f func(c core.Capabilities) bool) func(info *PluginInfo) string {
+	return func(info *PluginInfo) string {
+		limit := info.Subject.MaxHold
+		if info.Any(func(c core.Capabilities) bool { return f(c) && c.MaxHold <= limit }) {
+			return ""
+		}
+		return fmt.Sprintf("a max_hold of at most %v (--max-hold)", limit)
+	}
+}
+
+// canAwaitExpiry reports whether the profile has a lease that is short enough to wait
+// out.
+func (t *Trial) canAwaitExpiry(c core.Capabilities) bool {
+	return hasLease(c) && c.MaxHold <= t.Subject.MaxHold
+}
+
+func settleRequeue(t *Trial) {
+	const rounds = 3
+	p, s := t.startSubscribed()
+	ms := t.messagesWithHeaders(4)
+	t.FeedMessages(p, ms)
+	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "requeue support", canRequeue)
+	soonest, hold := t.Subject.Wait, time.Duration(0)
+	for _, d := range ds {
+		if countsDeliveries(d.Caps) && !hasLease(d.Caps) && d.Attempt != 1 && !t.Info.SharedNames {
+			t.failf(fixAttempt, "the first delivery of message %s has attempt %d instead of 1", d.Key, d.Attempt)
+		}
+	}
+	for range rounds {
+		sent := time.Now()
+		ds = s.expectDone(core.VerdictRequeue, ds...)
+		again := s.expectRedelivery(ds, nil, "")
+		s.checkRedeliveries(ds, again, causeRequeue)
+		ds = nonNil(again)
+		for _, d := range ds {
+			soonest, hold = min(soonest, d.At.Sub(sent)), d.Caps.MaxHold
+		}
+	}
+	if hold > 0 && soonest > hold/2 {
+		t.Errorf("an immediate REQUEUE took at least %v: messages were redelivered only because max_hold (%v) expired",
+			soonest.Round(time.Millisecond), hold)
+	}
+	done := s.expectDone(core.VerdictAck, ds...)
+	s.expectAbsent(keysOf(done), "their ACK returned DONE")
+	s.shutDown()
+}
+
+func nonNil(ds []*Delivery) []*Delivery {
+	var kept []*Delivery
+	for _, d := range ds {
+		if d != nil {
+			kept = append(kept, d)
+		}
+	}
+	return kept
+}
+
+// requeueDelays returns two delays to test, within the profile's limits.
+func requeueDelays(c core.Capabilities) []time.Duration {
+	ds := []time.Duration{300 * time.Millisecond, time.Second}
+	limit := c.MaxDelay
+	if c.MaxHold > 0 && (limit == 0 || c.MaxHold < limit) {
+		limit = c.MaxHold
+	}
+	if limit > 0 && limit < 2*ds[1] {
+		ds = []time.Duration{limit / 6, limit / 3}
+	}
+	return ds
+}
+
+func settleDelayed(t *Trial) {
+	p, s := t.startSubscribed()
+	ms := t.messagesWithHeaders(4)
+	fed := time.Now()
+	t.FeedMessages(p, ms)
+	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "a delayed requeue", canDelay)
+	ready := make([]time.Time, len(ds)) // earliest time for each redelivery
+	delay, accepted := make([]time.Duration, len(ds)), make([]bool, len(ds))
+	for i, d := range ds {
+		choice := requeueDelays(d.Caps)
+		delay[i] = choice[i%len(choice)]
+		ready[i] = time.Now().Add(delay[i])
+		accepted[i] = s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay[i]}, frame.SettleDone)
+	}
+	again := s.expectRedelivery(ds, nil, "")
+	var latest time.Duration
+	for i, d := range again {
+		if d == nil || !accepted[i] { // a rewind can void a delivery before its REQUEUE
+			continue
+		}
+		late := d.At.Sub(ready[i])
+		switch lease := ds[i].Caps.MaxHold; {
+		case late < -clockTolerance && lease > 0 && d.At.Sub(fed) >= lease:
+			t.Notef("the lease of a delivery ended before the delay of its REQUEUE")
+		case late < -clockTolerance:
+			t.Errorf("message %s was redelivered too early, %v after a REQUEUE with a delay of %v", d.Key, (delay[i] + late).Round(time.Millisecond), delay[i])
+		case late > t.Subject.Late:
+			t.Errorf("message %s was redelivered %v after its delay of %v ended, want at most %v (--late)", d.Key, late.Round(time.Millisecond), delay[i], t.Subject.Late)
+		default:
+			latest = max(latest, late)
+		}
+	}
+	t.Notef("the slowest of %d delayed messages was %v late", len(again), latest.Round(time.Millisecond))
+	s.checkRedeliveries(ds, again, causeRequeue)
+	s.expectDone(core.VerdictAck, nonNil(again)...)
+	t.checkDelayReturnsCredit(p, s)
+	s.shutDown()
+}
+
+// checkDelayReturnsCredit requeues with a long delay in a window of 1 and expects the
+// next message to arrive.
+func (t *Trial) checkDelayReturnsCredit(p *Process, s *Sub) {
+	s.Credit(1, windowBytes)
+	s.Barrier()
+	d := s.awaitKeys(t.Feed(p, 1))[0]
+	if !canDelay(d.Caps) {
+		return
+	}
+	delay := 3 * t.Subject.Wait
+	if limit := d.Caps.MaxDelay; limit > 0 && limit <= delay {
+		delay = limit - 1
+	}
+	if hasLease(d.Caps) {
+		delay = min(delay, d.Caps.MaxHold/3)
+	}
+	if !s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay}, frame.SettleDone) {
+		return
+	}
+	keys := t.Feed(p, 1)
+	if !s.awaitDelivery(t.Subject.Wait) {
+		t.Fatalf("no message arrived in a window of 1 during a requeue delay of %v; REQUEUE must return credit immediately", delay)
+	}
+	if next := s.Next(); next.Key != keys[0] && delay > t.Subject.Wait {
+		t.Errorf("a message requeued with a delay of %v arrived before a later, undelayed message; it must wait for its delay", delay)
+	}
+}
+
+func settleReject(t *Trial) {
+	_, s := t.startSubscribed()
+	ds := t.requireProfile(s.feedAndTake(4), "reject support", canReject)
+	fed := time.Now()
+	var rejected []*Delivery
+	for _, d := range ds {
+		if s.expectResult(d, frame.VerdictRun{Kind: core.VerdictReject, Reason: "the case does not want it"}, frame.SettleDone) {
+			rejected = append(rejected, d)
+		}
+	}
+	keys := keysOf(rejected)
+	s.expectAbsent(keys, "their REJECT returned DONE")
+	s.shutDown()
+	_, s = t.startSubscribed()
+	if len(rejected) > 0 {
+		// If the reject never reached the source, the message returns when its lease
+		// expires.
+		if hold := rejected[0].Caps.MaxHold; hold > 0 && hold <= min(t.Subject.MaxHold, briefLease) {
+			s.sleepUntil(fed.Add(hold))
+		}
+	}
+	s.expectAbsent(keys, "their REJECT returned DONE before a graceful restart")
+	s.shutDown()
+}
+
+// settleRelease releases every delivery, and checks for redeliveries before and after a
+// graceful restart.
+func settleRelease(t *Trial) {
+	p, s := t.startSubscribed()
+	fed := time.Now()
+	fate := &fates{}
+	var unleased []*Delivery // must not be redelivered on this stream
+	for _, d := range s.feedAndTake(6) {
+		run := frame.VerdictRun{Kind: core.VerdictRelease}
+		if !s.expectResult(d, run, frame.SettleDone) {
+			continue
+		}
+		s.expectReleased(d, &run)
+		if !hasLease(d.Caps) {
+			unleased = append(unleased, d)
+		}
+		fate.addUnsettled(t, d)
+	}
+	s.expectAbsent(keysOf(unleased), "RELEASE must not requeue the message")
+	if t.Failed() {
+		return
+	}
+	s.End()
+	p.Close()
+	_, s = t.startSubscribed()
+	again := s.expectRedelivery(fate.redelivered, keysOf(fate.lost), noRedeliveryReason)
+	s.checkRedeliveries(fate.redelivered, again, causeOther)
+	for i, d := range again {
+		if d == nil || fate.redelivered[i].Caps.Unsettled != core.UnsettledOnTimeout {
+			continue
+		}
+		if hold := d.Caps.MaxHold; d.At.Before(fed.Add(hold - clockTolerance)) {
+			t.Notef("a released message was redelivered before its lease of %v ended", hold)
+		}
+	}
+	s.expectAbsent(keysOf(fate.lost), noRedeliveryReason)
+	s.shutDown()
+}
+
+// briefLease is the longest lease that a case waits out for an optional check.
+const briefLease = 3 * time.Second
+
+// sleepUntil waits until deadline or the end of the stream. Deliveries keep arriving
+// meanwhile.
+func (s *Sub) sleepUntil(deadline time.Time) {
+	s.waitUpTo(time.Until(deadline), func() bool { return s.streamDone })
+}
+
+// settleExtend keeps extending a lease until well past max_hold.
+func settleExtend(t *Trial) {
+	p, s := t.startSubscribed()
+	fed := time.Now()
+	ds := t.requireProfile(s.awaitKeys(t.Feed(p, 4)), "an extendable lease", func(c core.Capabilities) bool {
+		return c.Extend && t.canAwaitExpiry(c)
+	})
+	d := ds[0]
+	for _, other := range ds[1:] {
+		s.Finish(other)
+	}
+	maxHold := d.Caps.MaxHold
+	hold := maxHold - maxHold/8 // below max_hold, which is exclusive
+	last, deadline := fed, fed.Add(maxHold*8/5)
+	for time.Now().Before(deadline) {
+		sent := time.Now()
+		if sent.Sub(last) > hold*4/5 {
+			t.Skipf("this machine was too slow to extend a lease of %v in time", maxHold)
+		}
+		r := s.SettleOne(frame.VerdictRun{First: d.ID, Kind: core.VerdictExtend, Hold: hold})
+		if r.Status == frame.SettleStale && time.Since(last) > hold {
+			t.Skipf("this machine was too slow to extend a lease of %v in time", maxHold)
+		}
+		if r.Status != frame.SettleDone {
+			t.Fatalf("EXTEND by %v of delivery %d returned %s instead of DONE%s, %v after it was sent; max_hold is %v",
+				hold, d.ID, statusName(r.Status), faultSuffix(r.Fault), time.Since(fed).Round(time.Millisecond), maxHold)
+		}
+		last = sent
+		s.sleepUntil(sent.Add(min(maxHold/4, time.Until(deadline))))
+	}
+	if time.Since(last) > hold*4/5 {
+		t.Skipf("this machine was too slow to extend a lease of %v in time", maxHold)
+	}
+	if s.isVoid(d) {
+		t.Errorf("delivery %d was voided although its lease was extended by %v every %v", d.ID, hold, maxHold/4)
+	}
+	s.forbidKeys(s.TakeAfter(0), []string{d.Key}, "its lease was extended in time")
+	s.expectResult(d, frame.VerdictRun{Kind: finalVerdict(d.Caps)}, frame.SettleDone)
+	s.shutDown()
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+func rewindCase() Case {
+	return Case{
+		ID: "settle/rewind", Section: sectionCapabilities,
+		Claim:   "A rewinding requeue voids only the later deliveries in its scope and redelivers them in order.",
+		Fix:     "On REQUEUE, void the later unsettled deliveries of that scope with returns set, and redeliver them in order. Otherwise do not declare rewinds.",
+		Applies: applies(ifSubscribes, ifAnyProfile("a rewinding requeue", rewinds)), Needs: needFeed, Run: settleRewind,
+	}
+}
+
+// settleRewind fills the window and leaves more messages waiting. It acks the third
+// delivery of a scope and then requeues the second.
+func settleRewind(t *Trial) {
+	const window, messages = 8, 12
+	p := t.StartConnected()
+	s := p.Open(t.registration())
+	s.Credit(window, windowBytes)
+	fed := time.Now() // no lease starts before this time
+	keys := t.Feed(p, messages)
+	index := map[string]int{}
+	for i, k := range keys {
+		index[k] = i
+	}
+	ds := s.takeIndexed(index, window)
+	scope, others := t.largestRewindScope(ds)
+	if len(scope) < 4 {
+		t.Skipf("only %d of %d messages arrived in one scope with a profile whose requeue rewinds", len(scope), len(ds))
+	}
+	requeued, acked, later := scope[1], scope[2], scope[3:]
+	others = append(others, scope[0])
+	limit := t.Subject.Wait
+	if hold := requeued.Caps.MaxHold; hold > 0 {
+		if time.Since(fed) > hold/4 {
+			t.Skipf("this machine was too slow for a lease of %v", hold)
+		}
+		limit = min(limit, hold/2)
+	}
+	s.Credit(0, 0) // otherwise the ack would let a waiting message in
+	s.Barrier()
+	settled := s.expectDone(core.VerdictAck, acked)
+	if !s.expectResult(requeued, frame.VerdictRun{Kind: core.VerdictRequeue}, frame.SettleDone) {
+		s.shutDown()
+		return
+	}
+	s.awaitVoid(later, limit)
+	s.checkRewindVoids(requeued, later, others, limit)
+	settled = append(settled, s.expectDone(core.VerdictAck, others...)...)
+	s.Credit(window, windowBytes)
+
+	again := s.ackInOrder(requeued, index, settled)
+	old := append([]*Delivery{requeued}, later...)
+	came := make([]*Delivery, len(old))
+	for i, d := range old {
+		came[i] = again[d.Key]
+	}
+	s.checkRedeliveries(old[:1], came[:1], causeRequeue)
+	s.checkRedeliveries(later, came[1:], causeOther)
+	s.checkVoidedFirst(later, came[1:])
+	s.expectAbsent(keysOf(settled), "their ACK returned DONE")
+	s.shutDown()
+}
+
+// takeIndexed takes n deliveries whose keys are in index, and dismisses any others.
+func (s *Sub) takeIndexed(index map[string]int, n int) []*Delivery {
+	var ds []*Delivery
+	for len(ds) < n {
+		d := s.Next()
+		if _, own := index[d.Key]; own {
+			ds = append(ds, d)
+		} else {
+			s.dismissUnexpected([]*Delivery{d})
+		}
+	}
+	return ds
+}
+
+// largestRewindScope splits ds into the largest scope with a rewinding profile and the
+// rest.
+func (t *Trial) largestRewindScope(ds []*Delivery) (scope, others []*Delivery) {
+	n, largest := map[string]int{}, ""
+	for _, d := range ds {
+		if d.Caps.Rewinds {
+			if n[d.Scope]++; n[d.Scope] > n[largest] {
+				largest = d.Scope
+			}
+		}
+	}
+	for _, d := range ds {
+		if d.Caps.Rewinds && d.Scope == largest {
+			scope = append(scope, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return scope, others
+}
+
+// checkRewindVoids checks that the requeue voided the later deliveries and none of the
+// others.
+func (s *Sub) checkRewindVoids(requeued *Delivery, later, others []*Delivery, limit time.Duration) {
+	for _, d := range later {
+		s.mu.Lock()
+		void, returns := d.void, d.willRedeliver
+		s.mu.Unlock()
+		switch {
+		case !void:
+			s.t.Errorf("delivery %d was not voided within %v of the REQUEUE of delivery %d, which precedes it in its scope",
+				d.ID, limit, requeued.ID)
+		case !returns:
+			s.t.Errorf("the void of delivery %d does not set returns; deliveries after a rewinding REQUEUE must be redelivered", d.ID)
+		}
+	}
+	for _, d := range others {
+		if s.isVoid(d) {
+			s.t.Errorf("delivery %d was voided by the REQUEUE of delivery %d, but does not follow it in the same scope", d.ID, requeued.ID)
+		}
+	}
+}
+
+// replaceRewound returns ds with each delivery that a rewind voided replaced by its
+// redelivery.
+func (s *Sub) replaceRewound(ds []*Delivery) []*Delivery {
+	var valid, old []*Delivery
+	for _, d := range ds {
+		if d.Caps.Rewinds && s.isVoid(d) {
+			old = append(old, d)
+		} else {
+			valid = append(valid, d)
+		}
+	}
+	again := s.expectRedelivery(old, nil, "")
+	s.checkRedeliveries(old, again, causeOther)
+	return append(valid, nonNil(again)...)
+}
+
+// ackInOrder takes and acks every message in index that is not yet settled, and returns
+// the deliveries by key. Those in the scope of requeued must arrive in publish order.
+func (s *Sub) ackInOrder(requeued *Delivery, index map[string]int, settled []*Delivery) map[string]*Delivery {
+	again, missing := map[string]*Delivery{}, map[string]bool{}
+	for k := range index {
+		missing[k] = true
+	}
+	for _, d := range settled {
+		delete(missing, d.Key)
+	}
+	var last *Delivery
+	for len(missing) > 0 && s.awaitDelivery(s.t.Subject.Wait) {
+		d := s.Next()
+		if !missing[d.Key] {
+			s.dismissUnexpected([]*Delivery{d})
+			continue
+		}
+		delete(missing, d.Key)
+		if again[d.Key] = d; d.Scope == requeued.Scope {
+			if last != nil && index[last.Key] > index[d.Key] {
+				s.t.Errorf("message %d arrived after message %d of its scope once message %d was requeued; redeliveries must keep their order",
+					index[d.Key]+1, index[last.Key]+1, index[requeued.Key]+1)
+			}
+			last = d
+		}
+		s.expectSettles(d)
+	}
+	for k := range missing {
+		s.t.failf(s.t.caseFixAnd(fixIfManyMiss), "message %d did not arrive within %v%s", index[k]+1, s.t.Subject.Wait, s.stateSuffix())
+	}
+	return again
+}

@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+func unsettledVoidCases() []Case {
+	return []Case{
+		{
+			ID: "unsettled/after-timeout", Section: sectionVoid,
+			Claim:   "A delivery is voided when its lease expires, not before, and is then redelivered if the profile declares it.",
+			Fix:     "Declare the real lease as max_hold. Send a void when it expires, with returns set if the message will be redelivered.",
+			Applies: applies(ifSubscribes, ifAnyProfile("a max_hold", hasLease)), Needs: needs(needFeed, needShortLease(hasLease)), Run: unsettledAfterTimeout,
+		},
+		{
+			ID: "unsettled/void", Section: sectionVoid,
+			Claim:   "Voided deliveries free their credit, get STALE for later verdicts, and are redelivered only if the void's returns field is set.",
+			Fix:     "When voiding a delivery, forget it and free its credit. Set returns only if the source will redeliver it.",
+			Applies: applies(ifSubscribes, ifAnyProfile("ack support", canAck)),
+			Needs:   needs(needFeed, needVoidTrigger), Exclusive: true, Run: unsettledVoid,
+		},
+		{
+			ID: "unsettled/disconnect", Section: sectionVoid,
+			Claim:   "After a reconnect, deliveries are voided before they are redelivered, and the subscription continues.",
+			Fix:     "When the connection drops, void the unsettled deliveries, with returns set if the profile declares redelivery. Then reconnect and resubscribe.",
+			Applies: ifSubscribes, Needs: needs(needFeed, needDisconnect), Exclusive: true, Run: unsettledDisconnect,
+		},
+	}
+}
+
+func needDisconnect(info *PluginInfo) string {
+	if info.Subject.Disconnect == nil {
+		return "a way to drop the plugin's connection (--disconnect)"
+	}
+	return ""
+}
+
+// needVoidTrigger requires a way to void deliveries: a disconnect or a short lease.
+func needVoidTrigger(info *PluginInfo) string {
+	if needDisconnect(info) == "" || needShortLease(hasLease)(info) == "" {
+		return ""
+	}
+	return "a way to drop the plugin's connection (--disconnect), or a lease within --max-hold"
+}
+
+// unsettledAfterTimeout lets the leases of a full window expire.
+func unsettledAfterTimeout(t *Trial) {
+	const window = 4
+	p := t.StartConnected()
+	s := p.Open(t.registration())
+	s.Credit(window, windowBytes)
+	fed := time.Now() // no lease starts before this time
+	all := s.feedAndTake(window)
+	ds := t.requireProfile(all, "a max_hold", t.canAwaitExpiry)
+	for _, d := range all {
+		if !t.canAwaitExpiry(d.Caps) {
+			s.Finish(d)
+		}
+	}
+	s.awaitVoid(ds, t.longestLease(ds)+t.Subject.Late)
+	for _, d := range ds {
+		hold := d.Caps.MaxHold
+		s.mu.Lock()
+		void, when, returns := d.void, d.voidTime, d.willRedeliver
+		s.mu.Unlock()
+		switch {
+		case !void:
+			t.Errorf("delivery %d was not voided within %v of the end of its lease of %v", d.ID, t.Subject.Late, hold)
+		case when.Before(fed.Add(hold - clockTolerance)):
+			t.Errorf("delivery %d was voided %v after its message was sent, but max_hold is %v", d.ID, when.Sub(fed).Round(time.Millisecond), hold)
+		case !returns && d.Caps.Unsettled == core.UnsettledOnTimeout:
+			t.Errorf("the void of delivery %d does not set returns, but the profile declares redelivery on timeout", d.ID)
+		}
+	}
+	s.checkRedeliveries(ds, s.checkVoidPromises(ds), causeOther)
+	s.shutDown()
+}
+
+func (t *Trial) longestLease(ds []*Delivery) time.Duration {
+	var hold time.Duration
+	for _, d := range ds {
+		hold = max(hold, d.Caps.MaxHold)
+	}
+	return hold
+}
+
+func (s *Sub) awaitVoid(ds []*Delivery, timeout time.Duration) {
+	s.waitUpTo(timeout, func() bool {
+		for _, d := range ds {
+			if !d.void {
+				return s.streamDone
+			}
+		}
+		return true
+	})
+}
+
+// checkVoidPromises checks that each voided delivery in ds is redelivered if and only
+// if its void set returns. It returns the redeliveries in the order of ds, with nil
+// where there is none.
+func (s *Sub) checkVoidPromises(ds []*Delivery) []*Delivery {
+	var returning, lost []*Delivery
+	for _, d := range ds {
+		s.mu.Lock()
+		void, returns := d.void, d.willRedeliver
+		s.mu.Unlock()
+		switch {
+		case !void:
+			continue
+		case returns:
+			returning = append(returning, d)
+		default:
+			lost = append(lost, d)
+		}
+		if r := s.SettleOne(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease}); r.Status != frame.SettleStale {
+			s.t.Errorf("RELEASE of delivery %d, which is void, returned %s instead of STALE", d.ID, statusName(r.Status))
+		}
+	}
+	const why = "their void did not set returns"
+	again := s.expectRedelivery(returning, keysOf(lost), why)
+	s.checkVoidedFirst(returning, again)
+	byOld := make([]*Delivery, len(ds))
+	for i, d := range ds {
+		for k, b := range returning {
+			if b == d {
+				byOld[i] = again[k]
+			}
+		}
+	}
+	if len(lost) > 0 {
+		s.forbidKeys(s.TakeAfter(s.t.Subject.Quiet), keysOf(lost), why)
+	}
+	return byOld
+}
+
+// checkVoidedFirst checks that each delivery was voided before its message was
+// redelivered.
+func (s *Sub) checkVoidedFirst(old, again []*Delivery) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, d := range again {
+		if d != nil && (!old[i].void || old[i].lastIDAtVoid >= d.ID) {
+			s.t.failf(fixVoidFirst, "message %s was redelivered as delivery %d before its delivery %d was voided", d.Key, d.ID, old[i].ID)
+		}
+	}
+}
+
+// unsettledVoid voids a full window, by a disconnect if possible or else by lease
+// expiry.
+func unsettledVoid(t *Trial) {
+	const window = 6
+	p := t.StartConnected()
+	s := p.Open(t.registration())
+	s.Credit(window, windowBytes)
+	ds := t.requireProfile(s.feedAndTake(window), "ack support", canAck)
+	if t.Subject.Disconnect != nil {
+		t.disconnect(p)
+		s.awaitVoid(ds, t.Subject.Wait)
+	} else {
+		s.awaitVoid(ds, t.longestLease(ds)+t.Subject.Late)
+	}
+	void := 0
+	for _, d := range ds {
+		if s.isVoid(d) {
+			void++
+		}
+	}
+	if void == 0 {
+		t.Skipf("no delivery was voided by a disconnect or lease expiry")
+	}
+	again := s.checkVoidPromises(ds)
+	for i, d := range again {
+		switch {
+		case d != nil:
+			s.expectSettles(d)
+		case !s.isVoid(ds[i]):
+			s.ackAfterDisconnect(ds[i])
+		}
+	}
+	// The whole window is free again.
+	s.finishAll()
+	s.Finish(s.awaitKeys(t.feedAfterDisconnect(p, window))...)
+	s.shutDown()
+}
+
+// ackAfterDisconnect acks d and reports whether the result is DONE. STALE is allowed,
+// because the disconnect may void d first.
+func (s *Sub) ackAfterDisconnect(d *Delivery) bool {
+	if s.isVoid(d) {
+		return false
+	}
+	r := s.SettleOne(frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
+	if r.Status != frame.SettleDone && r.Status != frame.SettleStale {
+		s.t.Errorf("ACK of delivery %d after a disconnect returned %s instead of DONE or STALE%s", d.ID, statusName(r.Status), faultSuffix(r.Fault))
+	}
+	return r.Status == frame.SettleDone
+}
+
+// expectSettles checks that a delivery that was not voided can be settled.
+func (s *Sub) expectSettles(d *Delivery) {
+	s.expectResult(d, frame.VerdictRun{Kind: finalVerdict(d.Caps)}, frame.SettleDone)
+}
+
+func (t *Trial) disconnect(p *Process) {
+	ctx, cancel := t.stepContext()
+	defer cancel()
+	if err := t.Subject.Disconnect(ctx, t.place(p, t.Subscription())); err != nil {
+		t.abortf(fixTestSetup, "could not drop the plugin's connection: %v", err)
+	}
+}
+
+// feedAfterDisconnect feeds n messages and returns their keys. It retries publishes
+// while the plugin reconnects.
+func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
+	ms := t.Messages(t.feedName(), n, 0)
+	if t.Subject.Inject != nil {
+		t.FeedMessages(p, ms)
+		return Keys(ms)
+	}
+	until := time.Now().Add(t.Subject.Wait)
+	for _, m := range ms {
+		for {
+			r := p.Publisher().PublishAndWait(Outgoing(m)...)[0].Receipt
+			if r.Status == frame.ReceiptConfirmed {
+				break
+			}
+			if time.Now().After(until) {
+				t.Fatalf("no message could be published within %v after a disconnect: the last receipt was %s%s", t.Subject.Wait, receiptName(r.Status), faultSuffix(r.Fault))
+			}
+			sleep(t.Ctx, 20*time.Millisecond)
+		}
+	}
+	return Keys(ms)
+}
+
+// unsettledDisconnect drops the connection while some deliveries are acked and others
+// are unsettled.
+func unsettledDisconnect(t *Trial) {
+	p, s := t.startSubscribed()
+	fate := s.feedAndAckSome(9)
+	t.disconnect(p)
+	var mustVoid []*Delivery // the disconnect must void these
+	for _, d := range fate.redelivered {
+		if d.Caps.Unsettled != core.UnsettledOnTimeout {
+			mustVoid = append(mustVoid, d)
+		}
+	}
+	for _, d := range fate.lost {
+		if canAck(d.Caps) {
+			mustVoid = append(mustVoid, d)
+		}
+	}
+	s.awaitVoid(mustVoid, t.Subject.Wait)
+	for _, d := range mustVoid {
+		s.mu.Lock()
+		void, returns := d.void, d.willRedeliver
+		s.mu.Unlock()
+		switch want := redelivers(d.Caps); {
+		case !void:
+			t.Errorf("delivery %d was not voided within %v of the disconnect; check that the connection was dropped", d.ID, t.Subject.Wait)
+		case returns != want:
+			t.Errorf("the void of delivery %d has %s, which contradicts its profile", d.ID, map[bool]string{true: "returns=true", false: "returns=false"}[returns])
+		}
+	}
+	s.checkRedeliveries(mustVoid, s.checkVoidPromises(mustVoid), causeOther)
+	var leased []*Delivery // could have survived the disconnect, but did not
+	for _, d := range fate.redelivered {
+		if d.Caps.Unsettled == core.UnsettledOnTimeout && !s.ackAfterDisconnect(d) {
+			leased = append(leased, d)
+		}
+	}
+	s.checkRedeliveries(leased, s.expectRedelivery(leased, fate.forbiddenKeys(), noRedeliveryReason), causeOther)
+	s.Finish(s.awaitKeys(t.feedAfterDisconnect(p, 3))...)
+	s.forbidKeys(s.TakeAfter(t.Subject.Quiet), fate.forbiddenKeys(), noRedeliveryReason)
+	s.shutDown()
+}

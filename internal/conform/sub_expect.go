@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// clockTolerance is how early an event may appear to be, because the suite and the
+// transport read different clocks.
+const clockTolerance = time.Millisecond
+
+// testHeaderPrefix starts the name of each header that a case adds to its messages.
+const testHeaderPrefix = "conform-"
+
+// startSubscribed starts a plugin process and subscribes. Messages fed afterwards
+// arrive even if the transport retains nothing.
+func (t *Trial) startSubscribed() (*Process, *Sub) {
+	p := t.StartConnected()
+	return p, p.Subscribe()
+}
+
+// ownsKey reports whether this trial created the message with that key.
+func (t *Trial) ownsKey(key string) bool {
+	return strings.HasPrefix(key, keyPrefix+t.ID+":")
+}
+
+// feedAndTake feeds n messages and returns the first delivery of each, in the order
+// sent.
+func (s *Sub) feedAndTake(n int) []*Delivery { return s.awaitKeys(s.t.Feed(s.p, n)) }
+
+// awaitKeys returns the first delivery of each key, in the order of keys. It dismisses
+// other deliveries immediately so that they cannot fill the window. A missing message
+// ends the case.
+func (s *Sub) awaitKeys(keys []string) []*Delivery {
+	index := map[string]int{}
+	for i, k := range keys {
+		index[k] = i
+	}
+	ds := make([]*Delivery, len(keys))
+	for len(index) > 0 {
+		if !s.awaitDelivery(s.t.Subject.Wait) {
+			var lost []string
+			for _, k := range keys {
+				if _, ok := index[k]; ok {
+					lost = append(lost, k)
+				}
+			}
+			s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
+		}
+		d := s.Next()
+		i, ok := index[d.Key]
+		if !ok {
+			s.dismissUnexpected([]*Delivery{d})
+			continue
+		}
+		ds[i] = d
+		delete(index, d.Key)
+	}
+	return ds
+}
+
+// dismissUnexpected dismisses deliveries that the case was not waiting for, and notes
+// unexplained redeliveries.
+func (s *Sub) dismissUnexpected(ds []*Delivery) {
+	for _, d := range ds {
+		if s.t.ownsKey(d.Key) && !acksCumulative(d.Caps) && !hasLease(d.Caps) && !rewinds(d.Caps) { // these profiles can redeliver legitimately
+			s.t.Notef("message %s was redelivered unexpectedly", d.Key)
+		}
+	}
+	s.dismiss(ds...)
+}
+
+// dismiss returns the credit of ds without affecting other deliveries. It releases,
+// rather than acks, a cumulative delivery or one whose earlier lease expired, because
+// the case may depend on a message staying unacked.
+func (s *Sub) dismiss(ds ...*Delivery) {
+	for _, d := range ds {
+		if acksCumulative(d.Caps) || s.followsExpiry(d) {
+			s.Settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease})
+		} else {
+			s.Finish(d)
+		}
+	}
+}
+
+// followsExpiry reports whether d may repeat an earlier delivery whose lease expired.
+func (s *Sub) followsExpiry(d *Delivery) bool {
+	return hasLease(d.Caps) && slices.ContainsFunc(s.deliveries(), func(old *Delivery) bool {
+		return old.ID < d.ID && old.Key == d.Key && s.mayBeStale(old)
+	})
+}
+
+// requireProfile returns the deliveries whose profile satisfies f. If there are none,
+// it skips the case.
+func (t *Trial) requireProfile(ds []*Delivery, what string, f func(c core.Capabilities) bool) []*Delivery {
+	var matching []*Delivery
+	for _, d := range ds {
+		if f(d.Caps) {
+			matching = append(matching, d)
+		}
+	}
+	if len(matching) == 0 {
+		t.Skipf("none of %d messages arrived with a profile that has %s", len(ds), what)
+	}
+	return matching
+}
+
+func not(f func(c core.Capabilities) bool) func(c core.Capabilities) bool {
+	return func(c core.Capabilities) bool { return !f(c) }
+}
+
+func (s *Sub) isVoid(d *Delivery) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return d.void
+}
+
+// mayBeStale reports whether d was voided or its lease may have expired. A verdict in
+// flight at expiry gets STALE without a void. The lease began before d arrived, so half
+// of it is allowed as a margin.
+func (s *Sub) mayBeStale(d *Delivery) bool {
+	return s.isVoid(d) || hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
+}
+
+// expectResult sends a verdict for d and reports whether the result is want. Any other
+// result fails the case, unless a lease expiry or rewind voided d first. Then STALE is
+// allowed, and so is DONE for an ack.
+func (s *Sub) expectResult(d *Delivery, run frame.VerdictRun, want frame.SettleStatus) bool {
+	run.First, run.Count = d.ID, 1
+	r := s.SettleOne(run)
+	if r.Status == want {
+		return true
+	}
+	if r.Status == frame.SettleStale && s.mayBeStale(d) || r.Status == frame.SettleDone && run.Kind == core.VerdictAck && s.isVoid(d) {
+		s.t.Notef("a delivery was voided before its %s took effect", verdictName(&run))
+		return false
+	}
+	s.t.Errorf("%s of delivery %d returned %s instead of %s%s", verdictName(&run), d.ID, statusName(r.Status), statusName(want), faultSuffix(r.Fault))
+	return false
+}
+
+// expectDone sends the verdict for each delivery in turn and returns the deliveries
+// whose result was DONE.
+func (s *Sub) expectDone(kind core.VerdictKind, ds ...*Delivery) []*Delivery {
+	var accepted []*Delivery
+	for _, d := range ds {
+		if s.expectResult(d, frame.VerdictRun{Kind: kind}, frame.SettleDone) {
+			accepted = append(accepted, d)
+		}
+	}
+	return accepted
+}
+
+// faultSuffix formats f for the end of a failure message. It returns "" for nil.
+func faultSuffix(f *core.Fault) string {
+	if f == nil {
+		return ""
+	}
+	return ": " + f.Error()
+}
+
+// verdictName formats a verdict as the protocol spells it.
+func verdictName(r *frame.VerdictRun) string {
+	name, known := transportpb.VerdictKind_name[int32(r.Kind)]
+	switch {
+	case !known:
+		return fmt.Sprintf("a verdict of kind %d", r.Kind)
+	case r.Delay > 0:
+		return fmt.Sprintf("%s (delay %v)", strings.TrimPrefix(name, "VERDICT_KIND_"), r.Delay)
+	case r.Hold > 0:
+		return fmt.Sprintf("%s (hold %v)", strings.TrimPrefix(name, "VERDICT_KIND_"), r.Hold)
+	default:
+		return strings.TrimPrefix(name, "VERDICT_KIND_")
+	}
+}
+
+// expectAbsent checks that none of keys is redelivered. It watches until a new sentinel
+// message has arrived and Subject.Quiet has passed. The failure message gives why as
+// the reason.
+func (s *Sub) expectAbsent(keys []string, why string) {
+	sentinel := s.t.Feed(s.p, 1)
+	first, more := s.TakeKeys(sentinel)
+	more = append(more, s.TakeAfter(s.t.Subject.Quiet)...)
+	s.forbidKeys(more, keys, why)
+	s.dismiss(first[sentinel[0]])
+	s.dismiss(more...)
+}
+
+// forbidKeys fails the case if ds contains a delivery of any of keys.
+func (s *Sub) forbidKeys(ds []*Delivery, keys []string, why string) {
+	var seen []string
+	for _, d := range ds {
+		if slices.Contains(keys, d.Key) && !slices.Contains(seen, d.Key) {
+			seen = append(seen, d.Key)
+		}
+	}
+	if len(seen) > 0 {
+		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), why)
+	}
+}
