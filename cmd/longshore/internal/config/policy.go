@@ -11,7 +11,7 @@ type Policy struct {
 	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently."`
 	Backoff     *Backoff    `json:"backoff" doc:"Delay between attempts."`
 	Floor       *Duration   `json:"floor" doc:"Upper bound of the growing delay before native requeues that have no attempt limit. 0s disables it." min:"0s"`
-	Snooze      *Snooze     `json:"snooze" doc:"Retry later without counting an attempt when the command exits with 69."`
+	Snooze      *Snooze     `json:"snooze" doc:"Retry later without counting an attempt when the outcome is snooze, as for exit status 69."`
 
 	Workers        int32           `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
 	ByKey          string          `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
@@ -54,7 +54,7 @@ type Backoff struct {
 
 // Snooze configures retries that do not count as attempts.
 type Snooze struct {
-	Delay Duration `json:"delay" required:"true" doc:"The delay before the command runs again." min:"1ms"`
+	Delay Duration `json:"delay" required:"true" doc:"The delay before the handler gets the message again." min:"1ms"`
 	Limit int32    `json:"limit" doc:"Maximum snoozes per delivery. Further snoozes count as attempts. Default: 100." min:"1" without:"100"`
 	Total Duration `json:"total" doc:"Maximum total snooze time per delivery. Default: 1h." min:"1ms"`
 }
