@@ -78,7 +78,7 @@ var checkRows = map[string]func(t *testing.T){
 // partialCheckRows are the rows that are partly about startup checks.
 var partialCheckRows = map[string]func(t *testing.T){"S-MQT-41": noAddress("M")}
 
-var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: outcometable.Stored()}
+var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}
 
 type declaredPolicy struct {
 	policy   core.Policy

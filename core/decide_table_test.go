@@ -22,7 +22,7 @@ func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := outcometable.Others()
+	others := outcometable.ExcludedRows()
 	for _, r := range all {
 		seen[r.ID] = true
 		reason, other := others[r.ID]

@@ -32,7 +32,7 @@ func checkFitsScreen(t interface{ Errorf(string, ...any) }, summary string) {
 
 func TestSummaryFitsAndEscapesAnyName(t *testing.T) {
 	for _, name := range []string{strings.Repeat("x", 500), strings.Repeat("港", 500), "a\x1b[2J\nb"} {
-		to := core.Route{To: core.Destination{Endpoint: name, Name: name}, State: core.RouteOpen, Caps: outcometable.Stored()}
+		to := core.Route{To: core.Destination{Endpoint: name, Name: name}, State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}
 		d := core.Declared{Forward: to}
 		for i := range 40 {
 			d.Errors = append(d.Errors, core.ErrorClass{Match: fmt.Sprint(name, i)})
@@ -83,7 +83,7 @@ func TestCrashGuarantees(t *testing.T) {
 	clean := core.Capabilities{Ack: core.AckSingle, Address: "own"}
 	noAcks := core.Capabilities{Address: "own"}
 	queue := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true}
-	stored := outcometable.Stored()
+	stored := outcometable.DefaultPublishing()
 	memory := core.Publishing{Confirms: core.ConfirmQueued, Retains: core.RetainProcess}
 	for _, tt := range []struct {
 		name             string

@@ -39,7 +39,7 @@ var goldenCases = []struct {
 		"lease", core.Policy{MaxAttempts: 3, DeadLetter: true},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 10 * time.Second, MaxHold: 10 * time.Second, Counts: core.CountNative, Unsettled: core.UnsettledOnTimeout, Durable: true}},
 		core.Route{},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		core.Declared{Cap: true, DeadLetter: true},
 	},
 	{ // its copies would have a way, and it makes none
@@ -52,7 +52,7 @@ var goldenCases = []struct {
 	{
 		"journal", core.Policy{},
 		[]core.Capabilities{outcometable.Kinds()["M"], {Address: "own"}},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		core.Route{},
 		core.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
 	},
@@ -66,15 +66,15 @@ var goldenCases = []struct {
 	{
 		"forward", core.Policy{MaxAttempts: 3},
 		[]core.Capabilities{outcometable.Kinds()["A"]},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		core.Route{},
-		core.Declared{Cap: true, Forward: core.Route{To: core.Destination{Endpoint: "other", Name: "next"}, State: core.RouteOpen, Restarts: true, Caps: outcometable.Stored()}},
+		core.Declared{Cap: true, Forward: core.Route{To: core.Destination{Endpoint: "other", Name: "next"}, State: core.RouteOpen, Restarts: true, Caps: outcometable.DefaultPublishing()}},
 	},
 	{
 		"reactions", core.Policy{DeadLetter: true, Backoff: true, Elapsed: true},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops, MaxHold: 30 * time.Second, Address: "own", Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal}},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		core.Declared{
 			DeadLetter: true, LongestBackoff: time.Minute, MaxElapsed: time.Hour, Workers: 8, Batch: 64,
 			Panic:       core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeFailFast}},
@@ -104,7 +104,7 @@ var goldenCases = []struct {
 	{ // MQTT, whose copies come back to this host
 		"returns", core.Policy{MaxAttempts: 3, Backoff: true},
 		[]core.Capabilities{outcometable.Kinds()["M"]},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored(), Drops: true, Returns: true},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing(), Drops: true, Returns: true},
 		core.Route{},
 		core.Declared{Cap: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true},
 	},

@@ -70,19 +70,19 @@ var (
 	// retryRoutes are: stored by a transport, none, refused, read by this process
 	// alone, delaying by itself, returning through a broker, and the two local ones.
 	retryRoutes = []core.Route{
-		{State: core.RouteOpen, Caps: outcometable.Stored(), Restarts: true},
+		{State: core.RouteOpen, Caps: outcometable.DefaultPublishing(), Restarts: true},
 		{},
 		{State: core.RouteRefused},
 		{State: core.RouteOpen, Caps: core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainProcess}, Own: true, Restarts: true},
 		{State: core.RouteOpen, Caps: core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: time.Minute, Dedups: true}},
-		{State: core.RouteOpen, Caps: outcometable.Stored(), Restarts: true, Own: true, Drops: true, Returns: true},
+		{State: core.RouteOpen, Caps: outcometable.DefaultPublishing(), Restarts: true, Own: true, Drops: true, Returns: true},
 		localStored,
 		localInPlace,
 	}
 	localStored  = core.Route{State: core.RouteOpen, Local: true, Store: true}
 	localInPlace = core.Route{State: core.RouteOpen, Local: true}
-	deadStore    = core.Route{To: core.Destination{Name: "journal"}, State: core.RouteOpen, Caps: outcometable.Stored(), Store: true}
-	deadRoute    = core.Route{State: core.RouteOpen, Caps: outcometable.Stored(), Restarts: true}
+	deadStore    = core.Route{To: core.Destination{Name: "journal"}, State: core.RouteOpen, Caps: outcometable.DefaultPublishing(), Store: true}
+	deadRoute    = core.Route{State: core.RouteOpen, Caps: outcometable.DefaultPublishing(), Restarts: true}
 	outcomes     = []core.Outcome{
 		{Kind: core.OutcomeLeave},
 		{Kind: core.OutcomeAck},

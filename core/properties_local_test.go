@@ -50,7 +50,7 @@ func localRetriesReplaceOnlyCopies(s *decision) string {
 		return ""
 	}
 	c := s.c
-	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: outcometable.Stored()}, false
+	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}, false
 	var copies core.Plan
 	core.Decide(&s.policy, &c, &copies)
 	if hasRetryStep(&copies) != s.retriesLocally() || !s.retriesLocally() && copies != s.plan {

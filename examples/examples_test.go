@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 			return 1
 		}
 		defer os.RemoveAll(dir)
-		if err := programtest.Folder(dir, programs...); err != nil {
+		if err := programtest.BuildInto(dir, programs...); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}

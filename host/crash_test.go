@@ -309,7 +309,7 @@ func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
 func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 	b := newBench(t)
 	s := b.service()
-	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
+	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), acks)
 	s.serve(t)
 	b.Down()
 	waittest.Until(t, "not ready without the broker", func() bool { return !s.Ready() })

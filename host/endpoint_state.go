@@ -36,7 +36,7 @@ type attachedEndpoint struct {
 	usage                 usage
 	targets               []*transportpb.TargetReport // one for each destination in usage
 	publishSchema         *schemacheck.Schema         // validates message options
-	validOptions          optioncache.Texts           // message options that passed publishSchema
+	validOptions          optioncache.Cache           // message options that passed publishSchema
 
 	outbox         *outbox.Outbox
 	requests       requestLimiter
@@ -119,12 +119,12 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 	}
 	o := process.Options{
 		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env, Lock: a.run.opts.lock,
-		Endpoint:   a.config.name,
-		Host:       version(),
-		Logger:     a.run.opts.logger,
-		StartLimit: a.run.opts.startLimit,
-		Heartbeat:  a.run.opts.heartbeat,
-		Missed:     a.run.opts.missedHeartbeats,
+		Endpoint:     a.config.name,
+		Host:         version(),
+		Logger:       a.run.opts.logger,
+		StartTimeout: a.run.opts.startLimit,
+		Heartbeat:    a.run.opts.heartbeat,
+		MaxMissed:    a.run.opts.missedHeartbeats,
 	}
 	if p.Stdio != nil {
 		in, out := p.Stdio.files()

@@ -40,7 +40,7 @@ func (a *attachedEndpoint) supervise(ctx, exitWait context.Context) {
 		Up: a.onUp, Down: a.onDown, State: a.onBreaker, Link: a.onLink, Lost: a.countLost,
 		Resume: func(_ process.Generation, resume []byte) { a.setResume(resume) },
 	})
-	supervisor.Ending = exitWait
+	supervisor.EndContext = exitWait
 	err := supervisor.Run(ctx)
 	a.reportOpened(err)
 	a.detach(err)

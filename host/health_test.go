@@ -286,7 +286,7 @@ func TestHealthIsJSON(t *testing.T) {
 func TestHealthOfARealProcess(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithRestartBackoff(200*time.Millisecond, 200*time.Millisecond))
-	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
+	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), acks)
 	over, pace := make(chan struct{}), time.NewTicker(time.Millisecond)
 	defer pace.Stop()
 	var asking sync.WaitGroup

@@ -35,15 +35,15 @@ func TestKillsUnderLoad(t *testing.T) {
 	dir := runtimeFolder(t) // of all of them
 	t.Cleanup(func() { (&bench{dir: dir}).nothingLeft(t) })
 	for name, source := range map[string]core.Capabilities{
-		"A settles":              settings.KindA(),
-		"C counts":               settings.KindC(),
-		"D delays":               settings.KindD(),
-		"M resumes a session":    settings.KindM(),
-		"U has no acks at all":   settings.KindU(),
-		"A, with no dead letter": settings.KindA(),
-		"A, by workers and keys": settings.KindA(),
-		"C, in batches":          settings.KindC(),
-		"U, in batches by keys":  settings.KindU(),
+		"A settles":              settings.Queue(),
+		"C counts":               settings.CountingQueue(),
+		"D delays":               settings.DelayQueue(),
+		"M resumes a session":    settings.Session(),
+		"U has no acks at all":   settings.Stream(),
+		"A, with no dead letter": settings.Queue(),
+		"A, by workers and keys": settings.Queue(),
+		"C, in batches":          settings.CountingQueue(),
+		"U, in batches by keys":  settings.Stream(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -132,7 +132,7 @@ func (l *killLoad) run(t *testing.T) {
 	for n := range kills {
 		// Evenly over the load, so that the last one still hits it.
 		l.must(t, l.Wait(ctx, "progress", func(v memory.View) bool {
-			a := v.Account("orders")
+			a := v.Totals("orders")
 			return a.Settled()+a.Sent >= (n+1)*killMessages/(kills+5)
 		}))
 		c, err := l.Client(ctx, "mem")
@@ -190,7 +190,7 @@ func (l *killLoad) account(t *testing.T, s *service) {
 		runs += n
 	}
 	l.mu.Unlock()
-	a := l.Account("orders")
+	a := l.Totals("orders")
 	t.Logf("%d messages, %d kills: %d missing, %d handler runs, %d dead letters of %d messages; broker: %v",
 		killMessages, kills, len(missing), runs, len(graves), len(buried), a)
 	if l.source.Unsettled == core.UnsettledLost {
@@ -296,7 +296,7 @@ func TestPublishesOverKills(t *testing.T) {
 func TestHeldBackOverKills(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
-	in := b.attach(s.Host, "in", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s.Host, "in", b.Settings.With("orders", settings.Queue()))
 	other := b.attach(s.Host, "other", b.Settings)
 	here, there := host.To[[]byte](s.Host, in.To("here")), host.To[[]byte](s.Host, other.To("there"))
 	var handled atomic.Int64
@@ -320,7 +320,7 @@ func TestHeldBackOverKills(t *testing.T) {
 		b.must(t, err)
 		before := handled.Load()
 		if err := b.Wait(b.ctx, "some are handled", func(v memory.View) bool {
-			a := v.Account("orders")
+			a := v.Totals("orders")
 			return handled.Load() > before+100 || a.Queued+a.Outstanding == 0
 		}); err != nil {
 			t.Fatal(err)
@@ -328,10 +328,10 @@ func TestHeldBackOverKills(t *testing.T) {
 		b.must(t, c.Kill())
 	}
 	b.must(t, b.Wait(b.ctx, "all is settled", func(v memory.View) bool {
-		a := v.Account("orders")
+		a := v.Totals("orders")
 		return a.Queued == 0 && a.Outstanding == 0
 	}))
-	if a := b.Account("orders"); a.Lost != 0 || a.Rejected != 0 {
+	if a := b.Totals("orders"); a.Lost != 0 || a.Rejected != 0 {
 		t.Errorf("account: %v", a)
 	}
 	for _, queue := range []string{"here", "there"} {

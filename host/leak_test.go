@@ -53,7 +53,7 @@ func upAgain(t *testing.T, s *service, n uint64) {
 func TestRestartsLeakNothing(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
-	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	host.Handle(in.Subscription("orders"), acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))
 	s.serve(t)
 	var before held

@@ -48,7 +48,7 @@ func testLongHandlerOnALeasedSource(t *testing.T) {
 	if n := runs.Load(); n != 2 {
 		t.Errorf("%d runs of the handler, want one for each message", n)
 	}
-	if a := b.Account("orders"); a.Deliveries != 2 || a.Acked != 2 {
+	if a := b.Totals("orders"); a.Deliveries != 2 || a.Acked != 2 {
 		t.Errorf("account of the broker %+v, want 2 deliveries, acked", a)
 	}
 }

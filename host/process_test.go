@@ -25,7 +25,7 @@ import (
 // bench is a memory broker whose plugins run as real processes, with a folder
 // of their own for what they might leave behind.
 type bench struct {
-	*memtest.Bench
+	*memtest.Fixture
 	ctx context.Context
 	dir string
 }
@@ -51,7 +51,7 @@ func openBench(t *testing.T, dir string) *bench {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
-	return &bench{Bench: memtest.Start(t), ctx: ctx, dir: dir}
+	return &bench{Fixture: memtest.Start(t), ctx: ctx, dir: dir}
 }
 
 // service is newService with limits of a plugin's life for a busy machine.
@@ -111,7 +111,7 @@ func (b *bench) must(t *testing.T, err error) {
 func TestSettlementsThroughARealProcess(t *testing.T) {
 	b := newBench(t)
 	s := b.service()
-	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		switch string(m.Value) {
 		case "drop":
@@ -136,14 +136,14 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 	c, err := b.Client(b.ctx, "mem")
 	b.must(t, err)
 	b.must(t, b.Wait(b.ctx, "three dead letters and no work", func(v memory.View) bool {
-		a := v.Account("orders")
+		a := v.Totals("orders")
 		return len(v.Published("graves")) == 3 && a.Queued == 0 && a.Outstanding == 0 && a.Published == 9
 	}))
 	s.stop()
 	if err := s.result(t); err != nil {
 		t.Fatal(err)
 	}
-	a := b.Account("orders")
+	a := b.Totals("orders")
 	if a.Acked != 8 || a.Rejected != 1 || a.Lost != 0 {
 		t.Errorf("account: %v", a)
 	}
@@ -180,7 +180,7 @@ func TestPluginKilledDuringTheStart(t *testing.T) {
 				b := newBench(t)
 				pause := b.PauseAt("", at)
 				s := b.service()
-				in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))
+				in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					t.Error("something was delivered")
 					return nil
@@ -202,7 +202,7 @@ func TestPluginKilledDuringTheStart(t *testing.T) {
 					t.Errorf("got %v, want it to say that it was cut short", err)
 				}
 				b.nothingLeft(t, stopped.PID)
-				if a := b.Account("orders"); a.Queued != 1 {
+				if a := b.Totals("orders"); a.Queued != 1 {
 					t.Errorf("account: %v", a)
 				}
 				pause.Release()
@@ -218,7 +218,7 @@ func TestRefusedStartEndsTheOthersInOrder(t *testing.T) {
 		b := newBench(t)
 		b.Deny("one", memory.AtConnect, 0, &core.Fault{Code: core.FaultDenied, Message: "refused"})
 		s := b.service()
-		in := b.attach(s.Host, "one", b.Settings.With("orders", settings.KindA()))
+		in := b.attach(s.Host, "one", b.Settings.With("orders", settings.Queue()))
 		out := b.attach(s.Host, "two", b.Settings)
 		host.Handle(in.Subscription("orders"), acks, host.Forward(out.To("done")))
 		startError(t, s)
@@ -240,7 +240,7 @@ func TestPluginThatRefuses(t *testing.T) {
 			b := newBench(t)
 			b.Deny("", at, 0, refusal)
 			s := b.service()
-			set := b.Settings.With("orders", settings.KindA())
+			set := b.Settings.With("orders", settings.Queue())
 			set.Password = core.NewSecret("hunter2")
 			host.Handle(b.attach(s.Host, "mem", set).Subscription("orders"), acks)
 			e := startError(t, s)
@@ -269,7 +269,7 @@ func TestStopOfARealPlugin(t *testing.T) {
 			const n = 20
 			started, release := make(chan struct{}, n), make(chan struct{})
 			for i := range n {
-				set = set.With(queueName(i), settings.KindA())
+				set = set.With(queueName(i), settings.Queue())
 			}
 			in := b.attach(s.Host, "mem", set)
 			for i := range n {
@@ -298,7 +298,7 @@ func TestStopOfARealPlugin(t *testing.T) {
 			if err := s.result(t); err != nil {
 				t.Error(err)
 			}
-			if a := b.Account(); a.Acked != n || a.Queued != n || a.Lost != 0 || a.Outstanding != 0 {
+			if a := b.Totals(); a.Acked != n || a.Queued != n || a.Lost != 0 || a.Outstanding != 0 {
 				t.Errorf("account: %v, want %d acked and %d back in their queues", a, n, n)
 			}
 			b.nothingLeft(t, c.PID())
@@ -314,7 +314,7 @@ func TestHungPluginIsReplaced(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithHeartbeat(100*time.Millisecond, 10), host.WithBreaker(1000, time.Hour),
 		host.WithRestartBackoff(time.Millisecond, time.Millisecond))
-	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
+	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), acks)
 	s.serve(t)
 	var c *memory.Client
 	waittest.Until(t, "a plugin is stopped", func() bool {
@@ -333,7 +333,7 @@ func TestHungPluginIsReplaced(t *testing.T) {
 func TestShutdownKillsAndReportsAFrozenPlugin(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithHeartbeat(time.Hour, 1), host.WithDrainLimit(100*time.Millisecond))
-	host.Handle(b.attach(s.Host, "in", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
+	host.Handle(b.attach(s.Host, "in", b.Settings.With("orders", settings.Queue())).Subscription("orders"), acks)
 	s.serve(t)
 	c, err := b.Client(b.ctx, "in")
 	b.must(t, err)

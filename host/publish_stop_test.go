@@ -180,7 +180,7 @@ func testPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
 func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 	for name, own := range map[string]string{"elsewhere": "out", "to the own address": "orders"} {
 		t.Run(name, func(t *testing.T) {
-			set := settings.Settings{}.With("orders", settings.KindA())
+			set := settings.Settings{}.With("orders", settings.Queue())
 			x := newExchange(t, set, host.WithPublishWindow(4, 1<<20))
 			to := host.To[[]byte](x.Host, x.mem.To(own), host.InFlight(2, 1<<20))
 			var handled atomic.Int64
@@ -213,7 +213,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 			}
 			flood.Wait()
 			if err := x.Wait(x.ctx, "all is settled", func(v memory.View) bool {
-				a := v.Account("orders")
+				a := v.Totals("orders")
 				return a.Queued == 0 && a.Outstanding == 0 && len(v.Published(own)) >= 300+400
 			}); err != nil {
 				t.Fatal(err)

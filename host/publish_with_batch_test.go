@@ -18,7 +18,7 @@ import (
 // TestBatchesHoldBackForEachElement: what belongs to an element that fails does
 // not leave.
 func TestBatchesHoldBackForEachElement(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.mem.To("out"))
 	host.HandleBatch(x.mem.Subscription("orders"), 3, time.Second, func(_ context.Context, ms []*host.Message[[]byte]) []error {
 		errs := make([]error, len(ms))
@@ -38,7 +38,7 @@ func TestBatchesHoldBackForEachElement(t *testing.T) {
 	if diff := cmp.Diff([]string{"one", "three"}, x.texts("out")); diff != "" {
 		t.Error(diff)
 	}
-	if a := x.Account("orders"); a.Acked != 2 || a.Rejected != 1 {
+	if a := x.Totals("orders"); a.Acked != 2 || a.Rejected != 1 {
 		t.Errorf("account: %v", a)
 	}
 }

@@ -27,7 +27,7 @@ import (
 func (x *exchange) settled(t *testing.T, queue string) {
 	t.Helper()
 	if err := x.Wait(x.ctx, "all of "+queue+" is settled", func(v memory.View) bool {
-		a := v.Account(queue)
+		a := v.Totals(queue)
 		return a.Published > 0 && a.Queued == 0 && a.Outstanding == 0
 	}); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func (x *exchange) settled(t *testing.T, queue string) {
 // in order and before the ack, with what Forward publishes behind it; after any
 // other outcome it does not.
 func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()), host.WithPublishMiddleware(marks("a")))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()), host.WithPublishMiddleware(marks("a")))
 	first := host.To[[]byte](x.Host, x.mem.To("first"), host.PublishMiddleware(marks("b")))
 	second := host.To[map[string]int](x.Host, x.mem.To("second"))
 	release := x.HoldReceipts("second")
@@ -91,7 +91,7 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 // TestOneThatIsNotConfirmedRetriesTheDelivery: those that are confirmed stay
 // sent, and the dead letter tells the cause as a *PublishError.
 func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	a, b := host.To[[]byte](x.Host, x.mem.To("a")), host.To[[]byte](x.Host, x.mem.To("b"))
 	x.FailPublishes("b", memory.PublishFault{Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no entry"}})
 	var attempts atomic.Int64
@@ -116,7 +116,7 @@ func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
 
 func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+		x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 		q := newQueues()
 		q.neverRestart = true
 		other := x.Endpoint("other", host.Plugin{InProcess: q, Optional: true}, nil)
@@ -154,7 +154,7 @@ func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
 
 // TestPublishWithIsRefused: what cannot leave is an error at once.
 func TestPublishWithIsRefused(t *testing.T) {
-	set := settings.Settings{}.With("orders", settings.KindA()).WithDestination("small", settings.Destination{MaxBytes: 3})
+	set := settings.Settings{}.With("orders", settings.Queue()).WithDestination("small", settings.Destination{MaxBytes: 3})
 	x := newExchange(t, set)
 	out, small, undeclared := host.To[[]byte](x.Host, x.mem.To("out")), host.To[[]byte](x.Host, x.mem.To("small")), host.To[[]byte](x.Host, x.mem.To("undeclared"))
 	odd := host.To[func()](newService().Host, x.mem.To("out")) // of a host that does not run
@@ -209,7 +209,7 @@ func TestPublishWithIsRefused(t *testing.T) {
 
 // TestWhatOneDeliveryHoldsBackIsBounded, in messages and in bytes.
 func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.mem.To("out"))
 	host.Handle(x.mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		most, size := 1024, 1
@@ -243,7 +243,7 @@ func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
 // TestMiddlewareThatRunsAHandlerAgain: what the run that failed held back does
 // not leave, what the middleware itself held back does.
 func TestMiddlewareThatRunsAHandlerAgain(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[string](x.Host, x.mem.To("out"))
 	runs := 0
 	host.Handle(x.mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -282,7 +282,7 @@ func TestMiddlewareThatRunsAHandlerAgain(t *testing.T) {
 
 // TestExplainShowsWhatIsHeldBack: the steps before the ack.
 func TestExplainShowsWhatIsHeldBack(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.mem.To("receipts"))
 	host.Handle(x.mem.Subscription("orders"), acks, host.Publishes(out))
 	tables, err := x.Explain(t.Context())

@@ -64,7 +64,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	const n = 1000
 	b := newBench(t)
 	s := b.service()
-	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	orders := in.Subscription("orders")
 	var handled tally
 	var once sync.Once
@@ -94,7 +94,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 			t.Errorf("message %s was not handled behind the seek", p)
 		}
 	}
-	if a := b.Account("orders"); a.Acked != n || a.Lost != 0 {
+	if a := b.Totals("orders"); a.Acked != n || a.Lost != 0 {
 		t.Errorf("account: %v", a)
 	}
 	s.shutDown(t)

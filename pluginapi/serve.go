@@ -123,7 +123,7 @@ func (p *pluginProcess) serve() {
 			MagicCookieKey:   handshake.CookieKey,
 			MagicCookieValue: handshake.CookieValue,
 		},
-		Plugins: plugin.PluginSet{handshake.Set: grpcPlugin{process: p}},
+		Plugins: plugin.PluginSet{handshake.PluginKey: grpcPlugin{process: p}},
 		GRPCServer: func(o []grpc.ServerOption) *grpc.Server {
 			p.handshakeStarted.Store(true)
 			return grpc.NewServer(append(o, link.ServerOptions()...)...)

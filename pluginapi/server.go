@@ -47,7 +47,7 @@ type server struct {
 	// channel so that waiting can be canceled.
 	lifecycleLock chan struct{}
 
-	validOptions optioncache.Texts // publish options that passed validation
+	validOptions optioncache.Cache // publish options that passed validation
 
 	mu          sync.Mutex
 	description *description

@@ -187,8 +187,8 @@ func findingsToProto(fs []Finding) []*transportpb.Finding {
 	var out []*transportpb.Finding
 	for _, f := range fs {
 		out = append(out, &transportpb.Finding{
-			Warning: f.Warning, Option: convert.Text(truncate(f.Option, maxFieldText)),
-			Message: convert.Text(truncate(f.Message, maxFaultText)), Fix: convert.Text(truncate(f.Fix, maxFaultText)),
+			Warning: f.Warning, Option: convert.ValidUTF8(truncate(f.Option, maxFieldText)),
+			Message: convert.ValidUTF8(truncate(f.Message, maxFaultText)), Fix: convert.ValidUTF8(truncate(f.Fix, maxFaultText)),
 		})
 	}
 	return out

@@ -199,7 +199,7 @@ func (p *publisher) checkMessage(check publishValidator, m *frame.Outgoing, size
 // schema before the transport sees them.
 type publishValidator struct {
 	spec         *Spec
-	validOptions *optioncache.Texts // cache of options that passed validation
+	validOptions *optioncache.Cache // cache of options that passed validation
 	targets      map[string]core.Publishing
 }
 

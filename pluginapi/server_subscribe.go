@@ -126,7 +126,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 		return nil, invalidFault(fmt.Sprintf("options of subscription %q", reg.Name), diags)
 	}
 	sub := &subscription{
-		server: s, stream: stream, streamCopies: link.Copies(stream),
+		server: s, stream: stream, streamCopies: link.CopiesDeliveries(stream),
 		log:    s.log.With("subscription", reg.Name),
 		label:  fmt.Sprintf("subscription %q of transport %s", reg.Name, d.spec.Name),
 		ledger: ledger.New(0),

@@ -244,7 +244,7 @@ func (r *receiver) forwardBatch(b *Batch, room Room) bool {
 	for i := range b.Reports {
 		m := &transportpb.Report{
 			Fault:    convert.FromFault(truncateFault(b.Reports[i].Fault)),
-			Position: convert.Text(truncate(b.Reports[i].Position, maxFieldText)),
+			Position: convert.ValidUTF8(truncate(b.Reports[i].Position, maxFieldText)),
 		}
 		r.sub.sendOrFail(&frame.SubscribeResponse{Report: m})
 	}

@@ -57,7 +57,7 @@ func (s *supervision) signal() {
 }
 
 func (s *supervision) reportLink(st LinkState) {
-	m := &transportpb.LinkState{Up: st.Up, Reason: convert.Text(truncate(st.Reason, maxFieldText))}
+	m := &transportpb.LinkState{Up: st.Up, Reason: convert.ValidUTF8(truncate(st.Reason, maxFieldText))}
 	s.mu.Lock()
 	s.last = m
 	s.links = append(s.links, m)

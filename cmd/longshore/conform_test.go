@@ -51,7 +51,7 @@ func files(t *testing.T, dir string) string {
 }
 
 // readReport reads a JSON conformance report.
-func readReport(t *testing.T, path string) *reportfile.Card {
+func readReport(t *testing.T, path string) *reportfile.Report {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {

@@ -95,9 +95,9 @@ func NewBroker(opts ...BrokerOption) *Broker {
 		}
 	}
 	b.queues.KeepVerdicts()
-	b.queues.Patient()
+	b.queues.SyncWithHost()
 	b.queues.Limit(b.messageLimit)
-	b.queues.LimitReturns(b.returnLimit)
+	b.queues.LimitRedeliveries(b.returnLimit)
 	if b.match == nil {
 		b.match = memory.Matches
 	} else {

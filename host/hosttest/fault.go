@@ -24,7 +24,7 @@ func (b *Broker) Lose(subscription string, n int) {
 // Double duplicates each of a subscription's next n deliveries. The duplicate
 // directly follows the original.
 func (b *Broker) Double(subscription string, n int) {
-	b.queues.Double(subscription, checkCount("Double", n))
+	b.queues.Duplicate(subscription, checkCount("Double", n))
 }
 
 // Delay delays a subscription's next n deliveries by d. Later messages overtake

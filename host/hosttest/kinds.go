@@ -19,22 +19,22 @@ const Rest = settings.Rest
 // Each delivery can be acked, requeued immediately or rejected. Unsettled messages
 // are redelivered after a disconnect. Deliveries are not counted, so retries under
 // an attempt limit use copies.
-func Queue() core.Capabilities { return settings.KindA() }
+func Queue() core.Capabilities { return settings.Queue() }
 
 // CountingQueue returns the capabilities of a [Queue] that counts deliveries, so
 // retries are requeued even under an attempt limit.
-func CountingQueue() core.Capabilities { return settings.KindC() }
+func CountingQueue() core.Capabilities { return settings.CountingQueue() }
 
 // DelayQueue returns the capabilities of a [Queue] that can requeue with a delay.
-func DelayQueue() core.Capabilities { return settings.KindD() }
+func DelayQueue() core.Capabilities { return settings.DelayQueue() }
 
 // CountingTopic returns the capabilities of a shared topic subscription. It counts
 // deliveries and delays requeues, but cannot reject and has no address of its own.
-func CountingTopic() core.Capabilities { return settings.KindB() }
+func CountingTopic() core.Capabilities { return settings.CountingTopic() }
 
 // Log returns the capabilities of a log read by offset. Acks are cumulative. It
 // cannot requeue or reject and has no address of its own.
-func Log() core.Capabilities { return settings.KindK() }
+func Log() core.Capabilities { return settings.Log() }
 
 // Group returns the capabilities of a stream file read by a consumer group. Each
 // delivery can be acked or requeued with any delay, and deliveries are counted.
@@ -48,11 +48,11 @@ func Group() core.Capabilities {
 
 // Session returns the capabilities of a persistent session that can only ack.
 // Unsettled messages are redelivered when the session resumes.
-func Session() core.Capabilities { return settings.KindM() }
+func Session() core.Capabilities { return settings.Session() }
 
 // Lease returns the capabilities of a source that redelivers any message not acked
 // within 30 s. It has no other way to retry.
-func Lease() core.Capabilities { return settings.KindT() }
+func Lease() core.Capabilities { return settings.Lease() }
 
 // CountingLease returns the capabilities of an extendable [Lease] that counts
 // deliveries and can requeue with any delay shorter than the lease.
@@ -65,7 +65,7 @@ func CountingLease() core.Capabilities {
 // Stream returns the capabilities of a source without acks, such as a socket or
 // pipe. Messages are never redelivered. Retries are copies published to the
 // subscription's name.
-func Stream() core.Capabilities { return settings.KindU() }
+func Stream() core.Capabilities { return settings.Stream() }
 
 // Stored returns the capabilities of a destination that stores confirmed messages
 // and accepts any headers. It is the default.

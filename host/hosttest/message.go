@@ -77,7 +77,7 @@ func (b *Broker) Deliver(subscription string, ms ...Message) []uint64 {
 	in := make([]memory.Message, len(ms))
 	for i, m := range ms {
 		in[i] = memory.Message{
-			Payload: slices.Clone(m.Payload), Headers: m.Headers, As: m.Name, Scope: m.Scope, Profile: uint32(m.Profile),
+			Payload: slices.Clone(m.Payload), Headers: m.Headers, DeliverAs: m.Name, Scope: m.Scope, Profile: uint32(m.Profile),
 		}
 		if m.Undecodable != nil {
 			in[i].Undecodable = &core.Fault{Code: core.FaultInvalid, Message: m.Undecodable.Error()}
@@ -95,7 +95,7 @@ func (b *Broker) Published(name string) []Message {
 func published(in []memory.Message) []Message {
 	var ms []Message
 	for _, m := range in {
-		if m.By != "" {
+		if m.Publisher != "" {
 			ms = append(ms, fromMemory(m))
 		}
 	}
@@ -105,14 +105,14 @@ func published(in []memory.Message) []Message {
 func fromMemory(m memory.Message) Message {
 	out := Message{
 		Payload: m.Payload, Headers: m.Headers, Name: m.Queue, Scope: m.Scope, Profile: int(m.Profile),
-		ID: m.ID, Endpoint: m.By, Purpose: pluginapi.Purpose(m.Purpose), DedupID: m.DedupID, Delay: m.DeliverAfter,
+		ID: m.ID, Endpoint: m.Publisher, Purpose: pluginapi.Purpose(m.Purpose), DedupID: m.DedupID, Delay: m.DeliverAfter,
 		Options: m.Options, PublishedAt: m.PublishedAt,
 	}
-	if m.As != "" {
-		out.Name = m.As
+	if m.DeliverAs != "" {
+		out.Name = m.DeliverAs
 	}
-	if m.Twin != 0 {
-		out.ID = m.Twin
+	if m.DuplicateOf != 0 {
+		out.ID = m.DuplicateOf
 	}
 	if m.Undecodable != nil {
 		out.Undecodable = m.Undecodable

@@ -59,8 +59,8 @@ func writeQueue(text *strings.Builder, v memory.View, name string) {
 	for i := range all[from:] {
 		s := &all[from+i]
 		by := ""
-		if s.By != "" {
-			by = ", published by " + s.By
+		if s.Publisher != "" {
+			by = ", published by " + s.Publisher
 		}
 		fmt.Fprintf(text, "    %d %s: %s%s\n", fromMemory(s.Message).ID, excerpt(s.Payload), describeState(s, v.Subscriptions(name) > 0), by)
 	}
@@ -69,13 +69,13 @@ func writeQueue(text *strings.Builder, v memory.View, name string) {
 func describeState(s *memory.Settlement, subscribed bool) string {
 	text := s.State.String()
 	switch {
-	case s.State == memory.Queued && s.Waits:
+	case s.State == memory.Queued && s.Delayed:
 		text = "queued with a delay"
 	case s.State == memory.Queued && subscribed:
 		text = "queued; the host has not asked for it"
-	case s.State == memory.Outstanding && s.Astray:
+	case s.State == memory.Outstanding && s.LostInTransit:
 		text = "lost in transit (injected fault), unsettled"
-	case s.State == memory.Outstanding && s.Forgotten:
+	case s.State == memory.Outstanding && s.Released:
 		text = "left unsettled"
 	case s.State == memory.Outstanding:
 		text = "delivered, not yet settled"

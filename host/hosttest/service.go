@@ -103,7 +103,7 @@ func run(h *host.Host, brokers []*Broker) *Service {
 		return twice
 	})
 	for _, b := range s.brokers {
-		b.queues.Tell(s.changed)
+		b.queues.NotifyOnChange(s.changed)
 		b.mu.Lock()
 		b.services = append(b.services, s)
 		b.mu.Unlock()

@@ -20,11 +20,11 @@ type fakeTransport struct {
 	source []core.Capabilities
 }
 
-var _ process.Watched = (*fakeTransport)(nil)
+var _ process.GenerationObserver = (*fakeTransport)(nil)
 
 func newTransport(b *Broker, source []core.Capabilities) *fakeTransport {
 	return &fakeTransport{broker: b, source: source, memory: transport.New(
-		transport.Dial(b.queues.Dial), transport.Match(b.match), transport.Telling(),
+		transport.Dial(b.queues.Dial), transport.Match(b.match), transport.ReportHandoffs(),
 	)}
 }
 

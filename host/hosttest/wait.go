@@ -77,7 +77,7 @@ func (w *wait) until(tb testing.TB, done func(v memory.View) (bool, string)) {
 	flooded, actual := false, ""
 	check := func(v memory.View) (ok bool) {
 		ok, actual = done(v)
-		flooded = v.Flooded()
+		flooded = v.LimitReached()
 		return ok
 	}
 	if err := w.broker.queues.Wait(w.ctx, w.description, func(v memory.View) bool { return check(v) || flooded }); err == nil && !flooded {
@@ -111,14 +111,14 @@ func (w *wait) fail(tb testing.TB, actual string) {
 
 func (b *Broker) flooded() bool {
 	flooded := false
-	b.view(func(v memory.View) { flooded = v.Flooded() })
+	b.view(func(v memory.View) { flooded = v.LimitReached() })
 	return flooded
 }
 
 func (b *Broker) describeLimit() string {
 	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.messageLimit)
 	b.view(func(v memory.View) {
-		if m, ok := v.Round(); ok {
+		if m, ok := v.LoopingMessage(); ok {
 			text = fmt.Sprintf("message %d of %q, %s, has come back %d times, the broker's ReturnLimit: check for endless retries",
 				fromMemory(m).ID, m.Queue, excerpt(m.Payload), b.returnLimit)
 		}
@@ -160,7 +160,7 @@ func (b *Broker) WaitVerdicts(tb testing.TB, subscription string, n int) []Verdi
 func (b *Broker) WaitDelivered(tb testing.TB, subscription string, n int) {
 	tb.Helper()
 	b.wait(tb, fmt.Sprintf("%s of %q", plural(n, "delivery"), subscription)).until(tb, func(v memory.View) (bool, string) {
-		made := v.Account(subscription).Deliveries
+		made := v.Totals(subscription).Deliveries
 		return made >= n, plural(made, "delivery") + " made"
 	})
 }

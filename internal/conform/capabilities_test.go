@@ -62,32 +62,32 @@ func sourceConfigs() []transportConfig {
 		return s
 	}
 	held := func(s *settings.Source) { s.Held = true }
-	extendable := ifAnyProfile(settings.KindT(), func(c *core.Capabilities) { c.Extend, c.Counts = true, core.CountNative })
+	extendable := ifAnyProfile(settings.Lease(), func(c *core.Capabilities) { c.Extend, c.Counts = true, core.CountNative })
 	return []transportConfig{
 		{name: "default", cases: "request/ seek/ unsettled/durable stop/ publish/confirms"},
-		{name: "immediate requeue", source: source(settings.KindA()), cases: "honesty/delay settle/requeue settle/reject unsettled/disconnect"},
-		{name: "delayed requeue", source: source(ifAnyProfile(settings.KindB(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second })),
+		{name: "immediate requeue", source: source(settings.Queue()), cases: "honesty/delay settle/requeue settle/reject unsettled/disconnect"},
+		{name: "delayed requeue", source: source(ifAnyProfile(settings.CountingTopic(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second })),
 			cases: "settle/requeue honesty/max-delay honesty/reject unsettled/count"},
-		{name: "no identity", source: wrap(source(settings.KindD()), func(s *settings.Source) { s.NoIdentity = true }), cases: "settle/identity settle/requeue"},
-		{name: "dead letters", source: source(ifAnyProfile(settings.KindC(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
-		{name: "cumulative acks", source: source(settings.KindK()),
+		{name: "no identity", source: wrap(source(settings.DelayQueue()), func(s *settings.Source) { s.NoIdentity = true }), cases: "settle/identity settle/requeue"},
+		{name: "dead letters", source: source(ifAnyProfile(settings.CountingQueue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
+		{name: "cumulative acks", source: source(settings.Log()),
 			cases: "settle/ack settle/random settle/cumulative settle/twice settle/re honesty/forgets honesty/requeue unsettled/ credit/release"},
-		{name: "cumulative acks without the SDK wrapper", source: wrap(source(settings.KindK()), func(s *settings.Source) { s.Raw = true }),
+		{name: "cumulative acks without the SDK wrapper", source: wrap(source(settings.Log()), func(s *settings.Source) { s.Raw = true }),
 			cases: "settle/ack settle/cumulative honesty/forgets unsettled/settled"},
-		{name: "cumulative acks per scope", source: source(ifAnyProfile(settings.KindK(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
+		{name: "cumulative acks per scope", source: source(ifAnyProfile(settings.Log(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
 			cases: "settle/cumulative settle/order settle/random"},
-		{name: "persistent session", source: source(settings.KindM()), cases: "unsettled/ settle/release"},
+		{name: "persistent session", source: source(settings.Session()), cases: "unsettled/ settle/release"},
 		{name: "short lease", source: source(leased(extendable, shortLease)), cases: "settle/extend settle/release unsettled/"},
 		{name: "long lease", source: source(leased(extendable, longLease)), cases: "settle/ack settle/results honesty/max-hold honesty/forgets"},
 		{name: "unordered lease", source: source(core.Capabilities{
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnTimeout, MaxHold: longLease, MaxDelay: time.Second,
 		}), cases: "settle/requeue honesty/max-delay stop/under-load"},
-		{name: "no acks", source: source(settings.KindU()), cases: "honesty/ack honesty/forgets settle/twice settle/re unsettled/"},
-		{name: "no redelivery", source: source(ifAnyProfile(settings.KindC(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cases: "unsettled/ settle/release"},
-		{name: "delays held by the SDK", source: wrap(source(settings.KindC()), held), cases: "settle/requeue unsettled/after-close unsettled/void"},
-		{name: "delays held within a lease", source: wrap(source(leased(settings.KindA(), longLease)), held), cases: "settle/requeue-delayed honesty/max-delay"},
-		{name: "late acks", source: wrap(source(settings.KindC()), func(s *settings.Source) { s.LateAcks = true }), cases: "settle/twice settle/unknown unsettled/void"},
-		{name: "two profiles", source: source(settings.KindC(), settings.KindU()), inject: true,
+		{name: "no acks", source: source(settings.Stream()), cases: "honesty/ack honesty/forgets settle/twice settle/re unsettled/"},
+		{name: "no redelivery", source: source(ifAnyProfile(settings.CountingQueue(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cases: "unsettled/ settle/release"},
+		{name: "delays held by the SDK", source: wrap(source(settings.CountingQueue()), held), cases: "settle/requeue unsettled/after-close unsettled/void"},
+		{name: "delays held within a lease", source: wrap(source(leased(settings.Queue(), longLease)), held), cases: "settle/requeue-delayed honesty/max-delay"},
+		{name: "late acks", source: wrap(source(settings.CountingQueue()), func(s *settings.Source) { s.LateAcks = true }), cases: "settle/twice settle/unknown unsettled/void"},
+		{name: "two profiles", source: source(settings.CountingQueue(), settings.Stream()), inject: true,
 			cases: "settle/ack settle/re honesty/ack unsettled/after-close unsettled/disconnect copy/"},
 		{name: "read only", destination: settings.Destination{Refuse: "read only"}, inject: true,
 			cases: "inspect/ credit/messages settle/ack publish/ stop/under-load kill/plugin process/beats"},
@@ -107,12 +107,12 @@ func destinationConfigs() []transportConfig {
 		{name: "short delay", destination: settings.Destination{MaxDelay: core.Duration(time.Millisecond)}, cases: "publish/deliver-after honesty/deliver-after"},
 		{name: "nothing retained or confirmed", source: none, destination: settings.Destination{Confirms: "nothing", Retains: "nothing", Headers: "none"},
 			cases: "publish/receipts credit/none-before settle/order settle/caught-up unsettled/after-kill stop/under-load kill/plugin"},
-		{name: "retained by the process", source: source(settings.KindU()), destination: settings.Destination{Confirms: "queued", Retains: "process"},
+		{name: "retained by the process", source: source(settings.Stream()), destination: settings.Destination{Confirms: "queued", Retains: "process"},
 			cases: "publish/unread settle/order stop/reopen"},
 		{name: "handed over", source: none, destination: settings.Destination{Confirms: "handed-over", Retains: "nothing"}, cases: "publish/order"},
 		{name: "write only", source: settings.Source{Refuse: "write only"}, collect: true,
 			cases: "inspect/ setup/ settle/ publish/confirms publish/flush stop/ process/beats process/signals"},
-		{name: "injector and collector", source: source(settings.KindK()), inject: true, collect: true,
+		{name: "injector and collector", source: source(settings.Log()), inject: true, collect: true,
 			cases: "publish/order publish/flush publish/headers-bytes stop/under-load"},
 	}
 }
@@ -132,7 +132,7 @@ func TestCorrectTransportsPass(t *testing.T) {
 	runs.Wait()
 }
 
-func (k transportConfig) subject(b *memtest.Bench) conform.Subject {
+func (k transportConfig) subject(b *memtest.Fixture) conform.Subject {
 	b.Respond("echo", func(m memory.Message) memory.Message { return m })
 	s := conform.Subject{
 		Path: b.Path, Settings: b.Settings.WithSource(settings.Rest, k.source).WithDestination(settings.Rest, k.destination),
@@ -165,7 +165,7 @@ func (k transportConfig) subject(b *memtest.Bench) conform.Subject {
 		}
 	}
 	if k.collect {
-		s.Destination = "out-" + conform.CaseWord
+		s.Destination = "out-" + conform.CasePlaceholder
 		s.Collect = func(ctx context.Context, at conform.Place, ready func(), got func(core.Message)) error {
 			ready()
 			for seen := 0; ; {

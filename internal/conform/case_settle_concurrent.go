@@ -31,7 +31,7 @@ func concurrencyCases() []Case {
 func needSecondName(info *PluginInfo) string {
 	name := func(word string) string { return Place{}.expander(word)(info.Subject.Subscription) }
 	if name("1") == name("2") {
-		return "a subscription name containing " + CaseWord + ", to create two subscriptions"
+		return "a subscription name containing " + CasePlaceholder + ", to create two subscriptions"
 	}
 	return ""
 }

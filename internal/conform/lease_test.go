@@ -21,7 +21,7 @@ import (
 // starved machine would. No lease expires by itself.
 func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	b := memtest.Start(t)
-	caps := settings.KindA()
+	caps := settings.Queue()
 	caps.MaxHold = time.Hour
 	source := settings.Source{Profiles: []settings.Profile{settings.ProfileOf(caps)}}
 	subject := Subject{Path: b.Path, Settings: b.Settings.WithSource(settings.Rest, source), Quiet: 100 * time.Millisecond}.withDefaults()

@@ -36,7 +36,7 @@ func encodeObject(field string, v any) ([]byte, error) {
 
 // expandJSON expands the placeholders in the string values of raw.
 func (p Place) expandJSON(raw []byte, id string) ([]byte, error) {
-	if !bytes.Contains(raw, []byte(CaseWord)) && !bytes.Contains(raw, []byte(DirWord)) {
+	if !bytes.Contains(raw, []byte(CasePlaceholder)) && !bytes.Contains(raw, []byte(DirPlaceholder)) {
 		return raw, nil
 	}
 	d := json.NewDecoder(bytes.NewReader(raw))
@@ -50,7 +50,7 @@ func (p Place) expandJSON(raw []byte, id string) ([]byte, error) {
 
 // expander returns a function that expands the placeholders in a string.
 func (p Place) expander(id string) func(string) string {
-	return strings.NewReplacer(CaseWord, id, DirWord, p.Dir).Replace
+	return strings.NewReplacer(CasePlaceholder, id, DirPlaceholder, p.Dir).Replace
 }
 
 // mapStrings applies f to every string in a decoded JSON value, except object keys.

@@ -73,8 +73,8 @@ func (t *Trial) start() (*Process, error) {
 	t.mu.Unlock()
 	p := &Process{t: t, changed: make(chan struct{})}
 	o := t.options.processOptions(t.Subject)
-	p.exitTimeout = o.EndLimit
-	o.Logger, o.Stray = t.log.logger(), t.log.addStdout
+	p.exitTimeout = o.EndTimeout
+	o.Logger, o.OnStdout = t.log.logger(), t.log.addStdout
 	if t.Info != nil && t.Info.Describe.GetWantsStdio() {
 		var err error
 		if p.stdio, err = newStdio(); err != nil {

@@ -14,9 +14,9 @@ import (
 // Placeholders in names, options and settings.
 const (
 	// CasePlaceholder expands to a string that is unique to the case and the run.
-	CaseWord = "{case}"
+	CasePlaceholder = "{case}"
 	// DirPlaceholder expands to a temporary directory that is removed after the case.
-	DirWord = "{dir}"
+	DirPlaceholder = "{dir}"
 )
 
 // Place tells a Subject's callbacks which subscription or destination to use.
@@ -78,7 +78,7 @@ type Subject struct {
 
 // The defaults of Subject.
 const (
-	DefaultSubscription = "conform-" + CaseWord
+	DefaultSubscription = "conform-" + CasePlaceholder
 	DefaultWait         = time.Minute
 	DefaultQuiet        = 500 * time.Millisecond
 	DefaultLate         = 10 * time.Second
@@ -95,7 +95,7 @@ func (s Subject) isolatesCases() bool {
 		}
 	}
 	all := strings.Join(texts, "\n")
-	return strings.Contains(all, CaseWord) || strings.Contains(all, DirWord)
+	return strings.Contains(all, CasePlaceholder) || strings.Contains(all, DirPlaceholder)
 }
 
 func (s Subject) withDefaults() Subject {

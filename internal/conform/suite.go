@@ -52,7 +52,7 @@ const (
 func (Options) processOptions(s Subject) process.Options {
 	return process.Options{
 		Name: transportName(s.Path), Path: s.Path, Env: s.Env, Endpoint: "conform", Host: "longshore conform",
-		StartLimit: startTimeout, EndLimit: scaleByLoad(exitTimeout), Heartbeat: -1,
+		StartTimeout: startTimeout, EndTimeout: scaleByLoad(exitTimeout), Heartbeat: -1,
 	}
 }
 

@@ -100,7 +100,7 @@ func (b *Broker) Limit(n int) { b.totalLimit = uint64(n) }
 // LimitRedeliveries is like Limit, but counts per message. The broker stops delivering
 // once a message has been delivered n times, or its retry count header reaches n. Call
 // it before a plugin connects.
-func (b *Broker) LimitReturns(n int) { b.redeliveryLimit = uint64(n) }
+func (b *Broker) LimitRedeliveries(n int) { b.redeliveryLimit = uint64(n) }
 
 // Listen serves plugins on a Unix socket at path.
 func (b *Broker) Listen(path string) error {
@@ -311,7 +311,7 @@ func (b *Broker) notify() {
 
 // NotifyOnChange makes the broker send to c after every change. The send is skipped if
 // it would block.
-func (b *Broker) Tell(c chan<- struct{}) {
+func (b *Broker) NotifyOnChange(c chan<- struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.watchers = append(b.watchers, c)

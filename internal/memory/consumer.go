@@ -264,7 +264,7 @@ func (b *Broker) deliver(c *consumer, r *record) {
 		}
 	}
 	it := wire.Item{
-		ID: r.deliveryID, Name: cmp.Or(r.msg.As, r.msg.Queue), Headers: r.msg.Headers, Payload: r.msg.Payload,
+		ID: r.deliveryID, Name: cmp.Or(r.msg.DeliverAs, r.msg.Queue), Headers: r.msg.Headers, Payload: r.msg.Payload,
 		Scope: r.msg.Scope, Profile: i, Time: r.msg.PublishedAt.UnixNano(), Fault: r.msg.Undecodable,
 		Position: binary.BigEndian.AppendUint64(nil, r.msg.ID),
 		Carry:    append([]byte("carry "), r.msg.Payload[:min(len(r.msg.Payload), 64)]...),
@@ -273,7 +273,7 @@ func (b *Broker) deliver(c *consumer, r *record) {
 		it.Attempt = r.deliveries
 	}
 	if c.wantsIdentity {
-		it.Identity = binary.BigEndian.AppendUint64(nil, cmp.Or(r.msg.Twin, r.msg.ID))
+		it.Identity = binary.BigEndian.AppendUint64(nil, cmp.Or(r.msg.DuplicateOf, r.msg.ID))
 	}
 	b.applyDuplicate(r)
 	c.caughtUp = false

@@ -25,7 +25,7 @@ func (b *Broker) Lose(queue string, n int) {
 
 // Duplicate makes each of a queue's next n deliveries arrive twice in a row, as if the
 // message had been published twice with the same identity.
-func (b *Broker) Double(queue string, n int) {
+func (b *Broker) Duplicate(queue string, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queue(queue).faults.duplicate += n
@@ -118,13 +118,13 @@ const duplicateIDBase = 1 << 62
 
 func (b *Broker) applyDuplicate(r *record) {
 	q := r.queue
-	if q.faults.duplicate == 0 || r.msg.Twin != 0 {
+	if q.faults.duplicate == 0 || r.msg.DuplicateOf != 0 {
 		return
 	}
 	q.faults.duplicate--
 	b.duplicates++
 	dup := &record{msg: r.msg, queue: q, sortKey: r.sortKey, index: -1, owner: r.owner}
-	dup.msg.ID, dup.msg.Twin = duplicateIDBase+b.duplicates, r.msg.ID
+	dup.msg.ID, dup.msg.DuplicateOf = duplicateIDBase+b.duplicates, r.msg.ID
 	q.add(dup)
 	q.totals.Duplicates++
 	q.pushReady(dup)

@@ -11,19 +11,19 @@ import (
 // Message is a message stored in the broker. To publish one, a test sets Payload and
 // optionally Headers, Scope, Profile and Undecodable.
 type Message struct {
-	ID      uint64 // increases across all queues; also the delivery identity
-	Queue   string
-	Headers core.Headers
-	Payload []byte
-	Scope   string // partition; defaults to the partition-key header
-	Profile uint32 // index of the subscription profile to deliver it under
-	As      string // overrides the queue name in deliveries
+	ID        uint64 // increases across all queues; also the delivery identity
+	Queue     string
+	Headers   core.Headers
+	Payload   []byte
+	Scope     string // partition; defaults to the partition-key header
+	Profile   uint32 // index of the subscription profile to deliver it under
+	DeliverAs string // overrides the queue name in deliveries
 	// Undecodable makes the transport report the message as unreadable.
 	Undecodable *core.Fault
 
 	// Publisher is the endpoint that published the message, or "" for the test. The
 	// fields below come from that publish.
-	By           string
+	Publisher    string
 	Purpose      uint8 // pluginapi.Purpose
 	Carry        []byte
 	DedupID      string
@@ -33,7 +33,7 @@ type Message struct {
 
 	// DuplicateOf is the ID of the original if [Broker.Duplicate] created this message,
 	// and 0 otherwise.
-	Twin uint64
+	DuplicateOf uint64
 }
 
 // Text returns a message with this payload.
@@ -68,10 +68,10 @@ func (s State) String() string {
 // Settlement is a message with its current state.
 type Settlement struct {
 	Message
-	State      State
-	Deliveries uint32 // including redeliveries
-	Astray     bool   // outstanding, but Broker.Lose dropped the delivery
-	Forgotten  bool   // outstanding, but no verdict will arrive
-	Waits      bool   // queued, but not yet due
-	Reason     string // why it was rejected or lost
+	State         State
+	Deliveries    uint32 // including redeliveries
+	LostInTransit bool   // outstanding, but Broker.Lose dropped the delivery
+	Released      bool   // outstanding, but no verdict will arrive
+	Delayed       bool   // queued, but not yet due
+	Reason        string // why it was rejected or lost
 }

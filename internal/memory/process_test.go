@@ -43,11 +43,11 @@ func (l *lines) String() string {
 }
 
 // start runs the plugin as a process.
-func start(ctx context.Context, t *testing.T, b *memtest.Bench, log *lines) (*process.Process, error) {
+func start(ctx context.Context, t *testing.T, b *memtest.Fixture, log *lines) (*process.Process, error) {
 	t.Helper()
 	p, err := process.Start(ctx, 1, process.Options{
 		Name: "memory", Path: b.Path, Env: []string{memory.EnvAddress}, Endpoint: "mem",
-		Logger: slog.New(slog.NewTextHandler(log, nil)), StartLimit: waittest.Timeout,
+		Logger: slog.New(slog.NewTextHandler(log, nil)), StartTimeout: waittest.Timeout,
 	})
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 		q := b.queue(it.Name)
 		receipt := wire.Item{ID: it.ID, Kind: wire.StatusConfirmed}
 		m := Message{
-			Headers: it.Headers, Payload: it.Payload, By: p.endpoint, Purpose: it.Kind, Carry: it.Carry,
+			Headers: it.Headers, Payload: it.Payload, Publisher: p.endpoint, Purpose: it.Kind, Carry: it.Carry,
 			DedupID: it.Text, DeliverAfter: it.Dur, Options: it.Options, Profile: it.Profile,
 		}
 		injected := q.faults.takePublishFault(m)

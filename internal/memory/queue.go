@@ -41,7 +41,7 @@ type queue struct {
 	name           string
 	records        []*record
 	ready          readyHeap
-	totals         Account
+	totals         Totals
 	dedup          map[string]bool
 	seen           map[string]int // counts by payload and retry count header, to detect duplicates
 	paused         bool

@@ -42,7 +42,7 @@ func (b *Broker) handleRequest(p *peer, f *wire.Frame) {
 	}
 	it := &f.Items[0]
 	m := Message{
-		Queue: it.Name, Headers: it.Headers, Payload: it.Payload, By: p.endpoint, Purpose: it.Kind, Options: it.Options,
+		Queue: it.Name, Headers: it.Headers, Payload: it.Payload, Publisher: p.endpoint, Purpose: it.Kind, Options: it.Options,
 	}
 	deliverReply := true
 	if q := b.queues[it.Name]; q != nil {

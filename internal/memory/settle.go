@@ -82,7 +82,7 @@ func (b *Broker) apply(c *consumer, r *record, kind core.VerdictKind, it *wire.I
 		case core.RejectDeadLetters:
 			b.finish(r, DeadLettered, it.Text)
 			m := r.msg
-			m.By = "broker"
+			m.Publisher = "broker"
 			b.accept(b.queue(r.msg.Queue+DeadSuffix), m)
 		default:
 			return wire.StatusUnsupported

@@ -74,10 +74,10 @@ func (b *Broker) wasSubscribed(queue string) bool {
 }
 
 // LimitReached reports whether Limit or LimitRedeliveries has stopped the broker.
-func (v View) Flooded() bool { return v.b.limitReached }
+func (v View) LimitReached() bool { return v.b.limitReached }
 
 // LoopingMessage returns the message that exceeded LimitRedeliveries, if any.
-func (v View) Round() (m Message, ok bool) {
+func (v View) LoopingMessage() (m Message, ok bool) {
 	if v.b.looping == nil {
 		return m, false
 	}
@@ -113,7 +113,7 @@ func (b *Broker) CatchUpAll() {
 // wait until a queue has no undelivered or unsettled messages. The receipt of a message
 // that is delivered immediately waits until the host has that delivery. The transports
 // must use transport.ReportHandoffs.
-func (b *Broker) Patient() { b.syncWithHost = true }
+func (b *Broker) SyncWithHost() { b.syncWithHost = true }
 
 func (b *Broker) recordVerdict(r *record, kind core.VerdictKind, it *wire.Item, status SettleStatus) {
 	if !b.keepVerdicts || kind == core.VerdictExtend {

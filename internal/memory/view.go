@@ -10,7 +10,7 @@ import (
 )
 
 // Totals counts the messages of one or more queues by state.
-type Account struct {
+type Totals struct {
 	Published int // accepted, from tests and from plugins
 	Queued, Outstanding, Acked, Rejected,
 	DeadLettered, Sent, Lost int
@@ -19,10 +19,10 @@ type Account struct {
 }
 
 // Settled returns the number of acked, rejected and dead-lettered messages.
-func (a Account) Settled() int { return a.Acked + a.Rejected + a.DeadLettered }
+func (a Totals) Settled() int { return a.Acked + a.Rejected + a.DeadLettered }
 
 // Check returns an error if the counts by state do not add up to Published.
-func (a Account) Check() error {
+func (a Totals) Check() error {
 	if sum := a.Queued + a.Outstanding + a.Settled() + a.Sent + a.Lost; sum != a.Published {
 		return fmt.Errorf("memory broker totals do not match: %d published, %d accounted for: %v", a.Published, sum, a)
 	}
@@ -30,7 +30,7 @@ func (a Account) Check() error {
 }
 
 // String lists the nonzero counts.
-func (a Account) String() string {
+func (a Totals) String() string {
 	var b strings.Builder
 	for _, n := range []struct {
 		name string
@@ -52,11 +52,11 @@ func (a Account) String() string {
 type View struct{ b *Broker }
 
 // Totals sums the counts of the named queues, or of all queues if none is named.
-func (v View) Account(queues ...string) Account {
+func (v View) Totals(queues ...string) Totals {
 	if len(queues) == 0 {
 		queues = v.b.queueNames
 	}
-	var a Account
+	var a Totals
 	for _, name := range queues {
 		if q := v.b.queues[name]; q != nil {
 			a.add(q.totals)
@@ -65,7 +65,7 @@ func (v View) Account(queues ...string) Account {
 	return a
 }
 
-func (a *Account) add(o Account) {
+func (a *Totals) add(o Totals) {
 	for s := Queued; s <= Lost; s++ {
 		*a.counter(s) += *o.counter(s)
 	}
@@ -74,7 +74,7 @@ func (a *Account) add(o Account) {
 	a.Duplicates += o.Duplicates
 }
 
-func (a *Account) counter(s State) *int {
+func (a *Totals) counter(s State) *int {
 	return [...]*int{&a.Queued, &a.Outstanding, &a.Acked, &a.Rejected, &a.DeadLettered, &a.Sent, &a.Lost}[s]
 }
 
@@ -116,7 +116,7 @@ func (v View) All(queue string) []Settlement {
 	for _, r := range v.b.records(queue) {
 		ss = append(ss, Settlement{
 			Message: r.msg, State: r.state, Deliveries: r.deliveries, Reason: r.reason,
-			Astray: r.lostInTransit, Forgotten: r.released, Waits: r.delay != nil,
+			LostInTransit: r.lostInTransit, Released: r.released, Delayed: r.delay != nil,
 		})
 	}
 	return ss
@@ -155,8 +155,8 @@ func withView[T any](b *Broker, f func(v View) T) T {
 }
 
 // Totals returns [View.Totals].
-func (b *Broker) Account(queues ...string) Account {
-	return withView(b, func(v View) Account { return v.Account(queues...) })
+func (b *Broker) Totals(queues ...string) Totals {
+	return withView(b, func(v View) Totals { return v.Totals(queues...) })
 }
 
 // Published returns [View.Published].
@@ -196,7 +196,7 @@ func (b *Broker) Wait(ctx context.Context, what string, done func(v View) bool) 
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w; %v", what, context.Cause(ctx), b.Account())
+			return fmt.Errorf("wait for %s: %w; %v", what, context.Cause(ctx), b.Totals())
 		}
 	}
 }
@@ -211,14 +211,14 @@ func (b *Broker) WaitPublished(ctx context.Context, queue string, n int) error {
 // WaitSettled waits until n messages of a queue have been settled.
 func (b *Broker) WaitSettled(ctx context.Context, queue string, n int) error {
 	return b.Wait(ctx, fmt.Sprintf("%d settled in %s", n, queue), func(v View) bool {
-		return v.Account(queue).Settled() >= n
+		return v.Totals(queue).Settled() >= n
 	})
 }
 
 // WaitDelivered waits until a queue has had n deliveries, including redeliveries.
 func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 	return b.Wait(ctx, fmt.Sprintf("%d deliveries of %s", n, queue), func(v View) bool {
-		return v.Account(queue).Deliveries >= n
+		return v.Totals(queue).Deliveries >= n
 	})
 }
 

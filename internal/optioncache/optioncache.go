@@ -15,13 +15,13 @@ const (
 
 // Cache is a set of valid JSON-encoded options. The zero value is an empty cache. It is
 // safe for concurrent use.
-type Texts struct {
+type Cache struct {
 	mu    sync.RWMutex
 	valid map[string]struct{}
 }
 
 // Has reports whether options are known to be valid.
-func (c *Texts) Has(options []byte) bool {
+func (c *Cache) Has(options []byte) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	_, ok := c.valid[string(options)]
@@ -30,7 +30,7 @@ func (c *Texts) Has(options []byte) bool {
 
 // Add records options as valid, unless they exceed maxSize bytes. A full cache is
 // emptied first.
-func (c *Texts) Add(options []byte) {
+func (c *Cache) Add(options []byte) {
 	if len(options) > maxSize {
 		return
 	}

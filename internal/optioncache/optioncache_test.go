@@ -8,7 +8,7 @@ import (
 )
 
 func TestTexts(t *testing.T) {
-	var texts Texts
+	var texts Cache
 	if texts.Has(nil) {
 		t.Error("the zero value has a text")
 	}

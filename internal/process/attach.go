@@ -63,7 +63,7 @@ func attach(ctx context.Context, generation uint64, address string, o Options) (
 	if err != nil {
 		return nil, o.startError("", StageConnect, &startProblem{reason: errorText(err), err: err})
 	}
-	startCtx, cancel := context.WithTimeoutCause(ctx, o.StartLimit, errStartTimeout)
+	startCtx, cancel := context.WithTimeoutCause(ctx, o.StartTimeout, errStartTimeout)
 	defer cancel()
 	l := link.NewClient(conn)
 	description, err := l.Describe(startCtx, &transportpb.DescribeRequest{Host: o.Host})

@@ -127,5 +127,5 @@ func (f *fakeGeneration) End(context.Context) error {
 }
 
 func (f *fakeGeneration) Heartbeats() (every time.Duration, missed int, level string) {
-	return f.policy.Heartbeat, f.policy.Missed, "debug"
+	return f.policy.Heartbeat, f.policy.MaxMissed, "debug"
 }

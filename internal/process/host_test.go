@@ -64,7 +64,7 @@ func hostMain() int {
 	defer cancel()
 	o := Options{
 		Name: "test", Path: pluginPath(), Env: control.Env(), Endpoint: "in",
-		StartLimit: c.Start, EndLimit: c.End,
+		StartTimeout: c.Start, EndTimeout: c.End,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	if c.Stdio {
@@ -339,7 +339,7 @@ func (h *hostProc) exitsCleanly() {
 }
 
 // waitAtStep waits for a plugin at a step.
-func (h *hostProc) waitAtStep() *control.Visit {
+func (h *hostProc) waitAtStep() *control.Breakpoint {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()

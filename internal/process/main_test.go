@@ -60,7 +60,7 @@ func testMain(m *testing.M) int {
 // tests have it.
 func buildPlugin(dir string) error {
 	if !raceEnabled {
-		return programtest.Folder(dir, testPlugin)
+		return programtest.BuildInto(dir, testPlugin)
 	}
 	if out, err := exec.Command("go", "build", "-race", "-ldflags=-s -w", "-o", dir, testPlugin).CombinedOutput(); err != nil {
 		return fmt.Errorf("build the plugin under test: %w\n%s", err, out)
@@ -87,7 +87,7 @@ func noRacePluginPath(t *testing.T) string {
 func optionsForMode(t *testing.T, name string) Options {
 	t.Helper()
 	t.Setenv(control.EnvMode, name)
-	return Options{Name: "test", Path: pluginPath(), Env: control.Env(), Logger: testLogger(t), StartLimit: waittest.Timeout}
+	return Options{Name: "test", Path: pluginPath(), Env: control.Env(), Logger: testLogger(t), StartTimeout: waittest.Timeout}
 }
 
 func testLogger(t *testing.T) *slog.Logger {

@@ -49,12 +49,12 @@ type Options struct {
 	// OnStdout, if set, is called from one goroutine with each line that the plugin
 	// writes to stdout after its handshake. The line is valid only during the call.
 	// Such lines are also logged, with a rate limit.
-	Stray func(line []byte)
+	OnStdout func(line []byte)
 
-	StartLimit time.Duration // covers the handshake, connecting and Describe; default 10 s
-	EndLimit   time.Duration // from closing stdin to the kill; default 1.5 s
-	Heartbeat  time.Duration // interval; default 1 s; negative disables heartbeats
-	Missed     int           // missed heartbeats after which the plugin is killed; default 5
+	StartTimeout time.Duration // covers the handshake, connecting and Describe; default 10 s
+	EndTimeout   time.Duration // from closing stdin to the kill; default 1.5 s
+	Heartbeat    time.Duration // interval; default 1 s; negative disables heartbeats
+	MaxMissed    int           // missed heartbeats after which the plugin is killed; default 5
 }
 
 // The defaults of Options.
@@ -69,17 +69,17 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.StartLimit <= 0 {
-		o.StartLimit = defaultStartTimeout
+	if o.StartTimeout <= 0 {
+		o.StartTimeout = defaultStartTimeout
 	}
-	if o.EndLimit <= 0 {
-		o.EndLimit = defaultEndTimeout
+	if o.EndTimeout <= 0 {
+		o.EndTimeout = defaultEndTimeout
 	}
 	if o.Heartbeat == 0 {
 		o.Heartbeat = defaultHeartbeat
 	}
-	if o.Missed <= 0 {
-		o.Missed = defaultMaxMissed
+	if o.MaxMissed <= 0 {
+		o.MaxMissed = defaultMaxMissed
 	}
 	return o
 }
@@ -145,7 +145,7 @@ func (p *Process) Stderr() []string { return p.backend.stderr() }
 // Heartbeats returns the heartbeat interval (0 if disabled), the number of missed
 // heartbeats that means a hang, and the log level to set in the plugin.
 func (p *Process) Heartbeats() (every time.Duration, missed int, level string) {
-	return max(p.options.Heartbeat, 0), p.options.Missed, logLevel(p.options.Logger)
+	return max(p.options.Heartbeat, 0), p.options.MaxMissed, logLevel(p.options.Logger)
 }
 
 // KillHung kills an unresponsive plugin and marks its Exit as hung.
@@ -165,7 +165,7 @@ func (p *Process) Kill() { p.backend.kill() }
 // finish.
 func (p *Process) End(ctx context.Context) error {
 	p.endOnce.Do(func() {
-		p.endErr = p.backend.shutdown(ctx, p.options.EndLimit)
+		p.endErr = p.backend.shutdown(ctx, p.options.EndTimeout)
 		exit := p.Exit()
 		level := slog.LevelInfo
 		if exit.Signal != nil || exit.Code > 0 {

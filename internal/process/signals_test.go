@@ -91,7 +91,7 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 		h.signal(syscall.SIGTERM)
 	}
 	v := h.waitAtStep()
-	return h, v.Go, v.PID
+	return h, v.Resume, v.PID
 }
 
 func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {

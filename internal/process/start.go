@@ -42,7 +42,7 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	}
 	r := &procRunner{program: program, dir: dir, options: o, handshake: newHandshakePipe(), stage: StageExec}
 	r.newLogs = func(pid int) *logBridge { return newLogBridge(o.logger(generation, pid)) }
-	s := &spawned{runner: r, client: newClient(r, o.StartLimit)}
+	s := &spawned{runner: r, client: newClient(r, o.StartTimeout)}
 	l, description, err := s.start(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ var errStartTimeout = errors.New("startup timed out")
 // timeout.
 func (s *spawned) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
 	r := s.runner
-	startCtx, cancel := withActiveTimeout(ctx, r.options.StartLimit, errStartTimeout)
+	startCtx, cancel := withActiveTimeout(ctx, r.options.StartTimeout, errStartTimeout)
 	defer cancel()
 
 	// go-plugin blocks until the handshake arrives, and holds a lock that its own Kill
@@ -166,7 +166,7 @@ func (s *spawned) diagnose(startCtx context.Context, err error) *startProblem {
 		}
 	case errors.Is(context.Cause(startCtx), errStartTimeout):
 		return &startProblem{
-			reason: fmt.Sprintf("timed out after %v%s", r.options.StartLimit, stageSuffix(r.currentStage())), err: os.ErrDeadlineExceeded,
+			reason: fmt.Sprintf("timed out after %v%s", r.options.StartTimeout, stageSuffix(r.currentStage())), err: os.ErrDeadlineExceeded,
 			fix: "check the plugin's output, or raise the startup timeout",
 		}
 	case startCtx.Err() != nil:

@@ -32,7 +32,7 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 			MagicCookieKey:   handshake.CookieKey,
 			MagicCookieValue: handshake.CookieValue,
 		},
-		Plugins:          plugin.PluginSet{handshake.Set: connPlugin{}},
+		Plugins:          plugin.PluginSet{handshake.PluginKey: connPlugin{}},
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
 		RunnerFunc:       r.runnerFunc,
 		SkipHostEnv:      true,
@@ -95,7 +95,7 @@ func dispense(client *plugin.Client) (link.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := protocol.Dispense(handshake.Set)
+	raw, err := protocol.Dispense(handshake.PluginKey)
 	if err != nil {
 		return nil, err
 	}

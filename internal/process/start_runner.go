@@ -118,8 +118,8 @@ func (r *procRunner) handleStdout(line []byte) {
 		}
 		r.mu.Unlock()
 		r.logs.stdout(line)
-		if !waiting && r.options.Stray != nil {
-			r.options.Stray(line)
+		if !waiting && r.options.OnStdout != nil {
+			r.options.OnStdout(line)
 		}
 		return
 	}

@@ -34,7 +34,7 @@ func privateRoot(t *testing.T) string {
 func TestStartServesAndEnds(t *testing.T) {
 	root := privateRoot(t)
 	o := optionsForMode(t, "")
-	o.EndLimit = time.Hour
+	o.EndTimeout = time.Hour
 	p := start(t, o)
 	if left := runDirsIn(t, root); len(left) > 0 {
 		t.Errorf("on disk while it runs: %v", left)
@@ -145,7 +145,7 @@ func watchPlugins(t *testing.T, onHang func()) (exited func()) {
 
 func TestStartTimesOut(t *testing.T) {
 	o := optionsForMode(t, "silent")
-	o.StartLimit = 50 * time.Millisecond
+	o.StartTimeout = 50 * time.Millisecond
 	if _, err := Start(t.Context(), 1, o); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want a timeout", err)
 	}
@@ -262,7 +262,7 @@ func TestCancelEndsStartup(t *testing.T) {
 			defer cancel()
 			exited := watchPlugins(t, cancel)
 			o := optionsForMode(t, name)
-			o.StartLimit = time.Hour
+			o.StartTimeout = time.Hour
 			_, err := Start(ctx, 1, o)
 			var start *StartError
 			if !errors.As(err, &start) || !strings.Contains(start.Reason, "startup was canceled") {
@@ -300,7 +300,7 @@ func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 func TestEndByForce(t *testing.T) {
 	t.Run("stopped", func(t *testing.T) {
 		o := optionsForMode(t, "")
-		o.EndLimit = 200 * time.Millisecond
+		o.EndTimeout = 200 * time.Millisecond
 		p := start(t, o)
 		suspend(t, p.PID())
 		end(t.Context(), t, p)
@@ -310,7 +310,7 @@ func TestEndByForce(t *testing.T) {
 	})
 	t.Run("impatient", func(t *testing.T) {
 		o := optionsForMode(t, "")
-		o.EndLimit = time.Hour
+		o.EndTimeout = time.Hour
 		p := start(t, o)
 		suspend(t, p.PID())
 		ctx, cancel := context.WithCancel(t.Context())
@@ -319,7 +319,7 @@ func TestEndByForce(t *testing.T) {
 	})
 	t.Run("deaf", func(t *testing.T) {
 		o := optionsForMode(t, "deaf")
-		o.EndLimit = time.Hour
+		o.EndTimeout = time.Hour
 		p := start(t, o)
 		configure(t, p)
 		if _, err := p.Link().Connect(t.Context(), &transportpb.ConnectRequest{}); err != nil {

@@ -56,7 +56,7 @@ type Hooks struct {
 type Supervisor struct {
 	// EndContext bounds the wait for a generation to end. Once it is done, a process is
 	// killed and an in-process transport is abandoned. Set it before calling Run.
-	Ending context.Context
+	EndContext context.Context
 
 	start   func(ctx context.Context, generation uint64) (Generation, error)
 	hooks   Hooks
@@ -66,7 +66,7 @@ type Supervisor struct {
 
 // NewSupervisor returns a supervisor that creates generations by calling start.
 func NewSupervisor(start func(ctx context.Context, generation uint64) (Generation, error), p RestartPolicy, h Hooks) *Supervisor {
-	return &Supervisor{Ending: context.Background(), start: start, hooks: h, firstUp: make(chan struct{}), breaker: newBreaker(p)}
+	return &Supervisor{EndContext: context.Background(), start: start, hooks: h, firstUp: make(chan struct{}), breaker: newBreaker(p)}
 }
 
 // First is closed when the first generation is up.
@@ -146,7 +146,7 @@ func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 	for {
 		select {
 		case <-ctx.Done():
-			_ = g.End(s.Ending) // logged by the generation
+			_ = g.End(s.EndContext) // logged by the generation
 			return nil
 		case <-m.updated:
 			s.forwardReports(g, m)
@@ -192,7 +192,7 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor
 		m.waitForExit(g) // the connection may break just before the process exits
 	}
 	died := isClosed(g.Done())
-	_ = g.End(s.Ending)
+	_ = g.End(s.EndContext)
 	switch {
 	case isFault && !died && isClosed(s.firstUp) && isOutage(fault):
 		return &failure{cause: err, outage: true}
@@ -227,14 +227,14 @@ func (s *Supervisor) handleCrash(g Generation, m *monitor) *failure {
 	if !isClosed(g.Done()) {
 		killReason = m.err
 		g.Kill() // still running, but unreachable
-		waitClosed(s.Ending, g.Done(), reapTimeout)
+		waitClosed(s.EndContext, g.Done(), reapTimeout)
 	}
 	s.forwardReports(g, m)
 	cause := &link.LostError{Cause: exitError(g, killReason)}
 	if s.hooks.Down != nil {
 		s.hooks.Down(g, cause)
 	}
-	_ = g.End(s.Ending)
+	_ = g.End(s.EndContext)
 	return &failure{cause: cause, stderr: g.Stderr(), wasUp: true}
 }
 

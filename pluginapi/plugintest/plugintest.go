@@ -34,9 +34,9 @@ import (
 // options.
 const (
 	// CaseWord expands to a word that is unique to the case and the run.
-	CaseWord = conform.CaseWord
+	CaseWord = conform.CasePlaceholder
 	// DirWord expands to a temporary directory that is removed after the case.
-	DirWord = conform.DirWord
+	DirWord = conform.DirPlaceholder
 )
 
 // Place identifies where one case reads or writes messages.

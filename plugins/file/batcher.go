@@ -42,7 +42,7 @@ var batchMemoryPool = sync.Pool{New: func() any { return new(batchMemory) }}
 // Release recycles the buffers once the deliveries are no longer in use.
 func (m *batchMemory) Release() {
 	m.loan.Release()
-	m.decoded.Spent()
+	m.decoded.Invalidate()
 	poison.Bytes(m.positions)
 	batchMemoryPool.Put(m)
 }
@@ -113,7 +113,7 @@ func sameMemory(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && &a[0] == 
 func (b *batcher) decode(r *reader.Record, m *core.Message) *core.Fault {
 	m.Name = r.Key
 	var err error
-	m.Headers, m.Payload, err = b.decoder.Numbered(r.Payload, r.Sequence)
+	m.Headers, m.Payload, err = b.decoder.DecodeWithSequence(r.Payload, r.Sequence)
 	switch {
 	case err != nil:
 		b.stripPayload(r, m)
@@ -130,7 +130,7 @@ func (b *batcher) decode(r *reader.Record, m *core.Message) *core.Fault {
 
 // stripPayload leaves m with only the sequence header of an oversized record.
 func (b *batcher) stripPayload(r *reader.Record, m *core.Message) {
-	m.Headers, _, _ = b.decoder.Numbered(nil, r.Sequence) // an empty payload cannot exceed a limit
+	m.Headers, _, _ = b.decoder.DecodeWithSequence(nil, r.Sequence) // an empty payload cannot exceed a limit
 	m.Payload = nil
 }
 

@@ -57,14 +57,14 @@ func TestCrashOfThePlugin(t *testing.T) {
 				}
 			}
 			put(100)
-			s.Ran(100)
+			s.AwaitRuns(100)
 			for range 3 {
 				s.kill()
 				put(10)
 				// What was on its way in the last moment may come again.
-				got := s.Ran(10)
+				got := s.AwaitRuns(10)
 				for got[len(got)-1] != all[len(all)-1] {
-					got = append(got, s.Ran(1)...)
+					got = append(got, s.AwaitRuns(1)...)
 				}
 				if !slices.Equal(got, all[len(all)-len(got):]) {
 					t.Errorf("got %s", strings.Join(got, ", "))

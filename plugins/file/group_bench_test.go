@@ -60,7 +60,7 @@ func benchmarkReplay(b *testing.B, o settings.Subscription) {
 			b.Fatal(err)
 		}
 		for n := 0; n < records; {
-			got, err := sub.Receive(b.Context(), servicetest.Plenty)
+			got, err := sub.Receive(b.Context(), servicetest.AmpleRoom)
 			if err != nil {
 				b.Fatal(err)
 			}

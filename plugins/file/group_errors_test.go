@@ -137,7 +137,7 @@ func TestGroupTellsOfWhatIsGone(t *testing.T) {
 		t.Errorf("received %s, reports %+v", got, rs)
 	}
 	b.settle(s, core.VerdictAck, ds...)
-	if got, err := s.Receive(b.ctx, servicetest.Plenty); err != nil || !got.CaughtUp {
+	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil || !got.CaughtUp {
 		t.Errorf("received %+v, %v", got, err)
 	}
 }
@@ -168,7 +168,7 @@ func TestGroupMovesOn(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if got, err := s.Receive(ctx, servicetest.Plenty); !errors.Is(err, context.Canceled) || len(got.Deliveries)+len(got.Reports) > 0 {
+		if got, err := s.Receive(ctx, servicetest.AmpleRoom); !errors.Is(err, context.Canceled) || len(got.Deliveries)+len(got.Reports) > 0 {
 			t.Errorf("received %+v, %v", got, err)
 		}
 	}()

@@ -41,9 +41,9 @@ func TestGroupOfAService(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(5))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Ran(7)), "orders 1 1", "orders 1 2", "orders 1 3", "orders 1 4", "orders 2 2", "orders 2 3", "orders 3 3")
+	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(7)), "orders 1 1", "orders 1 2", "orders 1 3", "orders 1 4", "orders 2 2", "orders 2 3", "orders 3 3")
 	servicetest.Expect(t, "file", s.ended(), before...)
-	s.Log.Silent(t)
+	s.Log.ExpectNoWarnings(t)
 
 	s = newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", o), servicetest.Always(nil))
@@ -61,7 +61,7 @@ func TestGroupBesideAWriter(t *testing.T) {
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", settings.Subscription{Group: "billing", Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Ran(4)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2")
+	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(4)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2")
 	s.ended()
 }
 
@@ -174,9 +174,9 @@ func TestGroupOfCountedRecords(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(3), host.Backoff(host.Constant(time.Millisecond)))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Ran(3)), "orders 1 1", "orders 2 1", "orders 3 2")
+	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(3)), "orders 1 1", "orders 2 1", "orders 3 2")
 	s.ended()
-	s.Log.Silent(t)
+	s.Log.ExpectNoWarnings(t)
 	w.put("orders", "3")
 }
 
@@ -186,12 +186,12 @@ func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 		s := newService(t, set)
 		s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 		s.Launch()
-		s.Ended()
+		s.ExpectCleanExit()
 
 		s = newService(t, set)
 		s.Handle(s.read("dead", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(limit))
 		s.Launch()
-		s.Ended()
+		s.ExpectCleanExit()
 		servicetest.Expect(t, "runs", s.Runs(), want...)
 	}
 }

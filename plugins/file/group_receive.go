@@ -116,7 +116,7 @@ func lostRecordReport(at position.Place, r *reader.Record, err error) (pluginapi
 		return pluginapi.Report{Fault: faultOf("redeliver", err), Position: at.String()}, true
 	case err == nil:
 		return pluginapi.Report{
-			Fault:    fault.Refusal(core.FaultNotFound, "cannot redeliver a record: it was replaced by one with key %s", r.Key),
+			Fault:    fault.Permanent(core.FaultNotFound, "cannot redeliver a record: it was replaced by one with key %s", r.Key),
 			Position: at.String(),
 		}, true
 	}
@@ -196,7 +196,7 @@ func (g *group) trackDeliveries(records []reader.Record) {
 		g.fullReported = true
 		g.mu.Lock()
 		g.reports = append(g.reports, pluginapi.Report{
-			Fault: fault.Refusal(core.FaultExhausted, "group %s has %d unacked records, more than its position file can track; later records are redelivered after a restart even if acked",
+			Fault: fault.Permanent(core.FaultExhausted, "group %s has %d unacked records, more than its position file can track; later records are redelivered after a restart even if acked",
 				g.settings.Group, position.MaxUnsettled),
 			Position: g.tracker.Path(),
 		})

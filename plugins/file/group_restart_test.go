@@ -61,16 +61,16 @@ func TestGroupOverRestarts(t *testing.T) {
 		}, host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 		s.Start()
 		s.received(window)
-		acked[s.Started(1)[0]] = true
+		acked[s.AwaitStarted(1)[0]] = true
 		s.beginShutdown()
 		close(release)
-		s.Ended()
+		s.ExpectCleanExit()
 		servicetest.Expect(t, "file", contents(t, path), before...)
-		s.Log.Silent(t)
+		s.Log.ExpectNoWarnings(t)
 		if n := s.counters(); n.Released < window-2 {
 			t.Errorf("counters %+v", n)
 		}
-		for _, r := range s.Rest() { // begun before its stop
+		for _, r := range s.RemainingRuns() { // begun before its stop
 			acked[r] = true
 		}
 	}
@@ -78,13 +78,13 @@ func TestGroupOverRestarts(t *testing.T) {
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", o), servicetest.Always(nil), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 	s.Launch()
-	for _, r := range s.Ran(records - len(acked)) {
+	for _, r := range s.AwaitRuns(records - len(acked)) {
 		if acked[r] || !strings.HasPrefix(r, "orders 1 ") {
 			t.Errorf("ran %s", r)
 		}
 	}
 	servicetest.Expect(t, "file", s.ended(), before...)
-	s.Log.Silent(t)
+	s.Log.ExpectNoWarnings(t)
 }
 
 // What a handler was given counts, however a stop ends it, unless the handler

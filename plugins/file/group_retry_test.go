@@ -73,7 +73,7 @@ func TestAReplayingGroupFinishesTheRetriesOfAnotherSubscription(t *testing.T) {
 		host.MaxAttempts(3), host.Backoff(host.Constant(100*time.Millisecond)), host.RetryTo(s.in.To("again")))
 	s.Handle(s.read("again", settings.Subscription{Group: "g", Replay: true}), servicetest.Always(nil))
 	s.Launch()
-	s.Ended()
+	s.ExpectCleanExit()
 	servicetest.Expect(t, "runs", sorted(s.Runs()), "again 2 1", "again 2 2", "k 1 1", "k 1 2")
 }
 
@@ -91,7 +91,7 @@ func TestKillingTheOutputPluginCostsNoAttempt(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(1), host.Forward(out.To("copies")))
 	s.Launch()
-	s.Ended()
+	s.ExpectCleanExit()
 	seen := map[string]bool{}
 	for _, r := range contents(t, output) {
 		seen[r] = true

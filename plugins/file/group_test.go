@@ -176,13 +176,13 @@ func TestGroupCatchesUp(t *testing.T) {
 	if r := s.Settle(b.ctx, []pluginapi.Verdict{delayed}); r[0].Status != pluginapi.ResultDone {
 		t.Fatalf("delayed requeue: %v", r)
 	}
-	last, err := s.Receive(b.ctx, servicetest.Plenty)
+	last, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 	if took := time.Since(began); err != nil || last.CaughtUp || took < delayed.Delay || strings.Join(payloadsAndAttempts(last.Deliveries), " ") != "3 2" {
 		t.Fatalf("received %+v, %v, after %v", last, err, took)
 	}
 	handle := last.Deliveries[0].Handle
 	go func() { s.Settle(b.ctx, []pluginapi.Verdict{{Handle: handle, Kind: core.VerdictAck}}) }()
-	if got, err := s.Receive(b.ctx, servicetest.Plenty); err != nil || !got.CaughtUp || len(got.Deliveries) > 0 {
+	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil || !got.CaughtUp || len(got.Deliveries) > 0 {
 		t.Errorf("received %+v, %v", got, err)
 	}
 	b.put("orders", "4")
@@ -191,7 +191,7 @@ func TestGroupCatchesUp(t *testing.T) {
 	s = b.subscribe("orders", o)
 	ds = b.wants(s, "4 1")
 	s.(pluginapi.Releaser).Release([]any{ds[0].Handle})
-	if got, err := s.Receive(b.ctx, servicetest.Plenty); err != nil || !got.CaughtUp {
+	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil || !got.CaughtUp {
 		t.Errorf("received %+v, %v", got, err)
 	}
 }
@@ -220,7 +220,7 @@ func TestGroupEnds(t *testing.T) {
 	ds = append(ds, b.wants(s, "3 1")...)
 	other.end()
 	b.settle(s, core.VerdictAck, ds...)
-	if got, err := s.Receive(b.ctx, servicetest.Plenty); !errors.Is(err, io.EOF) || len(got.Deliveries) > 0 {
+	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); !errors.Is(err, io.EOF) || len(got.Deliveries) > 0 {
 		t.Errorf("received %+v, %v", got, err)
 	}
 }
@@ -246,7 +246,7 @@ func TestGroupSeeks(t *testing.T) {
 	if err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 99")}); err == nil {
 		t.Error("a seek beyond the end works")
 	}
-	if _, err := s.Receive(b.ctx, servicetest.Plenty); !isFault(err, core.FaultInvalid, "beyond the end") {
+	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); !isFault(err, core.FaultInvalid, "beyond the end") {
 		t.Errorf("received behind a bad seek: %v", err)
 	}
 }

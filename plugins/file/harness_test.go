@@ -76,7 +76,7 @@ func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte
 	b := &harness{t: t, log: &servicetest.Log{}}
 	e := configure(t, set, b.log, opts...)
 	e.Inspect(u)
-	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	t.Cleanup(cancel)
 	b.ctx = ctx
 	var err error
@@ -84,7 +84,7 @@ func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte
 		return nil, err
 	}
 	b.end = sync.OnceValue(func() []byte {
-		closing, stop := context.WithTimeout(context.Background(), servicetest.Limit)
+		closing, stop := context.WithTimeout(context.Background(), servicetest.Timeout)
 		defer stop()
 		state, err := b.conn.Close(closing)
 		if err != nil {
@@ -120,7 +120,7 @@ func (b *harness) subscribe(name string, o settings.Subscription) pluginapi.Subs
 func (b *harness) take(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
 	b.t.Helper()
 	for len(ds) < n {
-		batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: n - len(ds), Bytes: servicetest.Plenty.Bytes})
+		batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: n - len(ds), Bytes: servicetest.AmpleRoom.Bytes})
 		ds, rs = append(ds, batch.Deliveries...), append(rs, batch.Reports...)
 		if err != nil {
 			b.t.Fatalf("received %d of %d: %v", len(ds), n, err)
@@ -133,7 +133,7 @@ func (b *harness) take(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery
 func (b *harness) receiveToEnd(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report) {
 	b.t.Helper()
 	for {
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
+		batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		ds, rs = append(ds, batch.Deliveries...), append(rs, batch.Reports...)
 		if batch.CaughtUp || errors.Is(err, io.EOF) {
 			return ds, rs
@@ -149,7 +149,7 @@ func (b *harness) expectNothing(s pluginapi.Subscription) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
-	batch, err := s.Receive(ctx, servicetest.Plenty)
+	batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 	if len(batch.Deliveries)+len(batch.Reports) > 0 || batch.CaughtUp || !errors.Is(err, context.DeadlineExceeded) {
 		b.t.Errorf("received %+v, %v", batch, err)
 	}

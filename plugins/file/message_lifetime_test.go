@@ -147,7 +147,7 @@ func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 			return nil
 		}, rules...)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	defer cancel()
 	if err := h.Run(ctx); err != nil {
 		t.Fatalf("the host ended with %v\n%.3000s", err, log)

@@ -69,11 +69,11 @@ func checkOutgoing(m *pluginapi.Outgoing) *core.Fault {
 	}
 	switch n := m.Message.Size(); {
 	case m.DeliverAfter > 0:
-		return fault.Refusal(core.FaultUnsupported, "publish to %s: a stream file cannot delay messages", name)
+		return fault.Permanent(core.FaultUnsupported, "publish to %s: a stream file cannot delay messages", name)
 	case len(m.Message.Headers) > MaxPublishHeaders:
-		return fault.Refusal(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", name, len(m.Message.Headers), MaxPublishHeaders)
+		return fault.Permanent(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", name, len(m.Message.Headers), MaxPublishHeaders)
 	case n > MaxPublish:
-		return fault.Refusal(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d", name, n, MaxPublish)
+		return fault.Permanent(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d", name, n, MaxPublish)
 	}
 	return nil
 }

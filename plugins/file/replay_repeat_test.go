@@ -122,7 +122,7 @@ func TestReplayReportsItsUnreadCopies(t *testing.T) {
 		s.Handle(s.prefetch("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.DeadLetterTo(s.in.To("dead")))
 		s.Handle(s.read("other", settings.Subscription{Replay: true}), servicetest.Always(nil))
 		s.Launch()
-		s.Ended()
+		s.ExpectCleanExit()
 		if len(s.Log.Lines("unread")) != 1 || len(s.Log.Lines("WARN", "retry copies unread", "subscription=k", "count=3")) != 1 {
 			t.Errorf("want one warning about 3 unread copies:\n%s", s.Log)
 		}

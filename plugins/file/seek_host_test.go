@@ -35,7 +35,7 @@ func TestServiceSeeks(t *testing.T) {
 			})
 			s.publishes("orders")
 			s.Launch()
-			s.Ran(5)
+			s.AwaitRuns(5)
 			for _, step := range []struct {
 				to   host.Position
 				want []string
@@ -48,7 +48,7 @@ func TestServiceSeeks(t *testing.T) {
 				if err := orders.Seek(t.Context(), step.to); err != nil {
 					t.Fatalf("%v\n%s", err, s.Log)
 				}
-				got := s.Ran(len(step.want))
+				got := s.AwaitRuns(len(step.want))
 				for i, run := range got {
 					if payloadOfRun(run) != step.want[i] {
 						t.Fatalf("behind %v: %v, want %v", step.to, got, step.want)
@@ -59,7 +59,7 @@ func TestServiceSeeks(t *testing.T) {
 				t.Fatalf("%v\n%s", err, s.Log)
 			}
 			s.put("orders", "new")
-			if got := s.Ran(1); payloadOfRun(got[0]) != "new" {
+			if got := s.AwaitRuns(1); payloadOfRun(got[0]) != "new" {
 				t.Errorf("behind the latest: %v", got)
 			}
 			s.Stop()
@@ -84,13 +84,13 @@ func TestServiceSeeksInVain(t *testing.T) {
 	s.publishes("orders")
 	s.Handle(orders, servicetest.Always(nil))
 	s.Launch()
-	s.Ran(2)
+	s.AwaitRuns(2)
 	var f *core.Fault
 	if err := orders.Seek(t.Context(), host.AtPosition([]byte("9:0:-1"))); !errors.As(err, &f) || f.Code != core.FaultInvalid {
 		t.Errorf("a position of another source: %v", err)
 	}
 	s.put("orders", "3")
-	if got := s.Ran(1); payloadOfRun(got[0]) != "3" {
+	if got := s.AwaitRuns(1); payloadOfRun(got[0]) != "3" {
 		t.Errorf("after a refusal: %v", got)
 	}
 	if err := orders.Seek(t.Context(), host.AtPosition([]byte("sequence 99"))); !errors.As(err, &f) {

@@ -79,7 +79,7 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 			for i := tt.first; i <= n+1; i++ {
 				want = append(want, fmt.Sprintf("k 1 %d", i))
 			}
-			servicetest.Expect(t, "runs", s.Ran(len(want)), want...)
+			servicetest.Expect(t, "runs", s.AwaitRuns(len(want)), want...)
 			for i := tt.first; i <= n+1; i++ {
 				if got := <-sequences; got != fmt.Sprint(i) {
 					t.Errorf("record %d has the header %s", i, got)
@@ -211,7 +211,7 @@ func TestSeekBeyondTheEnd(t *testing.T) {
 				servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k 1 stream-sequence=1", "k 2 stream-sequence=2")
 				return
 			}
-			_, err = s.Receive(b.ctx, servicetest.Plenty)
+			_, err = s.Receive(b.ctx, servicetest.AmpleRoom)
 			if again, ok := errors.AsType[*core.Fault](err); !ok || again.Message != f.Message {
 				t.Errorf("received with %v", err)
 			}

@@ -87,7 +87,7 @@ func (s *service) stop() []string {
 // ended waits for the host to finish without an error, and returns the file's contents.
 func (s *service) ended() []string {
 	s.t.Helper()
-	s.Ended()
+	s.ExpectCleanExit()
 	s.NoMoreRuns()
 	return contents(s.t, s.path)
 }

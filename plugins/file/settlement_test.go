@@ -58,9 +58,9 @@ func TestSettlementWithoutAGroup(t *testing.T) {
 			s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(tt.result), rules...)
 			s.Start()
 			s.put("k", "x")
-			servicetest.Expect(t, "runs", s.Ran(len(tt.runs)), tt.runs...)
+			servicetest.Expect(t, "runs", s.AwaitRuns(len(tt.runs)), tt.runs...)
 			servicetest.Expect(t, "file", s.stop(), append([]string{"k x"}, tt.appended...)...)
-			if n := s.Log.Coded(tt.logged); n != 1 {
+			if n := s.Log.CountCode(tt.logged); n != 1 {
 				t.Errorf("got %d lines of %s, want 1\n%s", n, tt.logged, s.Log)
 			}
 		})
@@ -77,7 +77,7 @@ func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 	})
 	s.Start()
 	s.put("k", "x")
-	s.Ended()
+	s.ExpectCleanExit()
 	servicetest.Expect(t, "file", contents(t, s.path), "k x", copied("k", "x", 1, 1), "END")
 }
 
@@ -88,16 +88,16 @@ func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 	s := newService(t, settings.Settings{Path: fileWith(t, "k x")})
 	s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(host.RetryAfter(d, nil)))
 	s.Launch()
-	servicetest.Expect(t, "runs", s.Ran(1), "k 1 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "k 1 x")
 	want := []string{"k x", copied("k", "x", 1, 1)}
 	servicetest.Expect(t, "file", s.ended(), want...)
-	if took := time.Since(s.Began); took < d {
+	if took := time.Since(s.LaunchedAt); took < d {
 		t.Errorf("the host ended after %v", took)
 	}
 	next := newService(t, settings.Settings{Path: s.path})
 	next.Handle(next.read("k", settings.Subscription{Replay: true}), servicetest.Always(nil))
 	next.Launch()
-	servicetest.Expect(t, "runs", next.Ran(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", next.AwaitRuns(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", next.ended(), want...)
 }
 
@@ -108,7 +108,7 @@ func TestEndMarkEndsTheHost(t *testing.T) {
 	w := open(t, settings.Settings{Path: s.path, EndWithEOS: true}, writerUsage("k"))
 	w.put("k", "1", "2")
 	w.end()
-	servicetest.Expect(t, "runs", s.Ran(2), "k 1 1", "k 1 2")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "k 1 1", "k 1 2")
 	servicetest.Expect(t, "file", s.ended(), "k 1", "k 2", "END")
 }
 
@@ -128,7 +128,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 		return host.Retry(nil)
 	}, host.MaxAttempts(2))
 	s.Start()
-	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k first", "k x Stream-Sequence=77 a=b", "k x stream-sequence=2 a=b x-ruststream-retry-count=1")
 }
 
@@ -140,8 +140,8 @@ func TestCopyBeyondMaxBytesIsLoggedAsLost(t *testing.T) {
 	s.Start()
 	payload := strings.Repeat("x", 600)
 	s.put("k", payload)
-	servicetest.Expect(t, "runs", s.Ran(1), "k 1 "+payload)
-	if s.Log.Coded("L-LOST") != 1 || !strings.Contains(s.Log.String(), "max_bytes") {
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "k 1 "+payload)
+	if s.Log.CountCode("L-LOST") != 1 || !strings.Contains(s.Log.String(), "max_bytes") {
 		t.Errorf("log: %s", s.Log)
 	}
 	for _, later := range []string{payload, "x"} { // also what would fit

@@ -75,7 +75,7 @@ func (b *backlog) open() *journal.Journal {
 func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal.Journal) {
 	j := b.open()
 	s := servicetest.New(b.t, host.WithJournal(j))
-	s.Closes(j)
+	s.CloseAtExit(j)
 	set := kept(at(b.broker.URL(), clientID))
 	set.ReceiveMaximum = b.receiveMaximum
 	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, set)
@@ -99,7 +99,7 @@ func (b *backlog) finish(each func(retry bool)) {
 		stats, err := j.Stats(b.t.Context())
 		return err == nil && len(stats) == 0
 	})
-	b.t.Logf("took %v", time.Since(s.Began))
+	b.t.Logf("took %v", time.Since(s.LaunchedAt))
 	s.Stop()
 	distinct := 0
 	b.seen.Range(func(any, any) bool { distinct++; return true })

@@ -33,7 +33,7 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	responder := "echo/" + rand.Text()
 	connectAs(t, "mqtt://"+address, responder).responder(responder, echo)
 	plugintest.Run(t, plugintest.Subject{
-		Path: pluginPath(t), Settings: set, Options: o, Echo: responder, Wait: servicetest.Limit,
+		Path: pluginPath(t), Settings: set, Options: o, Echo: responder, Wait: servicetest.Timeout,
 		Collect: func(ctx context.Context, at plugintest.Place, ready func(), got func(core.Message)) error {
 			return collect(ctx, conform.Place(at), ready, got)
 		},

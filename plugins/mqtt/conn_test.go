@@ -303,8 +303,8 @@ func TestWill(t *testing.T) {
 	waittest.Until(t, "the link went down and up", func() bool { return len(link.all()) == 3 })
 	cut.close()
 	abandoned(t, set("left"))
-	got := s.Got(2)
-	got = append(got, s.Rest()...)
+	got := s.Strings(2)
+	got = append(got, s.Drain()...)
 	slices.Sort(got)
 	if want := []string{"gone/cut bye content-type=text/plain", "gone/left bye content-type=text/plain"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

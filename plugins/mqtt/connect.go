@@ -164,7 +164,7 @@ func seconds(d core.Duration) *uint32 {
 
 // faultOf wraps err, and marks timeouts as transient.
 func faultOf(doing string, err error) *core.Fault {
-	f := fault.Of(doing, err)
+	f := fault.Wrap(doing, err)
 	if errors.Is(err, context.DeadlineExceeded) {
 		f.Transient = true
 	}

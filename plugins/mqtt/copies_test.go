@@ -46,7 +46,7 @@ func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 			}
 		}
 	}
-	if late := b.Subscribe(1, []string{"retry", "dead"}).Rest(); len(late) > 0 {
+	if late := b.Subscribe(1, []string{"retry", "dead"}).Drain(); len(late) > 0 {
 		t.Errorf("retained: %v", late)
 	}
 	x := pluginapi.Delivery{Message: core.Message{Payload: []byte("x")}, Carry: []byte("of another transport")}
@@ -73,7 +73,7 @@ func TestCopyOfExpired(t *testing.T) {
 	life.Deadline = time.Now().UnixMilli() // it is over
 	x.Carry = carry.Append(nil, &life)
 	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), copyOf(&x, b.Name("dead"), pluginapi.PurposeDeadLetter))
-	servicetest.Expect(t, "messages", watch.Rest(), "dead x")
+	servicetest.Expect(t, "messages", watch.Drain(), "dead x")
 	waittest.Until(t, "the expired copy is logged", func() bool { return len(d.log.Lines("level=WARN", "expired")) > 0 })
 	if lines := d.log.Lines("level=WARN", "expired"); len(lines) != 1 || !strings.Contains(lines[0], "topic="+b.Name("retry")) {
 		t.Errorf("log %v", lines)
@@ -128,7 +128,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 			if !tt.sent {
 				want = nil
 			}
-			servicetest.Expect(t, "copies", watch.Rest(), want...)
+			servicetest.Expect(t, "copies", watch.Drain(), want...)
 		})
 	}
 }

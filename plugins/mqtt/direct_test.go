@@ -80,18 +80,18 @@ func (l late) Err() error {
 func try(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, error) {
 	t.Helper()
 	d, e := unopened(t, set, u)
-	within, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+	within, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	defer cancel()
 	c, err := e.Connect(within, nil)
 	if err != nil {
 		return d, err
 	}
 	d.conn = c
-	ctx, end := context.WithTimeout(context.Background(), servicetest.Limit)
+	ctx, end := context.WithTimeout(context.Background(), servicetest.Timeout)
 	d.ctx = ctx
 	d.close = sync.OnceFunc(func() {
 		defer end()
-		ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+		ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 		defer cancel()
 		if _, err := c.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
@@ -260,7 +260,7 @@ func (d *direct) responder(topic string, answer func(m core.Message) []string) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
-			b, err := s.Receive(ctx, servicetest.Plenty)
+			b, err := s.Receive(ctx, servicetest.AmpleRoom)
 			for i := range b.Deliveries {
 				m := b.Deliveries[i].Message.Clone()
 				to, _ := m.Headers.Get("reply-to")

@@ -45,7 +45,7 @@ func guideScripts(t *testing.T) map[string]string {
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"certificate signed by unknown authority"}
 	codes := []string{"bad user name or password (0x86)", "not authorized (0x87)"} // from packet.Describe
-	servicetest.GuideTexts(t, "../../docs/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
+	servicetest.CheckTroubleshooting(t, "../../docs/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
 }
 
 // The scripts are all tried below.
@@ -70,7 +70,7 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	cmd := exec.CommandContext(ctx, "sh", "-c", guideScripts(t)[name])
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a pipe has several processes
@@ -130,7 +130,7 @@ func TestGuideFirstSteps(t *testing.T) {
 	if line := order.line(); line != "" {
 		t.Errorf("order.sh prints %q", line)
 	}
-	servicetest.Expect(t, "runs", s.Ran(4), `orders 1 {"address": "Pier 4"}`, `orders 1 {"id": 7}`, `orders 2 {"id": 7}`, `orders 3 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.AwaitRuns(4), `orders 1 {"address": "Pier 4"}`, `orders 1 {"id": 7}`, `orders 2 {"id": 7}`, `orders 3 {"id": 7}`)
 	if line, want := watch.line(), `addresses {"address": "Pier 4"} [x-tenant:acme]`; line != want {
 		t.Errorf("watch.sh prints %q, want %q", line, want)
 	}
@@ -169,7 +169,7 @@ func TestGuideAnswer(t *testing.T) {
 	ships := guideEndpoint(t, s, b, "ships")
 	s.Start()
 	for range 3 {
-		got, err := host.Request[guideQuestion, guideAnswer](t.Context(), s.Host, ships.To("harbour/berths"), guideQuestion{"Thalia"}, host.WithTimeout(servicetest.Limit))
+		got, err := host.Request[guideQuestion, guideAnswer](t.Context(), s.Host, ships.To("harbour/berths"), guideQuestion{"Thalia"}, host.WithTimeout(servicetest.Timeout))
 		if err != nil || got.Berth != "pier 4" {
 			t.Errorf("got %v, %v", got, err)
 		}
@@ -189,7 +189,7 @@ func TestGuideShare(t *testing.T) {
 	b.Await(2, "Sending SUBACK")
 	b.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, "1", "2", "3", "4")
 	got := []string{share.line(), share.line()}
-	for _, run := range s.Ran(2) {
+	for _, run := range s.AwaitRuns(2) {
 		got = append(got, strings.TrimPrefix(run, "orders 1 "))
 	}
 	slices.Sort(got)

@@ -46,7 +46,7 @@ func TestHiveMQ(t *testing.T) {
 		dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 		s.Start()
 		peer.confirmed(servicetest.Message("latin", "caf\xe9", "content-type", "text/plain; charset=iso-8859-1"))
-		s.Ran(2)
+		s.AwaitRuns(2)
 		servicetest.Expect(t, "dead letter", []string{string(peer.one(dead).Message.Payload)}, "caf\xe9")
 		s.Stop()
 	})
@@ -77,7 +77,7 @@ func TestHiveMQ(t *testing.T) {
 		d.confirmed(outgoing(t, "stall", 59, settings.PublishOptions{})...)
 		ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 		defer cancel()
-		if b, _ := s.Receive(ctx, servicetest.Plenty); len(b.Deliveries) > 0 {
+		if b, _ := s.Receive(ctx, servicetest.AmpleRoom); len(b.Deliveries) > 0 {
 			t.Fatalf("got %d messages behind an unacked one; update the manual", len(b.Deliveries))
 		}
 		d.ack(s, first)

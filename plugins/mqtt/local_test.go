@@ -49,11 +49,11 @@ func TestLocalRetriesDoNotReachOtherSubscribers(t *testing.T) {
 	b.Publish(mosquitto.Message{Topic: "orders", Payload: []byte("x"), QoS: 1})
 	dead.Messages(len(services))
 	for _, s := range services {
-		servicetest.Expect(t, "runs", s.Ran(3), orders+" 1 x", orders+" 2 x", orders+" 3 x")
+		servicetest.Expect(t, "runs", s.AwaitRuns(3), orders+" 1 x", orders+" 2 x", orders+" 3 x")
 		s.Stop()
 	}
-	servicetest.Expect(t, "messages on the topic", bystander.Rest(), "orders x")
-	servicetest.Expect(t, "further dead letters", dead.Rest())
+	servicetest.Expect(t, "messages on the topic", bystander.Drain(), "orders x")
+	servicetest.Expect(t, "further dead letters", dead.Drain())
 }
 
 func TestWildcardWithJournalRetriesUnderOriginalTopic(t *testing.T) {
@@ -65,7 +65,7 @@ func TestWildcardWithJournalRetriesUnderOriginalTopic(t *testing.T) {
 		servicetest.Always(errors.New("no reading")), host.MaxAttempts(3), host.StoreDeadLetters())
 	s.Start()
 	b.Publish(mosquitto.Message{Topic: "sensors/7", Payload: []byte("x"), QoS: 1})
-	servicetest.Expect(t, "runs", s.Ran(3), topic+" 1 x", topic+" 2 x", topic+" 3 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(3), topic+" 1 x", topic+" 2 x", topic+" 3 x")
 	s.Stop()
 
 	admin, err := journal.OpenAdmin(path)

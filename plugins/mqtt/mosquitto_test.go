@@ -37,7 +37,7 @@ type service struct {
 // newService returns a service that has no handlers yet.
 func newService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
 	t.Helper()
-	return newServiceWith(t, b, host.WithDrainLimit(servicetest.Limit), changes...)
+	return newServiceWith(t, b, host.WithDrainLimit(servicetest.Timeout), changes...)
 }
 
 func newServiceWith(t *testing.T, b *mosquitto.Broker, option host.Option, changes ...func(*settings.Settings)) *service {
@@ -76,15 +76,15 @@ func (s *service) to(topic string) core.Destination { return s.in.To(s.b.Name(to
 
 func (s *service) Ran(n int) []string {
 	s.t.Helper()
-	return s.local(s.Service.Ran(n))
+	return s.local(s.Service.AwaitRuns(n))
 }
 
 func (s *service) Started(n int) []string {
 	s.t.Helper()
-	return s.local(s.Service.Started(n))
+	return s.local(s.Service.AwaitStarted(n))
 }
 
-func (s *service) Rest() []string { return s.local(s.Service.Rest()) }
+func (s *service) Rest() []string { return s.local(s.Service.RemainingRuns()) }
 
 // local removes the namespace from runs.
 func (s *service) local(runs []string) (out []string) {
@@ -125,7 +125,7 @@ func (s *service) codes(want map[string]int) {
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT", "L-HELD",
 	} {
-		if got := s.Log.Coded(code); got != want[code] {
+		if got := s.Log.CountCode(code); got != want[code] {
 			s.t.Errorf("%d lines of %s, want %d\n%s", got, code, want[code], s.Log)
 		}
 	}

@@ -59,4 +59,4 @@ func (r *reader) shown() string {
 	return shown(r.name)
 }
 
-func shown(name string) string { return fault.Shown(name) }
+func shown(name string) string { return fault.DisplayName(name) }

@@ -33,7 +33,7 @@ func newMerged(t *testing.T) *merged {
 		host.RetryTo(in.To("r")))
 	m.Start()
 	m.far.publish("a/b", "x")
-	servicetest.Expect(t, "runs", m.Started(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", m.AwaitStarted(2), "a/b 1 x", "a/b 1 x")
 	m.p.Await(proxy.ToClient, proxy.Publish, 1)
 	if n := m.p.Count(proxy.ToClient, proxy.Publish); n != 1 {
 		t.Fatalf("the server sends %d packets", n)
@@ -56,13 +56,13 @@ func TestMergedPacketIsAckedOnlyWhenBothHandlersAck(t *testing.T) {
 		return false
 	})
 	m.p.Cut()
-	servicetest.Expect(t, "runs on the next connection", m.Started(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs on the next connection", m.AwaitStarted(2), "a/b 1 x", "a/b 1 x")
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 0 {
 		t.Errorf("%d acks of what was left", n)
 	}
 	m.x <- nil
 	m.y <- nil
-	m.Ran(0)
+	m.AwaitRuns(0)
 	m.Stop()
 	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 1 {
@@ -75,11 +75,11 @@ func TestCopyOfMergedPacketReachesBothHandlers(t *testing.T) {
 	m := newMerged(t)
 	m.x <- host.RetryAfter(time.Millisecond, nil)
 	m.y <- nil
-	servicetest.Expect(t, "runs of the copy", m.Started(2), "a/b 2 x", "a/b 2 x")
+	servicetest.Expect(t, "runs of the copy", m.AwaitStarted(2), "a/b 2 x", "a/b 2 x")
 	m.p.Await(proxy.ToServer, proxy.Puback, 1)
 	m.x <- nil
 	m.y <- nil
-	m.Ran(0)
+	m.AwaitRuns(0)
 	m.Stop()
 	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if acks, copies := m.p.Count(proxy.ToServer, proxy.Puback), m.p.Count(proxy.ToServer, proxy.Publish); acks != 2 || copies != 1 {
@@ -105,6 +105,6 @@ func TestOverlapWithoutSubscriptionIdentifiersNeedsOwnConnection(t *testing.T) {
 	s := service("other")
 	s.Start()
 	far.publish("a/b", "x")
-	servicetest.Expect(t, "runs", s.Ran(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/b 1 x", "a/b 1 x")
 	s.Stop()
 }

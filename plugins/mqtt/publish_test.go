@@ -148,10 +148,10 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 	for name, cut := range map[string]struct {
 		d  proxy.Direction
 		of int
-		at proxy.Place
+		at proxy.CutPoint
 	}{
 		"PUBREC lost":     {proxy.ToClient, proxy.Pubrec, proxy.Before},
-		"PUBREC received": {proxy.ToClient, proxy.Pubrec, proxy.Behind},
+		"PUBREC received": {proxy.ToClient, proxy.Pubrec, proxy.After},
 		"PUBREL in part":  {proxy.ToServer, proxy.Pubrel, proxy.Inside},
 		"PUBCOMP lost":    {proxy.ToClient, proxy.Pubcomp, proxy.Before},
 		"PUBLISH in part": {proxy.ToServer, proxy.Publish, proxy.Inside},
@@ -171,7 +171,7 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 			for i := range want {
 				want[i] = fmt.Sprintf("jobs %d", i)
 			}
-			servicetest.Expect(t, "messages", append(sub.Got(n), sub.Rest()...), want...)
+			servicetest.Expect(t, "messages", append(sub.Strings(n), sub.Drain()...), want...)
 			if p.Accepted() < 2 {
 				t.Error("nothing was cut")
 			}
@@ -206,7 +206,7 @@ func TestCutsUnderLoad(t *testing.T) {
 		}
 	}
 	came := make(map[string]int)
-	for _, m := range sub.Rest() {
+	for _, m := range sub.Drain() {
 		came[m]++
 	}
 	doubled := 0
@@ -239,7 +239,7 @@ func TestNewSessionOverCuts(t *testing.T) {
 	msgs := append(outgoing(t, b.Name("once"), 50, settings.PublishOptions{QoS: new(2)}), outgoing(t, b.Name("least"), 50, settings.PublishOptions{})...)
 	rs := d.publish(msgs...)
 	came := make(map[string]int)
-	for _, m := range sub.Rest() {
+	for _, m := range sub.Drain() {
 		came[m]++
 	}
 	unknown := 0
@@ -291,7 +291,7 @@ func TestTailAtClose(t *testing.T) {
 					t.Errorf("%d receipts", confirmed)
 				}
 				seen := make(map[string]bool)
-				got := append(sub.Got(n), sub.Rest()...)
+				got := append(sub.Strings(n), sub.Drain()...)
 				for _, m := range got {
 					seen[m] = true
 				}

@@ -191,7 +191,7 @@ func TestBrokerRestartAndPluginCrashLoseNothing(t *testing.T) {
 		return len(all) == busy+more
 	})
 	s.Cancel()
-	s.Ended()
+	s.ExpectCleanExit()
 	if len(marked) < busy {
 		t.Errorf("%d are marked as redelivered", len(marked))
 	}
@@ -217,7 +217,7 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 	s.Start()
 	for i, payload := range numbers(n) {
 		if i%7 == 6 {
-			p.CutAt(proxy.ToServer, proxy.Pubrec, 1, proxy.Place(i%3))
+			p.CutAt(proxy.ToServer, proxy.Pubrec, 1, proxy.CutPoint(i%3))
 		}
 		s.put("t", payload, 2)
 	}
@@ -264,7 +264,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 		return len(got) >= n && got["t 1 5"] > 0
 	})
 	s.Cancel()
-	s.Ended()
+	s.ExpectCleanExit()
 	for _, payload := range numbers(n) {
 		if got["t 1 "+payload] != 1 {
 			t.Errorf("%s is handled %d times", payload, got["t 1 "+payload])

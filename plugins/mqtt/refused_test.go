@@ -47,7 +47,7 @@ func TestTakenOver(t *testing.T) {
 	p := proxy.Start(t, strings.TrimPrefix(url, "mqtt://"))
 	opened(t, at(p.URL(), "shop"), pluginapi.Usage{})
 	for _, sub := range []pluginapi.Subscription{first, second} {
-		_, err := sub.Receive(d.ctx, servicetest.Plenty)
+		_, err := sub.Receive(d.ctx, servicetest.AmpleRoom)
 		f, ok := errors.AsType[*core.Fault](err)
 		if !ok || f.Code != core.FaultConflict || f.Transient || !strings.Contains(f.Message, `"shop"`) || !strings.Contains(f.Message, "0x8E") {
 			t.Errorf("%+v", err)
@@ -84,9 +84,9 @@ func TestForwardCostsNoAttemptAfterATakeover(t *testing.T) {
 	opened(t, at(to, "out"), pluginapi.Usage{})
 	s.Eventually("the service is not ready", func() bool { return !s.Health().Ready })
 	from.publish("t", "x")
-	s.Started(1)
+	s.AwaitStarted(1)
 	s.Cancel()
-	s.Ended()
+	s.ExpectCleanExit()
 
 	d := opened(t, kept(at("mqtt://"+from.address, "in")), topics(t, "t"))
 	d.one(d.subscribe(registration(t, "t", settings.SubscribeOptions{})))

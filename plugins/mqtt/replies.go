@@ -69,7 +69,7 @@ func (r *requests) open(ctx context.Context) *core.Fault {
 	c := r.conn
 	name := replyTopic(c.main.ResponseInformation(), c.endpoint.settings.ClientID)
 	if c.reads(name) {
-		return fault.Refusal(core.FaultConflict, "the reply topic %s already has a subscription; remove it, or set its connection option", shown(name))
+		return fault.Permanent(core.FaultConflict, "the reply topic %s already has a subscription; remove it, or set its connection option", shown(name))
 	}
 	if r.route == nil {
 		r.route = c.main.Route(session.Filter{Name: name, QoS: 1, RetainHandling: retainNever})
@@ -131,9 +131,9 @@ func (r *requests) enter(m *core.Message) (*waiter, *core.Fault) {
 	case r.over != nil:
 		return nil, r.over
 	case len(r.waiting) >= maxRequests:
-		return nil, fault.Passing(core.FaultExhausted, "send fewer requests at a time", "%d requests are pending", len(r.waiting))
+		return nil, fault.Transient(core.FaultExhausted, "send fewer requests at a time", "%d requests are pending", len(r.waiting))
 	case r.waiting[w.id] != nil:
-		return nil, fault.Refusal(core.FaultConflict, "a request with the %s %.80q is already pending; use a unique id", headerCorrelation, w.id)
+		return nil, fault.Permanent(core.FaultConflict, "a request with the %s %.80q is already pending; use a unique id", headerCorrelation, w.id)
 	}
 	r.waiting[w.id] = w
 	return w, nil
@@ -168,7 +168,7 @@ func (r *requests) end(why *core.Fault) {
 }
 
 func (r *requests) close() {
-	r.end(fault.Refusal(core.FaultClosed, "the endpoint is closed"))
+	r.end(fault.Permanent(core.FaultClosed, "the endpoint is closed"))
 	r.cancel()
 	<-r.turn
 	defer func() { r.turn <- struct{}{} }()
@@ -226,7 +226,7 @@ func (r *requests) deliver(d *pluginapi.Delivery) bool {
 		return false
 	}
 	if d.Undecodable != nil {
-		w.ended <- fault.Refusal(core.FaultInvalid, "cannot decode the reply: %s", d.Undecodable.Message)
+		w.ended <- fault.Permanent(core.FaultInvalid, "cannot decode the reply: %s", d.Undecodable.Message)
 		return true
 	}
 	w.reply <- d.Message.Clone()

@@ -113,14 +113,14 @@ func undeliverable(r pluginapi.Receipt) *core.Fault {
 	case r.Status == pluginapi.ReceiptRefused:
 		return r.Fault
 	case r.Unrouted:
-		return fault.Passing(core.FaultNotFound, "start the responder, or correct the topic", "the topic has no subscribers")
+		return fault.Transient(core.FaultNotFound, "start the responder, or correct the topic", "the topic has no subscribers")
 	}
 	return nil
 }
 
 func contextFault(ctx context.Context) *core.Fault {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fault.Passing(core.FaultTimeout, "allow more time, or start more responders", "timed out waiting for the reply")
+		return fault.Transient(core.FaultTimeout, "allow more time, or start more responders", "timed out waiting for the reply")
 	}
-	return fault.Refusal(core.FaultCanceled, "canceled before the reply came")
+	return fault.Permanent(core.FaultCanceled, "canceled before the reply came")
 }

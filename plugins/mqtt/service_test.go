@@ -38,7 +38,7 @@ func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
 			order := servicetest.Message("orders", "x", "tenant", "a")
 			order.Options = options(t, settings.PublishOptions{QoS: new(qos)})
 			peer.confirmed(order)
-			servicetest.Expect(t, "runs", s.Ran(3), "orders 1 x", "orders 2 x", "orders 3 x")
+			servicetest.Expect(t, "runs", s.AwaitRuns(3), "orders 1 x", "orders 2 x", "orders 3 x")
 			letter := peer.one(dead).Message
 			tenant, _ := letter.Headers.Get("tenant")
 			attempts, _ := letter.Headers.Get("x-longshore-attempts")
@@ -62,9 +62,9 @@ func TestUnackedMessageIsRedeliveredAfterPluginCrash(t *testing.T) {
 	s.Handle(in.Subscription("orders"), func(*host.Message[[]byte]) error { return <-results })
 	s.Start()
 	broker.publish("orders", "x")
-	servicetest.Expect(t, "before the crash", s.Ran(1), "orders 1 x")
+	servicetest.Expect(t, "before the crash", s.AwaitRuns(1), "orders 1 x")
 	killPlugin(t, s.Log.Lines(" pid=")[0])
-	servicetest.Expect(t, "after the crash", s.Ran(1), "orders 1 x")
+	servicetest.Expect(t, "after the crash", s.AwaitRuns(1), "orders 1 x")
 	s.Stop()
 }
 
@@ -77,7 +77,7 @@ func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {
 	dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 	s.Start()
 	peer.confirmed(servicetest.Message("orders", "x", "correlation-id", "\x00\x01\xff"))
-	s.Ran(2)
+	s.AwaitRuns(2)
 	if h := peer.one(dead).Message.Headers; h.Value("correlation-id") != "\x00\x01\xff" || h.Has(core.EncodedHeader) {
 		t.Errorf("got headers %q", h)
 	}

@@ -41,8 +41,8 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 			s.stop()
 			s.sent(want...)
 			if qos > 0 {
-				s.Log.Silent(t)
-			} else if s.Log.Coded("L-UNS") == 0 {
+				s.Log.ExpectNoWarnings(t)
+			} else if s.Log.CountCode("L-UNS") == 0 {
 				t.Errorf("no warning that QoS 0 has no ack:\n%s", s.Log)
 			}
 		})
@@ -117,7 +117,7 @@ func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
 	s.stop()
 	s.publishedBeforeAck("t", "t")
-	servicetest.Expect(t, "another group", other.Rest(), "t x", copied("t", "x", 1))
+	servicetest.Expect(t, "another group", other.Drain(), "t x", copied("t", "x", 1))
 	s.codes(nil)
 }
 
@@ -200,7 +200,7 @@ func TestRefusedDeadLetterLeavesMessageUnacked(t *testing.T) {
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
 	s.Start()
 	s.put("t", "x", 1)
-	s.Eventually("the refusal is logged", func() bool { return s.Log.Coded("L-COPY") > 0 })
+	s.Eventually("the refusal is logged", func() bool { return s.Log.CountCode("L-COPY") > 0 })
 	s.Cancel()
 	s.Wait()
 	expectRedelivery(t, b, 1)
@@ -216,12 +216,12 @@ func TestShutdownPublishesDelayedCopy(t *testing.T) {
 	})
 	s.Start()
 	s.put("t", "x", 1)
-	s.Ended()
+	s.ExpectCleanExit()
 	want := []string{"t x"}
 	for i := range s.Rest() { // more than one run if a copy returned before the shutdown began
 		want = append(want, copied("t", "x", i+1))
 	}
-	servicetest.Expect(t, "messages", other.Rest(), want...)
+	servicetest.Expect(t, "messages", other.Drain(), want...)
 	s.codes(nil)
 }
 
@@ -237,7 +237,7 @@ func TestShutdownSendsEveryAck(t *testing.T) {
 	})
 	s.Start()
 	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
-	s.Ended()
+	s.ExpectCleanExit()
 	s.b.Await(n, "Received PUBACK from "+clientID)
 	expectNoRedelivery(t, s.b, keptSession)
 }

@@ -200,7 +200,7 @@ func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
 		s.Start()
 		s.Ran(want)
 		if left > 0 {
-			s.Eventually("the held messages are logged", func() bool { return s.Log.Coded("L-HELD") > 0 })
+			s.Eventually("the held messages are logged", func() bool { return s.Log.CountCode("L-HELD") > 0 })
 		}
 		s.Stop()
 	}

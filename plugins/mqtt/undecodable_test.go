@@ -27,7 +27,7 @@ func TestUnreadableUserProperty(t *testing.T) {
 	s.Start()
 	far.publishUnreadable("t", "x")
 	far.publish("t", "y")
-	servicetest.Expect(t, "runs", s.Ran(1), "t 1 y")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 y")
 	dead := reader.one(q)
 	if tenant, _ := dead.Message.Headers.Get("tenant"); string(dead.Message.Payload) != "x" || string(tenant) != "a" {
 		t.Errorf("the dead letter is %q %v", dead.Message.Payload, dead.Message.Headers)

@@ -61,11 +61,11 @@ func (c *conn) validate(m *pluginapi.Outgoing) *core.Fault {
 	case !streamkey.Valid(m.Message.Name):
 		return keyFault("publish", m.Message.Name)
 	case m.DeliverAfter > 0:
-		return fault.Refusal(core.FaultUnsupported, "publish to %s: a pipe cannot delay messages", m.Message.Name)
+		return fault.Permanent(core.FaultUnsupported, "publish to %s: a pipe cannot delay messages", m.Message.Name)
 	case len(m.Message.Headers) > MaxPublishHeaders:
-		return fault.Refusal(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", m.Message.Name, len(m.Message.Headers), MaxPublishHeaders)
+		return fault.Permanent(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", m.Message.Name, len(m.Message.Headers), MaxPublishHeaders)
 	case m.Message.Size() > MaxPublish:
-		return fault.Refusal(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d",
+		return fault.Permanent(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d",
 			m.Message.Name, m.Message.Size(), MaxPublish)
 	}
 	return nil

@@ -95,13 +95,13 @@ func openOn(t *testing.T, set settings.Settings, out *os.File) *fixture {
 	}
 	b := &fixture{t: t, in: inW, log: &servicetest.Log{}}
 	e := servicetest.Configure(t, counted{newTransport(), &b.lost}, set, stdio, b.log)
-	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	b.ctx = ctx
 	if b.conn, err = e.Connect(ctx, nil); err != nil {
 		t.Fatal(err)
 	}
 	b.end = sync.OnceFunc(func() {
-		closing, stop := context.WithTimeout(context.Background(), servicetest.Limit/3)
+		closing, stop := context.WithTimeout(context.Background(), servicetest.Timeout/3)
 		defer stop()
 		if _, err := b.conn.Close(closing); err != nil {
 			t.Errorf("close: %v", err)
@@ -178,7 +178,7 @@ func (b *fixture) subscribe(key string) pluginapi.Subscription {
 // once.
 func (b *fixture) all(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report, caughtUp bool, err error) {
 	for {
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
+		batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		ds = append(ds, batch.Deliveries...)
 		rs = append(rs, batch.Reports...)
 		release(s, batch.Deliveries)

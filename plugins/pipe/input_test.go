@@ -228,7 +228,7 @@ func TestEndOfInput(t *testing.T) {
 	if _, err := idle.Receive(b.ctx, pluginapi.Room{}); !errors.Is(err, io.EOF) {
 		t.Errorf("the other one: %v", err)
 	}
-	if _, err := s.Receive(b.ctx, servicetest.Plenty); !errors.Is(err, io.EOF) {
+	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); !errors.Is(err, io.EOF) {
 		t.Errorf("once more: %v", err)
 	}
 }
@@ -293,7 +293,7 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 	}
 	b.write(in.String())
 	for got := 0; got < 50; {
-		batch, err := fast.Receive(b.ctx, servicetest.Plenty)
+		batch, err := fast.Receive(b.ctx, servicetest.AmpleRoom)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -303,7 +303,7 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 	b.write(in.String())
 	got := 0
 	for ctx := b.ctx; ; {
-		batch, err := fast.Receive(ctx, servicetest.Plenty)
+		batch, err := fast.Receive(ctx, servicetest.AmpleRoom)
 		if got += len(batch.Deliveries); err != nil {
 			break
 		}
@@ -336,7 +336,7 @@ func TestReceiveIsCalledBack(t *testing.T) {
 	s := b.subscribe("k")
 	for range 50 {
 		ctx, cancel := context.WithTimeout(b.ctx, time.Millisecond)
-		batch, err := s.Receive(ctx, servicetest.Plenty)
+		batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 		cancel()
 		if len(batch.Deliveries) != 0 || !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)

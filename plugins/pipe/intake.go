@@ -250,7 +250,7 @@ func (i *intake) endInput(err error) {
 	}
 	i.inputEnded = true
 	if err != nil {
-		i.readFault = fault.Refusal(core.FaultUnavailable, "%v (after line %d)", err, i.lastLine)
+		i.readFault = fault.Permanent(core.FaultUnavailable, "%v (after line %d)", err, i.lastLine)
 	}
 	i.wakeAll()
 }

@@ -26,7 +26,7 @@ type parsedLine struct {
 // parse converts an input line to a delivery, or to an error report.
 func (i *intake) parse(raw rawLine) parsedLine {
 	if raw.oversize > 0 {
-		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.oversize, i.lines.limit))
+		return i.badLine(raw, fault.Permanent(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.oversize, i.lines.limit))
 	}
 	if !i.settings.BinaryInput {
 		raw.text = trimText(raw.text)
@@ -37,7 +37,7 @@ func (i *intake) parse(raw rawLine) parsedLine {
 	position := strconv.AppendUint(nil, raw.number, 10)
 	if i.settings.PlainInput {
 		if len(raw.text) > MaxMessage {
-			return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", len(raw.text), MaxMessage))
+			return i.badLine(raw, fault.Permanent(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", len(raw.text), MaxMessage))
 		}
 		return parsedLine{
 			delivery: pluginapi.Delivery{Message: core.Message{Payload: raw.text}, Position: position},
@@ -46,7 +46,7 @@ func (i *intake) parse(raw rawLine) parsedLine {
 	}
 	l, err := parseLine(raw.text)
 	if err != nil {
-		return i.badLine(raw, fault.Refusal(core.FaultInvalid, "line skipped: %v", err))
+		return i.badLine(raw, fault.Permanent(core.FaultInvalid, "line skipped: %v", err))
 	}
 	number, subscribed := i.assignSequence(&l)
 	if !subscribed {
@@ -56,16 +56,16 @@ func (i *intake) parse(raw rawLine) parsedLine {
 		})
 		return parsedLine{skip: true}
 	}
-	headers, payload, err := i.decoder.Numbered(l.payload, number)
+	headers, payload, err := i.decoder.DecodeWithSequence(l.payload, number)
 	if err != nil {
-		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line skipped: %v", err))
+		return i.badLine(raw, fault.Permanent(core.FaultTooLarge, "line skipped: %v", err))
 	}
 	m := core.Message{Name: broadcast, Headers: headers, Payload: payload}
 	if l.key != nil {
 		m.Name = string(l.key)
 	}
 	if n := m.Size(); n > MaxMessage {
-		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line skipped: payload and headers of %d bytes, the limit is %d", n, MaxMessage))
+		return i.badLine(raw, fault.Permanent(core.FaultTooLarge, "line skipped: payload and headers of %d bytes, the limit is %d", n, MaxMessage))
 	}
 	return parsedLine{
 		key:      string(l.key),

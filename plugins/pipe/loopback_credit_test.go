@@ -51,7 +51,7 @@ func TestReceiptsWithoutRoom(t *testing.T) {
 	}
 	var got []string
 	for len(got) < 2 {
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
+		batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func TestLoopedCopy(t *testing.T) {
 	copied := servicetest.Message("k", "x", "stream-sequence", "0", "x-ruststream-retry-count", "1", "K", "a", "k", "b")
 	copied.Purpose = pluginapi.PurposeRetry
 	receipt := b.start(copied)
-	batch, err := s.Receive(b.ctx, servicetest.Plenty)
+	batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,12 +63,12 @@ func TestReceiptAtTheNextReceive(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
 	receipt := b.start(servicetest.Message("k", "x"))
-	if _, err := s.Receive(b.ctx, servicetest.Plenty); err != nil {
+	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, 10*time.Millisecond)
 	defer cancel()
-	_, _ = s.Receive(ctx, servicetest.Plenty)
+	_, _ = s.Receive(ctx, servicetest.AmpleRoom)
 	waittest.Receive(t, receipt)
 }
 
@@ -190,7 +190,7 @@ func TestLoopReachesAll(t *testing.T) {
 	receipt := b.start(servicetest.Message("k", "x", "h", "v"))
 	var got []pluginapi.Delivery
 	for i, s := range []pluginapi.Subscription{s1, s2} {
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
+		batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		if err != nil || len(batch.Deliveries) != 1 {
 			t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)
 		}
@@ -220,7 +220,7 @@ func TestTooManyCopies(t *testing.T) {
 	b.conn.Publish(b.ctx, msgs, func(_ int, r pluginapi.Receipt) { receipts <- r })
 	got := 0
 	for got < 4096 {
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
+		batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -236,7 +236,7 @@ func TestTooManyCopies(t *testing.T) {
 		t.Errorf("%d refused", refused)
 	}
 	receipt := b.start(servicetest.Message("k", "x"))
-	batch, err := s.Receive(b.ctx, servicetest.Plenty)
+	batch, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 	if err != nil || len(batch.Deliveries) != 1 {
 		t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)
 	}
@@ -268,7 +268,7 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 		b := open(t, settings.Settings{Loopback: true})
 		s := b.subscribe("k")
 		receipts := b.start(servicetest.Message("k", "handed on"))
-		if batch, err := s.Receive(b.ctx, servicetest.Plenty); err != nil || len(batch.Deliveries) != 1 {
+		if batch, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil || len(batch.Deliveries) != 1 {
 			t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)
 		}
 		waiting := b.start(servicetest.Message("k", "on its way"))
@@ -325,7 +325,7 @@ func TestNoLoopback(t *testing.T) {
 	copied := servicetest.Message("k", `{"id":7}`, "stream-sequence", "1", "x-ruststream-retry-count", "1")
 	copied.Purpose = pluginapi.PurposeRetry
 	b.publish(copied)
-	if _, err := s.Receive(b.ctx, servicetest.Plenty); !errors.Is(err, io.EOF) {
+	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v", err)
 	}
 	want := "[2026-11-30T02:26:30 | k | 0] rs1:AAAAL3N0cmVhbS1zZXF1ZW5jZTogMQp4LXJ1c3RzdHJlYW0tcmV0cnktY291bnQ6IDEKeyJpZCI6N30=\n"

@@ -179,7 +179,7 @@ func TestNextStageGone(t *testing.T) {
 	}
 	ended := make(chan error)
 	go func() {
-		_, err := s.Receive(b.ctx, servicetest.Plenty)
+		_, err := s.Receive(b.ctx, servicetest.AmpleRoom)
 		ended <- err
 	}()
 	if got := b.publish(servicetest.Message("k", "read"))[0]; got.Status != pluginapi.ReceiptConfirmed {

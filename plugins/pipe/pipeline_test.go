@@ -44,7 +44,7 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	t.Cleanup(cancel)
 	s := &stage{t: t, log: &servicetest.Log{}}
 	s.Cmd = exec.CommandContext(ctx, programtest.Path(t, module+"/cmd/longshore"), append([]string{"run", path}, args...)...)
@@ -267,7 +267,7 @@ subscriptions:
 		}
 		b.Publish("back", memory.Text(strconv.Itoa(i)))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	defer cancel()
 	if err := b.WaitPublished(ctx, "orders", lines); err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ func newService(t *testing.T, set settings.Settings) *service {
 	outR, outW := pipes(t)
 	s := wire(t, set, inR, outW)
 	s.stdin = inW
-	s.Closes(inW)
+	s.CloseAtExit(inW)
 	s.collect(outR)
 	return s
 }
@@ -51,7 +51,7 @@ func wire(t *testing.T, set settings.Settings, in, out *os.File) *service {
 		Stdio: &host.Stdio{In: in, Out: out},
 	}, set)
 	s.key = s.in.Subscription("k")
-	s.Closes(in, out)
+	s.CloseAtExit(in, out)
 	return s
 }
 
@@ -92,7 +92,7 @@ func (s *service) feed(input string) {
 // ended waits for the end without an error and returns what was printed.
 func (s *service) ended() []string {
 	s.t.Helper()
-	s.Ended()
+	s.ExpectCleanExit()
 	return <-s.read
 }
 

@@ -48,7 +48,7 @@ func TestSettlement(t *testing.T) {
 			s.Handle(s.key, servicetest.Always(tt.result), rules...)
 			servicetest.Expect(t, "output", parsed(t, s.run("[k | 7] x\n")), tt.printed...)
 			servicetest.Expect(t, "runs", s.Runs(), "k 1 x")
-			if n := s.Log.Coded(tt.logged); tt.logged != "" && n != 1 {
+			if n := s.Log.CountCode(tt.logged); tt.logged != "" && n != 1 {
 				t.Errorf("got %d lines of %s, want 1\n%s", n, tt.logged, s.Log)
 			}
 		})
@@ -103,7 +103,7 @@ func TestLoopbackWaitsForDelayedCopy(t *testing.T) {
 	if diff := cmp.Diff([]string{"k 1 x", "k 2 x"}, s.Runs()); diff != "" {
 		t.Error(diff)
 	}
-	if s.Log.Coded("L-CAP-RJ") != 1 {
+	if s.Log.CountCode("L-CAP-RJ") != 1 {
 		t.Errorf("log: %s", s.Log)
 	}
 }
@@ -134,7 +134,7 @@ func TestEveryMessageFails(t *testing.T) {
 			}
 		}
 	}
-	if n := s.Log.Coded("L-CAP-RJ"); n != lines {
+	if n := s.Log.CountCode("L-CAP-RJ"); n != lines {
 		t.Errorf("%d lines of L-CAP-RJ", n)
 	}
 }

@@ -93,16 +93,16 @@ func newWriter(out output, plain bool, now func() time.Time, log *slog.Logger, o
 func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) *core.Fault {
 	if w.plain {
 		if p == pluginapi.PurposeRetry {
-			return fault.Refusal(core.FaultUnsupported,
+			return fault.Permanent(core.FaultUnsupported,
 				"publish to %s: plain output carries no headers, and a retry copy needs one for its attempt count; send copies elsewhere or use loopback", m.Name)
 		}
 		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // printing adds it back
 		if bytes.IndexByte(m.Payload, '\n') >= 0 {
-			return fault.Refusal(core.FaultInvalid,
+			return fault.Permanent(core.FaultInvalid,
 				"publish to %s: plain output cannot carry a line break within a payload; publish each line separately, as exec.split_lines does", m.Name)
 		}
 	} else if len(m.Payload) == 0 && len(m.Headers) == 0 {
-		return fault.Refusal(core.FaultInvalid, "publish to %s: the message is empty, and empty lines are dropped", m.Name)
+		return fault.Permanent(core.FaultInvalid, "publish to %s: the message is empty, and empty lines are dropped", m.Name)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

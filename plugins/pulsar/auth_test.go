@@ -203,11 +203,11 @@ func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
 	s.put("t", texts("x")...)
 	s.logs("L-COPY", s.topic("q"))
 	s.put("t", texts("fine")...)
-	servicetest.Expect(t, "runs", s.Started(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
+	servicetest.Expect(t, "runs", s.AwaitStarted(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
 	s.left(1)
 	b.GrantTopic(s.topic("q"), "shop", "produce", "consume")
 	s.stop(0)
-	if b.Stats(s.topic("q")).MsgInCounter == 0 || s.Log.Coded("L-LOST") > 0 {
+	if b.Stats(s.topic("q")).MsgInCounter == 0 || s.Log.CountCode("L-LOST") > 0 {
 		t.Errorf("the message is lost:\n%s", s.Log)
 	}
 }

@@ -89,7 +89,7 @@ func (w *diagnostics) url(err error) {
 		w.add("url", err.Error(), "write it as in pulsar://broker:6650")
 		return
 	}
-	w.add("url", fault.Shown(bad.Text)+": "+bad.Reason, bad.Fix)
+	w.add("url", fault.DisplayName(bad.Text)+": "+bad.Reason, bad.Fix)
 }
 
 // tls checks the TLS settings.

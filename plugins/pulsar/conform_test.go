@@ -37,7 +37,7 @@ func TestConformance(t *testing.T) {
 			t.Parallel()
 			p := proxy.Start(t, broker.Broker(t).Address())
 			s := isolated(t, serviceOptions{})
-			s.b.Quota(s.namespace(), 10, "producer_request_hold")
+			s.b.SetBacklogQuota(s.namespace(), 10, "producer_request_hold")
 			s.b.CreateSubscription(s.topic("full"), "unread")
 			s.put("full", &lib.ProducerMessage{Payload: make([]byte, 100)})
 			plugintest.Run(t, plugintest.Subject{

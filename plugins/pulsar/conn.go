@@ -42,12 +42,12 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	schemas := schemaCache{}
 	for _, schema := range e.schemas {
 		if _, err := schemas.load(schema); err != nil {
-			return nil, fault.Of(doing, err)
+			return nil, fault.Wrap(doing, err)
 		}
 	}
 	c, err := client.Connect(ctx, e.address, s, e.log, e.lost)
 	if err != nil {
-		return nil, fault.Of(doing, err)
+		return nil, fault.Wrap(doing, err)
 	}
 	if !e.address.TLS && len(credentials(s)) > 0 {
 		e.log.Warn("credentials are sent unencrypted", "url", e.address.String(), "fix", "use pulsar+ssl:// in url")

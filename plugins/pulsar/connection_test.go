@@ -44,7 +44,7 @@ func acksSurviveAnOutage(t *testing.T, o settings.SubscribeOptions, during bool)
 	}, host.Workers(2*n))
 	s.Start()
 	s.put("t", numbered(n)...)
-	s.Started(n)
+	s.AwaitStarted(n)
 	p.Refuse()
 	p.Cut()
 	s.Eventually("the endpoint is disconnected, with a reason", func() bool {

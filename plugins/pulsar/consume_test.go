@@ -183,7 +183,7 @@ func TestBinaryKeysGetOneWarningPerTopic(t *testing.T) {
 	s.Start()
 	s.put("text", &lib.ProducerMessage{Key: "AAH/", Payload: []byte("x")})
 	pulsarbroker.RunJava(t, "testdata/BinaryKeys.java", s.b.URL(), s.topic(""))
-	s.Ran(5)
+	s.AwaitRuns(5)
 	s.Stop()
 	for _, name := range topics {
 		if got := s.Log.Lines("WARN", "binary key", s.topic(name)); len(got) != 1 {
@@ -256,7 +256,7 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	if _, err := out.Publish(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	servicetest.Expect(t, "runs", s.Ran(3), name+" 1 x", name+" 2 x", name+" 3 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(3), name+" 1 x", name+" 2 x", name+" 3 x")
 	s.letters(1)
 	s.Stop()
 }
@@ -272,7 +272,7 @@ func TestPatternFollowsTopics(t *testing.T) {
 	for _, name := range []string{"parts", "plain"} {
 		s.put(name, texts("x", "x")...)
 		run := "persistent://" + s.run(name, 1, "x")
-		servicetest.Expect(t, "runs", s.Ran(2), run, run)
+		servicetest.Expect(t, "runs", s.AwaitRuns(2), run, run)
 	}
 	s.b.Delete(s.topic("plain"))
 	s.logs("topic is gone", s.topic("plain"))

@@ -78,7 +78,7 @@ func TestDeadLetterIsStoredBeforeTheAck(t *testing.T) {
 	s.put("t", texts("x")...)
 	s.handled(1, "x")
 	s.stop(0)
-	want := []tcpproxy.Passed{{Direction: proxy.ToClient, Kind: proxy.SendReceipt}, {Direction: proxy.ToServer, Kind: proxy.Ack}}
+	want := []tcpproxy.Packet{{Direction: proxy.ToClient, Kind: proxy.SendReceipt}, {Direction: proxy.ToServer, Kind: proxy.Ack}}
 	if got := p.Recorded(); !slices.Equal(got, want) {
 		t.Errorf("got commands %v, want %v", got, want)
 	}
@@ -108,7 +108,7 @@ func TestDeadLetterEncodesBinaryAndRepeatedHeaders(t *testing.T) {
 	s.Start()
 	for _, headers := range [][]string{{"x-bin", "\x00\xff"}, {"a", "1", "a", "2"}} {
 		m.Publish("jobs", memory.Message{Payload: []byte("x"), Headers: servicetest.Headers(append(headers, "b", "3")...)})
-		s.Ran(1)
+		s.AwaitRuns(1)
 	}
 	s.Stop()
 	for i, want := range []string{"AAAABXgtYmluAAAAAgD/", "AAAAAWEAAAABMQ=="} {

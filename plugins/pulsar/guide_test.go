@@ -42,7 +42,7 @@ func guideScripts(t *testing.T) map[string]string {
 
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
-	servicetest.GuideTexts(t, guide, nil, ".", "../internal/fault", "../../core", "../../host")
+	servicetest.CheckTroubleshooting(t, guide, nil, ".", "../internal/fault", "../../core", "../../host")
 }
 
 // The scripts are all tried below.
@@ -85,7 +85,7 @@ func TestGuideScripts(t *testing.T) {
 	s.Handle(s.reads("t", settings.SubscribeOptions{Subscription: "shipping"}), servicetest.Always(nil))
 	s.Start()
 	s.put("t", numbered(8)...)
-	s.Ran(8)
+	s.AwaitRuns(8)
 	if out, err := tryScript(t, s.b, "grow.sh", name); err != nil && s.b.Partitions(name) != 8 {
 		t.Fatalf("grow.sh: %v:\n%s", err, out)
 	}
@@ -94,7 +94,7 @@ func TestGuideScripts(t *testing.T) {
 		return err == nil && len(st.Subscriptions["shipping"].Consumers) == 1
 	})
 	s.put("t", numbered(16)...)
-	s.Ran(16)
+	s.AwaitRuns(16)
 	s.Stop()
 
 	other := newService(t, serviceOptions{})
@@ -103,7 +103,7 @@ func TestGuideScripts(t *testing.T) {
 	other.Start()
 	script(t, other.b, "unload.sh", single)
 	other.put("single", numbered(1)...)
-	other.Ran(1)
+	other.AwaitRuns(1)
 	other.b.AwaitBacklog(single, "shipping", 0)
 	other.Stop()
 	other.put("single", numbered(3)...)

@@ -39,7 +39,7 @@ func TestLocalBackoffThatReachesAckTimeoutNeedsJournal(t *testing.T) {
 		return s
 	}
 	s := build()
-	s.Refused(s.topic("t"), "Backoff", "ack timeout of 1h", "add a journal")
+	s.ExpectRefused(s.topic("t"), "Backoff", "ack timeout of 1h", "add a journal")
 
 	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
 	if err != nil {

@@ -141,7 +141,7 @@ func TestReconnectKeepsOrderAndDeduplicates(t *testing.T) {
 	const n = 30
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := isolated(t, serviceOptions{url: p.URL(), host: []host.Option{host.StayUp()}})
-	s.b.Deduplicate(s.namespace())
+	s.b.EnableDeduplication(s.namespace())
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("q")))
 	s.Start()
 	p.CutAt(proxy.ToClient, proxy.SendReceipt, n/3, proxy.Before)
@@ -177,7 +177,7 @@ func TestTimedOutMessageIsNotSentLater(t *testing.T) {
 func TestBlockedTopicFailsOnlyItsOwnMessages(t *testing.T) {
 	t.Parallel()
 	for code, block := range map[core.FaultCode]func(*service){
-		core.FaultExhausted: func(s *service) { s.b.Quota(s.namespace(), 10, "producer_exception") },
+		core.FaultExhausted: func(s *service) { s.b.SetBacklogQuota(s.namespace(), 10, "producer_exception") },
 		core.FaultClosed:    func(s *service) { s.b.Admin(http.MethodPost, "persistent/"+s.topic("t")+"/terminate", nil, nil) },
 	} {
 		s := isolated(t, serviceOptions{host: []host.Option{host.StayUp()}})

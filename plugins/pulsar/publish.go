@@ -52,12 +52,12 @@ func (p *publisher) Publish(_ context.Context, msgs []pluginapi.Outgoing, done f
 		name := msgs[i].Message.Name
 		err := p.publish(&msgs[i], func(r pluginapi.Receipt) {
 			if r.Fault != nil {
-				r.Fault = fault.Of(fault.PublishTo(name), r.Fault)
+				r.Fault = fault.Wrap(fault.PublishTo(name), r.Fault)
 			}
 			done(i, r)
 		})
 		if err != nil {
-			done(i, pluginapi.Refused(fault.Of(fault.PublishTo(name), err)))
+			done(i, pluginapi.Refused(fault.Wrap(fault.PublishTo(name), err)))
 		}
 	}
 }

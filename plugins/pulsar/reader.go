@@ -198,4 +198,4 @@ func refusals(wrong []core.Diagnostic) findings {
 }
 
 // shown quotes and shortens a name if needed.
-func shown(name string) string { return fault.Shown(name) }
+func shown(name string) string { return fault.DisplayName(name) }

@@ -73,7 +73,7 @@ func crew(t *testing.T, n int, o settings.SubscribeOptions, says func(by int, m 
 func endAll(all ...*service) {
 	for _, s := range all {
 		s.Cancel()
-		s.Ended()
+		s.ExpectCleanExit()
 	}
 }
 
@@ -365,7 +365,7 @@ func TestKeySharedWhileScaling(t *testing.T) {
 	first.put("t", ms[n*6/10:]...)
 	h.await(first, n*6/10)
 	leaver.Cancel()
-	leaver.Ended()
+	leaver.ExpectCleanExit()
 	first.left(0)
 	runs := h.all()
 	seen, next, at := map[string]int{}, map[string]int{}, map[int]bool{}

@@ -29,7 +29,7 @@ func (c schemaCache) load(s *settings.Schema) (lib.Schema, error) {
 	if s.File != "" {
 		data, err := os.ReadFile(s.File)
 		if err != nil {
-			f := fault.Refusal(core.FaultInvalid, "%v", err)
+			f := fault.Permanent(core.FaultInvalid, "%v", err)
 			f.Diagnostics = []core.Diagnostic{{Path: "schema.file", Fix: "use a readable file"}}
 			return nil, f
 		}
@@ -60,7 +60,7 @@ func parseSchema(kind, definition string) (schema lib.Schema, err error) {
 		}
 	}
 	if err != nil {
-		f := fault.Refusal(core.FaultInvalid, "invalid %s schema: %.200q", kind, err)
+		f := fault.Permanent(core.FaultInvalid, "invalid %s schema: %.200q", kind, err)
 		f.Diagnostics = []core.Diagnostic{{Path: "schema", Fix: "use the definition from the topic's schema registry"}}
 		return nil, f
 	}

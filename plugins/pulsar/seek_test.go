@@ -111,11 +111,11 @@ func TestSeekToPositions(t *testing.T) {
 			s.Start()
 			s.b.CreateSubscription(s.topic("t"), "keeps") // what all have acked would be deleted
 			s.put("t", keyed(0, 4)...)
-			s.Ran(4)
+			s.AwaitRuns(4)
 			between := time.Now()
 			time.Sleep(2 * time.Millisecond) // publish times are in whole milliseconds
 			s.put("t", keyed(4, 8)...)
-			s.Ran(4)
+			s.AwaitRuns(4)
 			for _, step := range []struct {
 				to   host.Position
 				want []string
@@ -128,7 +128,7 @@ func TestSeekToPositions(t *testing.T) {
 					t.Fatalf("%v\n%s", err, s.Log)
 				}
 				var got []string
-				for _, run := range s.Ran(len(step.want)) {
+				for _, run := range s.AwaitRuns(len(step.want)) {
 					var topic, attempt, payload string
 					_, _ = fmt.Sscan(run, &topic, &attempt, &payload)
 					got = append(got, payload)
@@ -144,7 +144,7 @@ func TestSeekToPositions(t *testing.T) {
 			if err := orders.Seek(t.Context(), host.Latest()); err != nil {
 				t.Fatal(err)
 			}
-			_ = s.Rest() // what came between the two
+			_ = s.RemainingRuns() // what came between the two
 			s.put("t", keyed(8, 9)...)
 			s.Eventually("the new one is handled", func() bool {
 				return slices.ContainsFunc(s.Runs(), func(run string) bool { return run == s.run("t", 1, "8") })

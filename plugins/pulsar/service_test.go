@@ -192,7 +192,7 @@ func (s *service) handled(want ...any) {
 	for i := 0; i < len(want); i += 2 {
 		runs = append(runs, s.run("t", want[i].(int), want[i+1].(string)))
 	}
-	servicetest.Expect(s.t, "runs", s.Ran(len(runs)), runs...)
+	servicetest.Expect(s.t, "runs", s.AwaitRuns(len(runs)), runs...)
 }
 
 // left waits until topic t has n unacked messages.
@@ -224,7 +224,7 @@ func (s *service) codes(want map[string]int) {
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT", "L-HELD", "L-NACK",
 	} {
-		if got := s.Log.Coded(code); got != want[code] {
+		if got := s.Log.CountCode(code); got != want[code] {
 			s.t.Errorf("%d lines of %s, want %d\n%s", got, code, want[code], s.Log)
 		}
 	}

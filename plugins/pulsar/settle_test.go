@@ -31,9 +31,9 @@ func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
 		s.put("t", texts("slow", "ack", "drop")...)
 		s.left(1)
 		close(release)
-		s.Ran(3)
+		s.AwaitRuns(3)
 		s.stop(0)
-		s.Log.Silent(t)
+		s.Log.ExpectNoWarnings(t)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestAckTimeoutRedelivers(t *testing.T) {
 				waittest.Receive(t, redelivered)
 				s.left(0)
 				endAll(s)
-				if name == "longer delay" && s.Log.Coded("L-DELAY") != 1 {
+				if name == "longer delay" && s.Log.CountCode("L-DELAY") != 1 {
 					t.Errorf("want one L-DELAY line in:\n%s", s.Log)
 				}
 			})

@@ -52,7 +52,7 @@ func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, in, _ := withoutBroker(t)
 			s.Handle(in.Subscription(tt.topic, host.Options(tt.options)), servicetest.Always(nil), tt.rules...)
-			s.Refused(tt.topic, tt.option, tt.text)
+			s.ExpectRefused(tt.topic, tt.option, tt.text)
 		})
 	}
 }

@@ -51,7 +51,7 @@ func (s *service) subscribe(short string, o settings.SubscribeOptions) *consumer
 func (c *consumer) receive(timeout time.Duration) ([]pluginapi.Delivery, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
-	b, err := c.Receive(ctx, servicetest.Plenty)
+	b, err := c.Receive(ctx, servicetest.AmpleRoom)
 	for _, v := range b.Voids {
 		for _, h := range v.Handles {
 			c.void[h] = v.Returns

@@ -19,7 +19,7 @@ import (
 func TestSubCommandLeavesNoSubscriptionBehind(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
-	if err := programtest.Folder(bin, "./cmd/longshore", "./plugins/pulsar/longshore-transport-pulsar"); err != nil {
+	if err := programtest.BuildInto(bin, "./cmd/longshore", "./plugins/pulsar/longshore-transport-pulsar"); err != nil {
 		t.Fatal(err)
 	}
 	b, topic := broker.Broker(t), newService(t, serviceOptions{}).topic("t")

@@ -24,7 +24,7 @@ func looking(set *settings.Settings) { set.DiscoveryInterval = core.Duration(tim
 // The connection is cut while the plugin subscribes to the new partitions.
 func TestAddedPartitionsAreRead(t *testing.T) {
 	t.Parallel()
-	for name, at := range map[string]proxy.Place{"cut inside the request": proxy.Inside, "cut after the request": proxy.Behind} {
+	for name, at := range map[string]proxy.CutPoint{"cut inside the request": proxy.Inside, "cut after the request": proxy.After} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const n = 20
@@ -72,7 +72,7 @@ func TestRecreatedTopicIsRead(t *testing.T) {
 			}
 			s.b.CreateTopic(full)
 			s.put("t", numbered(10)...)
-			s.Ran(10)
+			s.AwaitRuns(10)
 			s.left(0)
 			s.Stop()
 		})

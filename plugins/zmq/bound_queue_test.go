@@ -60,7 +60,7 @@ func TestCopiesToItselfNeverWaitForARead(t *testing.T) {
 			}
 		}()
 	}
-	room := pluginapi.Room{Messages: window, Bytes: servicetest.Plenty.Bytes}
+	room := pluginapi.Room{Messages: window, Bytes: servicetest.AmpleRoom.Bytes}
 	for handled := 0; handled < total; {
 		batch, err := s.Receive(b.ctx, room)
 		if err != nil {

@@ -132,7 +132,7 @@ func TestConformanceResponder(t *testing.T) {
 		Settings:     binds(settings.PatternRPC, "ipc://"+filepath.Join(plugintest.DirWord, socketFile)),
 		Subscription: "sum",
 		Inject: func(ctx context.Context, at plugintest.Place, messages []core.Message) error {
-			ctx, cancel := context.WithTimeout(ctx, servicetest.Limit)
+			ctx, cancel := context.WithTimeout(ctx, servicetest.Timeout)
 			defer cancel()
 			return a.ask(ctx, at, messages)
 		},

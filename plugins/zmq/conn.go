@@ -92,7 +92,7 @@ func (c *conn) checkSocket(s *socket, op string) *core.Fault {
 	case c.openErr != nil:
 		return wrapFault(op, c.openErr)
 	}
-	return fault.Passing(core.FaultUnavailable, "try again in a moment", "%s: the socket is being opened for a subscription", op)
+	return fault.Transient(core.FaultUnavailable, "try again in a moment", "%s: the socket is being opened for a subscription", op)
 }
 
 // Subscribe starts the endpoint's only subscription. If Connect opened a sending socket
@@ -134,10 +134,10 @@ func (c *conn) checkSubscribe(name string) *core.Fault {
 	case c.closed:
 		return fault.Closed("subscribe")
 	case c.sub != nil:
-		return fault.Refusal(core.FaultConflict, "subscribe to %s: subscription %s already reads endpoint %s, which %s; use another endpoint",
+		return fault.Permanent(core.FaultConflict, "subscribe to %s: subscription %s already reads endpoint %s, which %s; use another endpoint",
 			displayName(name), displayName(c.sub.name), e.name, e.describe())
 	case c.socket != nil && c.socket.subName == "" && c.hasSent:
-		return fault.Refusal(core.FaultConflict, "subscribe to %s: endpoint %s, which %s, is already sending; use another endpoint to receive",
+		return fault.Permanent(core.FaultConflict, "subscribe to %s: endpoint %s, which %s, is already sending; use another endpoint to receive",
 			displayName(name), e.name, e.describe())
 	}
 	return nil

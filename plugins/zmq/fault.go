@@ -8,7 +8,7 @@ import (
 )
 
 // displayName formats an untrusted name for an error message.
-func displayName(name string) string { return fault.Shown(name) }
+func displayName(name string) string { return fault.DisplayName(name) }
 
 // fault converts r to a permanent fault of the operation op.
 func (r *refusal) fault(op string) *core.Fault {
@@ -19,4 +19,4 @@ func (r *refusal) fault(op string) *core.Fault {
 }
 
 // wrapFault converts err to a fault and prefixes its message with op.
-func wrapFault(op string, err error) *core.Fault { return fault.Of(op, err) }
+func wrapFault(op string, err error) *core.Fault { return fault.Wrap(op, err) }

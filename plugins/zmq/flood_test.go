@@ -167,7 +167,7 @@ func floodReader(address string, binding bool) settings.Settings {
 	if binding {
 		set = binds(settings.PatternQueue, address)
 	}
-	set.Linger = core.Duration(servicetest.Limit / 3)
+	set.Linger = core.Duration(servicetest.Timeout / 3)
 	return set
 }
 

@@ -23,13 +23,13 @@ func (e *endpoint) prepare(m *pluginapi.Outgoing, via route) (*core.Message, *co
 	name := m.Message.Name
 	switch size := m.Message.Size(); {
 	case m.DeliverAfter > 0:
-		return nil, fault.Refusal(core.FaultUnsupported, "%s: ZeroMQ cannot deliver a message later; remove the delay or add a journal", fault.PublishTo(name))
+		return nil, fault.Permanent(core.FaultUnsupported, "%s: ZeroMQ cannot deliver a message later; remove the delay or add a journal", fault.PublishTo(name))
 	case int64(size) > e.settings.MaxMessage:
-		return nil, fault.Refusal(core.FaultTooLarge, "%s: payload and headers have %d bytes; the limit (max_message) is %d", fault.PublishTo(name), size, e.settings.MaxMessage)
+		return nil, fault.Permanent(core.FaultTooLarge, "%s: payload and headers have %d bytes; the limit (max_message) is %d", fault.PublishTo(name), size, e.settings.MaxMessage)
 	case via == routeLoopback, !e.framing.Plain(): // the loopback queue keeps headers in every framing
 		return message.Headers.Prepare(&m.Message, name)
 	case m.Purpose == pluginapi.PurposeRetry:
-		return nil, fault.Refusal(core.FaultUnsupported, "%s: framing %s has no headers, which retries need for the attempt count; send retries to another endpoint",
+		return nil, fault.Permanent(core.FaultUnsupported, "%s: framing %s has no headers, which retries need for the attempt count; send retries to another endpoint",
 			fault.PublishTo(name), e.settings.Framing)
 	case via == routeReply:
 		name = message.ReplyName

@@ -47,7 +47,7 @@ func TestPlainPeers(t *testing.T) {
 			open := func(pattern, kind string, u pluginapi.Usage) (*fixture, *libzmq.Socket) {
 				b := connect(t, framed(tt.framing, binds(pattern, anyPort)), u)
 				s := peer.Open(kind, libzmq.Options{Connect: []string{b.address()}})
-				s.Sees("HANDSHAKE_SUCCEEDED")
+				s.AwaitEvent("HANDSHAKE_SUCCEEDED")
 				return b, s
 			}
 			for pattern, kind := range map[string]string{settings.PatternQueue: "PUSH", settings.PatternFanOut: "XPUB", settings.PatternRPC: "REQ"} {
@@ -67,7 +67,7 @@ func TestPlainPeers(t *testing.T) {
 					b.mustPublish(replyTo(d.Message, tt.payload))
 					expectFrames(t, s, want...)
 				}
-				b.log.Silent(t)
+				b.log.ExpectNoWarnings(t)
 			}
 
 			b, pull := open(settings.PatternQueue, "PULL", pluginapi.Usage{})
@@ -130,7 +130,7 @@ zmq.proxy(front, back)
 			if m, err := b.askOnceThere(b.ctx, "ask", "Hello"); err != nil || string(m.Payload) != "ask Hello" {
 				t.Errorf("got %q, %v", m.Payload, err)
 			}
-			responder.log.Silent(t)
+			responder.log.ExpectNoWarnings(t)
 		})
 	}
 }

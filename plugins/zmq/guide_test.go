@@ -39,7 +39,7 @@ func guidePeers(t *testing.T) map[string]string {
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"connection refused", "no such file or directory", "address already in use"}
-	servicetest.GuideTexts(t, "../../docs/transports/zmq.md", ofTheSystem, ".", "../../core")
+	servicetest.CheckTroubleshooting(t, "../../docs/transports/zmq.md", ofTheSystem, ".", "../../core")
 }
 
 // guidePort is an address of a program of the guide.
@@ -96,7 +96,7 @@ func TestGuideSend(t *testing.T) {
 	}, host.MaxAttempts(2))
 	s.Start()
 	guidePeer(t, "send.py", jobs.Addresses()[0])
-	servicetest.Expect(t, "runs", s.Ran(1), `jobs 1 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), `jobs 1 {"id": 7}`)
 	servicetest.Expect(t, "headers", []string{(<-got).String()}, `[content-type="application/json" x-tenant="acme"]`)
 	s.Stop()
 }
@@ -107,9 +107,9 @@ func TestGuideRawQueueCountsAttempts(t *testing.T) {
 	s.Handle(jobs.Subscription("jobs"), servicetest.Always(errHandler), host.MaxAttempts(2))
 	s.Start()
 	guidePeer(t, "send_json.py", jobs.Addresses()[0])
-	servicetest.Expect(t, "runs", s.Ran(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
 	s.Stop()
-	if s.Log.Coded("L-CAP-RJ") != 1 {
+	if s.Log.CountCode("L-CAP-RJ") != 1 {
 		t.Errorf("the attempt limit was not reached:\n%s", s.Log)
 	}
 }
@@ -144,7 +144,7 @@ func TestGuideListen(t *testing.T) {
 		t.Errorf("prices: %+v, %v; want that nobody reads them", r, err)
 	}
 	p.Expect("sport.chess a draw")
-	p.Silent("prices")
+	p.ExpectNoLine("prices")
 	s.Stop()
 }
 
@@ -157,10 +157,10 @@ func TestGuidePublish(t *testing.T) {
 	s.Handle(elsewhere.Subscription("again"), servicetest.Always(nil), host.MaxAttempts(2))
 	p := guidePeer(t, "publish.py", address)
 	s.Start()
-	servicetest.Expect(t, "runs", s.Ran(2), "sport.chess 1 a draw", "sport.chess 1 a draw")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "sport.chess 1 a draw", "sport.chess 1 a draw")
 	p.Kill()
 	s.Cancel() // more may have come
-	s.Ended()
+	s.ExpectCleanExit()
 }
 
 // A proxy of libzmq stands between a publisher and a subscriber that dial it.
@@ -191,7 +191,7 @@ zmq.proxy(x, y)
 	if r, err := to.Publish(t.Context(), []byte("a draw")); err != nil || r.Unrouted {
 		t.Errorf("sport: %+v, %v", r, err)
 	}
-	servicetest.Expect(t, "runs", reader.Ran(1), "sport.chess 1 a draw")
+	servicetest.Expect(t, "runs", reader.AwaitRuns(1), "sport.chess 1 a draw")
 	writer.Stop()
 	reader.Stop()
 	p.Kill()
@@ -235,7 +235,7 @@ func TestGuideAnswer(t *testing.T) {
 	desk := guideEndpoint(t, s, settings.Settings{Pattern: settings.PatternRPC, Connect: []string{address}})
 	s.Start()
 	for range 3 {
-		got, err := host.Request[[]byte, []byte](t.Context(), s.Host, desk.To("rates"), []byte("?"), host.WithTimeout(servicetest.Limit/3))
+		got, err := host.Request[[]byte, []byte](t.Context(), s.Host, desk.To("rates"), []byte("?"), host.WithTimeout(servicetest.Timeout/3))
 		if err != nil || strings.TrimSpace(string(got)) != `{"Rate": 1.25}` {
 			t.Errorf("got %s, %v", got, err)
 		}

@@ -108,7 +108,7 @@ func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settin
 		zmq.SetDial(e, dial)
 	}
 	e.Inspect(u)
-	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	b.ctx = ctx
 	var err error
 	if b.conn, err = e.Connect(ctx, state); err != nil {
@@ -152,7 +152,7 @@ func (b *fixture) take(s pluginapi.Subscription, n int) []pluginapi.Delivery {
 	b.t.Helper()
 	var ds []pluginapi.Delivery
 	for len(ds) < n {
-		batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: n - len(ds), Bytes: servicetest.Plenty.Bytes})
+		batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: n - len(ds), Bytes: servicetest.AmpleRoom.Bytes})
 		for _, d := range batch.Deliveries {
 			d.Message = d.Message.Clone()
 			ds = append(ds, d)
@@ -172,7 +172,7 @@ func (b *fixture) expectNothing(s pluginapi.Subscription) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
-	batch, err := s.Receive(ctx, servicetest.Plenty)
+	batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 	if len(batch.Deliveries) > 0 || !errors.Is(err, context.DeadlineExceeded) {
 		b.t.Errorf("received %v, %v", servicetest.Texts(batch.Deliveries), err)
 	}

@@ -96,7 +96,7 @@ func TestIPCSenderIsKeptAliveWithoutAPingOnlyIfItSpeaksZMTP31(t *testing.T) {
 	if current.conn, err = zmtp.Open(t.Context(), zmtp31{current.nc}, zmtp.Options{Type: zmq4.Push, MaxMessage: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
-	_ = current.nc.SetDeadline(time.Now().Add(servicetest.Limit))
+	_ = current.nc.SetDeadline(time.Now().Add(servicetest.Timeout))
 	current.say("jobs", "", "2")
 	current.pong()
 	current.pong()

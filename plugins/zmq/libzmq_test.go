@@ -178,12 +178,12 @@ func (e *libzmqPeer) got(n int) []string {
 
 func (e *libzmqPeer) rest() []string {
 	e.t.Helper()
-	return e.read(e.s.Rest())
+	return e.read(e.s.Drain())
 }
 
 func (e *libzmqPeer) loses() {
 	e.t.Helper()
-	e.s.Sees("DISCONNECTED")
+	e.s.AwaitEvent("DISCONNECTED")
 }
 
 func (e *libzmqPeer) close() {

@@ -73,7 +73,7 @@ func (nativeFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
 // collect receives until the end.
 func (e *nativePeer) collect(ctx context.Context, s pluginapi.Subscription) {
 	for {
-		batch, err := s.Receive(ctx, servicetest.Plenty)
+		batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 		for _, d := range batch.Deliveries {
 			m := d.Message.Clone()
 			if e.kind == "ROUTER" { // its own header, which the test does not know

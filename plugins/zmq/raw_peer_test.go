@@ -43,7 +43,7 @@ func reach(t *testing.T, address string) *rawPeer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(servicetest.Limit))
+	_ = nc.SetDeadline(time.Now().Add(servicetest.Timeout))
 	return &rawPeer{t: t, nc: nc}
 }
 
@@ -51,13 +51,13 @@ func reach(t *testing.T, address string) *rawPeer {
 func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *rawPeer {
 	t.Helper()
 	p := reach(t, address)
-	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	defer cancel()
 	var err error
 	if p.conn, err = zmtp.Open(ctx, p.nc, zmtp.Options{Type: kind, Identity: []byte(identity), MaxMessage: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
-	_ = p.nc.SetDeadline(time.Now().Add(servicetest.Limit))
+	_ = p.nc.SetDeadline(time.Now().Add(servicetest.Timeout))
 	return p
 }
 
@@ -132,7 +132,7 @@ func (b *fixture) deliveries(s pluginapi.Subscription) <-chan string {
 	var receiving sync.WaitGroup
 	receiving.Go(func() {
 		for {
-			batch, err := s.Receive(ctx, servicetest.Plenty)
+			batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 			for i, text := range servicetest.Texts(batch.Deliveries) {
 				if batch.Deliveries[i].Undecodable != nil {
 					text += "?"

@@ -45,7 +45,7 @@ func TestSubscriptionReconnects(t *testing.T) {
 				s.far = s.again(s.far, from.far, "")
 			}
 			s.put(fmt.Sprint(i))
-			servicetest.Expect(t, "runs", s.Ran(1), s.run(1, fmt.Sprint(i)))
+			servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, fmt.Sprint(i)))
 		}
 		s.Stop()
 		s.lostTwice()
@@ -94,7 +94,7 @@ func TestRequesterReconnects(t *testing.T) {
 			}
 			answers := make(chan string, 1)
 			go func() {
-				reply, err := host.Request[[]byte, []byte](context.Background(), s.Host, ask, fmt.Append(nil, i), host.WithTimeout(servicetest.Limit/3))
+				reply, err := host.Request[[]byte, []byte](context.Background(), s.Host, ask, fmt.Append(nil, i), host.WithTimeout(servicetest.Timeout/3))
 				if err != nil {
 					reply = []byte(err.Error())
 				}

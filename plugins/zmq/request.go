@@ -49,9 +49,9 @@ func (s *socket) checkRequest(m *pluginapi.Outgoing) *core.Fault {
 	op := "request to " + displayName(m.Message.Name)
 	switch {
 	case e.settings.Pattern != settings.PatternRPC:
-		return fault.Refusal(core.FaultUnsupported, "%s: endpoint %s has the pattern %s, and only rpc has requests", op, e.name, e.settings.Pattern)
+		return fault.Permanent(core.FaultUnsupported, "%s: endpoint %s has the pattern %s, and only rpc has requests", op, e.name, e.settings.Pattern)
 	case s.dealer == nil:
-		return fault.Refusal(core.FaultUnsupported, "%s: endpoint %s answers requests, for subscription %s; send them from another endpoint",
+		return fault.Permanent(core.FaultUnsupported, "%s: endpoint %s answers requests, for subscription %s; send them from another endpoint",
 			op, e.name, displayName(s.subName))
 	}
 	if refused := checkName(m.Message.Name); refused != nil {
@@ -175,9 +175,9 @@ func (d *dealer) handleUnsent(r *request, receipt pluginapi.Receipt) (resend boo
 // the reply.
 func contextFault(ctx context.Context) *core.Fault {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fault.Passing(core.FaultTimeout, "raise the timeout, or start more responders", "timed out waiting for the reply")
+		return fault.Transient(core.FaultTimeout, "raise the timeout, or start more responders", "timed out waiting for the reply")
 	}
-	return fault.Refusal(core.FaultCanceled, "canceled while waiting for the reply")
+	return fault.Permanent(core.FaultCanceled, "canceled while waiting for the reply")
 }
 
 // unsentFault returns the fault for a request that was not sent. If no peer is
@@ -189,6 +189,6 @@ func (d *dealer) unsentFault(f *core.Fault) *core.Fault {
 	if !noPeers || f.Code == core.FaultClosed || f.Code == core.FaultCanceled {
 		return f
 	}
-	return fault.Passing(core.FaultNotFound, "start the responder, or correct the address",
+	return fault.Transient(core.FaultNotFound, "start the responder, or correct the address",
 		"no responder is connected at %s, and the request was not sent", d.address())
 }

@@ -171,7 +171,7 @@ func (d *dealer) removePeer(p *peering.Peer) {
 // peerLostFault returns the fault for a request whose peer disconnected before
 // replying.
 func peerLostFault(p *peering.Peer) *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "retry if the request is safe to handle twice",
+	return fault.Transient(core.FaultUnavailable, "retry if the request is safe to handle twice",
 		"the connection to %s was lost before the reply; the request may have been handled", p.Remote)
 }
 
@@ -191,9 +191,9 @@ func (d *dealer) register(id string) (*request, *core.Fault) {
 	case d.closed:
 		return nil, fault.Closed("request")
 	case d.waiting[id] != nil:
-		return nil, fault.Refusal(core.FaultConflict, "another request with the correlation id %s is pending; use a unique id", displayName(id))
+		return nil, fault.Permanent(core.FaultConflict, "another request with the correlation id %s is pending; use a unique id", displayName(id))
 	case len(d.waiting) >= maxRequests:
-		return nil, fault.Passing(core.FaultExhausted, "send fewer requests at a time",
+		return nil, fault.Transient(core.FaultExhausted, "send fewer requests at a time",
 			"%d requests are pending, which is the limit", maxRequests)
 	}
 	r := &request{id: id, reply: make(chan core.Message, 1), failure: make(chan *core.Fault, 1)}

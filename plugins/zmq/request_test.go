@@ -28,7 +28,7 @@ func (b *fixture) responder(name string, f func(m core.Message) []pluginapi.Outg
 	var done sync.WaitGroup
 	done.Go(func() {
 		for {
-			batch, err := s.Receive(ctx, servicetest.Plenty)
+			batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 			for _, d := range batch.Deliveries {
 				for i, r := range servicetest.Publish(b.ctx, b.t, b.conn, f(d.Message.Clone())...) {
 					if r.Status != pluginapi.ReceiptConfirmed {

@@ -158,7 +158,7 @@ func TestCloseSendsWhatIsQueued(t *testing.T) {
 			t.Run(pattern+" over "+network, func(t *testing.T) {
 				reader := connect(t, binds(pattern, address), reading("jobs"))
 				set := dials(pattern, reader.address())
-				set.Linger = core.Duration(servicetest.Limit)
+				set.Linger = core.Duration(servicetest.Timeout)
 				sender := connect(t, set, pluginapi.Usage{})
 				s := reader.subscribe("jobs")
 				const n = 500
@@ -253,7 +253,7 @@ func TestCloseEndsReceiveAndConnections(t *testing.T) {
 	s := reader.subscribe("jobs")
 	received := make(chan error, 1)
 	go func() {
-		_, err := s.Receive(t.Context(), servicetest.Plenty)
+		_, err := s.Receive(t.Context(), servicetest.AmpleRoom)
 		received <- err
 	}()
 	p := meet(t, reader.address(), zmq4.Push, "")

@@ -145,7 +145,7 @@ func (s *service) codes(want map[string]int) {
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT",
 	} {
-		if got := s.Log.Coded(code); got != want[code] {
+		if got := s.Log.CountCode(code); got != want[code] {
 			s.t.Errorf("%d lines of %s, want %d\n%s", got, code, want[code], s.Log)
 		}
 	}

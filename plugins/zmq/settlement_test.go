@@ -44,7 +44,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 			s.begin()
 			for _, payload := range []string{"x", "next"} { // a copy of x would come before next
 				s.put(payload)
-				servicetest.Expect(t, "runs", s.Ran(1), s.run(1, payload))
+				servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, payload))
 			}
 			s.Stop()
 			s.codes(map[string]int{"L-UNS": tt.warnings})
@@ -62,7 +62,7 @@ func TestRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T) {
 		}, host.MaxAttempts(3), host.DeadLetterTo(s.other.To("q")))
 		s.begin()
 		s.put("x", "Tenant", "a", "tenant", "b")
-		servicetest.Expect(t, "runs", s.Ran(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
+		servicetest.Expect(t, "runs", s.AwaitRuns(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
 		const sent = "x Tenant=a tenant=b"
 		servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter(sent, 3))
 		s.Stop()
@@ -83,7 +83,7 @@ func TestRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T) {
 		s.says(host.Retry(nil), host.MaxAttempts(3))
 		s.begin()
 		s.put("x", "X-RustStream-Retry-Count", "2")
-		servicetest.Expect(t, "runs", s.Ran(1), "jobs 3 x")
+		servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 3 x")
 		s.Stop()
 		s.codes(map[string]int{"L-CAP-RJ": 1})
 	})
@@ -97,7 +97,7 @@ func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 	s.begin()
 	began := time.Now()
 	s.put("x")
-	servicetest.Expect(t, "runs", s.Ran(2), "jobs 1 x", "jobs 2 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "jobs 1 x", "jobs 2 x")
 	if took := time.Since(began); took < delay {
 		t.Errorf("the retry came after %v, want at least %v", took, delay)
 	}
@@ -111,7 +111,7 @@ func TestFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T) {
 		s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 		s.begin()
 		s.far.put("events.eu", "x")
-		servicetest.Expect(t, "runs", s.Ran(2), "events.eu 1 x", "events 2 x")
+		servicetest.Expect(t, "runs", s.AwaitRuns(2), "events.eu 1 x", "events 2 x")
 		s.Stop()
 		s.codes(nil)
 	})
@@ -124,7 +124,7 @@ func TestRetryGoesToAnotherEndpoint(t *testing.T) {
 		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x")
-		servicetest.Expect(t, "runs", s.Ran(1), s.run(1, "x"))
+		servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, "x"))
 		servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x"+s.asked(), 1))
 		s.Stop()
 		s.codes(nil)
@@ -143,7 +143,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 	s.says(host.Retry(nil), host.MaxAttempts(2), odd)
 	s.begin()
 	s.put("x", "a", "b")
-	s.Ran(1)
+	s.AwaitRuns(1)
 	s.Stop()
 	if len(s.Log.Lines("code=L-LOST", "jobs", "x-odd")) != 1 {
 		t.Errorf("no loss is logged with its header and destination:\n%s", s.Log)
@@ -153,7 +153,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 	s.says(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
 	s.begin()
 	s.put("x", "a", "b")
-	s.Ran(1)
+	s.AwaitRuns(1)
 	encoded := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x05x-odd\x00\x00\x00\x03a\nb"))
 	servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter("x", 1)+" x-longshore-headers="+encoded)
 	s.Stop()
@@ -194,7 +194,7 @@ func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 	s.begin()
 	s.put("x")
 	servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x", 1))
-	s.Ended()
+	s.ExpectCleanExit()
 	s.codes(nil)
 }
 
@@ -211,7 +211,7 @@ func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
 	if got := s.far.got(1)[0]; !strings.Contains(got, " answer correlation-id=c0") {
 		t.Errorf("got %q, want the reply", got)
 	}
-	s.Ended()
+	s.ExpectCleanExit()
 }
 
 func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
@@ -243,7 +243,7 @@ func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	for i := range n {
 		s.put(fmt.Sprint(i))
 	}
-	s.Ran(n)
+	s.AwaitRuns(n)
 	s.Cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- s.Wait() }()
@@ -304,7 +304,7 @@ func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
 			_ = child.Wait()
 		})
 		defer kill()
-		defer time.AfterFunc(servicetest.Limit, kill).Stop()
+		defer time.AfterFunc(servicetest.Timeout, kill).Stop()
 		lines := bufio.NewScanner(out)
 		next := func() string {
 			if !lines.Scan() {
@@ -332,9 +332,9 @@ func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
 		s.says(host.Leave(), host.MaxAttempts(2))
 		s.Start()
 		far.put("jobs", "next")
-		servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 next")
+		servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 1 next")
 		servicetest.Expect(t, "sent back", far.rest())
 		s.Stop()
-		s.Log.Silent(t)
+		s.Log.ExpectNoWarnings(t)
 	})
 }

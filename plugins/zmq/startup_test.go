@@ -30,7 +30,7 @@ func TestDeadLetterThatWouldComeBackIsRefused(t *testing.T) {
 	for name, from := range map[string]source{"jobs": queueBound, "events.dead": fanOutBound} {
 		s := unconnected(t, from, heldPort(t))
 		s.says(nil, host.MaxAttempts(3), host.DeadLetterTo(s.in.To(name)))
-		s.Refused(from.reads, "DeadLetterTo", name)
+		s.ExpectRefused(from.reads, "DeadLetterTo", name)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	}
 	var err error
 	if bin, err = os.MkdirTemp("", "compat"); err == nil {
-		err = programtest.Folder(bin, programs...)
+		err = programtest.BuildInto(bin, programs...)
 	}
 	code := 1
 	if err == nil {

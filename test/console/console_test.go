@@ -51,7 +51,7 @@ const markup = "<img src=x onerror=alert()>"
 // TestConsoleInABrowser runs browser.mjs against a real service, then checks what its clicks did.
 func TestConsoleInABrowser(t *testing.T) {
 	dir := t.TempDir()
-	must(t, programtest.Folder(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
+	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
 	install := exec.Command("../../tools/web.sh")
 	install.Stderr = t.Output()

@@ -19,7 +19,7 @@ func TestAttemptCountSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
 	c := childConfig{
-		Endpoints:     []childEndpoint{{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings.With("orders", settings.KindA()))}},
+		Endpoints:     []childEndpoint{{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings.With("orders", settings.Queue()))}},
 		Subscriptions: []childSubscription{{From: "mem", Name: "orders", Cap: 4, Dead: "graves", HangsAt: 3}},
 	}
 	b.Publish("orders", memory.Text("retry"))

@@ -54,7 +54,7 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 	if !slices.Contains(dead.Properties, tenant) {
 		t.Errorf("the dead letter is %v", dead)
 	}
-	if rest := graves.Rest(); len(rest) > 0 {
+	if rest := graves.Drain(); len(rest) > 0 {
 		t.Errorf("more dead letters: %v", rest)
 	}
 }

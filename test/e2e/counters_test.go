@@ -141,7 +141,7 @@ func (w *workload) sample(over <-chan struct{}) {
 
 func TestCountersMatchOutcomes(t *testing.T) {
 	t.Parallel()
-	for name, caps := range map[string]core.Capabilities{"requeues": settings.KindA(), "no acks": settings.KindU()} {
+	for name, caps := range map[string]core.Capabilities{"requeues": settings.Queue(), "no acks": settings.Stream()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const n = 200
@@ -168,11 +168,11 @@ func TestCountersMatchOutcomes(t *testing.T) {
 // load. The counters add up in every sample, and Health reports each outage.
 func TestCountersAddUpUnderFaults(t *testing.T) {
 	t.Parallel()
-	leased := settings.KindT()
+	leased := settings.Lease()
 	leased.MaxHold = time.Hour // the test expires the leases
 	for name, caps := range map[string]core.Capabilities{
-		"requeues": settings.KindA(), "counts attempts": settings.KindC(), "cumulative acks": settings.KindK(),
-		"persistent session": settings.KindM(), "leases": leased, "no acks": settings.KindU(),
+		"requeues": settings.Queue(), "counts attempts": settings.CountingQueue(), "cumulative acks": settings.Log(),
+		"persistent session": settings.Session(), "leases": leased, "no acks": settings.Stream(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -199,7 +199,7 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 			heal()
 			w.b.WaitIdle(t, w.Host)
 
-			c, account := w.counters(), w.b.Account("orders")
+			c, account := w.counters(), w.b.Totals("orders")
 			if c.Received > uint64(account.Deliveries) {
 				t.Errorf("received %d of %d deliveries", c.Received, account.Deliveries)
 			}

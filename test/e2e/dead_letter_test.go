@@ -17,7 +17,7 @@ func TestDeadLetterWaitsForARestartingPlugin(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
 	s := newService(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithPublishLimit(waittest.Timeout))
-	in := b.attach(s, "mem", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s, "mem", b.Settings.With("orders", settings.Queue()))
 	restart := newGate(t)
 	far := s.Endpoint("far", host.Plugin{Name: "memory", Path: restart.wrap(b.Path)}, b.Settings)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -35,12 +35,12 @@ func TestDeadLetterWaitsForARestartingPlugin(t *testing.T) {
 		b.Publish("orders", memory.Text("good"))
 	}
 	b.wait("the good ones are through", func(v memory.View) bool {
-		return v.Account("orders").Acked == 20 && len(v.Published("graves")) == 0
+		return v.Totals("orders").Acked == 20 && len(v.Published("graves")) == 0
 	})
 	restart.open()
 	b.WaitIdle(t, s.Host)
 	s.shutdown()
-	if a := b.Account("orders"); a.Acked != 21 || len(b.Published("graves")) != 1 {
+	if a := b.Totals("orders"); a.Acked != 21 || len(b.Published("graves")) != 1 {
 		t.Errorf("got %v and dead letters %v, want 21 acks and one dead letter", a, b.Published("graves"))
 	}
 }

@@ -129,7 +129,7 @@ func ensureTornTail(t *testing.T, path string, must bool) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := interop.Whole(text)
+	at := interop.RecordOffsets(text)
 	end := at[len(at)-1]
 	if int64(len(text)) > end {
 		return true

@@ -63,7 +63,7 @@ func TestLargeMessages(t *testing.T) {
 	tooLarge := []core.Message{largeMessage(maxMessageSize-10*100+1, 10, 95), largeMessage(0, frame.MaxHeaders+1, 0)}
 	b := newMemoryBroker(t)
 	s := newService(t)
-	in := b.attach(s, "mem", b.Settings.With("orders", settings.KindA()))
+	in := b.attach(s, "mem", b.Settings.With("orders", settings.Queue()))
 	var received []string
 	var failed []error
 	publisher := host.To[core.Message](s.Host, in.To("out"))
@@ -123,7 +123,7 @@ func TestLargeMessages(t *testing.T) {
 			t.Errorf("%v does not name the limit", l)
 		}
 	}
-	if a := b.Account("orders"); a.Rejected != len(tooLarge) || a.Acked != len(fits)+1 {
+	if a := b.Totals("orders"); a.Rejected != len(tooLarge) || a.Acked != len(fits)+1 {
 		t.Errorf("account: %v", a)
 	}
 	if c := b.client("mem"); c.PID() != plugin || c.Generation() != 1 {

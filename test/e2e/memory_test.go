@@ -16,7 +16,7 @@ import (
 
 // memoryBroker is a memory broker whose plugins run as processes.
 type memoryBroker struct {
-	*memtest.Bench
+	*memtest.Fixture
 	t   *testing.T
 	ctx context.Context //nolint:containedctx // of the test
 }
@@ -25,7 +25,7 @@ func newMemoryBroker(t *testing.T) *memoryBroker {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*waittest.Timeout)
 	t.Cleanup(cancel)
-	return &memoryBroker{Bench: memtest.Start(t), t: t, ctx: ctx}
+	return &memoryBroker{Fixture: memtest.Start(t), t: t, ctx: ctx}
 }
 
 // attach attaches the memory plugin.

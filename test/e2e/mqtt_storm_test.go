@@ -219,7 +219,7 @@ func (x *mqttStorm) cutTargets() []cutTarget {
 func (x *mqttStorm) cut() {
 	if all := x.cutTargets(); x.rand.IntN(4) > 0 {
 		at := all[x.rand.IntN(len(all))]
-		x.p.CutAt(at.direction, at.kind, 1+x.rand.IntN(50), proxy.Place(x.rand.IntN(3)))
+		x.p.CutAt(at.direction, at.kind, 1+x.rand.IntN(50), proxy.CutPoint(x.rand.IntN(3)))
 	} else {
 		x.p.Cut()
 	}
@@ -308,7 +308,7 @@ func (x *mqttStorm) checkDuplicates(most int) {
 func (x *mqttStorm) arrived() (doubles int) {
 	x.t.Helper()
 	came := make([]int, x.w.messages)
-	for _, text := range x.sink.Rest() {
+	for _, text := range x.sink.Drain() {
 		payload, _, _ := strings.Cut(strings.TrimPrefix(text, "out "), " ")
 		i, err := strconv.Atoi(payload)
 		if err != nil {

@@ -67,7 +67,7 @@ func TestOrderOverPulsar(t *testing.T) {
 			s.Start()
 			b.AwaitBacklog(topic, pulsarSub, 0)
 			s.Cancel()
-			s.Ended()
+			s.ExpectCleanExit()
 			var names []string
 			for _, run := range s.Runs() {
 				names = append(names, strings.Fields(run)[2])

@@ -37,7 +37,7 @@ func TestPluginsExitWhenTheHostIsKilled(t *testing.T) {
 	const kills, batch = 2, 500
 	const messages = kills * batch
 	b := newMemoryBroker(t)
-	set := b.Settings.With("outgoing", settings.KindM()).With("orders", settings.KindA())
+	set := b.Settings.With("outgoing", settings.Session()).With("orders", settings.Queue())
 	set.Session = "kept"
 	file := serviceFile(t, fmt.Sprintf(`
 endpoints:
@@ -82,7 +82,7 @@ subscriptions:
 	b.must(b.WaitSettled(b.ctx, "orders", messages))
 	p.terminate()
 	for _, q := range []string{"outgoing", "orders"} {
-		if a := b.Account(q); a.Acked != messages || a.Lost != 0 {
+		if a := b.Totals(q); a.Acked != messages || a.Lost != 0 {
 			t.Errorf("%s: %v", q, a)
 		}
 	}
@@ -117,7 +117,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			fmt.Fprintf(&file, "endpoints:\n  pipe: {transport: pipe, stdio: true}\n")
 			var subs strings.Builder
 			script := fmt.Sprintf(`echo x >> %s; %s; cat`, began, gate.waitCommand())
-			for endpoint, caps := range map[string]core.Capabilities{"mqtt": settings.KindM(), "pulsar": settings.KindC()} {
+			for endpoint, caps := range map[string]core.Capabilities{"mqtt": settings.Session(), "pulsar": settings.CountingQueue()} {
 				set := set
 				for i := range each {
 					queue := fmt.Sprintf("%s-%02d", endpoint, i)
@@ -151,7 +151,7 @@ func TestSignalToTheGroup(t *testing.T) {
 					t.Errorf("status %d", status)
 				}
 				b.wait("all of it is kept", func(v memory.View) bool {
-					a := v.Account()
+					a := v.Totals()
 					return a.Queued+a.Outstanding == 2*each && a.Acked == 0 && a.Lost == 0
 				})
 				if n := strings.Count(p.awaitLog("msg", "host stopped").text("error"), ": 1 handlers "); n != 2*each+1 {
@@ -163,7 +163,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			if status := p.status(); status != 0 {
 				t.Errorf("status %d", status)
 			}
-			if a := b.Account(); a.Acked != 2*each || a.Deliveries != 2*each || a.Lost != 0 {
+			if a := b.Totals(); a.Acked != 2*each || a.Deliveries != 2*each || a.Lost != 0 {
 				t.Errorf("account: %v", a)
 			}
 			if text := out.String(); !strings.HasSuffix(text, "\n") || strings.Count(text, "\n") != 1 || !strings.Contains(text, "| out |") {

@@ -55,7 +55,7 @@ func TestRequestsAreRetried(t *testing.T) {
 			t.Errorf("the dead letter lacks %s:\n%s", want, got[1])
 		}
 	}
-	if rest := frames(dealer.Rest()); len(rest) > 0 {
+	if rest := frames(dealer.Drain()); len(rest) > 0 {
 		t.Errorf("further replies: %q", rest)
 	}
 	for _, m := range []string{"good", "bad"} {

@@ -31,20 +31,20 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{"ipc://" + path}})
 	p := startChild(t, c, withRuntimeDir(tempdir.Short(t)))
 	p.next("ready")
-	push.Sees("HANDSHAKE_SUCCEEDED")
+	push.AwaitEvent("HANDSHAKE_SUCCEEDED")
 	push.Send("jobs", "", "x")
 	p.next("run")
 	waittest.Until(t, "the plugin's pid is logged", func() bool { return p.plugins()["in"] > 0 })
 	if err := syscall.Kill(p.plugins()["in"], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	push.Sees("DISCONNECTED") // else it would send to who is gone
-	push.Sees("HANDSHAKE_SUCCEEDED")
+	push.AwaitEvent("DISCONNECTED") // else it would send to who is gone
+	push.AwaitEvent("HANDSHAKE_SUCCEEDED")
 	waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.containing("INFO", "endpoint is up")) == 2 })
 	push.Send("jobs", "", "y")
 	p.next("run")
 	p.kill()
-	push.Sees("DISCONNECTED")
+	push.AwaitEvent("DISCONNECTED")
 	waittest.Until(t, "the file is gone", func() bool {
 		_, err := os.Stat(path)
 		return errors.Is(err, fs.ErrNotExist)

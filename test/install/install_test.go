@@ -50,7 +50,7 @@ func TestInstallFromReleaseArchiveWithoutGo(t *testing.T) {
 func TestShortNameIsBuiltFromTheClone(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
-	if err := programtest.Folder(u.home, "./cmd/longshore"); err != nil {
+	if err := programtest.BuildInto(u.home, "./cmd/longshore"); err != nil {
 		t.Fatal(err)
 	}
 	u.sh("./longshore plugin install pipe 2>&1", "Building /", "Installed pipe")

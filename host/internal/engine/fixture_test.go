@@ -31,7 +31,7 @@ var (
 	kindC  = outcometable.Kinds()["C"]
 	kindM  = outcometable.Kinds()["M"]
 	kindU  = outcometable.Kinds()["U"]
-	stored = outcometable.Stored()
+	stored = outcometable.DefaultPublishing()
 )
 
 func open(name string, caps core.Publishing) core.Route {

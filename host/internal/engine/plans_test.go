@@ -30,7 +30,7 @@ func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := outcometable.Others()
+	others := outcometable.ExcludedRows()
 	ran := 0
 	for _, r := range all {
 		if others[r.ID] != "" || r.Outcome == "start" {

@@ -16,7 +16,7 @@ import (
 // transport has all methods of hosttest's transport except that of kit.Repeatable.
 type transport interface {
 	pluginapi.Transport
-	process.Watched
+	process.GenerationObserver
 }
 
 // Automatic is like [hosttest.Broker.Replace], but leaves the window automatic.

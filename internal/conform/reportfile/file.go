@@ -38,7 +38,7 @@ func Check(path string) error {
 }
 
 // Write atomically writes the report to path. The extension selects JSON or Markdown.
-func (r *Card) Write(path string) error {
+func (r *Report) Write(path string) error {
 	if err := Check(path); err != nil {
 		return err
 	}

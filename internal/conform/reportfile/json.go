@@ -17,7 +17,7 @@ const maxJSONSize = 16 << 20
 
 // JSON returns the report as indented JSON with a final newline. The output is
 // deterministic.
-func (r *Card) JSON() ([]byte, error) {
+func (r *Report) JSON() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -30,7 +30,7 @@ func (r *Card) JSON() ([]byte, error) {
 
 // Read parses a JSON report. It checks that every status is known, that case ids are
 // unique, and that the totals match the cases.
-func Read(r io.Reader) (*Card, error) {
+func Read(r io.Reader) (*Report, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxJSONSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("read report: %w", err)
@@ -38,7 +38,7 @@ func Read(r io.Reader) (*Card, error) {
 	if len(text) > maxJSONSize {
 		return nil, fmt.Errorf("read report: larger than %d bytes; is it a conformance report?", maxJSONSize)
 	}
-	report := &Card{}
+	report := &Report{}
 	if err := json.Unmarshal(text, report); err != nil {
 		return nil, fmt.Errorf("read report: %w; is it a JSON conformance report?", err)
 	}
@@ -48,7 +48,7 @@ func Read(r io.Reader) (*Card, error) {
 	return report, nil
 }
 
-func (r *Card) validate() error {
+func (r *Report) validate() error {
 	switch {
 	case r.Format == 0:
 		return errors.New("format is missing; is it a JSON conformance report?")

@@ -14,7 +14,7 @@ import (
 
 // Markdown returns the report as a page: the tested plugin, its failures, its
 // capabilities, and all cases by area.
-func (r *Card) Markdown() []byte {
+func (r *Report) Markdown() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Conformance report for %s\n\n%s\n", escapeText(strings.TrimSpace(r.Plugin.Name+" "+r.Plugin.Version)), r.summary())
 	r.writeOverview(&b)
@@ -25,7 +25,7 @@ func (r *Card) Markdown() []byte {
 	return []byte(b.String())
 }
 
-func (r *Card) summary() string {
+func (r *Report) summary() string {
 	text := "**" + r.Run.String() + "**"
 	if r.Run.Selected {
 		text += "\n\nOnly selected cases were run, so this report is incomplete."
@@ -33,7 +33,7 @@ func (r *Card) summary() string {
 	return text
 }
 
-func (r *Card) writeOverview(b *strings.Builder) {
+func (r *Report) writeOverview(b *strings.Builder) {
 	lines := [][]string{
 		{"plugin", escapeText(r.Plugin.Name)},
 		{"version", escapeText(r.Plugin.Version)},
@@ -60,7 +60,7 @@ func (r *Card) writeOverview(b *strings.Builder) {
 	}
 }
 
-func (r *Card) writeCapabilities(b *strings.Builder) {
+func (r *Report) writeCapabilities(b *strings.Builder) {
 	b.WriteString("\n## Capabilities\n")
 	if len(r.Capabilities.Profiles) == 0 {
 		b.WriteString("\nSubscribing is not supported.\n")
@@ -85,7 +85,7 @@ func (r *Card) writeCapabilities(b *strings.Builder) {
 	writeRow(b, "max headers", formatMax(int64(p.MaxHeaders)))
 }
 
-func (r *Card) writeProfiles(b *strings.Builder) {
+func (r *Report) writeProfiles(b *strings.Builder) {
 	lines := [][]string{
 		{"deliveries"}, {"ack"}, {"requeue"}, {"reject"}, {"counts"}, {"lease"}, {"own address"}, {"unsettled"}, {"survives a broker restart"}, {"order"},
 	}
@@ -122,7 +122,7 @@ func (r *Card) writeProfiles(b *strings.Builder) {
 	}
 }
 
-func (r *Card) writeFailures(b *strings.Builder) {
+func (r *Report) writeFailures(b *strings.Builder) {
 	if r.Run.Failed == 0 {
 		return
 	}
@@ -143,7 +143,7 @@ func (r *Card) writeFailures(b *strings.Builder) {
 	}
 }
 
-func (r *Card) writeCases(b *strings.Builder) {
+func (r *Report) writeCases(b *strings.Builder) {
 	b.WriteString("\n## Cases\n")
 	timed := false
 	for i := range r.Cases {
@@ -182,7 +182,7 @@ func (c *Case) statusCell() string {
 	return text
 }
 
-func (r *Card) writeNotes(b *strings.Builder) {
+func (r *Report) writeNotes(b *strings.Builder) {
 	heading := "\n## Notes\n\n"
 	for i := range r.Cases {
 		for _, n := range r.Cases[i].Notes {

@@ -19,7 +19,7 @@ const Format = 1
 
 // Report holds the results for one plugin with one set of settings. In JSON, durations
 // are strings such as "1.5s", and empty optional fields are omitted.
-type Card struct {
+type Report struct {
 	Format       int          `json:"format"`
 	Plugin       Plugin       `json:"plugin"`
 	Subject      Subject      `json:"subject"`
@@ -108,9 +108,9 @@ type Case struct {
 }
 
 // From converts the suite's results to their stored form.
-func From(r *conform.Report) *Card {
+func From(r *conform.Report) *Report {
 	p := &r.Plugin
-	report := &Card{
+	report := &Report{
 		Format:  Format,
 		Plugin:  Plugin{Name: p.Name, Version: p.Version, Checksum: p.Checksum, Protocol: p.Protocol},
 		Subject: Subject{Settings: p.Settings, Subscription: p.Subscription, Options: p.Options, Destination: p.Destination},
@@ -169,7 +169,7 @@ func roundDuration(d time.Duration) core.Duration {
 // Stable returns a copy without the fields that vary between runs with equal results:
 // times, notes, logs, and the plugin's version and checksum. Stable reports can be
 // compared, and committed with the plugin's source.
-func (r *Card) Stable() *Card {
+func (r *Report) Stable() *Report {
 	s := *r
 	s.Plugin.Version, s.Plugin.Checksum = "", ""
 	s.Run.Started, s.Run.Time = time.Time{}, 0

@@ -63,7 +63,7 @@ func minimalReport() *conform.Report {
 }
 
 func TestGolden(t *testing.T) {
-	for name, c := range map[string]*Card{
+	for name, c := range map[string]*Report{
 		"everything": From(fullReport()),
 		"stable":     From(fullReport()).Stable(),
 		"least":      From(minimalReport()),

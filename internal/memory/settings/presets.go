@@ -12,7 +12,7 @@ import (
 // CountingTopic deliver in order.
 
 // Queue supports ack, immediate requeue and reject, but has no delivery count.
-func KindA() core.Capabilities {
+func Queue() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops,
 		Address: Own, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal,
@@ -21,7 +21,7 @@ func KindA() core.Capabilities {
 
 // CountingTopic has a delivery count and delayed requeue, but no reject and no retry
 // address.
-func KindB() core.Capabilities {
+func CountingTopic() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative,
 		Unsettled: core.UnsettledOnDisconnect, Durable: true,
@@ -29,21 +29,21 @@ func KindB() core.Capabilities {
 }
 
 // CountingQueue is Queue with a delivery count.
-func KindC() core.Capabilities {
-	c := KindA()
+func CountingQueue() core.Capabilities {
+	c := Queue()
 	c.Counts = core.CountNative
 	return c
 }
 
 // DelayQueue is Queue with delayed requeue.
-func KindD() core.Capabilities {
-	c := KindA()
+func DelayQueue() core.Capabilities {
+	c := Queue()
 	c.Requeue = core.RequeueDelayed
 	return c
 }
 
 // Log has only cumulative acks, like a log with offsets.
-func KindK() core.Capabilities {
+func Log() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckCumulative, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal,
 	}
@@ -51,14 +51,14 @@ func KindK() core.Capabilities {
 
 // Session supports only acks. Unacked messages are redelivered when the session
 // resumes.
-func KindM() core.Capabilities {
+func Session() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Address: Own, Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
 	}
 }
 
 // Lease redelivers a message that is not acked within 30 s.
-func KindT() core.Capabilities {
+func Lease() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, MaxHold: 30 * time.Second, Address: Own,
 		Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal,
@@ -66,6 +66,6 @@ func KindT() core.Capabilities {
 }
 
 // Stream has no acks.
-func KindU() core.Capabilities {
+func Stream() core.Capabilities {
 	return core.Capabilities{Address: Own, Order: core.OrderTotal}
 }

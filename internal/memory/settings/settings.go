@@ -80,7 +80,7 @@ func (s Settings) Source(name string) Source {
 		src = s.Sources[Rest]
 	}
 	if len(src.Profiles) == 0 {
-		src.Profiles = []Profile{ProfileOf(KindC())}
+		src.Profiles = []Profile{ProfileOf(CountingQueue())}
 	}
 	if len(src.Started) == 0 {
 		src.Started = src.Profiles

@@ -262,7 +262,7 @@ func TestExitAfterAcks(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := map[bool]int{false: 2, true: 1}[before]
-		if a := b.Account("q"); a.Acked != want || a.Queued != 3-want {
+		if a := b.Totals("q"); a.Acked != want || a.Queued != 3-want {
 			t.Errorf("before=%v: %v", before, a)
 		}
 		c.close()
@@ -330,8 +330,8 @@ func TestBrokerRestart(t *testing.T) {
 	b := broker(t)
 	b.Publish("durable", memory.Text("m"))
 	b.Publish("volatile", memory.Text("m"))
-	c := connect(t, b, settings.Settings{}.With("durable", settings.KindA()).
-		With("volatile", with(settings.KindA(), func(c *core.Capabilities) { c.Durable = false })))
+	c := connect(t, b, settings.Settings{}.With("durable", settings.Queue()).
+		With("volatile", with(settings.Queue(), func(c *core.Capabilities) { c.Durable = false })))
 	s, v := c.subscribe("durable"), c.subscribe("volatile")
 	c.receive(s, 1)
 	c.receive(v, 1)
@@ -343,7 +343,7 @@ func TestBrokerRestart(t *testing.T) {
 	if len(batch.Deliveries) == 0 {
 		c.receive(s, 1)
 	}
-	if d, l := b.Account("durable"), b.Account("volatile"); d.Outstanding != 1 || l.Lost != 1 {
+	if d, l := b.Totals("durable"), b.Totals("volatile"); d.Outstanding != 1 || l.Lost != 1 {
 		t.Errorf("durable %v, volatile %v", d, l)
 	}
 }
@@ -351,7 +351,7 @@ func TestBrokerRestart(t *testing.T) {
 func TestInspect(t *testing.T) {
 	b := broker(t)
 	e, err := configure(b, settings.Settings{}.
-		With("orders", settings.KindA(), settings.KindU()).
+		With("orders", settings.Queue(), settings.Stream()).
 		WithSource("bad", settings.Source{Refuse: "cannot be read", Warn: "is odd"}).
 		WithDestination("orders.eu", settings.Destination{Confirms: "queued", Refuse: "cannot be written"}))
 	if err != nil {
@@ -361,9 +361,9 @@ func TestInspect(t *testing.T) {
 		Registrations: []pluginapi.Registration{{ID: 0, Name: "orders"}, {ID: 1, Name: "bad"}, {ID: 2, Name: "orders*"}},
 		Destinations:  []pluginapi.Target{{Name: "orders"}, {Name: "orders.eu"}, {Name: "dead"}},
 	})
-	own := settings.KindA()
+	own := settings.Queue()
 	own.Address = "orders"
-	unsettled := settings.KindU()
+	unsettled := settings.Stream()
 	unsettled.Address = "orders"
 	if diff := cmp.Diff([]core.Capabilities{own, unsettled}, got.Registrations[0].Profiles); diff != "" {
 		t.Error(diff)

@@ -29,7 +29,7 @@ func TestPublishedMessagesCarryEverything(t *testing.T) {
 	got := b.Published("q")[0]
 	got.PublishedAt = time.Time{}
 	want := memory.Message{
-		ID: 1, Queue: "q", Headers: m.Message.Headers, Payload: []byte("payload"), By: "mem", Purpose: 2,
+		ID: 1, Queue: "q", Headers: m.Message.Headers, Payload: []byte("payload"), Publisher: "mem", Purpose: 2,
 		Carry: []byte("c"), DedupID: "id", DeliverAfter: time.Minute, Options: []byte(`{"a":1}`),
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -139,7 +139,7 @@ func TestDedup(t *testing.T) {
 			t.Errorf("receipt %+v", r)
 		}
 	}
-	if q, o := b.Account("q"), b.Account("other"); q.Published != 1 || o.Published != 2 || o.Duplicates != 1 {
+	if q, o := b.Totals("q"), b.Totals("other"); q.Published != 1 || o.Published != 2 || o.Duplicates != 1 {
 		t.Errorf("with dedup %v, without %v", q, o)
 	}
 }

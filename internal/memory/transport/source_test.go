@@ -37,21 +37,21 @@ func TestVerdicts(t *testing.T) {
 		want    pluginapi.ResultStatus
 		state   string
 	}{
-		{"A acks", settings.KindA(), ack, pluginapi.ResultDone, "m acked"},
-		{"A requeues", settings.KindA(), requeue, pluginapi.ResultDone, "m queued"},
-		{"A cannot delay", settings.KindA(), delayed, pluginapi.ResultUnsupported, "m outstanding"},
-		{"A rejects", settings.KindA(), reject, pluginapi.ResultDone, "m rejected"},
-		{"A cannot extend", settings.KindA(), extend, pluginapi.ResultUnsupported, "m outstanding"},
-		{"D delays", settings.KindD(), delayed, pluginapi.ResultDone, "m queued"},
-		{"D delays below its limit only", with(settings.KindD(), func(c *core.Capabilities) { c.MaxDelay = time.Minute }), delayed, pluginapi.ResultUnsupported, "m outstanding"},
-		{"B cannot reject", settings.KindB(), reject, pluginapi.ResultUnsupported, "m outstanding"},
-		{"K acks", settings.KindK(), ack, pluginapi.ResultDone, "m acked"},
-		{"K cannot requeue", settings.KindK(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
-		{"M cannot requeue", settings.KindM(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
-		{"T cannot extend", settings.KindT(), extend, pluginapi.ResultUnsupported, "m outstanding"},
-		{"T with extend", with(settings.KindT(), func(c *core.Capabilities) { c.Extend = true }), extend, pluginapi.ResultDone, "m outstanding"},
-		{"a dead-lettering reject", with(settings.KindA(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters }), reject, pluginapi.ResultDone, "m dead-lettered"},
-		{"U settles nothing", settings.KindU(), ack, pluginapi.ResultStale, "m sent"},
+		{"A acks", settings.Queue(), ack, pluginapi.ResultDone, "m acked"},
+		{"A requeues", settings.Queue(), requeue, pluginapi.ResultDone, "m queued"},
+		{"A cannot delay", settings.Queue(), delayed, pluginapi.ResultUnsupported, "m outstanding"},
+		{"A rejects", settings.Queue(), reject, pluginapi.ResultDone, "m rejected"},
+		{"A cannot extend", settings.Queue(), extend, pluginapi.ResultUnsupported, "m outstanding"},
+		{"D delays", settings.DelayQueue(), delayed, pluginapi.ResultDone, "m queued"},
+		{"D delays below its limit only", with(settings.DelayQueue(), func(c *core.Capabilities) { c.MaxDelay = time.Minute }), delayed, pluginapi.ResultUnsupported, "m outstanding"},
+		{"B cannot reject", settings.CountingTopic(), reject, pluginapi.ResultUnsupported, "m outstanding"},
+		{"K acks", settings.Log(), ack, pluginapi.ResultDone, "m acked"},
+		{"K cannot requeue", settings.Log(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
+		{"M cannot requeue", settings.Session(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
+		{"T cannot extend", settings.Lease(), extend, pluginapi.ResultUnsupported, "m outstanding"},
+		{"T with extend", with(settings.Lease(), func(c *core.Capabilities) { c.Extend = true }), extend, pluginapi.ResultDone, "m outstanding"},
+		{"a dead-lettering reject", with(settings.Queue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters }), reject, pluginapi.ResultDone, "m dead-lettered"},
+		{"U settles nothing", settings.Stream(), ack, pluginapi.ResultStale, "m sent"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := broker(t)
@@ -73,7 +73,7 @@ func TestVerdicts(t *testing.T) {
 func TestRejectMovesToTheDeadLetterQueue(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Message{Payload: []byte("m"), Headers: core.Headers{{Name: "K", Value: []byte("v")}}})
-	c := connect(t, b, settings.Settings{}.With("q", with(settings.KindA(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })))
+	c := connect(t, b, settings.Settings{}.With("q", with(settings.Queue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })))
 	s := c.subscribe("q")
 	c.settle(s, c.receive(s, 1)[0], pluginapi.Verdict{Kind: core.VerdictReject})
 	dead := b.Published("q" + memory.DeadSuffix)
@@ -85,7 +85,7 @@ func TestRejectMovesToTheDeadLetterQueue(t *testing.T) {
 // A delivery that ends with its connection goes as Unsettled says, and comes
 // with a count one higher where it comes again.
 func TestUnsettledAfterADisconnect(t *testing.T) {
-	lost := with(settings.KindA(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })
+	lost := with(settings.Queue(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })
 	for _, tt := range []struct {
 		name    string
 		kind    core.Capabilities
@@ -93,9 +93,9 @@ func TestUnsettledAfterADisconnect(t *testing.T) {
 		attempt uint32
 		state   string
 	}{
-		{"on disconnect", settings.KindC(), true, 2, "m outstanding"},
-		{"on disconnect, not counted", settings.KindA(), true, 0, "m outstanding"},
-		{"on resume", with(settings.KindM(), func(c *core.Capabilities) { c.Counts = core.CountNative }), true, 2, "m outstanding"},
+		{"on disconnect", settings.CountingQueue(), true, 2, "m outstanding"},
+		{"on disconnect, not counted", settings.Queue(), true, 0, "m outstanding"},
+		{"on resume", with(settings.Session(), func(c *core.Capabilities) { c.Counts = core.CountNative }), true, 2, "m outstanding"},
 		{"lost", lost, false, 0, "m lost"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func contains(hs []any, h any) bool {
 func TestSessionIsKeptOverPlugins(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
-	set := settings.Settings{}.With("q", settings.KindM())
+	set := settings.Settings{}.With("q", settings.Session())
 	first := connect(t, b, set)
 	s := first.subscribe("q")
 	first.receive(s, 1)
@@ -167,7 +167,7 @@ func TestSessionIsKeptOverPlugins(t *testing.T) {
 func TestHoldsEndAndAreProlonged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := memory.New()
-		kind := with(settings.KindT(), func(c *core.Capabilities) { c.Extend = true })
+		kind := with(settings.Lease(), func(c *core.Capabilities) { c.Extend = true })
 		b.Publish("q", memory.Text("m"))
 		c := connect(t, b, settings.Settings{}.With("q", kind))
 		defer func() {
@@ -204,7 +204,7 @@ func TestDelayedRequeueComesBackInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := memory.New()
 		b.Publish("q", memory.Text("m"))
-		c := connect(t, b, settings.Settings{}.With("q", settings.KindB()))
+		c := connect(t, b, settings.Settings{}.With("q", settings.CountingTopic()))
 		defer func() {
 			c.close()
 			_ = b.Close()
@@ -227,7 +227,7 @@ func TestCumulativeAcksWithinAScope(t *testing.T) {
 		b.Publish("q", memory.Message{Payload: []byte(m), Scope: m[:1]})
 	}
 	c := connect(t, b, settings.Settings{}.WithSource("q", settings.Source{
-		Profiles: []settings.Profile{settings.ProfileOf(settings.KindK())}, Raw: true,
+		Profiles: []settings.Profile{settings.ProfileOf(settings.Log())}, Raw: true,
 	}))
 	s := c.subscribe("q")
 	ds := c.receive(s, 5)
@@ -252,7 +252,7 @@ func TestOrderAfterARequeue(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			b := broker(t)
 			b.Publish("q", memory.Text("m1"), memory.Text("m2"), memory.Text("m3"))
-			c := connect(t, b, settings.Settings{}.With("q", with(settings.KindA(), func(c *core.Capabilities) { c.Order = tt.order })))
+			c := connect(t, b, settings.Settings{}.With("q", with(settings.Queue(), func(c *core.Capabilities) { c.Order = tt.order })))
 			s := c.subscribe("q")
 			c.settle(s, c.receive(s, 1)[0], pluginapi.Verdict{Kind: core.VerdictRequeue})
 			if diff := cmp.Diff(tt.want, payloads(c.receive(s, 3))); diff != "" {
@@ -265,7 +265,7 @@ func TestOrderAfterARequeue(t *testing.T) {
 // The broker delivers no more than there is room for, and what was never handed
 // on goes back when the subscription is closed, acks or not.
 func TestRoom(t *testing.T) {
-	for name, kind := range map[string]core.Capabilities{"acks": settings.KindA(), "no acks": settings.KindU()} {
+	for name, kind := range map[string]core.Capabilities{"acks": settings.Queue(), "no acks": settings.Stream()} {
 		t.Run(name, func(t *testing.T) {
 			b := broker(t)
 			for range 10 {
@@ -296,7 +296,7 @@ func TestRoom(t *testing.T) {
 			if err := s.Close(c.ctx); err != nil {
 				t.Fatal(err)
 			}
-			if a := b.Account("q"); a.Deliveries != 6 {
+			if a := b.Totals("q"); a.Deliveries != 6 {
 				t.Errorf("after the close: %v", a)
 			}
 		})
@@ -306,7 +306,7 @@ func TestRoom(t *testing.T) {
 func TestProfilesByMessage(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("acked"), memory.Message{Payload: []byte("not"), Profile: 1})
-	c := connect(t, b, settings.Settings{}.With("q", settings.KindM(), settings.KindU()))
+	c := connect(t, b, settings.Settings{}.With("q", settings.Session(), settings.Stream()))
 	s := c.subscribe("q")
 	ds := c.receive(s, 2)
 	if ds[0].Profile != 0 || ds[1].Profile != 1 {
@@ -322,7 +322,7 @@ func TestPatternReadsSeveralQueues(t *testing.T) {
 	b.Publish("a.1", memory.Text("m1"))
 	b.Publish("b", memory.Text("not"))
 	b.Publish("a.2", memory.Text("m2"))
-	c := connect(t, b, settings.Settings{}.With("a.*", settings.KindA()))
+	c := connect(t, b, settings.Settings{}.With("a.*", settings.Queue()))
 	s := c.subscribe("a.*")
 	ds := c.receive(s, 2)
 	if diff := cmp.Diff([]string{"m1", "m2"}, payloads(ds)); diff != "" {

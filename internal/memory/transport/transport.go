@@ -47,7 +47,7 @@ func Match(match func(subscription, name string) bool) Option {
 
 // ReportHandoffs makes the transport tell the broker how many deliveries it has passed
 // to the host.
-func Telling() Option { return func(t *Transport) { t.reportsHandoffs = true } }
+func ReportHandoffs() Option { return func(t *Transport) { t.reportsHandoffs = true } }
 
 // Transport is the memory transport.
 type Transport struct {

@@ -115,7 +115,7 @@ func TestSeek(t *testing.T) {
 	if err := seeker.Seek(c.ctx, pluginapi.Position{Kind: pluginapi.PositionEnd}); err != nil {
 		t.Fatal(err)
 	}
-	if a := b.Account("q"); a.Acked != 3 {
+	if a := b.Totals("q"); a.Acked != 3 {
 		t.Errorf("behind the end: %v", a)
 	}
 	if err := seeker.Seek(c.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("?")}); err == nil {
@@ -171,7 +171,7 @@ func TestLateAck(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"), memory.Text("m2"))
 	c := connect(t, b, settings.Settings{}.WithSource("q", settings.Source{
-		Profiles: []settings.Profile{settings.ProfileOf(settings.KindC())}, LateAcks: true,
+		Profiles: []settings.Profile{settings.ProfileOf(settings.CountingQueue())}, LateAcks: true,
 	}))
 	s := c.subscribe("q")
 	ds := c.receive(s, 2)
@@ -199,7 +199,7 @@ func TestLateAck(t *testing.T) {
 func TestCumulativeHelper(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"), memory.Text("m2"), memory.Text("m3"), memory.Text("m4"))
-	c := connect(t, b, settings.Settings{}.With("q", settings.KindK()))
+	c := connect(t, b, settings.Settings{}.With("q", settings.Log()))
 	s := c.subscribe("q")
 	ds := c.receive(s, 4)
 	c.ack(s, ds[1])
@@ -216,7 +216,7 @@ func TestHeldHelper(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
 	set := settings.Settings{}.WithSource("q", settings.Source{
-		Profiles: []settings.Profile{settings.ProfileOf(settings.KindC())}, Held: true,
+		Profiles: []settings.Profile{settings.ProfileOf(settings.CountingQueue())}, Held: true,
 	})
 	c := connect(t, b, set)
 	s := c.subscribe("q")

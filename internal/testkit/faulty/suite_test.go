@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // subject describes a plugin with the given defect to the conformance suite.
 func subject(t *testing.T, defect faulty.Defect) conform.Subject {
 	t.Helper()
-	set := map[string]any{"dir": conform.DirWord + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
+	set := map[string]any{"dir": conform.DirPlaceholder + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
 	s := conform.Subject{Path: faultytest.Binary(t, defect.Name), Settings: set, Stalled: "wall"}
 	if defect.Hold > 0 {
 		set["hold"] = defect.Hold.String()

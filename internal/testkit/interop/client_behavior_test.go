@@ -74,7 +74,7 @@ func TestClientLeavesTheRestOfItsEndMark(t *testing.T) {
 	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, recordOf("k", 1200))
 	Write(t, path, WriteOptions{}, recordOf("k", 0))
 	b, err := os.ReadFile(path)
-	if whole := Whole(b); err != nil || len(whole) != 3 || !bytes.HasSuffix(b[whole[2]:], []byte("EOS\xed\x7c\x0d")) {
+	if whole := RecordOffsets(b); err != nil || len(whole) != 3 || !bytes.HasSuffix(b[whole[2]:], []byte("EOS\xed\x7c\x0d")) {
 		t.Errorf("the file ends with %x behind offsets %v (%v)", b[len(b)-20:], whole, err)
 	}
 }

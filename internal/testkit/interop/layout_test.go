@@ -34,12 +34,12 @@ func TestLayoutOfTheClientsFiles(t *testing.T) {
 			}
 			size := offsets[len(offsets)-1]
 			text, err := os.ReadFile(path)
-			if whole := Whole(text); err != nil || !slices.Equal(whole, offsets) {
+			if whole := RecordOffsets(text); err != nil || !slices.Equal(whole, offsets) {
 				t.Errorf("whole records at %v, by the layout at %v (%v)", whole, offsets, err)
 			}
 			for range 20 { // cut anywhere
 				cut := r.Int64N(size)
-				whole := Whole(text[:cut])
+				whole := RecordOffsets(text[:cut])
 				if n := len(whole); n > 0 && (whole[n-1] > cut || !slices.Equal(whole, offsets[:n]) && whole[n-1] != offsets[n-1]-offsets[n-1]%int64(interval)) {
 					t.Errorf("cut at %d: whole records at %v", cut, whole)
 				}

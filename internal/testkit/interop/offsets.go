@@ -6,7 +6,7 @@ import "encoding/binary"
 
 // RecordOffsets returns the offsets of the complete records at the start of a file,
 // followed by the offset after the last one. It checks only lengths, not checksums.
-func Whole(b []byte) []int64 {
+func RecordOffsets(b []byte) []int64 {
 	s := &scanner{b: b, off: headerLen}
 	if len(b) < headerLen {
 		return nil

@@ -17,7 +17,7 @@ import (
 )
 
 // Fixture is a broker, with the path and settings needed to attach its plugin.
-type Bench struct {
+type Fixture struct {
 	*memory.Broker
 	Path     string            // the plugin's binary
 	Address  string            // the broker's socket
@@ -26,25 +26,25 @@ type Bench struct {
 
 // Start returns a broker that listens on a socket and closes with the test. The test
 // fails if the broker's message counts do not add up at that point.
-func Start(tb testing.TB) *Bench {
+func Start(tb testing.TB) *Fixture {
 	tb.Helper()
 	b := Broker(tb)
 	address := filepath.Join(tempdir.Short(tb), "broker")
 	if err := b.Listen(address); err != nil {
 		tb.Fatal(err)
 	}
-	return &Bench{Broker: b, Path: Plugin(tb), Address: address, Settings: settings.Settings{Address: address}}
+	return &Fixture{Broker: b, Path: Plugin(tb), Address: address, Settings: settings.Settings{Address: address}}
 }
 
 // WaitIdle waits until the broker and the host have both finished: every message of
 // a subscribed queue is settled, and the host has no delivery, delayed retry, publish
 // or hook in flight. The host's counters are then final.
-func (b *Bench) WaitIdle(tb testing.TB, h *host.Host) {
+func (b *Fixture) WaitIdle(tb testing.TB, h *host.Host) {
 	tb.Helper()
 	idle := func() bool { return b.Pending() == 0 && hostIsIdle(h.Health()) }
 	// The second check finds a message that moved between the two during the first.
 	if !waittest.Within(waittest.Timeout, func() bool { return idle() && idle() }) { //nolint:staticcheck // the calls can differ
-		tb.Fatalf("timed out waiting until the broker and the host are idle\nbroker: %v\nhost: %+v", b.Account(), h.Health())
+		tb.Fatalf("timed out waiting until the broker and the host are idle\nbroker: %v\nhost: %+v", b.Totals(), h.Health())
 	}
 }
 
@@ -70,7 +70,7 @@ func Broker(tb testing.TB) *memory.Broker {
 		if err := b.Close(); err != nil {
 			tb.Errorf("close the memory broker: %v", err)
 		}
-		if err := b.Account().Check(); err != nil {
+		if err := b.Totals().Check(); err != nil {
 			tb.Error(err)
 		}
 	})

@@ -37,7 +37,7 @@ func TestMessages(t *testing.T) {
 	if diff := cmp.Diff([]mosquitto.Message{sent, empty}, got); diff != "" {
 		t.Errorf("the messages (-want +got):\n%s", diff)
 	}
-	expect(t, "the rest", s.Rest())
+	expect(t, "the rest", s.Drain())
 	if m := b.Subscribe(1, []string{"b"}).Messages(1)[0]; !m.Retain {
 		t.Errorf("what is retained is %+v", m)
 	}
@@ -47,8 +47,8 @@ func TestSharedBrokerIsolatesTests(t *testing.T) {
 	one, other := shared.For(t), shared.For(t)
 	reads, idle := one.Subscribe(1, []string{"$share/g/t"}, "-i", "c"), other.Subscribe(1, []string{"#"}, "-i", "c")
 	one.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, "1", "2")
-	expect(t, "messages", reads.Rest(), "t 1", "t 2")
-	expect(t, "the other test's messages", idle.Rest())
+	expect(t, "messages", reads.Drain(), "t 1", "t 2")
+	expect(t, "the other test's messages", idle.Drain())
 	one.Await(2, "Sending PUBLISH to c ", "'t'")
 	expect(t, "the other test's log", other.Lines("'t'"))
 }

@@ -181,14 +181,14 @@ func (s *Subscriber) Messages(n int) []Message {
 }
 
 // Strings is like Messages, but formats each with [Message.String].
-func (s *Subscriber) Got(n int) []string {
+func (s *Subscriber) Strings(n int) []string {
 	s.b.tb.Helper()
 	return toStrings(s.Messages(n))
 }
 
 // Drain returns all remaining messages that the broker has for this client. It
 // publishes a marker and reads up to it.
-func (s *Subscriber) Rest() []string {
+func (s *Subscriber) Drain() []string {
 	s.b.tb.Helper()
 	s.b.Publish(Message{Topic: s.marker, QoS: 2})
 	var got []Message

@@ -13,7 +13,7 @@ import (
 
 // DefaultPublishing returns the capabilities of a destination, unless a row overrides
 // them.
-func Stored() core.Publishing {
+func DefaultPublishing() core.Publishing {
 	return core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true}
 }
 
@@ -75,7 +75,7 @@ func (r Row) kindSources(label string) ([]source, error) {
 		if !ok {
 			return nil, fmt.Errorf("unknown kind %q", n)
 		}
-		s := source{name: n, address: "own", c: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: Stored()}}}
+		s := source{name: n, address: "own", c: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
 		for _, w := range rest {
 			if err := s.applyCondition(w, label); err != nil {
 				return nil, err
@@ -149,7 +149,7 @@ var stepConditions = map[string]bool{
 // acklessSources returns the source for ZeroMQ, file and stdio rows, which is of kind
 // U.
 func (r Row) acklessSources(address bool) ([]source, error) {
-	s := source{name: "U", address: "own", c: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: Stored()}}}
+	s := source{name: "U", address: "own", c: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
 	if !address {
 		s.c.Source.Address = ""
 	}
@@ -179,7 +179,7 @@ func (r Row) mqttSources(label string) ([]source, error) {
 		b, err := zero.mqttSources(label)
 		return append(a, b...), err
 	}
-	s := source{name: "M", address: "own", c: core.Case{Source: Kinds()["M"], Retry: core.Route{State: core.RouteOpen, Caps: Stored()}}}
+	s := source{name: "M", address: "own", c: core.Case{Source: Kinds()["M"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
 	s.c.Source.Unsettled = core.UnsettledLost
 	if strings.Contains(r.Source, "session kept") {
 		s.c.Source.Unsettled = core.UnsettledOnResume

@@ -10,7 +10,7 @@ const (
 
 // ExcludedRows maps the ids of rows that package core cannot test to the reason. Every
 // other row has trials or is a finding of core.Check.
-func Others() map[string]string {
+func ExcludedRows() map[string]string {
 	return map[string]string{
 		"S-GEN-63": byHost + "a rule given twice",
 		"S-GEN-65": byHost + "the policy is logged at startup",

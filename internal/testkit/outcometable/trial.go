@@ -169,7 +169,7 @@ func newTrial(p part, s source, d declaration, o rowOutcome, a attempt) Trial {
 	}
 	c.Dead = core.Route{}
 	if d.policy.DeadLetter {
-		c.Dead = core.Route{State: core.RouteOpen, Caps: Stored()}
+		c.Dead = core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}
 	}
 	c.Outcome = o.outcome
 	if d.backoff > 0 && c.Outcome.Kind == core.OutcomeRetry {

@@ -38,7 +38,7 @@ func Path(tb testing.TB, importPath string) string {
 
 // BuildInto builds programs of this module into dir, like a user's installation. An
 // import path that starts with "./" is relative to the module root.
-func Folder(dir string, importPaths ...string) error {
+func BuildInto(dir string, importPaths ...string) error {
 	from, err := build(importPaths...)
 	if err != nil {
 		return err

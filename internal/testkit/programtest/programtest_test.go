@@ -53,7 +53,7 @@ func TestPath(t *testing.T) {
 		t.Errorf("got %d bytes, want %d of a program that is linked anew", now.Size(), first.Size())
 	}
 	folder := t.TempDir()
-	if err := Folder(folder, "./internal/testkit/mosquitto/longshore-mqtt-outside"); err != nil {
+	if err := BuildInto(folder, "./internal/testkit/mosquitto/longshore-mqtt-outside"); err != nil {
 		t.Fatal(err)
 	}
 	if got := stat(t, filepath.Join(folder, "longshore-mqtt-outside")); got.Size() != first.Size() {
@@ -63,7 +63,7 @@ func TestPath(t *testing.T) {
 
 // What cannot be built is told with what the go command says.
 func TestFolderRefused(t *testing.T) {
-	err := Folder(t.TempDir(), "./internal/nowhere")
+	err := BuildInto(t.TempDir(), "./internal/nowhere")
 	if err == nil || !strings.Contains(err.Error(), "build [./internal/nowhere]: ") || !strings.Contains(err.Error(), "directory not found") {
 		t.Errorf("got %v, want what the go command says", err)
 	}

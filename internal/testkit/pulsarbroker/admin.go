@@ -154,7 +154,7 @@ func (b *Broker) Revoke(namespace, role string) {
 }
 
 // EnableDeduplication turns on message deduplication in a namespace.
-func (b *Broker) Deduplicate(namespace string) {
+func (b *Broker) EnableDeduplication(namespace string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/deduplication", true, nil)
 }
@@ -162,7 +162,7 @@ func (b *Broker) Deduplicate(namespace string) {
 // SetBacklogQuota limits the backlog of each topic in a namespace. policy is
 // "producer_request_hold", "producer_exception" or "consumer_backlog_eviction". The
 // broker checks quotas once a second.
-func (b *Broker) Quota(namespace string, bytes int64, policy string) {
+func (b *Broker) SetBacklogQuota(namespace string, bytes int64, policy string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/backlogQuota", map[string]any{"limitSize": bytes, "policy": policy}, nil)
 }

@@ -50,7 +50,7 @@ lines:
 }
 
 // CountCode counts the lines with the given log code.
-func (l *Log) Coded(code string) int {
+func (l *Log) CountCode(code string) int {
 	n := 0
 	for _, line := range l.Lines("code=" + code) {
 		if strings.Contains(line, "code="+code+" ") || strings.HasSuffix(line, "code="+code+"\n") {
@@ -62,7 +62,7 @@ func (l *Log) Coded(code string) int {
 
 // ExpectNoWarnings fails the test if a warning or error was logged. It ignores warnings
 // from the startup check.
-func (l *Log) Silent(t testing.TB) {
+func (l *Log) ExpectNoWarnings(t testing.TB) {
 	t.Helper()
 	for line := range strings.Lines(l.String()) {
 		if strings.Contains(line, "level=WARN") && !strings.Contains(line, "code=L-CHECK") || strings.Contains(line, "level=ERROR") {

@@ -13,7 +13,7 @@ import (
 )
 
 // AmpleRoom is a window that no test fills.
-var Plenty = pluginapi.Room{Messages: 1000, Bytes: 1 << 30}
+var AmpleRoom = pluginapi.Room{Messages: 1000, Bytes: 1 << 30}
 
 // Message returns an application message. headers alternates names and values.
 func Message(name, payload string, headers ...string) pluginapi.Outgoing {

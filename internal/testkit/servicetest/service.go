@@ -20,15 +20,15 @@ import (
 )
 
 // Timeout limits a test. It allows for a busy machine and the race detector.
-const Limit = 6 * time.Minute
+const Timeout = 6 * time.Minute
 
 // Service is a host under test. Create it with New, add endpoints and handlers, run it
 // with Launch or Start, and end it with Stop or Wait.
 type Service struct {
 	*host.Host
-	Log    *Log
-	Began  time.Time          // when Launch was called
-	Cancel context.CancelFunc // starts shutdown; set by Launch
+	Log        *Log
+	LaunchedAt time.Time          // when Launch was called
+	Cancel     context.CancelFunc // starts shutdown; set by Launch
 
 	t       *testing.T
 	runs    eventList[string]
@@ -44,7 +44,7 @@ func New(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
 	log := &Log{}
 	defaults := []host.Option{
-		host.WithLogger(log.Logger()), host.WithStartLimit(Limit / 3), host.WithConnectLimit(Limit / 3), host.WithHeartbeat(time.Second, int(Limit/3/time.Second)),
+		host.WithLogger(log.Logger()), host.WithStartLimit(Timeout / 3), host.WithConnectLimit(Timeout / 3), host.WithHeartbeat(time.Second, int(Timeout/3/time.Second)),
 	}
 	return &Service{
 		Host: host.New(append(defaults, opts...)...),
@@ -53,7 +53,7 @@ func New(t *testing.T, opts ...host.Option) *Service {
 }
 
 // CloseAtExit registers cs to be closed after the host has stopped.
-func (s *Service) Closes(cs ...io.Closer) { s.closers = append(s.closers, cs...) }
+func (s *Service) CloseAtExit(cs ...io.Closer) { s.closers = append(s.closers, cs...) }
 
 // Handle sets the handler of a subscription. Each run is recorded as "name attempt
 // payload" before f is called. It adds no rule, so a success takes the fast ack path.
@@ -77,8 +77,8 @@ func Always(err error) func(*host.Message[[]byte]) error {
 
 // Launch runs the host in the background, for at most Timeout.
 func (s *Service) Launch() {
-	ctx, cancel := context.WithTimeout(context.Background(), Limit)
-	s.Cancel, s.Began = cancel, time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	s.Cancel, s.LaunchedAt = cancel, time.Now()
 	go func() {
 		defer close(s.done)
 		s.err = s.Run(ctx)
@@ -126,16 +126,16 @@ func (s *Service) await(ok func() bool, what func() string) {
 
 // AwaitStarted waits until n more runs have begun, and returns them. Use it only if the
 // test blocks the handler or the settlement.
-func (s *Service) Started(n int) []string {
+func (s *Service) AwaitStarted(n int) []string {
 	s.t.Helper()
 	return awaitEvents(s, &s.runs, n, "runs")
 }
 
 // AwaitRuns waits until n more runs have ended and the host has settled them, and
 // returns them. The last verdicts can still be on their way to the broker.
-func (s *Service) Ran(n int) []string {
+func (s *Service) AwaitRuns(n int) []string {
 	s.t.Helper()
-	runs := s.Started(n)
+	runs := s.AwaitStarted(n)
 	s.Eventually("the runs are settled", func() bool {
 		var settled, inFlight uint64
 		for _, e := range s.Health().Endpoints {
@@ -176,7 +176,7 @@ func (s *Service) Wait() error {
 
 // ExpectCleanExit waits for the host to stop, and fails the test if Run returned an
 // error.
-func (s *Service) Ended() {
+func (s *Service) ExpectCleanExit() {
 	s.t.Helper()
 	if err := s.Wait(); err != nil {
 		s.t.Errorf("the host ended with %v\n%s", err, s.Log)
@@ -187,24 +187,24 @@ func (s *Service) Ended() {
 func (s *Service) Stop() {
 	s.t.Helper()
 	s.Cancel()
-	s.Ended()
+	s.ExpectCleanExit()
 	s.NoMoreRuns()
 }
 
 // RemainingRuns returns the runs that the test has not waited for yet.
-func (s *Service) Rest() []string { return s.runs.next(math.MaxInt) }
+func (s *Service) RemainingRuns() []string { return s.runs.next(math.MaxInt) }
 
 // NoMoreRuns fails the test if there are runs that it has not waited for.
 func (s *Service) NoMoreRuns() {
 	s.t.Helper()
-	if left := s.Rest(); len(left) > 0 {
+	if left := s.RemainingRuns(); len(left) > 0 {
 		s.t.Errorf("%d runs too many, the first one of %s", len(left), left[0])
 	}
 }
 
 // ExpectRefused runs the host and checks that startup fails with exactly one finding.
 // The finding must name subscription and option, and contain all of texts.
-func (s *Service) Refused(subscription, option string, texts ...string) {
+func (s *Service) ExpectRefused(subscription, option string, texts ...string) {
 	s.t.Helper()
 	s.Launch()
 	err := s.Wait()

@@ -14,7 +14,7 @@ import (
 
 // CheckTroubleshooting checks that each message quoted in the Troubleshooting table of
 // a page occurs in the sources under roots, or is listed in elsewhere.
-func GuideTexts(t testing.TB, page string, elsewhere []string, roots ...string) {
+func CheckTroubleshooting(t testing.TB, page string, elsewhere []string, roots ...string) {
 	t.Helper()
 	guide, err := os.ReadFile(page)
 	if err != nil {

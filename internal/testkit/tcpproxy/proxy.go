@@ -31,14 +31,14 @@ const (
 type Protocol func(from *bufio.Reader, proxyAddr string) (packet []byte, kind int, err error)
 
 // CutPoint says how much of a packet is forwarded before the connection is cut.
-type Place int
+type CutPoint int
 
 // The cut points.
 const (
-	Behind     Place = iota // the whole packet
-	Before                  // none of it
-	Inside                  // half of it
-	dropPacket              // none of it, and the connection stays open
+	After      CutPoint = iota // the whole packet
+	Before                     // none of it
+	Inside                     // half of it
+	dropPacket                 // none of it, and the connection stays open
 )
 
 // Proxy is a TCP proxy that stops with the test. It is safe for concurrent use, but
@@ -61,11 +61,11 @@ type Proxy struct {
 	refusing    bool
 	closed      bool
 	recordKinds map[int]bool // packet types to record
-	recorded    []Passed
+	recorded    []Packet
 }
 
 // Packet describes a packet that the proxy forwarded, dropped or cut.
-type Passed struct {
+type Packet struct {
 	Direction Direction
 	Kind      int
 }
@@ -75,7 +75,7 @@ type cut struct {
 	direction Direction
 	kind      int
 	remaining int // matching packets until it triggers
-	point     Place
+	point     CutPoint
 }
 
 // Start starts a proxy for the broker at target, a host and port.
@@ -171,7 +171,7 @@ func (p *Proxy) Record(kinds ...int) {
 }
 
 // Recorded returns the packets recorded so far, in order.
-func (p *Proxy) Recorded() []Passed {
+func (p *Proxy) Recorded() []Packet {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.recorded)
@@ -218,7 +218,7 @@ func (p *Proxy) Cut() {
 
 // CutAt cuts the connection that carries the n-th packet of a type in a direction,
 // counted from now.
-func (p *Proxy) CutAt(d Direction, kind, n int, at Place) {
+func (p *Proxy) CutAt(d Direction, kind, n int, at CutPoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cuts = append(p.cuts, &cut{d, kind, n, at})
@@ -250,10 +250,10 @@ func (p *Proxy) Resume() {
 }
 
 // matchCut records a packet and reports whether it triggers a scheduled cut.
-func (p *Proxy) matchCut(d Direction, kind int) (at Place, matched bool) {
+func (p *Proxy) matchCut(d Direction, kind int) (at CutPoint, matched bool) {
 	p.update(func() {
 		if p.recordKinds[kind] {
-			p.recorded = append(p.recorded, Passed{d, kind})
+			p.recorded = append(p.recorded, Packet{d, kind})
 		}
 		for i, c := range p.cuts {
 			if c.direction != d || c.kind != kind {

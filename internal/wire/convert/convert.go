@@ -24,7 +24,7 @@ func knownEnum[To ~uint8, From ~int32](v From, last To) To {
 }
 
 // ValidUTF8 replaces invalid UTF-8 in s, which protobuf strings cannot carry.
-func Text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+func ValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // Limits on the listen addresses that an endpoint reports (docs/protocol.md). The host
 // displays them and keeps them while the endpoint is up.
@@ -58,7 +58,7 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 		Reject:    transportpb.RejectMode(c.Reject),
 		Counts:    transportpb.CountMode(c.Counts),
 		Recounts:  c.Recounts,
-		Address:   Text(c.Address),
+		Address:   ValidUTF8(c.Address),
 		Unsettled: transportpb.Unsettled(c.Unsettled),
 		Durable:   c.Durable,
 		Order:     transportpb.OrderMode(c.Order),
@@ -149,13 +149,13 @@ func FromFault(f *core.Fault) *transportpb.Fault {
 	}
 	p := &transportpb.Fault{
 		Code:       transportpb.FaultCode(f.Code),
-		Message:    Text(f.Message),
+		Message:    ValidUTF8(f.Message),
 		Transient:  f.Transient,
 		RetryAfter: int64(f.RetryAfter),
 	}
 	for _, d := range f.Diagnostics {
 		p.Diagnostics = append(p.Diagnostics, &transportpb.Diagnostic{
-			Path: Text(d.Path), Message: Text(d.Message), Fix: Text(d.Fix),
+			Path: ValidUTF8(d.Path), Message: ValidUTF8(d.Message), Fix: ValidUTF8(d.Fix),
 		})
 	}
 	return p

@@ -9,7 +9,7 @@ import (
 
 // FromMessage converts m to protobuf without copying the payload or header values.
 func FromMessage(m core.Message) *transportpb.Message {
-	return &transportpb.Message{Name: Text(m.Name), Headers: FromHeaders(m.Headers), Payload: m.Payload}
+	return &transportpb.Message{Name: ValidUTF8(m.Name), Headers: FromHeaders(m.Headers), Payload: m.Payload}
 }
 
 // ToMessage converts p from protobuf without copying the payload or header values.
@@ -24,7 +24,7 @@ func FromHeaders(hs core.Headers) []*transportpb.Header {
 	}
 	ps := make([]*transportpb.Header, len(hs))
 	for i, h := range hs {
-		ps[i] = &transportpb.Header{Name: Text(h.Name), Value: h.Value}
+		ps[i] = &transportpb.Header{Name: ValidUTF8(h.Name), Value: h.Value}
 	}
 	return ps
 }

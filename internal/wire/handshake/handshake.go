@@ -16,7 +16,7 @@ const (
 	Version = 1
 
 	// PluginKey is the key of the only entry in go-plugin's PluginSet.
-	Set = "transport"
+	PluginKey = "transport"
 )
 
 // Environment variables of a host and of a plugin.

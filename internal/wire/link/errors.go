@@ -55,7 +55,7 @@ func toStatus(err error) error {
 	for _, d := range p.GetDiagnostics() {
 		d.Message = d.GetMessage()[:min(len(d.GetMessage()), maxMessage/16)]
 		d.Fix = d.GetFix()[:min(len(d.GetFix()), maxMessage/16)]
-		d.Message, d.Fix = convert.Text(d.Message), convert.Text(d.Fix)
+		d.Message, d.Fix = convert.ValidUTF8(d.Message), convert.ValidUTF8(d.Fix)
 	}
 	st, err := status.New(toCode(f.Code), p.GetMessage()).WithDetails(p)
 	if err != nil {

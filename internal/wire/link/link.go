@@ -87,7 +87,7 @@ type ServerSubscribeStream interface {
 // CopiesDeliveries reports whether s.Send copies deliveries, so that their memory can
 // be reused once it returns. That is true over gRPC. In process, the host receives the
 // same memory.
-func Copies(s ServerSubscribeStream) bool {
+func CopiesDeliveries(s ServerSubscribeStream) bool {
 	_, ok := s.(*serverSubscribe)
 	return ok
 }

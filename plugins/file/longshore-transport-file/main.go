@@ -10,6 +10,6 @@ import (
 )
 
 func main() {
-	defer gctune.Relax()()
+	defer gctune.AddBallast()()
 	pluginapi.Serve(file.New())
 }

@@ -36,7 +36,7 @@ type Memory struct {
 
 // Invalidate marks every message decoded into m as no longer in use. Poison builds
 // overwrite them.
-func (m *Memory) Spent() {
+func (m *Memory) Invalidate() {
 	if !poison.On {
 		return
 	}
@@ -74,7 +74,7 @@ func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
 }
 
 // DecodeWithSequence decodes a payload and sets SequenceHeader to number.
-func (d *Decoder) Numbered(data []byte, number uint64) (core.Headers, []byte, error) {
+func (d *Decoder) DecodeWithSequence(data []byte, number uint64) (core.Headers, []byte, error) {
 	headers, payload, err := d.Decode(data)
 	if err != nil {
 		return headers, payload, err

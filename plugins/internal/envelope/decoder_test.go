@@ -84,7 +84,7 @@ func TestDecoderMemory(t *testing.T) {
 	got := testing.AllocsPerRun(100, func() {
 		d.Expect(len(records), size)
 		for i, r := range records {
-			if _, _, err := d.Numbered(r, uint64(100_000+i)); err != nil {
+			if _, _, err := d.DecodeWithSequence(r, uint64(100_000+i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -152,7 +152,7 @@ func TestNumbered(t *testing.T) {
 				record = envelope.Append(nil, tt.in, record)
 			}
 			var d envelope.Decoder
-			got, payload, err := d.Numbered(record, 7)
+			got, payload, err := d.DecodeWithSequence(record, 7)
 			if err != nil || string(payload) != "text" {
 				t.Fatalf("%q, %v", payload, err)
 			}
@@ -171,7 +171,7 @@ func TestNumbered(t *testing.T) {
 	}
 	var d envelope.Decoder
 	var too *envelope.TooManyError
-	if _, _, err := d.Numbered(envelope.Append(nil, many, nil), 7); !errors.As(err, &too) {
+	if _, _, err := d.DecodeWithSequence(envelope.Append(nil, many, nil), 7); !errors.As(err, &too) {
 		t.Errorf("too many: %v", err)
 	}
 }
@@ -233,7 +233,7 @@ func decodeBatches(b *testing.B, records [][]byte, size int) {
 		if at == 0 {
 			d.Expect(len(records), size)
 		}
-		if _, _, err := d.Numbered(records[at], uint64(100_000+i)); err != nil {
+		if _, _, err := d.DecodeWithSequence(records[at], uint64(100_000+i)); err != nil {
 			b.Fatal(err)
 		}
 	}

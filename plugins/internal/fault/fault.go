@@ -13,14 +13,14 @@ import (
 )
 
 // Permanent returns a fault that retrying cannot fix.
-func Refusal(code core.FaultCode, format string, args ...any) *core.Fault {
+func Permanent(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 // Transient returns a fault that may succeed on a retry. fix is the advice for the
 // user.
-func Passing(code core.FaultCode, fix, format string, args ...any) *core.Fault {
-	f := Refusal(code, format, args...)
+func Transient(code core.FaultCode, fix, format string, args ...any) *core.Fault {
+	f := Permanent(code, format, args...)
 	f.Transient, f.Diagnostics = true, []core.Diagnostic{{Fix: fix}}
 	return f
 }
@@ -32,7 +32,7 @@ func Closed(op string) *core.Fault {
 
 // Wrap converts err to a fault and prefixes its message with op. If err is already a
 // fault, the result keeps its code, Transient flag and diagnostics.
-func Of(op string, err error) *core.Fault {
+func Wrap(op string, err error) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
 		c := *f
 		c.Message = op + ": " + f.Message
@@ -62,7 +62,7 @@ func PublishTo(name string) string {
 
 // DisplayName formats an untrusted name for an error or log message. It quotes a name
 // that is empty, too long or needs escaping, and truncates a long one.
-func Shown(name string) string {
+func DisplayName(name string) string {
 	if len(name) > maxName {
 		return strconv.Quote(name[:maxName] + "...")
 	}

@@ -19,8 +19,8 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestFaults(t *testing.T) {
 	for want, f := range map[string]*core.Fault{
-		`publish to "a\nb": 3 wait; wait`:       fault.Passing(core.FaultExhausted, "wait", "%s: %d wait", fault.PublishTo("a\nb"), 3),
-		`publish to "jobs": too large`:          fault.Refusal(core.FaultTooLarge, "%s: too large", fault.PublishTo("jobs")),
+		`publish to "a\nb": 3 wait; wait`:       fault.Transient(core.FaultExhausted, "wait", "%s: %d wait", fault.PublishTo("a\nb"), 3),
+		`publish to "jobs": too large`:          fault.Permanent(core.FaultTooLarge, "%s: too large", fault.PublishTo("jobs")),
 		`subscribe: the endpoint is closed`:     fault.Closed("subscribe"),
 		`publish to "": the endpoint is closed`: fault.Closed(fault.PublishTo("")),
 	} {
@@ -35,7 +35,7 @@ func TestFaults(t *testing.T) {
 
 // What failed stands before its reason, and a fault stays what it is.
 func TestOf(t *testing.T) {
-	advised := fault.Passing(core.FaultExhausted, "wait", "too many")
+	advised := fault.Transient(core.FaultExhausted, "wait", "too many")
 	for _, tt := range []struct {
 		err  error
 		want *core.Fault
@@ -43,9 +43,9 @@ func TestOf(t *testing.T) {
 		{errors.New("no route"), &core.Fault{Code: core.FaultUnavailable, Message: "connect: no route"}},
 		{context.DeadlineExceeded, &core.Fault{Code: core.FaultTimeout, Message: "connect: context deadline exceeded"}},
 		{fmt.Errorf("dial: %w", context.Canceled), &core.Fault{Code: core.FaultCanceled, Message: "connect: dial: context canceled"}},
-		{fmt.Errorf("dial: %w", advised), fault.Passing(core.FaultExhausted, "wait", "connect: too many")},
+		{fmt.Errorf("dial: %w", advised), fault.Transient(core.FaultExhausted, "wait", "connect: too many")},
 	} {
-		if got := fault.Of("connect", tt.err); !reflect.DeepEqual(got, tt.want) {
+		if got := fault.Wrap("connect", tt.err); !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%v: got %+v, want %+v", tt.err, got, tt.want)
 		}
 	}
@@ -59,7 +59,7 @@ func TestShown(t *testing.T) {
 		"a/b c": "a/b c", "": `""`, "a\nb": `"a\nb"`, `a"b`: `"a\"b"`,
 		strings.Repeat("n", 81): `"` + strings.Repeat("n", 80) + `..."`,
 	} {
-		if got := fault.Shown(name); got != want {
+		if got := fault.DisplayName(name); got != want {
 			t.Errorf("%q is shown as %s, want %s", name, got, want)
 		}
 	}

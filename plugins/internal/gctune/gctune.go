@@ -13,7 +13,7 @@ const headroom = 32 << 20
 
 // AddBallast makes garbage collection less frequent while the live heap is small. The
 // ballast is never touched, so it uses no resident memory. Call release to free it.
-func Relax() (release func()) {
+func AddBallast() (release func()) {
 	ballast := make([]byte, headroom/2) // counts as live heap, which the default GOGC=100 doubles
 	return func() { runtime.KeepAlive(ballast) }
 }

@@ -4,7 +4,7 @@
 package streamkey
 
 // MaxLen is the maximum length of a key, in bytes.
-const Max = 249
+const MaxLen = 249
 
 // Fix is the advice for an invalid key.
 const Fix = "use 1 to 249 letters, digits, dots, underscores and hyphens"
@@ -12,12 +12,12 @@ const Fix = "use 1 to 249 letters, digits, dots, underscores and hyphens"
 // Valid reports whether k is a stream key: 1 to MaxLen letters, digits, dots,
 // underscores and hyphens.
 func Valid[T string | []byte](k T) bool {
-	return len(k) > 0 && len(k) <= Max && Legal(k)
+	return len(k) > 0 && len(k) <= MaxLen && ValidChars(k)
 }
 
 // ValidChars reports whether every byte of k is allowed in a key. It does not check the
 // length, so k may be part of a key.
-func Legal[T string | []byte](k T) bool {
+func ValidChars[T string | []byte](k T) bool {
 	for i := range len(k) {
 		if !allowed[k[i]] {
 			return false

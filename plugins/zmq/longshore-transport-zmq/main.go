@@ -11,6 +11,6 @@ import (
 )
 
 func main() {
-	defer gctune.Relax()()
+	defer gctune.AddBallast()()
 	pluginapi.Serve(zmq.New())
 }

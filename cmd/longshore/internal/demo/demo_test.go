@@ -33,7 +33,7 @@ func TestTotalsDetectLossAndDuplicates(t *testing.T) {
 
 func TestAbortStopsWithoutTotals(t *testing.T) {
 	dir := t.TempDir()
-	if err := programtest.Folder(dir, "./plugins/file/longshore-transport-file"); err != nil {
+	if err := programtest.BuildInto(dir, "./plugins/file/longshore-transport-file"); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("LONGSHORE_PLUGIN_DIR", dir)

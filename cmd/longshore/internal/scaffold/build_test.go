@@ -88,7 +88,7 @@ func TestWrittenModule(t *testing.T) {
 	dir := writeModule(t, root)
 	bin := filepath.Join(dir, "bin")
 	output(t, command(t, dir, "go", "build", "-ldflags=-s", "-o", "bin/", ".")) // named by the module's path
-	if err := programtest.Folder(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
+	if err := programtest.BuildInto(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
 		t.Fatal(err)
 	}
 	longshore := filepath.Join(bin, "longshore")

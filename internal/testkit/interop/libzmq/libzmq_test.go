@@ -30,20 +30,20 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	if d := cmp.Diff([][][]byte{{[]byte("jobs"), {}, {0, 0xff}}, {[]byte("jobs")}}, pull.Receive(2)); d != "" {
 		t.Errorf("received (-want +got):\n%s", d)
 	}
-	push.Sees("HANDSHAKE_SUCCEEDED")
+	push.AwaitEvent("HANDSHAKE_SUCCEEDED")
 	push.Send("last")
 	var got [][][]byte
-	waittest.Until(t, "the last message arrives", func() bool { got = pull.Rest(); return len(got) > 0 })
+	waittest.Until(t, "the last message arrives", func() bool { got = pull.Drain(); return len(got) > 0 })
 	if len(got) != 1 || string(got[0][0]) != "last" {
 		t.Errorf("the rest: %q", got)
 	}
 	pull.Close()
-	push.Sees("DISCONNECTED")
+	push.AwaitEvent("DISCONNECTED")
 	again := a.Open("PULL", libzmq.Options{Bind: []string{pull.Address()}})
 	push.Send("back")
 	again.Receive(1)
 	a.Kill()
-	push.Sees("DISCONNECTED")
+	push.AwaitEvent("DISCONNECTED")
 	if err := push.TrySend(1000, 50*time.Millisecond, "x"); err == nil || !strings.Contains(err.Error(), "Again") {
 		t.Errorf("sent to nobody: %v", err)
 	}

@@ -110,7 +110,7 @@ func (s *Socket) Receive(n int) [][][]byte {
 
 // AwaitEvent waits for a monitor event, such as HANDSHAKE_SUCCEEDED, and discards the
 // events before it.
-func (s *Socket) Sees(event string) {
+func (s *Socket) AwaitEvent(event string) {
 	s.p.tb.Helper()
 	for await(s, &s.events, 1, "events, waiting for "+event)[0] != event {
 	}
@@ -137,7 +137,7 @@ func await[T any](s *Socket, l *queue[T], n int, what string) []T {
 
 // Drain waits until the peer has been idle for quietPeriod, and returns the unread
 // messages.
-func (s *Socket) Rest() [][][]byte {
+func (s *Socket) Drain() [][][]byte {
 	s.p.tb.Helper()
 	s.p.mustDo(command{Do: "rest", Quiet: quietPeriod.Milliseconds()})
 	return s.received.take(1 << 30)

@@ -133,7 +133,7 @@ func (p *Peer) Line() string {
 }
 
 // TryLine returns the next output line if one is available, without waiting.
-func (p *Peer) Heard() (string, bool) {
+func (p *Peer) TryLine() (string, bool) {
 	select {
 	case line, ok := <-p.lines:
 		return line, ok
@@ -154,9 +154,9 @@ func (p *Peer) Expect(lines ...string) {
 
 // ExpectNoLine discards the unread output, and fails the test if a line of it starts
 // with prefix.
-func (p *Peer) Silent(prefix string) {
+func (p *Peer) ExpectNoLine(prefix string) {
 	p.t.Helper()
-	for line, ok := p.Heard(); ok; line, ok = p.Heard() {
+	for line, ok := p.TryLine(); ok; line, ok = p.TryLine() {
 		if strings.HasPrefix(line, prefix) {
 			p.t.Errorf("the script says %q", line)
 		}

@@ -26,5 +26,5 @@ while True:
 	p.Say("one")
 	p.Say("two")
 	p.Expect("got one", "got two")
-	p.Silent("")
+	p.ExpectNoLine("")
 }

@@ -97,9 +97,9 @@ func TestCounts(t *testing.T) {
 
 func TestCutAt(t *testing.T) {
 	for name, tt := range map[string]struct {
-		at      proxy.Place
+		at      proxy.CutPoint
 		arrives int
-	}{"behind": {proxy.Behind, 1}, "before": {proxy.Before, 0}, "inside": {proxy.Inside, 0}} {
+	}{"behind": {proxy.After, 1}, "before": {proxy.Before, 0}, "inside": {proxy.Inside, 0}} {
 		t.Run(name, func(t *testing.T) {
 			b, p, connect := start(t)
 			nc := dial(t, p)

@@ -46,13 +46,13 @@ const (
 type Direction = tcpproxy.Direction
 
 // CutPoint says how much of a command is forwarded before the connection is cut.
-type Place = tcpproxy.Place
+type CutPoint = tcpproxy.CutPoint
 
 // Directions and cut points.
 const (
 	ToServer = tcpproxy.ToServer
 	ToClient = tcpproxy.ToClient
-	Behind   = tcpproxy.Behind
+	After    = tcpproxy.After
 	Before   = tcpproxy.Before
 	Inside   = tcpproxy.Inside
 )

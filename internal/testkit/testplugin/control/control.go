@@ -46,20 +46,20 @@ func At(step string) {
 }
 
 // Breakpoint is a plugin that is paused at a step.
-type Visit struct {
+type Breakpoint struct {
 	Step string
 	PID  int
 	conn net.Conn
 }
 
 // Resume lets the plugin continue.
-func (v *Visit) Go() { _ = v.conn.Close() }
+func (v *Breakpoint) Resume() { _ = v.conn.Close() }
 
 // Server receives the steps of plugins, in the test's process.
 type Server struct {
 	Path   string
 	lis    net.Listener
-	paused chan *Visit
+	paused chan *Breakpoint
 	tasks  sync.WaitGroup
 
 	mu   sync.Mutex
@@ -74,7 +74,7 @@ func Listen(path string, hold func(step string) bool) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Path: path, lis: lis, paused: make(chan *Visit, 64), hold: hold, pids: map[int]bool{}}
+	s := &Server{Path: path, lis: lis, paused: make(chan *Breakpoint, 64), hold: hold, pids: map[int]bool{}}
 	s.tasks.Go(s.accept)
 	return s, nil
 }
@@ -106,14 +106,14 @@ func (s *Server) handle(conn net.Conn) {
 		return
 	}
 	select {
-	case s.paused <- &Visit{Step: step, PID: pid, conn: conn}:
+	case s.paused <- &Breakpoint{Step: step, PID: pid, conn: conn}:
 	default:
 		_ = conn.Close()
 	}
 }
 
 // Next waits for a plugin to pause.
-func (s *Server) Next(ctx context.Context) (*Visit, error) {
+func (s *Server) Next(ctx context.Context) (*Breakpoint, error) {
 	select {
 	case v := <-s.paused:
 		return v, nil
@@ -142,7 +142,7 @@ func (s *Server) Close() {
 	for {
 		select {
 		case v := <-s.paused:
-			v.Go()
+			v.Resume()
 		default:
 			s.tasks.Wait()
 			return

@@ -93,7 +93,7 @@ func serveChatty() {
 		HandshakeConfig: plugin.HandshakeConfig{
 			ProtocolVersion: handshake.Version, MagicCookieKey: handshake.CookieKey, MagicCookieValue: handshake.CookieValue,
 		},
-		Plugins:    plugin.PluginSet{handshake.Set: chattyPlugin{}},
+		Plugins:    plugin.PluginSet{handshake.PluginKey: chattyPlugin{}},
 		GRPCServer: func(o []grpc.ServerOption) *grpc.Server { return grpc.NewServer(append(o, link.ServerOptions()...)...) },
 	})
 	_, _ = io.Copy(io.Discard, os.Stdin)

@@ -87,7 +87,7 @@ func ParseBeacon(b []byte) (Beacon, int, error) {
 	for at := beaconHeadLen; at < size-1; {
 		k := int(b[at])
 		key, fixed := b[at+1:at+1+k], b[at+1+k:]
-		if !streamkey.Legal(key) {
+		if !streamkey.ValidChars(key) {
 			return Beacon{}, 0, &BeaconError{Reason: fmt.Sprintf("a marker with the key %s", quote(key))}
 		}
 		out.Markers = append(out.Markers, Marker{

@@ -30,7 +30,7 @@ import (
 
 const (
 	// MaxKey is the maximum key length.
-	MaxKey = streamkey.Max
+	MaxKey = streamkey.MaxLen
 	// DefaultInterval is the default beacon interval, in bytes.
 	DefaultInterval = 1 << 20
 	// RecordOverhead is the length of a record without its key and payload.

@@ -74,7 +74,7 @@ func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payload int,
 	}
 	head := 1 + k + fixedLen
 	if int64(head) > room || head > len(r) {
-		if keyPrefix := r[1:min(int64(len(r)), int64(1+k), room)]; !streamkey.Legal(keyPrefix) {
+		if keyPrefix := r[1:min(int64(len(r)), int64(1+k), room)]; !streamkey.ValidChars(keyPrefix) {
 			return 0, 0, keyDamage(keyPrefix, at)
 		}
 		if _, err := p.findSpans(b, off, begin, head, 0, rec); err != nil {
@@ -86,7 +86,7 @@ func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payload int,
 		}
 	}
 	n := rec.decodeHead(r, k)
-	if !streamkey.Legal(rec.Key) {
+	if !streamkey.ValidChars(rec.Key) {
 		return 0, 0, keyDamage(rec.Key, at)
 	}
 	if n > int64(MaxPayload) {
@@ -131,7 +131,7 @@ func (p *Parser) plausibleStart(b []byte, off int64) bool {
 		return b[0] == delimiter
 	}
 	k := int(b[0])
-	return k > 0 && k <= MaxKey && streamkey.Legal(b[1:min(len(b), 1+k, int(p.bytesToBeacon(off)))])
+	return k > 0 && k <= MaxKey && streamkey.ValidChars(b[1:min(len(b), 1+k, int(p.bytesToBeacon(off)))])
 }
 
 func keyDamage(key []byte, off int64) *DamageError {

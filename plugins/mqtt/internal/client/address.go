@@ -68,7 +68,7 @@ func ParseURLs(text string) ([]Address, Credentials, *core.Diagnostic) {
 		one = strings.TrimSpace(one)
 		a, reason := parseAddress(one)
 		if reason != "" {
-			return nil, Credentials{}, &core.Diagnostic{Message: fault.Shown(one) + ": " + reason, Fix: urlExample}
+			return nil, Credentials{}, &core.Diagnostic{Message: fault.DisplayName(one) + ": " + reason, Fix: urlExample}
 		}
 		if all = append(all, a); a.TLS != all[0].TLS {
 			return nil, Credentials{}, &core.Diagnostic{Message: "mixes URLs with and without TLS", Fix: "use TLS for all of them, so that failover cannot expose credentials"}

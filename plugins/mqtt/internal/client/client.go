@@ -138,7 +138,7 @@ func (c *Client) close(ctx context.Context, code byte) error {
 	}
 	<-c.done
 	if unsent > 0 {
-		return fault.Refusal(core.FaultTimeout, "%s: disconnect timed out with %d unsent bytes", c.name(), unsent)
+		return fault.Permanent(core.FaultTimeout, "%s: disconnect timed out with %d unsent bytes", c.name(), unsent)
 	}
 	return nil
 }

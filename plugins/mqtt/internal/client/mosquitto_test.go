@@ -84,7 +84,7 @@ func TestWillOfAnAttempt(t *testing.T) {
 		b.Await(1, "Received DISCONNECT from "+name)
 	}
 	b.Publish(mosquitto.Message{Topic: "last", Payload: []byte("x"), QoS: 1})
-	if got := sub.Got(2); !slices.Equal(got, []string{"gone with", "last x"}) {
+	if got := sub.Strings(2); !slices.Equal(got, []string{"gone with", "last x"}) {
 		t.Errorf("the wills are %q", got)
 	}
 }

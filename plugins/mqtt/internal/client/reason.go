@@ -90,7 +90,7 @@ var unreachableAdvice = advice{core.FaultUnavailable, "url", "check that the bro
 func (c *Client) diagnose(err error) *core.Fault {
 	connected := c.links > 0
 	if is[*core.Fault](err) { // from a TLS or password file
-		f := fault.Of(c.name(), err)
+		f := fault.Wrap(c.name(), err)
 		f.Transient = connected
 		return f
 	}

@@ -61,7 +61,7 @@ func Decode(p *packets.Publish) (core.Message, *core.Fault) {
 }
 
 func undecodable(code core.FaultCode, p *packets.Publish, reason string) *core.Fault {
-	return fault.Refusal(code, "decode a message on topic %.200q: %s", p.Topic, reason)
+	return fault.Permanent(code, "decode a message on topic %.200q: %s", p.Topic, reason)
 }
 
 // validText reports whether s is a legal MQTT string (1.5.4).

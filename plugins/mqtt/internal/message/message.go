@@ -128,7 +128,7 @@ func textProblem(s string, strict bool) string {
 }
 
 func refusal(code core.FaultCode, m *core.Message, reason, fix string) *core.Fault {
-	f := fault.Refusal(code, "%s: %s", fault.PublishTo(m.Name), reason)
+	f := fault.Permanent(code, "%s: %s", fault.PublishTo(m.Name), reason)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }

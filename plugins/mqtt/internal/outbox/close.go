@@ -24,7 +24,7 @@ func (o *Outbox) Close(ctx context.Context) error {
 	case <-idle:
 	case <-ctx.Done():
 		err = ctx.Err()
-		o.end(fault.Passing(core.FaultUnavailable, "raise the shutdown timeout", "the endpoint was closed before the broker answered"))
+		o.end(fault.Transient(core.FaultUnavailable, "raise the shutdown timeout", "the endpoint was closed before the broker answered"))
 		<-idle
 	}
 	o.mu.Lock()
@@ -99,7 +99,7 @@ func (o *Outbox) ring(alarm uint64) {
 		return
 	}
 	o.timer = nil
-	why := fault.Passing(core.FaultUnavailable, "check that the broker is reachable", "there has been no connection for %s", shown(o.c.Wait))
+	why := fault.Transient(core.FaultUnavailable, "check that the broker is reachable", "there has been no connection for %s", shown(o.c.Wait))
 	var next time.Time
 	for e := o.queue.first; e != nil; {
 		following := e.next

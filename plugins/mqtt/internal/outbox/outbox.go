@@ -187,7 +187,7 @@ func (o *Outbox) refuses(p *Post, size int) *core.Fault {
 	case o.closed:
 		return fault.Closed(fault.PublishTo(name))
 	case o.count >= maxMessages || o.bytes+int64(size) > maxBytes && o.count > 0:
-		return fault.Passing(core.FaultExhausted, "publish fewer at a time", "%s: %d messages have no receipt yet", fault.PublishTo(name), o.count)
+		return fault.Transient(core.FaultExhausted, "publish fewer at a time", "%s: %d messages have no receipt yet", fault.PublishTo(name), o.count)
 	case o.link != nil && p.Carried && o.c.Returns(&p.Carry):
 		return returning(name)
 	}

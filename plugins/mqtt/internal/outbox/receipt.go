@@ -56,7 +56,7 @@ func (o *Outbox) checkLimits(e *entry) *core.Fault {
 	default:
 		return nil
 	}
-	f := fault.Refusal(core.FaultUnsupported, "%s: %s", fault.PublishTo(p.Message.Name), what)
+	f := fault.Permanent(core.FaultUnsupported, "%s: %s", fault.PublishTo(p.Message.Name), what)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }
@@ -66,7 +66,7 @@ func tooLarge(name string, size, limit int, setting string) *core.Fault {
 	if setting != "" {
 		whose, fix = "the limit ("+setting+")", "shorten the message, or raise "+setting
 	}
-	f := fault.Refusal(core.FaultTooLarge, "%s: a packet of %d bytes, %s is %d", fault.PublishTo(name), size, whose, limit)
+	f := fault.Permanent(core.FaultTooLarge, "%s: a packet of %d bytes, %s is %d", fault.PublishTo(name), size, whose, limit)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }
@@ -81,14 +81,14 @@ func sessionLost(e *entry) *core.Fault {
 }
 
 func returning(name string) *core.Fault {
-	return fault.Passing(core.FaultConflict, "wait for the redelivery",
+	return fault.Transient(core.FaultConflict, "wait for the redelivery",
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
 // because returns p's fault. After Fail, that of a copy is permanent: its original is
 // not affected by the difference, and retrying it would only delay the shutdown.
 func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
-	f := fault.Of(fault.PublishTo(p.Message.Name), why)
+	f := fault.Wrap(fault.PublishTo(p.Message.Name), why)
 	f.Transient = f.Transient && (o.failed == nil || !p.Copy)
 	return f
 }
@@ -103,10 +103,10 @@ func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 		o.c.Lost.Add(1)
 		return pluginapi.Confirmed()
 	case e.maybe:
-		return pluginapi.Unknown(fault.Refusal(core.FaultTimeout,
+		return pluginapi.Unknown(fault.Permanent(core.FaultTimeout,
 			"%s: the session was lost before the broker confirmed the message, which has expired since", fault.PublishTo(name)))
 	default:
-		f := fault.Refusal(core.FaultTimeout, "%s: it expired before it could be sent", fault.PublishTo(name))
+		f := fault.Permanent(core.FaultTimeout, "%s: it expired before it could be sent", fault.PublishTo(name))
 		f.Diagnostics = []core.Diagnostic{{Fix: "allow a longer expiry"}}
 		return pluginapi.Refused(f)
 	}

@@ -214,7 +214,7 @@ func (o *Outbox) mustWait(e *entry) bool {
 }
 
 func disconnectFault(name string, until time.Time) *core.Fault {
-	f := fault.Refusal(core.FaultUnavailable,
+	f := fault.Permanent(core.FaultUnavailable,
 		"%s: the broker disconnects whenever it receives this message; identical messages are refused until %s",
 		fault.PublishTo(name), until.Format(time.TimeOnly))
 	f.Diagnostics = []core.Diagnostic{{Fix: "check the broker's log: it may forbid the topic, the size or a header"}}

@@ -128,7 +128,7 @@ func (s *subscriptions) subscribe(ctx context.Context, u *sub) *core.Fault {
 		defer s.mu.Unlock()
 		return u.fault
 	case <-ctx.Done():
-		return fault.Passing(core.FaultTimeout, "check the broker's log", "subscribe to %q: timed out waiting for the broker", u.filter.Wire())
+		return fault.Transient(core.FaultTimeout, "check the broker's log", "subscribe to %q: timed out waiting for the broker", u.filter.Wire())
 	}
 }
 
@@ -147,7 +147,7 @@ func (s *subscriptions) unsubscribe(u *sub) {
 	}
 	u.proven = false
 	was := u.stage
-	s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
+	s.answer(u, off, fault.Permanent(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
 	l := s.link
 	if l == nil || was == wanted {
 		s.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *subscriptions) abandon(u *sub) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !u.proven {
-		s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
+		s.answer(u, off, fault.Permanent(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
 	}
 }
 

@@ -67,7 +67,7 @@ func Connect(ctx context.Context, address Address, s *settings.Settings, log *sl
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	if !c.Link.Await(ctx, true) {
-		err := fault.Of(address.String(), cmp.Or(context.Cause(c.ctx), error(c.Link.Fault())))
+		err := fault.Wrap(address.String(), cmp.Or(context.Cause(c.ctx), error(c.Link.Fault())))
 		c.Shutdown(ctx)
 		return nil, err
 	}

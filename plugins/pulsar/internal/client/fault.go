@@ -47,7 +47,7 @@ var brokerErrors = []struct {
 // Explain converts a library error into a fault that starts with doing. Unknown
 // errors count as temporary.
 func Explain(doing string, err error) *core.Fault {
-	f := fault.Of(doing, err)
+	f := fault.Wrap(doing, err)
 	if _, ok := errors.AsType[*core.Fault](err); ok {
 		return f
 	}

@@ -69,7 +69,7 @@ func (l *Link) Fault() *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failure == nil {
-		return fault.Passing(core.FaultTimeout, fixUnreachable, "no broker has answered")
+		return fault.Transient(core.FaultTimeout, fixUnreachable, "no broker has answered")
 	}
 	f := *l.failure
 	f.Message += fmt.Sprintf(" (tries: %d)", l.attempts)

@@ -61,7 +61,7 @@ func (c *Client) Topics(ctx context.Context, namespace string) ([]string, error)
 	if names := l.names.Load(); names != nil {
 		return *names, nil
 	}
-	return nil, fault.Refusal(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; %s", fixVersion)
+	return nil, fault.Permanent(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; %s", fixVersion)
 }
 
 // listing collects the answer to one Topics call.

@@ -33,11 +33,11 @@ type seekRequest struct {
 func (f *Feed) Seek(ctx context.Context, to pluginapi.Position) error {
 	partitions, seek, err := f.seekTarget(to)
 	if err != nil {
-		return fault.Of("seek", err)
+		return fault.Wrap("seek", err)
 	}
 	// An ack sent after the seek would remove a message that should be replayed.
 	if n := f.Flush(ctx); n > 0 {
-		return fault.Passing(core.FaultUnavailable, "seek again", "seek: the broker has not confirmed %d acks", n)
+		return fault.Transient(core.FaultUnavailable, "seek again", "seek: the broker has not confirmed %d acks", n)
 	}
 	results := make(chan error, len(partitions))
 	for _, p := range partitions {
@@ -45,9 +45,9 @@ func (f *Feed) Seek(ctx context.Context, to pluginapi.Position) error {
 			select {
 			case p.seeks <- seekRequest{ctx, seek, results}:
 			case <-p.ctx.Done():
-				results <- fault.Refusal(core.FaultClosed, "%s is no longer subscribed", p.Scope)
+				results <- fault.Permanent(core.FaultClosed, "%s is no longer subscribed", p.Scope)
 			case <-ctx.Done():
-				results <- fault.Of(p.Scope+" is disconnected", ctx.Err())
+				results <- fault.Wrap(p.Scope+" is disconnected", ctx.Err())
 			}
 		}()
 	}
@@ -63,7 +63,7 @@ func (f *Feed) Seek(ctx context.Context, to pluginapi.Position) error {
 		f.RetryAll()
 		return nil
 	}
-	err = fault.Of(fmt.Sprintf("seek failed on %d of %d partitions", failed, len(partitions)), err)
+	err = fault.Wrap(fmt.Sprintf("seek failed on %d of %d partitions", failed, len(partitions)), err)
 	if moved {
 		return &pluginapi.PartlyMovedError{Err: err}
 	}
@@ -72,10 +72,10 @@ func (f *Feed) Seek(ctx context.Context, to pluginapi.Position) error {
 
 func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consumer) error, error) {
 	if f.config.Options.Temporary {
-		return nil, nil, fault.Refusal(core.FaultUnsupported, "a temporary subscription cannot seek; remove the option temporary")
+		return nil, nil, fault.Permanent(core.FaultUnsupported, "a temporary subscription cannot seek; remove the option temporary")
 	}
 	if !f.config.Intake.Profile.Durable {
-		return nil, nil, fault.Refusal(core.FaultUnsupported, "non-persistent topics store no messages; use a persistent topic")
+		return nil, nil, fault.Permanent(core.FaultUnsupported, "non-persistent topics store no messages; use a persistent topic")
 	}
 	toEntry := func(ledger, entry int64) func(lib.Consumer) error {
 		return func(c lib.Consumer) error { return c.Seek(lib.NewMessageID(ledger, entry, -1, 0)) }
@@ -94,11 +94,11 @@ func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consume
 	case pluginapi.PositionExact:
 		n, id, err := topic.DecodePosition(to.Value)
 		if err == nil && partitions[n] == nil {
-			err = fault.Refusal(core.FaultNotFound, "subscription %q does not read %s", f.config.Options.Subscription, n)
+			err = fault.Permanent(core.FaultNotFound, "subscription %q does not read %s", f.config.Options.Subscription, n)
 		}
 		return []*partition{partitions[n]}, toEntry(id.Ledger, id.Entry), err
 	}
-	return nil, nil, fault.Refusal(core.FaultInvalid, "unknown position kind %d", to.Kind)
+	return nil, nil, fault.Permanent(core.FaultInvalid, "unknown position kind %d", to.Kind)
 }
 
 // move seeks with c, which must not be used again. After a seek, a library consumer acks

@@ -119,7 +119,7 @@ func setProperty(out *lib.ProducerMessage, name, value string) {
 }
 
 func badHeader(h core.Header, reason, fix string) error {
-	f := fault.Refusal(core.FaultInvalid, "header %.80q %s", h.Name, reason)
+	f := fault.Permanent(core.FaultInvalid, "header %.80q %s", h.Name, reason)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }
@@ -135,7 +135,7 @@ func CheckSize(m *lib.ProducerMessage, limit int) error {
 	if n <= limit-Overhead {
 		return nil
 	}
-	f := fault.Refusal(core.FaultTooLarge, "payload and headers have %d bytes; the limit is %d (%d minus %d for metadata)", n, limit-Overhead, limit, Overhead)
+	f := fault.Permanent(core.FaultTooLarge, "payload and headers have %d bytes; the limit is %d (%d minus %d for metadata)", n, limit-Overhead, limit, Overhead)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise max_message_size, and either enable chunking or raise the broker's maxMessageSize"}}
 	return f
 }

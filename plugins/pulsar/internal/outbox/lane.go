@@ -51,7 +51,7 @@ type lane struct {
 
 func newLane(o *Outbox, to Destination) *lane {
 	l := &lane{outbox: o, to: to, timeout: time.Duration(o.client.Settings.PublishTimeout), wake: make(chan struct{}, 1)}
-	l.obstacle = fault.Passing(core.FaultExhausted, "raise max_producers", "all %d producers are busy with other topics", cap(o.slots))
+	l.obstacle = fault.Transient(core.FaultExhausted, "raise max_producers", "all %d producers are busy with other topics", cap(o.slots))
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -126,7 +126,7 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 // refuse reports the link as down until the lane has a producer again.
 func (l *lane) refuse(why *core.Fault) {
 	c := l.outbox.client
-	why = fault.Of(l.to.Topic.String(), why)
+	why = fault.Wrap(l.to.Topic.String(), why)
 	if !l.refused {
 		c.Log.Warn("Pulsar topic cannot be published to for now", "error", why)
 	}
@@ -199,12 +199,12 @@ func (l *lane) setObstacle(f *core.Fault) {
 func (l *lane) expire() {
 	o, now := l.outbox, time.Now()
 	o.mu.Lock()
-	why := cmp.Or(l.obstacle, fault.Passing(core.FaultTimeout, "check the broker and the topic's backlog quota, or raise publish_timeout", "the broker did not respond"))
+	why := cmp.Or(l.obstacle, fault.Transient(core.FaultTimeout, "check the broker and the topic's backlog quota, or raise publish_timeout", "the broker did not respond"))
 	o.mu.Unlock()
 	if !o.client.Link.Up() {
 		why = o.client.Link.Fault()
 	}
-	why = fault.Of(fmt.Sprintf("timed out after %v", l.timeout), why)
+	why = fault.Wrap(fmt.Sprintf("timed out after %v", l.timeout), why)
 	why.Transient = true
 	l.fail(why, func(p *post) bool { return !p.deadline.After(now) })
 

@@ -94,7 +94,7 @@ func (o *Outbox) Fail(err error) {
 
 // Close waits for outstanding receipts until ctx is done, then closes the producers.
 func (o *Outbox) Close(ctx context.Context) error {
-	closed := fault.Refusal(core.FaultClosed, "the endpoint is closed")
+	closed := fault.Permanent(core.FaultClosed, "the endpoint is closed")
 	o.mu.Lock()
 	o.err = closed
 	for _, l := range o.lanes {

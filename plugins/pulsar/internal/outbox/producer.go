@@ -155,7 +155,7 @@ func (p *producer) receipt(id lib.MessageID, err error) pluginapi.Receipt {
 	r := pluginapi.Confirmed()
 	switch stored := id.LedgerID() >= 0 && id.EntryID() >= 0; {
 	case p.topic.NonPersistent && !stored:
-		return pluginapi.Refused(fault.Passing(core.FaultExhausted, "lower publish_window", "the broker is overloaded and dropped the message"))
+		return pluginapi.Refused(fault.Transient(core.FaultExhausted, "lower publish_window", "the broker is overloaded and dropped the message"))
 	case !p.topic.NonPersistent && stored: // a duplicate has no position
 		partition := p.topic.Partition
 		if p.partitioned {

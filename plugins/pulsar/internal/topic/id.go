@@ -66,7 +66,7 @@ func makeID(n [4]int64) (ID, bool) {
 }
 
 func noID(s string) *core.Fault {
-	f := fault.Refusal(core.FaultInvalid, "%s is not a message id", fault.Shown(s))
+	f := fault.Permanent(core.FaultInvalid, "%s is not a message id", fault.DisplayName(s))
 	f.Diagnostics = []core.Diagnostic{{Fix: "write ledger:entry:partition, followed by :index for a batched message"}}
 	return f
 }
@@ -87,7 +87,7 @@ func AppendPosition(dst []byte, base string, id ID) []byte {
 // DecodePosition returns the partition and id in a position.
 func DecodePosition(position []byte) (Name, ID, error) {
 	refuse := func(reason string) (Name, ID, error) {
-		f := fault.Refusal(core.FaultInvalid, "invalid Pulsar position: %s", reason)
+		f := fault.Permanent(core.FaultInvalid, "invalid Pulsar position: %s", reason)
 		f.Diagnostics = []core.Diagnostic{{Fix: "use the position of a delivery of this subscription"}}
 		return Name{}, ID{}, f
 	}

@@ -156,7 +156,7 @@ func (n Name) At(partition int) Name {
 func (n Name) NamespacePath() string { return n.Tenant + "/" + n.Namespace }
 
 func invalid(kind, s, reason, fix string) *core.Fault {
-	f := fault.Refusal(core.FaultInvalid, "the %s %s: %s", kind, fault.Shown(s), reason)
+	f := fault.Permanent(core.FaultInvalid, "the %s %s: %s", kind, fault.DisplayName(s), reason)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }

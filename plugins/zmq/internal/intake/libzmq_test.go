@@ -137,7 +137,7 @@ func (b *fixture) idle(p *zmqtest.Peer) {
 	p.Say("idle")
 	for {
 		b.expectNothing(unlimited) // PINGs are no messages
-		if line, ok := p.Heard(); ok {
+		if line, ok := p.TryLine(); ok {
 			if line != "idled" {
 				b.t.Fatalf("the peer says %q", line)
 			}
@@ -166,5 +166,5 @@ func TestHeartbeatsWithoutRoom(t *testing.T) {
 		t.Errorf("got %d messages, want %d", len(got), many)
 	}
 	b.idle(p)
-	p.Silent("disconnected")
+	p.ExpectNoLine("disconnected")
 }

@@ -82,9 +82,9 @@ func (in *Intake) checkLoopback(m *core.Message, isCopy bool) *core.Fault {
 	}
 	switch {
 	case in.stopped:
-		return fault.Refusal(core.FaultClosed, "%s: its only reader, subscription %s, has stopped", fault.PublishTo(m.Name), in.opts.Name)
+		return fault.Permanent(core.FaultClosed, "%s: its only reader, subscription %s, has stopped", fault.PublishTo(m.Name), in.opts.Name)
 	case !q.fits(messages, bytes):
-		return fault.Passing(core.FaultExhausted, "publish more slowly, or give the subscription more workers",
+		return fault.Transient(core.FaultExhausted, "publish more slowly, or give the subscription more workers",
 			"%s: the subscription's queue is full (%d messages, %d bytes)", fault.PublishTo(m.Name), q.len(), q.bytes)
 	}
 	return nil

@@ -70,7 +70,7 @@ func checkHeader(h *core.Header) string {
 }
 
 func invalidMessage(m *core.Message, reason, fix string) *core.Fault {
-	f := fault.Refusal(core.FaultInvalid, "%s: %s", fault.PublishTo(m.Name), reason)
+	f := fault.Permanent(core.FaultInvalid, "%s: %s", fault.PublishTo(m.Name), reason)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }

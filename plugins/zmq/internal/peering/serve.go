@@ -80,7 +80,7 @@ func (p *Peering) closePeer(peer *Peer, cause error) {
 	peer.Close(cause)
 	for _, u := range peer.Out.Abort(cause) {
 		if t := u.Ticket(); t.Done != nil {
-			t.Done(t.Index, pluginapi.Refused(fault.Passing(core.FaultUnavailable, republishFix,
+			t.Done(t.Index, pluginapi.Refused(fault.Transient(core.FaultUnavailable, republishFix,
 				"%s: the connection to %s ended before it was sent: %v", fault.PublishTo(u.Name()), peer.Remote, cause)))
 		}
 	}

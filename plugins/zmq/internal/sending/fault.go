@@ -24,7 +24,7 @@ func complete(t sendqueue.Ticket, r pluginapi.Receipt) {
 func refuse(t sendqueue.Ticket, why *core.Fault) { complete(t, pluginapi.Refused(why)) }
 
 func noPeerFault(peerKind, address, name string, wait time.Duration) *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "start the peer, or correct the address; reconnection is automatic",
+	return fault.Transient(core.FaultUnavailable, "start the peer, or correct the address; reconnection is automatic",
 		"%s: no connected %s at %s after %v", fault.PublishTo(name), peerKind, address, wait)
 }
 
@@ -35,17 +35,17 @@ func closedFault(name string) *core.Fault {
 }
 
 func backlogFullFault(name string, messages int, bytes int64) *core.Fault {
-	return fault.Passing(core.FaultExhausted, "publish more slowly, or start more readers",
+	return fault.Transient(core.FaultExhausted, "publish more slowly, or start more readers",
 		"%s: %d messages (%d bytes) are already waiting for a peer", fault.PublishTo(name), messages, bytes)
 }
 
 func queueFullFault(name, peer string, messages int, bytes int64) *core.Fault {
-	return fault.Passing(core.FaultExhausted, "make the peer read its replies, or send fewer requests at a time",
+	return fault.Transient(core.FaultExhausted, "make the peer read its replies, or send fewer requests at a time",
 		"%s: the send queue of peer %s is full (%d messages, %d bytes)", fault.PublishTo(name), peer, messages, bytes)
 }
 
 func peerGoneFault(name, address string) *core.Fault {
-	f := fault.Refusal(core.FaultNotFound, "%s: the requester disconnected from %s", fault.PublishTo(name), address)
+	f := fault.Permanent(core.FaultNotFound, "%s: the requester disconnected from %s", fault.PublishTo(name), address)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise the requester's timeout, or reply sooner"}}
 	return f
 }
@@ -53,7 +53,7 @@ func peerGoneFault(name, address string) *core.Fault {
 // canceledFault returns the fault for a message whose context ended while it waited for
 // room.
 func canceledFault(name string, cause error) *core.Fault {
-	f := fault.Passing(core.FaultTimeout, "raise the timeout, or start more responders",
+	f := fault.Transient(core.FaultTimeout, "raise the timeout, or start more responders",
 		"%s: all send queues were full; the message was not sent: %v", fault.PublishTo(name), cause)
 	if !errors.Is(cause, context.DeadlineExceeded) {
 		f.Code, f.Transient, f.Diagnostics = core.FaultCanceled, false, nil

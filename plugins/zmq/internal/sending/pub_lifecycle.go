@@ -25,7 +25,7 @@ func (p *Pub) Ready(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-limit.C:
-		return fault.Passing(core.FaultUnavailable, "start the subscriber, or correct the address",
+		return fault.Transient(core.FaultUnavailable, "start the subscriber, or correct the address",
 			"no connected subscriber at %s after %v", p.config.Address(), p.config.PeerWait)
 	}
 }

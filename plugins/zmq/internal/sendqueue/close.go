@@ -198,7 +198,7 @@ func (q *Queue) Written() uint64 {
 
 // unwrittenFault returns the fault for a pinned message that was not fully written.
 func unwrittenFault(e *entry, cause error) *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "send it again",
+	return fault.Transient(core.FaultUnavailable, "send it again",
 		"%s: the connection closed before the write finished (%v); the message was not sent", fault.PublishTo(e.name), cause)
 }
 
