@@ -219,7 +219,7 @@ type hostProc struct {
 type hostSetup struct {
 	config hostConfig
 	mode   string
-	quick  bool // the plugin is that of quickPath
+	quick  bool // use the plugin built without the race detector, which starts sooner
 	hold   func(step string) bool
 	attach func(*exec.Cmd) // to a terminal, for instance
 }
