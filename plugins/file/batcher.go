@@ -18,13 +18,13 @@ import (
 // batcher converts records to deliveries. Their contents stay valid until the batch's
 // memory is released, but the next call reuses the slice of deliveries.
 type batcher struct {
-	decoder  envelope.Decoder
-	out      []pluginapi.Delivery
-	perFrame int // estimated messages per frame, from the last batch; 0 = unknown
+	decoder          envelope.Decoder
+	deliveryBuf      []pluginapi.Delivery
+	messagesPerFrame int // estimated from the last batch; 0 if unknown
 }
 
-// frameBytes is the approximate capacity of a frame sent to the host. Batches of this
-// size do not spill into a small extra frame.
+// frameBytes is the approximate capacity of one frame sent to the host. Limiting a
+// batch to this size avoids sending a second, nearly empty frame.
 const frameBytes = 120 << 10
 
 // deliveryOverhead is the approximate framing cost of one delivery, in bytes.
@@ -34,7 +34,7 @@ const deliveryOverhead = 48
 type batchMemory struct {
 	decoded   envelope.Memory
 	positions []byte
-	loan      reader.Loan // payloads that still point into the reader's chunks
+	loan      reader.Loan // keeps the reader's buffers valid while payloads point into them
 }
 
 var batchMemoryPool = sync.Pool{New: func() any { return new(batchMemory) }}
@@ -51,7 +51,7 @@ func (m *batchMemory) Release() {
 // cursor's buffers if any delivery refers to them, and otherwise releases them.
 func (b *batcher) fromCursor(c *reader.Cursor, records []reader.Record) ([]pluginapi.Delivery, pluginapi.Memory) {
 	if len(records) == 0 {
-		return b.out[:0], nil
+		return b.deliveryBuf[:0], nil
 	}
 	ds, m, allCopied := b.deliveries(records)
 	if allCopied {
@@ -63,7 +63,8 @@ func (b *batcher) fromCursor(c *reader.Cursor, records []reader.Record) ([]plugi
 }
 
 // deliveries converts records to deliveries, leaving Handle and Attempt unset. m owns
-// their memory. allCopied reports that no delivery shares its payload with its record.
+// the deliveries' memory. allCopied is true if every payload was copied, so that the
+// records' buffers are no longer needed.
 func (b *batcher) deliveries(records []reader.Record) (ds []pluginapi.Delivery, m *batchMemory, allCopied bool) {
 	size := 0
 	for i := range records {
@@ -73,34 +74,35 @@ func (b *batcher) deliveries(records []reader.Record) (ds []pluginapi.Delivery, 
 	b.decoder.Use(&m.decoded)
 	b.decoder.Expect(len(records), size)
 	positions := slices.Grow(m.positions[:0], len(records)*positionLen)
-	if last := len(b.out); last > len(records) {
-		clear(b.out[len(records):]) // the loop below overwrites the earlier elements
+	if last := len(b.deliveryBuf); last > len(records) {
+		clear(b.deliveryBuf[len(records):]) // the loop below overwrites the earlier elements
 	}
-	b.out = slices.Grow(b.out[:0], len(records))[:len(records)]
-	frame := 0
+	b.deliveryBuf = slices.Grow(b.deliveryBuf[:0], len(records))[:len(records)]
+	frameSize := 0
 	allCopied = true
 	for i := range records {
-		r, d := &records[i], &b.out[i]
+		r, d := &records[i], &b.deliveryBuf[i]
 		from := len(positions)
 		positions = appendPosition(positions, r)
 		d.Handle, d.Attempt = nil, 0
 		d.Position, d.PublishedAt = positions[from:len(positions):len(positions)], time.UnixMilli(r.Time)
 		d.Undecodable = b.decode(r, &d.Message)
-		frame += d.Message.Size() + len(d.Message.Name) + positionLen + deliveryOverhead
+		frameSize += d.Message.Size() + len(d.Message.Name) + positionLen + deliveryOverhead
 		allCopied = allCopied && !sameMemory(d.Message.Payload, r.Payload)
 	}
 	if len(records) > 0 {
-		b.perFrame = max(1, frameBytes*len(records)/frame)
+		b.messagesPerFrame = max(1, frameBytes*len(records)/frameSize)
 	}
 	m.positions = positions
-	return b.out, m, allCopied
+	return b.deliveryBuf, m, allCopied
 }
 
-// limit caps the size of the next batch at maxBatch and at about one frame.
-func (b *batcher) limit(messages int) int {
+// capBatchSize limits the number of messages in the next batch to maxBatch, and to the
+// number that fits in about one frame.
+func (b *batcher) capBatchSize(messages int) int {
 	messages = min(messages, maxBatch)
-	if b.perFrame > 0 {
-		messages = min(messages, b.perFrame)
+	if b.messagesPerFrame > 0 {
+		messages = min(messages, b.messagesPerFrame)
 	}
 	return messages
 }
@@ -128,7 +130,8 @@ func (b *batcher) decode(r *reader.Record, m *core.Message) *core.Fault {
 	return nil
 }
 
-// stripPayload leaves m with only the sequence header of an oversized record.
+// stripPayload removes the payload and headers of an oversized message, except for the
+// sequence header.
 func (b *batcher) stripPayload(r *reader.Record, m *core.Message) {
 	m.Headers, _, _ = b.decoder.DecodeWithSequence(nil, r.Sequence) // an empty payload cannot exceed a limit
 	m.Payload = nil

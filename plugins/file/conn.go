@@ -17,7 +17,7 @@ import (
 
 // conn is the connected endpoint.
 type conn struct {
-	path      string // without symbolic links
+	path      string // absolute path of the stream, with symbolic links resolved
 	groupsDir string // directory of the group position files
 	log       *slog.Logger
 	lost      *pluginapi.LossCounter
@@ -93,7 +93,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Unlock()
 	err := c.output.close(ctx, c.log)
 	if r := c.reader.Load(); r != nil {
-		if c.output.retried.Swap(false) {
+		if c.output.copyPublished.Swap(false) {
 			c.logUnreadCopies(ctx, r)
 		}
 		err = errors.Join(err, r.Close(ctx))

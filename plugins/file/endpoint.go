@@ -27,24 +27,25 @@ func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Log
 	return &endpoint{transport: t, name: name, settings: set, log: log}
 }
 
-// alwaysPublishes reports whether the endpoint should open the writer at startup. A
-// retry destination counts only if a subscription's policy uses it. Copies that only a
-// handler can request do not count, so that many services can read a file that another
-// process writes.
+// alwaysPublishes reports whether the endpoint should open the writer at startup, which
+// locks the path. Any destination requires that, except a retry destination that no
+// subscription's policy uses. A handler might still request a retry, but the writer is
+// then opened on demand. This lets many services read a file that another process
+// writes.
 func alwaysPublishes(u pluginapi.Usage) bool {
 	return slices.ContainsFunc(u.Destinations, func(t pluginapi.Target) bool {
-		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // an empty For means retries of another endpoint's subscriptions
+		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // For is empty if the retried subscriptions are on another endpoint
 			return true
 		}
 		return slices.ContainsFunc(t.For, func(id uint32) bool {
-			return int64(id) >= int64(len(u.Registrations)) || hasPolicy(&u.Registrations[id])
+			return int64(id) >= int64(len(u.Registrations)) || policyCanPublish(&u.Registrations[id])
 		})
 	})
 }
 
-// hasPolicy reports whether a subscription's retry policy can cause a publish. A group
-// retries without copies, unless RetryTo is set.
-func hasPolicy(r *pluginapi.Registration) bool {
+// policyCanPublish reports whether a subscription's retry policy can cause a publish. A
+// group retries without publishing copies, unless RetryTo is set.
+func policyCanPublish(r *pluginapi.Registration) bool {
 	var o settings.Subscription
 	if err := r.Options.Bind(&o); err == nil && o.Group != "" {
 		return r.RetryTo != ""

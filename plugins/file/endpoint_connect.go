@@ -63,7 +63,8 @@ func resolveFault(op, path string, err error) *core.Fault {
 	return f
 }
 
-// open opens the writer and the reader, if the service's usage needs them.
+// open opens the writer if the service is certain to publish, and the reader if the
+// service has subscriptions.
 func (e *endpoint) open(ctx context.Context, c *conn) error {
 	var err error
 	if alwaysPublishes(e.usage) {
@@ -129,7 +130,8 @@ func (e *endpoint) fileReady(path string) (bool, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return false, err
 	case e.settings.ExistingOnly:
-		// During a rotation there are briefly only rotated files.
+		// During a rotation the active file is briefly missing, so a rotated file is
+		// enough.
 		if list, err := segment.List(path); err == nil && len(list) > 0 {
 			return true, nil
 		}

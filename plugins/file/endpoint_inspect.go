@@ -27,9 +27,9 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// inspectRegistration checks one subscription and reports its capabilities. taken holds
-// the group positions that earlier subscriptions use.
-func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) pluginapi.RegistrationReport {
+// inspectRegistration checks one subscription and reports its capabilities.
+// usedPositions holds the "group/name" of each earlier subscription that has a group.
+func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]bool) pluginapi.RegistrationReport {
 	var report pluginapi.RegistrationReport
 	add := func(option, message, fix string) {
 		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
@@ -58,11 +58,11 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 	case o.Group == "":
 	case checkGroup(o.Group) != "":
 		add("group", checkGroup(o.Group), groupFix)
-	case taken[position]:
+	case usedPositions[position]:
 		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, o.Group),
 			"give one of them another group, or handle its messages in one subscription")
 	default:
-		taken[position] = true
+		usedPositions[position] = true
 	}
 	if o.Replay && o.Group == "" && o.Start.Kind() == settings.StartEnd {
 		report.Findings = append(report.Findings, pluginapi.Finding{
@@ -102,7 +102,8 @@ func checkGroup(name string) string {
 }
 
 // inspectTarget reports a destination's capabilities and the subscriptions that read
-// it. That includes replays, which might read the new records only in their next run.
+// it. Replays are included, although they might see the published records only after
+// the service restarts.
 func (e *endpoint) inspectTarget(t *pluginapi.Target, rs []pluginapi.Registration) pluginapi.TargetReport {
 	report := pluginapi.TargetReport{Publishing: publishing(e.settings.Fsync)}
 	if message, fix := checkKey(t.Name); message != "" {

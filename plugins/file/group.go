@@ -28,15 +28,15 @@ type group struct {
 	replays     *replays
 
 	// Owned by the goroutine that calls Receive.
-	batcher       batcher
-	records       []reader.Record // scratch space for redeliveries
-	refs          []position.RecordRef
-	entries       []*position.Entry
-	caughtUp      bool        // CaughtUp was reported and nothing has been delivered since
-	atEndMark     bool        // the cursor is at a final end mark
-	awaitingStart bool        // a new group's start time has matched no record yet, so no position is saved
-	fullReported  bool        // the MaxUnsettled overflow was reported
-	failed        *core.Fault // the error that ended the subscription
+	batcher          batcher
+	records          []reader.Record // scratch space for redeliveries
+	refs             []position.RecordRef
+	entries          []*position.Entry
+	caughtUp         bool        // CaughtUp was reported and nothing has been delivered since
+	atEndMark        bool        // the cursor reached an end mark at the end of the file
+	awaitingStart    bool        // a new group has found no record after its start time, so it saves no position yet
+	overflowReported bool        // exceeding position.MaxUnsettled was already reported
+	fatalErr         *core.Fault // the error that ended the subscription
 
 	verdicts       []position.Verdict // scratch space for Settle
 	verdictIndexes []int              // index of each verdict in Settle's argument
@@ -112,8 +112,8 @@ func (g *group) Release(handles []any) {
 	}
 }
 
-// reportSave reports the result of a position save to the host. A run of failures is
-// reported once. A recreated position file is reported every time.
+// reportSave reports a failed position save to the host. Of consecutive failures, only
+// the first is reported. A recreated position file is reported every time.
 func (g *group) reportSave(err error) {
 	recreated := is[*position.RecreatedError](err)
 	g.mu.Lock()
@@ -134,21 +134,22 @@ func (g *group) reportSave(err error) {
 
 // Seek moves the group's position and forgets its unacked deliveries.
 func (g *group) Seek(ctx context.Context, to pluginapi.Position) error {
-	if err := seek(ctx, g.cursor, g.name, to); err != nil {
+	if err := seekCursor(ctx, g.cursor, g.name, to); err != nil {
 		f := faultOf("seek", err)
 		if is[*reader.PositionError](err) && !g.settings.Replay {
-			g.failed = f
+			g.fatalErr = f
 		}
 		return f
 	}
 	g.atEOF.Store(false)
-	g.caughtUp, g.atEndMark, g.awaitingStart, g.fullReported = false, false, false, false
+	g.caughtUp, g.atEndMark, g.awaitingStart, g.overflowReported = false, false, false, false
 	g.reportSave(g.tracker.Reset(position.Place(g.cursor.Place())))
 	return nil
 }
 
-// Finish refunds the attempts of deliveries that no handler started. The deliveries in
-// held wait for a delayed requeue, so they were handled and still count.
+// Finish is called at shutdown. It undoes the attempt count of deliveries that no
+// handler started. held lists the deliveries that wait for a delayed requeue. A handler
+// has run for those, so their attempts still count.
 func (g *group) Finish(_ context.Context, held []any) {
 	var handled []*position.Entry
 	for _, h := range held {

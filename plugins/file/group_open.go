@@ -57,7 +57,9 @@ func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 		if g.cursor, err = rd.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
 			return err
 		}
-		// The start time can be in the future, so save no position before a match.
+		// The start time can be in the future. Saving the current position would then
+		// make a restarted group read records from before that time, so wait for the
+		// first matching record.
 		if g.awaitingStart = g.settings.Start.Kind() == settings.StartTime; g.awaitingStart {
 			return nil
 		}

@@ -22,10 +22,10 @@ const idleSaveInterval = time.Second
 
 // Receive returns redeliveries first, then new records. It reports the end of a replay
 // or an end mark only when no delivery is in flight, so that requeued records are
-// retried in the same run.
+// retried before the subscription ends.
 func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	if g.failed != nil {
-		return pluginapi.Batch{}, g.failed
+	if g.fatalErr != nil {
+		return pluginapi.Batch{}, g.fatalErr
 	}
 	for {
 		if g.copyAppended.Swap(false) {
@@ -154,9 +154,10 @@ func (g *group) receiveNew(ctx context.Context, room pluginapi.Room, b *pluginap
 	return err
 }
 
-// readNext calls the cursor's Next, but returns after signal or idleSaveInterval.
+// readNext calls the cursor's Next. It stops waiting when g.signal is called or
+// idleSaveInterval has passed.
 func (g *group) readNext(ctx context.Context, room pluginapi.Room) (reader.Batch, error) {
-	waiting, cancel := context.WithTimeout(ctx, idleSaveInterval)
+	waitCtx, cancel := context.WithTimeout(ctx, idleSaveInterval)
 	defer cancel()
 	g.mu.Lock()
 	g.cancelWait = cancel
@@ -171,14 +172,14 @@ func (g *group) readNext(ctx context.Context, room pluginapi.Room) (reader.Batch
 		return reader.Batch{}, nil
 	default:
 	}
-	got, err := g.cursor.Next(waiting, g.batcher.limit(room.Messages), min(room.Bytes, maxBatchBytes))
-	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
+	got, err := g.cursor.Next(waitCtx, g.batcher.capBatchSize(room.Messages), min(room.Bytes, maxBatchBytes))
+	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
 		return got, nil // interrupted by signal or idleSaveInterval
 	}
 	return got, err
 }
 
-// trackDeliveries adds first deliveries to the tracker.
+// trackDeliveries adds records to the tracker when they are first delivered.
 func (g *group) trackDeliveries(records []reader.Record) {
 	if g.awaitingStart {
 		g.awaitingStart = false
@@ -192,8 +193,8 @@ func (g *group) trackDeliveries(records []reader.Record) {
 	g.entries = g.tracker.Deliver(g.entries[:0], g.refs, position.Place(g.cursor.Place()))
 	g.atEOF.Store(false)
 	g.atEndMark = false
-	if g.tracker.Full() && !g.fullReported {
-		g.fullReported = true
+	if g.tracker.Full() && !g.overflowReported {
+		g.overflowReported = true
 		g.mu.Lock()
 		g.reports = append(g.reports, pluginapi.Report{
 			Fault: fault.Permanent(core.FaultExhausted, "group %s has %d unacked records, more than its position file can track; later records are redelivered after a restart even if acked",
@@ -216,9 +217,9 @@ func (g *group) attachEntries(ds []pluginapi.Delivery) {
 }
 
 // attempt returns a delivery's attempt number: the group's delivery count plus the
-// count header of a retry copy. The header's share is capped so that the first delivery
-// never exceeds maxAttempts. A dead letter with a high count is then handled once, as
-// it is without a group.
+// value of the retry count header, if any. The header's value is capped so that the
+// first delivery never exceeds maxAttempts. A dead letter with a high count therefore
+// still reaches the handler once, as it would without a group.
 func (g *group) attempt(delivered uint32, hs core.Headers) uint32 {
 	copies, _ := hs.Count()
 	if g.maxAttempts > 0 {

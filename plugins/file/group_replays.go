@@ -10,8 +10,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// replays are an endpoint's groups that finish at the end of the file. A retry copy that the
-// endpoint appends makes them read on, so that retries are finished in the same run.
+// replays lists an endpoint's groups that have the replay option. When the endpoint
+// appends a retry copy, these groups continue past the old end of the file, so that
+// they handle the retry before they finish.
 type replays struct {
 	mu     sync.Mutex
 	groups []*group
@@ -29,9 +30,10 @@ func (r *replays) remove(g *group) {
 	r.groups = slices.DeleteFunc(r.groups, func(other *group) bool { return other == g })
 }
 
-// wrapDone wraps the receipt callback of msgs, so that a copy wakes the groups that read it.
+// wrapDone wraps the receipt callback of msgs. When a retry copy has been published,
+// the new callback wakes the groups that read its key.
 func (r *replays) wrapDone(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
-	var keys []string // a receipt can arrive after msgs is reused
+	var keys []string // the names are copied, because a receipt can arrive after msgs is reused
 	for i := range msgs {
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
 			if keys == nil {

@@ -42,7 +42,7 @@ func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done fu
 			msgIndexes = append(msgIndexes, i)
 		}
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
-			o.retried.Store(true)
+			o.copyPublished.Store(true)
 		}
 		o.entries = append(o.entries, entryOf(&msgs[i]))
 	}
@@ -105,7 +105,7 @@ func receiptOf(sequence uint64, err error) pluginapi.Receipt {
 		return pluginapi.Refused(f)
 	}
 	r := pluginapi.Confirmed()
-	const word = "sequence " // the position uses the syntax of settings.Start
-	r.Position = strconv.AppendUint(append(make([]byte, 0, len(word)+envelope.MaxDigits), word...), sequence, 10)
+	const prefix = "sequence " // a position is a start string, so it can be passed to Seek
+	r.Position = strconv.AppendUint(append(make([]byte, 0, len(prefix)+envelope.MaxDigits), prefix...), sequence, 10)
 	return r
 }

@@ -19,14 +19,14 @@ import (
 // output is the writing side of a connection. Its writer is opened at Connect or
 // by the first publish, and holds the lock of the path from then on.
 type output struct {
-	path    string
-	options writer.Options
-	retried atomic.Bool // a retry copy was published
+	path          string
+	options       writer.Options
+	copyPublished atomic.Bool // a retry copy was published
 
-	sem        chan struct{} // a cancelable mutex that guards the fields below
-	writer     *writer.Writer
-	closed     bool
-	lastHolder segment.LockedError // the holder that outlasted the last wait; later publishes do not wait for it
+	sem            chan struct{} // a cancelable mutex that guards the fields below
+	writer         *writer.Writer
+	closed         bool
+	lastLockHolder segment.LockedError // who held the lock when the last wait timed out; later publishes do not wait for the same holder
 
 	entries []writer.Entry // scratch space, reused between batches
 }
@@ -73,7 +73,8 @@ func (o *output) lock(ctx context.Context) error {
 
 func (o *output) unlock() { <-o.sem }
 
-// open opens the writer if it is not open yet. The caller holds o.sem, or is Connect.
+// open opens the writer if it is not open yet. The caller holds o.sem, except during
+// Connect, when no other goroutine uses o.
 func (o *output) open(ctx context.Context) error {
 	if o.closed {
 		return fault.Closed("publish")
@@ -92,18 +93,19 @@ func (o *output) open(ctx context.Context) error {
 	return nil
 }
 
-// openWriter opens the writer. It waits for the lock, because many holders are brief:
-// a reader that creates the file, a one-off publisher, the plugin of a killed host.
+// openWriter opens the writer. It waits for the lock, because the lock is often held
+// only briefly: by a reader that creates the file, a one-off publisher or the plugin of
+// a killed host.
 func (o *output) openWriter(ctx context.Context) (w *writer.Writer, err error) {
 	var held *segment.LockedError
 	retryWhileLocked(ctx, func() bool {
 		w, err = writer.Open(ctx, o.path, o.options)
 		held, _ = errors.AsType[*segment.LockedError](err)
-		return held != nil && *held != o.lastHolder
+		return held != nil && *held != o.lastLockHolder
 	})
-	o.lastHolder = segment.LockedError{}
+	o.lastLockHolder = segment.LockedError{}
 	if held != nil {
-		o.lastHolder = *held
+		o.lastLockHolder = *held
 	}
 	return w, err
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A delivery's position is a version byte, the creation time of the record's file, its
-// offset and its sequence. Seek also accepts a start string, such as "sequence 7".
+// A delivery's position is encoded as a version byte and three 8-byte integers: the
+// file's creation time, the record's offset and the record's sequence. Seek also
+// accepts a start string, such as "sequence 7".
 const (
 	positionVersion = 1
 	positionLen     = 1 + 3*8

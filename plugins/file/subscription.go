@@ -29,7 +29,7 @@ type subscription struct {
 	cursor       *reader.Cursor
 	batcher      batcher
 	reports      []pluginapi.Report
-	failed       *core.Fault // the error that ended the subscription
+	fatalErr     *core.Fault // the error that ended the subscription
 }
 
 // subscribe opens a subscription without a group. It resumes from the previous plugin
@@ -71,17 +71,17 @@ func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(s.registration.Name, &s.settings)}
 }
 
-// Receive returns the next records, up to room. It does not prefetch, so the saved
+// Receive returns as many records as room allows. It does not prefetch, so the saved
 // position never passes an undelivered record.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	if s.failed != nil {
-		return pluginapi.Batch{}, s.failed
+	if s.fatalErr != nil {
+		return pluginapi.Batch{}, s.fatalErr
 	}
 	if room.Messages <= 0 || room.Bytes <= 0 {
 		<-ctx.Done()
 		return pluginapi.Batch{}, context.Cause(ctx)
 	}
-	got, err := s.cursor.Next(ctx, s.batcher.limit(room.Messages), min(room.Bytes, maxBatchBytes))
+	got, err := s.cursor.Next(ctx, s.batcher.capBatchSize(room.Messages), min(room.Bytes, maxBatchBytes))
 	b := pluginapi.Batch{CaughtUp: got.CaughtUp}
 	b.Deliveries, b.Memory = s.batcher.fromCursor(s.cursor, got.Records)
 	s.reports = s.reports[:0]
@@ -108,34 +108,36 @@ func (s *subscription) savePosition(caughtUp bool) {
 	s.resume.update(&s.registration, s.options, s.cursor.Place(), caughtUp)
 }
 
-// Seek moves the subscription. A seek past the end fails and ends a live one.
+// Seek moves the subscription. Seeking past the end of the stream returns an error, and
+// also ends the subscription unless it is a replay.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
-	err := seek(ctx, s.cursor, s.registration.Name, to)
+	err := seekCursor(ctx, s.cursor, s.registration.Name, to)
 	if err == nil {
 		s.savePosition(false)
 		return nil
 	}
 	f := faultOf("seek", err)
 	if is[*reader.PositionError](err) && !s.settings.Replay {
-		s.failed = f
+		s.fatalErr = f
 	}
 	return f
 }
 
-// seek moves the cursor of the subscription name. A delivery's position must refer to a
-// record that the subscription reads.
-func seek(ctx context.Context, cursor *reader.Cursor, name string, to pluginapi.Position) error {
-	start, record, err := seekStart(to, name)
+// seekCursor moves cursor to the position to. name is the subscription's key or
+// pattern. If the position comes from a delivery, seekCursor first checks that the same
+// record is still there and that its key matches name.
+func seekCursor(ctx context.Context, cursor *reader.Cursor, name string, to pluginapi.Position) error {
+	start, target, err := seekStart(to, name)
 	if err != nil {
 		return err
 	}
-	if record != nil {
-		r, err := cursor.Read(ctx, record.at)
+	if target != nil {
+		r, err := cursor.Read(ctx, target.at)
 		if err != nil {
 			return err
 		}
-		if r.Sequence != record.sequence || !matchesKey(name, r.Key) {
-			return badPosition("there is another record at "+record.String(), "use the position of a delivery of this subscription")
+		if r.Sequence != target.sequence || !matchesKey(name, r.Key) {
+			return badPosition("there is another record at "+target.String(), "use the position of a delivery of this subscription")
 		}
 	}
 	return cursor.Seek(ctx, start)

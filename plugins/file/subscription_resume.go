@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// Saves of the resume state are at least resumeMinInterval apart, plus the same again
-// for every resumeBytesPerInterval of state. A state larger than maxResumeBytes is not
-// saved.
+// Saves of the resume state are rate limited. The minimum time between saves is
+// resumeMinInterval, and grows by that amount for every resumeBytesPerInterval bytes of
+// state. A state larger than maxResumeBytes is not saved.
 const (
 	resumeMinInterval      = time.Millisecond
 	resumeBytesPerInterval = 1 << 10
@@ -68,8 +68,9 @@ func (rs *resumeState) lookup(r *pluginapi.Registration) (resumePoint, bool) {
 	return at, ok && at.Name == r.Name && at.Options == string(r.Options.JSON())
 }
 
-// finished returns where each replay reached the end of the file.
-func (rs *resumeState) finished() (ends []resumePoint) {
+// finishedReplays returns the final position of each replay that has reached the end of
+// the file.
+func (rs *resumeState) finishedReplays() (ends []resumePoint) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, at := range rs.points {

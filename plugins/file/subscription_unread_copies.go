@@ -11,14 +11,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// countTimeout bounds the search for unread copies, which delays shutdown.
-const countTimeout = 2 * time.Second
+// countCopiesTimeout limits the time spent counting unread copies, because counting
+// delays shutdown.
+const countCopiesTimeout = 2 * time.Second
 
-// logUnreadCopies reports the copies that were appended after a replay had finished.
+// logUnreadCopies logs a warning for each replay that finished before some of its retry
+// copies were appended.
 func (c *conn) logUnreadCopies(ctx context.Context, r *reader.Reader) {
-	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	ctx, cancel := context.WithTimeout(ctx, countCopiesTimeout)
 	defer cancel()
-	for _, at := range c.resume.finished() {
+	for _, at := range c.resume.finishedReplays() {
 		switch n, err := countCopies(ctx, r, at); {
 		case err != nil:
 			c.log.Warn("cannot count the retry copies that the replay left unread", "subscription", at.Name, "at_least", n, "error", err)

@@ -8,9 +8,9 @@ import "github.com/longshore-go/longshore/core"
 
 // The values of Fsync.
 const (
-	FsyncNone     = "none"     // when the endpoint is closed
-	FsyncInterval = "interval" // every FsyncInterval if there are new records
-	FsyncEach     = "each"     // before confirming; concurrent publishes share a sync
+	FsyncNone     = "none"     // sync only when the endpoint is closed
+	FsyncInterval = "interval" // sync periodically if there are new records
+	FsyncEach     = "each"     // sync before confirming; concurrent publishes share a sync
 )
 
 // The values of TornTail.

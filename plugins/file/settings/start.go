@@ -19,8 +19,8 @@ const (
 	StartDefault   StartKind = iota
 	StartBeginning           // the first record of the oldest file
 	StartEnd                 // new records only
-	StartSequence            // the record with this sequence, included
-	StartTime                // the first record strictly later than this time
+	StartSequence            // the record with the given sequence
+	StartTime                // the first record strictly later than the given time
 )
 
 // Start is where a subscription begins. In settings it is a string: "beginning",
@@ -50,10 +50,10 @@ func After(t time.Time) Start { return Start{kind: StartTime, millis: t.UnixMill
 // Kind returns the kind of s.
 func (s Start) Kind() StartKind { return s.kind }
 
-// Number is the sequence of a StartSequence.
+// Number returns the sequence number, if the kind is StartSequence.
 func (s Start) Number() uint64 { return s.sequence }
 
-// Millis is the time of a StartTime in milliseconds since 1970.
+// Millis returns the time in milliseconds since 1970, if the kind is StartTime.
 func (s Start) Millis() int64 { return s.millis }
 
 // String returns s in settings syntax, or "" for the default.
@@ -121,9 +121,9 @@ func ParseStart(text string) (Start, error) {
 		wordBeginning, wordEnd, wordSequence+" 7", wordTimestamp+" 2026-11-30T00:00:00Z")
 }
 
-// Timestamps in [minSeconds, maxSeconds) are rejected as probably being seconds. As
-// seconds they cover the years 2001 to 5138. As milliseconds they fall in the early
-// 1970s, before any stream file existed.
+// Timestamps in [minSeconds, maxSeconds) are rejected, because the user probably gave
+// seconds instead of milliseconds. As seconds they cover the years 2001 to 5138. As
+// milliseconds they fall in the early 1970s, before any stream file existed.
 const (
 	minSeconds = 1_000_000_000
 	maxSeconds = 100_000_000_000

@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// minBeaconLen is the length of a beacon without markers. All of it except the
-	// closing delimiter precedes the markers.
+	// minBeaconLen is the length of a beacon without markers. beaconHeadLen is the
+	// length of the fields before the markers: delimiter, Remaining and marker count.
 	minBeaconLen  = 1 + 4 + 1 + 1
 	beaconHeadLen = minBeaconLen - 1
-	// markerFixedLen covers the fields after a marker's key: shard, sequence, time and
-	// running checksum.
+	// markerFixedLen is the length of the fields after a marker's key: shard, sequence,
+	// time and running checksum.
 	markerFixedLen = 8 + 8 + 8 + 2
 	// maxMarkerLen is the size that the format assumes for each marker.
 	maxMarkerLen = 282
-	// maxMarkers is the limit of the one-byte marker count.
+	// maxMarkers is the highest value of the one-byte marker count.
 	maxMarkers = 255
 )
 
 // Marker describes the latest record of a key, which can be the record that the beacon
-// splits. Checksum is the key's running checksum after that record.
+// splits. Checksum is the key's running checksum: a checksum over the checksums of the
+// key's records so far.
 //
-// The running checksum is only informative. When a file is reopened, it restarts from
-// the last record's checksum.
+// Readers do not verify the running checksum. When a writer reopens a file, it restarts
+// the running checksum from the last record's checksum.
 type Marker struct {
 	Head
 	Checksum uint16
@@ -35,7 +36,7 @@ type Marker struct {
 
 // Beacon is the index entry at each multiple of the beacon interval.
 type Beacon struct {
-	Remaining uint32 // bytes of the split record that follow, excluding later beacons
+	Remaining uint32 // number of bytes of the split record after this beacon, excluding later beacons
 	Markers   []Marker
 }
 
@@ -63,8 +64,8 @@ func (b Beacon) Len() int {
 	return n
 }
 
-// AppendBeacon appends the encoding of b. The markers must have valid keys and must not
-// exceed [MarkerCapacity].
+// AppendBeacon appends the encoding of b. The markers must have valid keys, and their
+// number must not exceed [MarkerCapacity].
 func AppendBeacon(dst []byte, b Beacon) []byte {
 	dst = append(dst, delimiter)
 	dst = binary.BigEndian.AppendUint32(dst, b.Remaining)

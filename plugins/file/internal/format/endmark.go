@@ -35,10 +35,10 @@ func IsEndRemnant(b []byte) bool {
 	return bytes.Equal(mark[cut:], b)
 }
 
-// MatchBeaconRemnant reports whether b could be a proper suffix of a beacon: part of a
-// marker, then complete markers of shard 0, then the delimiter. It also counts the
-// complete markers. A match with one or more is reliable, but a match with none is weak
-// evidence.
+// MatchBeaconRemnant reports whether b could be what remains of a beacon whose start
+// was overwritten: part of a marker, then complete markers of shard 0, then the
+// delimiter. It also returns the number of complete markers. If that is 0, the match
+// can easily be accidental.
 func MatchBeaconRemnant(b []byte) (markers int, ok bool) {
 	if len(b) == 0 || b[len(b)-1] != delimiter {
 		return 0, len(b) == 0

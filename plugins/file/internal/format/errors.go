@@ -28,8 +28,9 @@ type DamageError struct {
 	Key      string // record key, if readable
 	Sequence uint64 // record sequence, or 0 if unknown
 	Reason   string
-	// Resume is the input index of the next record or beacon, if only the payload is
-	// damaged. Otherwise it is 0; use [Parser.BoundaryAfterBeacon].
+	// Resume is the index in the parser's input at which parsing can continue. It is
+	// set only if the damage is limited to the payload. Otherwise it is 0, and callers
+	// find the next record with [Parser.BoundaryAfterBeacon].
 	Resume int
 }
 

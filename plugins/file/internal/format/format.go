@@ -34,7 +34,7 @@ const (
 	// DefaultInterval is the default beacon interval, in bytes.
 	DefaultInterval = 1 << 20
 	// RecordOverhead is the length of a record without its key and payload.
-	RecordOverhead = fixedLen + 1 + TailLen
+	RecordOverhead = headFixedLen + 1 + TailLen
 	// TailLen is the length of the checksum and delimiter after the payload.
 	TailLen = 2 + 1
 	// MaxRecord is the maximum record length, excluding beacons.
@@ -44,8 +44,9 @@ const (
 	MaxPayload = len("rs1:") + (maxMessage+8*envelope.MaxHeaders+4+2)/3*4
 
 	maxMessage = 64 << 20
-	// fixedLen covers the shard, sequence, time and payload length after the key.
-	fixedLen = 8 + 8 + 8 + 4
+	// headFixedLen is the length of the fields after a record's key: shard, sequence,
+	// time and payload length.
+	headFixedLen = 8 + 8 + 8 + 4
 	// delimiter ends each header, record and beacon. It also starts each beacon.
 	delimiter = 0x0d
 )

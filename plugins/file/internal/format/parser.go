@@ -19,8 +19,8 @@ type Parser struct {
 	// Set it to nil to release the memory.
 	Spill []byte
 
-	spans []span                      // fragments of the current record
-	head  [1 + MaxKey + fixedLen]byte // scratch space for a head that a beacon splits
+	spans []span                          // fragments of the current record
+	head  [1 + MaxKey + headFixedLen]byte // scratch space for a head that a beacon splits
 }
 
 // Next decodes one record into rec and returns the number of bytes consumed. b starts
@@ -30,12 +30,12 @@ type Parser struct {
 // The error is a *ShortError or a *DamageError. After an error nothing is consumed, and
 // rec is valid only if DamageError.Resume is set.
 func (p *Parser) Next(b []byte, off int64, rec *Record) (int, error) {
-	begin, payload, err := p.ReadHead(b, off, rec)
+	begin, payloadLen, err := p.ReadHead(b, off, rec)
 	if err != nil {
 		return 0, err
 	}
-	head := 1 + len(rec.Key) + fixedLen
-	total := head + payload + TailLen
+	headLen := 1 + len(rec.Key) + headFixedLen
+	total := headLen + payloadLen + TailLen
 	end := begin + total
 	if int64(total) > p.bytesToBeacon(off+int64(begin)) {
 		if end, err = p.findSpans(b, off, begin, total, total, rec); err != nil {
@@ -43,18 +43,18 @@ func (p *Parser) Next(b []byte, off int64, rec *Record) (int, error) {
 		}
 		r := p.joinSpans(b, total)
 		rec.decodeHead(r, len(rec.Key))
-		return p.verifyRecord(r, b, off, begin, end, head, rec)
+		return p.verifyRecord(r, b, off, begin, end, headLen, rec)
 	}
 	if end > len(b) {
 		return 0, &ShortError{Need: end}
 	}
-	return p.verifyRecord(b[begin:end], b, off, begin, end, head, rec)
+	return p.verifyRecord(b[begin:end], b, off, begin, end, headLen, rec)
 }
 
 // ReadHead is like Next but decodes only the record's head. It returns the record's
 // index in b and its payload length. If a beacon splits the head, rec.Key is valid only
 // until the next call.
-func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payload int, err error) {
+func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payloadLen int, err error) {
 	*rec = Record{}
 	room := p.bytesToBeacon(off)
 	if room == int64(p.Interval) && off > 0 {
@@ -72,12 +72,12 @@ func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payload int,
 	if k == 0 || k > MaxKey {
 		return 0, 0, &DamageError{Offset: at, Reason: fmt.Sprintf("a record with a key of %d bytes", k)}
 	}
-	head := 1 + k + fixedLen
-	if int64(head) > room || head > len(r) {
+	headLen := 1 + k + headFixedLen
+	if int64(headLen) > room || headLen > len(r) {
 		if keyPrefix := r[1:min(int64(len(r)), int64(1+k), room)]; !streamkey.ValidChars(keyPrefix) {
 			return 0, 0, keyDamage(keyPrefix, at)
 		}
-		if _, err := p.findSpans(b, off, begin, head, 0, rec); err != nil {
+		if _, err := p.findSpans(b, off, begin, headLen, 0, rec); err != nil {
 			return 0, 0, err
 		}
 		r = p.head[:0]
@@ -101,12 +101,11 @@ func (p *Parser) bytesToBeacon(off int64) int64 {
 }
 
 // verifyRecord sets rec's payload and checks its checksum and delimiter. r is the whole
-// record without beacons, head is the length of its head, and b[begin:end] is its range
-// in the input.
-func (p *Parser) verifyRecord(r, b []byte, off int64, begin, end, head int, rec *Record) (int, error) {
+// record with any beacons removed, and b[begin:end] is the record's range in the input.
+func (p *Parser) verifyRecord(r, b []byte, off int64, begin, end, headLen int, rec *Record) (int, error) {
 	tail := len(r) - TailLen
 	at := off + int64(begin)
-	rec.Payload = r[head:tail:tail]
+	rec.Payload = r[headLen:tail:tail]
 	rec.Checksum = binary.BigEndian.Uint16(r[tail:])
 	if last := r[len(r)-1]; last != delimiter {
 		return 0, recordDamage(rec, at, "it closes with %02x, not with %02x", last, delimiter)

@@ -5,37 +5,39 @@ package format
 // span is the input range of one fragment of a record.
 type span struct{ from, to int }
 
-// findSpans stores in p.spans the fragments that hold the first want bytes of the
-// record at b[begin], and returns the index after the last one. total is the record's
-// length, or 0 if unknown. Every beacon in b that splits the record must agree with
-// total, even if b is too short for the whole record.
-func (p *Parser) findSpans(b []byte, off int64, begin, want, total int, rec *Record) (int, error) {
+// findSpans locates the first wantLen bytes of the record that starts at b[begin]. It
+// stores their fragments in p.spans and returns the index after the last fragment.
+// recordLen is the record's length, or 0 if unknown. A beacon whose Remaining field
+// contradicts recordLen is reported as damage, even if b is too short for the whole
+// record.
+func (p *Parser) findSpans(b []byte, off int64, begin, wantLen, recordLen int, rec *Record) (int, error) {
 	p.spans = p.spans[:0]
 	at, got := begin, 0
 	for {
-		part := int(min(int64(want-got), p.bytesToBeacon(off+int64(at))))
+		part := int(min(int64(wantLen-got), p.bytesToBeacon(off+int64(at))))
 		if at+part > len(b) {
-			// Assume beacons of minimum length. A beacon fills at most half an
-			// interval, so the estimate converges in a few calls.
-			beacons := (want - got - part + int(p.Interval) - 1) / int(p.Interval)
-			return 0, &ShortError{Need: at + want - got + beacons*minBeaconLen}
+			// Estimate the missing bytes as if all beacons had the minimum length. A
+			// beacon fills at most half an interval, so the caller needs only a few
+			// retries to read enough.
+			beacons := (wantLen - got - part + int(p.Interval) - 1) / int(p.Interval)
+			return 0, &ShortError{Need: at + wantLen - got + beacons*minBeaconLen}
 		}
 		p.spans = append(p.spans, span{at, at + part})
 		at += part
-		if got += part; got == want {
+		if got += part; got == wantLen {
 			return at, nil
 		}
 		size, left, err := p.MeasureBeacon(b[at:])
 		switch err := err.(type) { //nolint:errorlint // MeasureBeacon does not wrap errors
 		case nil:
 		case *ShortError:
-			return 0, &ShortError{Need: at + err.Need + want - got}
+			return 0, &ShortError{Need: at + err.Need + wantLen - got}
 		default:
 			return 0, recordDamage(rec, off+int64(begin), "%v at offset %d, within the record", err, off+int64(at))
 		}
-		if total > 0 && int64(left) != int64(total-got) {
+		if recordLen > 0 && int64(left) != int64(recordLen-got) {
 			return 0, recordDamage(rec, off+int64(begin), "of its %d bytes %d follow the beacon at offset %d, which says %d",
-				total, total-got, off+int64(at), left)
+				recordLen, recordLen-got, off+int64(at), left)
 		}
 		at += size
 	}

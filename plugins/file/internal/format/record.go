@@ -16,8 +16,8 @@ type Record struct {
 }
 
 // RecordLen returns the length of a record, excluding beacons.
-func RecordLen[T string | []byte](key T, payload int) int {
-	return RecordOverhead + len(key) + payload
+func RecordLen[T string | []byte](key T, payloadLen int) int {
+	return RecordOverhead + len(key) + payloadLen
 }
 
 // AppendRecord appends a record without a beacon in it. The key must be valid,
@@ -29,8 +29,8 @@ func AppendRecord(dst []byte, h Head, payload []byte) []byte {
 }
 
 // AppendHead appends the head of a record with the given payload length.
-func AppendHead(dst []byte, h Head, payload int) []byte {
-	return binary.BigEndian.AppendUint32(appendHead(dst, h), uint32(payload))
+func AppendHead(dst []byte, h Head, payloadLen int) []byte {
+	return binary.BigEndian.AppendUint32(appendHead(dst, h), uint32(payloadLen))
 }
 
 // AppendTail appends the checksum and delimiter that follow a payload.
@@ -38,7 +38,8 @@ func AppendTail(dst []byte, checksum uint16) []byte {
 	return append(dst, byte(checksum>>8), byte(checksum), delimiter)
 }
 
-// ParseTail decodes a record's TailLen last bytes. ok reports a valid delimiter.
+// ParseTail decodes the last TailLen bytes of a record. ok reports whether the
+// delimiter is valid.
 func ParseTail(b []byte) (checksum uint16, ok bool) {
 	return binary.BigEndian.Uint16(b), b[TailLen-1] == delimiter
 }
@@ -54,10 +55,10 @@ func appendHead(dst []byte, h Head) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.Time))
 }
 
-// decodeHead fills r from a head with a k-byte key and returns the payload length.
-func (r *Record) decodeHead(head []byte, k int) (payload int64) {
-	fixed := head[1+k : 1+k+fixedLen]
-	r.Key = head[1 : 1+k : 1+k]
+// decodeHead fills r from an encoded head and returns the payload length.
+func (r *Record) decodeHead(head []byte, keyLen int) (payloadLen int64) {
+	fixed := head[1+keyLen : 1+keyLen+headFixedLen]
+	r.Key = head[1 : 1+keyLen : 1+keyLen]
 	r.Shard = binary.BigEndian.Uint64(fixed)
 	r.Sequence = binary.BigEndian.Uint64(fixed[8:])
 	r.Time = int64(binary.BigEndian.Uint64(fixed[16:]))

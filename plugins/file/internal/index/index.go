@@ -23,8 +23,8 @@ const (
 	readAhead = 64 << 10
 	// probeSize is the read size for a single beacon or record head.
 	probeSize = 4 << 10
-	// largeRecord is the record length above which scans skip the payload.
-	largeRecord = 256 << 10
+	// largeRecordLen is the record length above which scans skip the payload.
+	largeRecordLen = 256 << 10
 )
 
 // file is a buffered view of the first size bytes of a stream file.
@@ -37,8 +37,8 @@ type file struct {
 	bytesRead int64
 }
 
-func open(from io.ReaderAt, size int64, h format.Header) *file {
-	return &file{src: from, size: size, parser: format.Parser{Interval: h.Interval}}
+func open(src io.ReaderAt, size int64, h format.Header) *file {
+	return &file{src: src, size: size, parser: format.Parser{Interval: h.Interval}}
 }
 
 func (f *file) interval() int64 { return int64(f.parser.Interval) }

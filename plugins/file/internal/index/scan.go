@@ -21,15 +21,15 @@ type scanner struct {
 	onResync func(format.Beacon)
 
 	damage          *format.DamageError // first damage skipped since the last complete record
-	endBeforeDamage int64               // value of end when that damage was found
-	resyncBeacons   []format.Beacon     // beacons used since then
+	endBeforeDamage int64               // value of s.end when that damage was found
+	resyncBeacons   []format.Beacon     // beacons used to skip damage since the last complete record
 }
 
-// run scans from the record boundary from. parseErr is the *format.ShortError or
-// *format.DamageError for the bytes after the last complete record, or nil if the file
-// ends cleanly. err is an I/O error.
-func (s *scanner) run(from int64) (parseErr, err error) {
-	if s.end, err = s.f.skipBeacon(from); err != nil {
+// run scans from start, which must be a record boundary. parseErr is the
+// *format.ShortError or *format.DamageError for the bytes after the last complete
+// record, or nil if the file ends cleanly. err is an I/O error.
+func (s *scanner) run(start int64) (parseErr, err error) {
+	if s.end, err = s.f.skipBeacon(start); err != nil {
 		return nil, err
 	}
 	for parseErr == nil && s.end < s.f.size {
@@ -77,8 +77,8 @@ func (s *scanner) skipDamage(bad *format.DamageError) (parseErr, err error) {
 	return nil, nil
 }
 
-// confirmResync reports the pending beacons and clears the damage, because a complete
-// record has been found.
+// confirmResync is called for each complete record. If the scan skipped damage to reach
+// that record, it passes the beacons that it used to onResync and clears s.damage.
 func (s *scanner) confirmResync() {
 	for _, b := range s.resyncBeacons {
 		if s.onResync != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// errLarge stops the parsing of a record whose payload should be skipped.
-var errLarge = errors.New("large record")
+// errLargeRecord stops the parsing of a record whose payload should be skipped.
+var errLargeRecord = errors.New("large record")
 
 // readRecord decodes the record at off and returns its end offset. It skips a large
 // payload. A *format.ShortError means that a plausible record extends past the end of
@@ -20,8 +20,8 @@ func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) 
 	f.parser.Spill = f.parser.Spill[:0]
 	err = f.parse(off, readAhead, func(b []byte) error {
 		n, err := f.parser.Next(b, off, rec)
-		if short, ok := errors.AsType[*format.ShortError](err); ok && short.Need > max(largeRecord, len(b)) {
-			return errLarge
+		if short, ok := errors.AsType[*format.ShortError](err); ok && short.Need > max(largeRecordLen, len(b)) {
+			return errLargeRecord
 		}
 		if bad, ok := errors.AsType[*format.DamageError](err); ok {
 			n = bad.Resume
@@ -29,7 +29,7 @@ func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) 
 		end = off + int64(n)
 		return err
 	})
-	if errors.Is(err, errLarge) {
+	if errors.Is(err, errLargeRecord) {
 		end, _, err = f.skim(off, rec)
 	}
 	return end, err

@@ -25,8 +25,8 @@ type SearchResult struct {
 // search over the beacons that list the key. A beacon can omit the key if the file has
 // too many keys or RustStream reopened it. The search then tries the following beacons,
 // and falls back to scanning record heads.
-func FindSequence(from io.ReaderAt, size int64, h format.Header, key string, seq uint64) (SearchResult, error) {
-	f := open(from, size, h)
+func FindSequence(src io.ReaderAt, size int64, h format.Header, key string, seq uint64) (SearchResult, error) {
+	f := open(src, size, h)
 	var last uint64
 	start, err := f.bisect(func(beaconOff int64) (before, ok bool, err error) {
 		b, _, ok, err := f.readBeacon(beaconOff)
@@ -35,16 +35,16 @@ func FindSequence(from io.ReaderAt, size int64, h format.Header, key string, seq
 		}
 		// Use the highest sequence of all shards, as FindTail does.
 		var highest uint64
-		named := false
+		listsKey := false
 		for _, m := range b.Markers {
 			if m.Key == key {
-				highest, named = max(highest, m.Sequence), true
+				highest, listsKey = max(highest, m.Sequence), true
 			}
 		}
-		if named && highest < seq {
+		if listsKey && highest < seq {
 			last = max(last, highest)
 		}
-		return highest < seq, named, nil
+		return highest < seq, listsKey, nil
 	})
 	if err != nil {
 		return SearchResult{}, err
@@ -62,13 +62,14 @@ func FindSequence(from io.ReaderAt, size int64, h format.Header, key string, seq
 	return found, err
 }
 
-// FindTime finds the first record later than ms (milliseconds since the epoch) whose
-// key match accepts. A nil match accepts all keys. The search is a binary search over
-// the first record after each beacon, so it assumes that timestamps never decrease. If
-// the writer's clock went back, it can stop at any point where the timestamps cross ms,
-// or at the first record.
-func FindTime(from io.ReaderAt, size int64, h format.Header, match func(key []byte) bool, ms int64) (SearchResult, error) {
-	f := open(from, size, h)
+// FindTime finds the first record that is later than ms (milliseconds since the epoch)
+// and has a key for which match returns true. A nil match accepts all keys.
+//
+// It does a binary search over the first record after each beacon, so it assumes that
+// timestamps never decrease. If the writer's clock went back, the result can be any
+// point where the timestamps cross ms, or the first record.
+func FindTime(src io.ReaderAt, size int64, h format.Header, match func(key []byte) bool, ms int64) (SearchResult, error) {
+	f := open(src, size, h)
 	start, err := f.bisect(func(beaconOff int64) (before, ok bool, err error) {
 		_, off, err := f.boundaryAfterBeacon(beaconOff)
 		if err != nil || off == 0 || off >= f.size {
@@ -92,9 +93,9 @@ func FindTime(from io.ReaderAt, size int64, h format.Header, match func(key []by
 	})
 }
 
-// bisect returns a record boundary at or before the search target. compare reports
-// whether all records before a beacon precede the target. It returns ok == false if
-// that beacon cannot decide.
+// bisect does a binary search over the beacons and returns a record boundary at or
+// before the wanted record. compare reports whether all records before a beacon precede
+// the wanted record. It returns ok == false if the beacon does not show that.
 func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)) (int64, error) {
 	low, high := int64(0), max(0, f.size-1)/f.interval()+1 // beacon numbers; 0 is the header
 	for high-low > 1 {
@@ -128,12 +129,12 @@ func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)
 	return format.HeaderSize, nil
 }
 
-// findFirst returns the first record at or after start that want accepts.
-func (f *file) findFirst(start int64, want func(rec *format.Record) bool) (SearchResult, error) {
+// findFirst returns the first record at or after start for which match returns true.
+func (f *file) findFirst(start int64, match func(rec *format.Record) bool) (SearchResult, error) {
 	var found SearchResult
 	s := scanner{f: f}
 	s.onRecord = func(at int64, rec *format.Record) bool {
-		if want(rec) {
+		if match(rec) {
 			found = SearchResult{Offset: at, OK: true, Sequence: rec.Sequence}
 		}
 		return !found.OK

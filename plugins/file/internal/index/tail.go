@@ -39,11 +39,13 @@ type Tail struct {
 }
 
 // FindTail finds the end of a file by scanning from the last valid beacon. It collects
-// keys from that beacon and the records after it. The keys are complete if the beacon
-// has spare capacity and lists the priming record. A writer that forgets earlier keys
-// when it reopens a file never lists that record again.
-func FindTail(from io.ReaderAt, size int64, h format.Header) (*Tail, error) {
-	f := open(from, size, h)
+// keys from that beacon and the records after it.
+//
+// The beacon is known to list every key if it has room for more markers and lists the
+// priming record. The second condition detects a file that RustStream reopened: from
+// then on, its beacons omit all earlier keys, including the priming record's.
+func FindTail(src io.ReaderAt, size int64, h format.Header) (*Tail, error) {
+	f := open(src, size, h)
 	start, beaconOff, b, err := f.lastBoundary(size)
 	if err != nil {
 		return nil, err
@@ -79,22 +81,22 @@ func (t *Tail) scanBeforeBeacon(f *file, beaconOff int64) error {
 	return nil
 }
 
-// ScanHeads is like FindTail but reads every record head from the record boundary
-// start. Keys is complete if start is format.HeaderSize. It skips large payloads. After
-// damage, it takes the keys of unreadable records from the next beacon. If each is not
-// nil, it is called for every record and must not retain rec.
-func ScanHeads(from io.ReaderAt, size int64, h format.Header, start int64, each func(at int64, rec *format.Record)) (*Tail, error) {
-	f := open(from, size, h)
+// ScanHeads is like FindTail, but reads every record head from start, which must be a
+// record boundary. Tail.Keys is complete if start is format.HeaderSize. It skips large
+// payloads. After damage, it takes the keys of unreadable records from the next beacon.
+// If visit is not nil, it is called for every record and must not retain rec.
+func ScanHeads(src io.ReaderAt, size int64, h format.Header, start int64, visit func(at int64, rec *format.Record)) (*Tail, error) {
+	f := open(src, size, h)
 	t := newTail()
 	t.Complete = start == format.HeaderSize
-	_, err := t.scanToEnd(f, start, each)
+	_, err := t.scanToEnd(f, start, visit)
 	return t, err
 }
 
 func newTail() *Tail { return &Tail{EndMark: -1, Keys: map[string]KeyState{}} }
 
-// updateKey records a key's state. The highest sequence of all shards wins, so that new
-// sequences keep increasing.
+// updateKey records a key's state, unless a higher sequence is already known. It
+// ignores shards, so that a writer continues after the highest sequence of any shard.
 func (t *Tail) updateKey(key string, s KeyState) {
 	if key == format.EndKey {
 		return
@@ -104,7 +106,8 @@ func (t *Tail) updateKey(key string, s KeyState) {
 	}
 }
 
-// updateKeys records markers and reports whether they list the priming record.
+// updateKeys calls updateKey for each marker. It reports whether one of them describes
+// the priming record.
 func (t *Tail) updateKeys(markers []format.Marker) (primed bool) {
 	for _, m := range markers {
 		t.updateKey(m.Key, KeyState{Sequence: m.Sequence, Time: m.Time, Checksum: m.Checksum})
@@ -115,7 +118,7 @@ func (t *Tail) updateKeys(markers []format.Marker) (primed bool) {
 
 // scanToEnd fills t by scanning from start to the end of the file. It returns the
 // number of complete records.
-func (t *Tail) scanToEnd(f *file, start int64, each func(at int64, rec *format.Record)) (records int, err error) {
+func (t *Tail) scanToEnd(f *file, start int64, visit func(at int64, rec *format.Record)) (records int, err error) {
 	s := scanner{f: f}
 	s.onRecord = func(at int64, rec *format.Record) bool {
 		records++
@@ -124,8 +127,8 @@ func (t *Tail) scanToEnd(f *file, start int64, each func(at int64, rec *format.R
 			t.EndMark = at
 		}
 		t.updateKey(string(rec.Key), KeyState{Sequence: rec.Sequence, Time: rec.Time, Checksum: rec.Checksum})
-		if each != nil {
-			each(at, rec)
+		if visit != nil {
+			visit(at, rec)
 		}
 		return true
 	}
@@ -153,12 +156,12 @@ func (t *Tail) scanToEnd(f *file, start int64, each func(at int64, rec *format.R
 	return records, nil
 }
 
-// lastBoundary finds the last usable beacon below the offset before, and returns it
-// with its offset and the record boundary after it. A beacon is usable if the record
-// that it splits ends with a delimiter. If no beacon is usable, off is the end of the
-// header and beaconOff is 0.
-func (f *file) lastBoundary(before int64) (off, beaconOff int64, b format.Beacon, err error) {
-	for beaconOff = (before - 1) / f.interval() * f.interval(); beaconOff > 0; beaconOff -= f.interval() {
+// lastBoundary finds the last usable beacon that starts before limit. It returns the
+// first record boundary after the beacon, the beacon's offset and the beacon. A beacon
+// is usable if the record that it splits ends with a delimiter. If no beacon is usable,
+// off is the end of the header and beaconOff is 0.
+func (f *file) lastBoundary(limit int64) (off, beaconOff int64, b format.Beacon, err error) {
+	for beaconOff = (limit - 1) / f.interval() * f.interval(); beaconOff > 0; beaconOff -= f.interval() {
 		if beaconOff < f.bufOff && f.interval() < readAhead { // buffer the preceding beacons with the same read
 			from := max(0, beaconOff+f.interval()-readAhead)
 			if _, err := f.peek(from, int(beaconOff+f.interval()-from), 0); err != nil {

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// maxRemnant exceeds the combined maximum length of a beacon and an end mark.
-	maxRemnant = 1 << 17
+	// maxRemnantLen is an upper bound on the length of a remnant, which is at most a
+	// beacon plus an end mark.
+	maxRemnantLen = 1 << 17
 	// endSignatureLen is the length of the suffix that identifies an end mark: payload,
 	// checksum and delimiter.
 	endSignatureLen = len(format.EndPayload) + format.TailLen
@@ -21,10 +22,10 @@ const (
 // truncating the file. It also rewrites a beacon inside or before the mark, and the new
 // beacon can be shorter. Anything shorter than a record also counts as a remnant.
 func (f *file) isRemnant(begin int64) (bool, error) {
-	if f.size-begin > maxRemnant {
+	if f.size-begin > maxRemnantLen {
 		return false, nil
 	}
-	region, err := f.peek(begin, maxRemnant, readAhead)
+	region, err := f.peek(begin, maxRemnantLen, readAhead)
 	if err != nil {
 		return false, err
 	}

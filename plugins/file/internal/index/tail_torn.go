@@ -11,14 +11,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// checksumBudget limits the payload bytes that findCompleteRecord checksums.
+// checksumBudget is the maximum number of payload bytes that findCompleteRecord
+// verifies in one call.
 const checksumBudget = 1 << 30
 
 // CheckTail classifies the unparsable bytes from the record boundary off to the end of
 // the file. It returns nil for a torn record or the remnant of an end mark. It returns
 // damage if complete records follow off, or if no writer could have produced the bytes.
-func CheckTail(from io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
-	f := open(from, size, h)
+func CheckTail(src io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
+	f := open(src, size, h)
 	begin, err := f.skipBeacon(off)
 	if err != nil || begin >= size {
 		return nil, err
@@ -38,14 +39,14 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 	if remnant, err := f.isRemnant(begin); remnant || err != nil {
 		return nil, err
 	}
-	written, err := f.trailingZerosStart(begin)
-	if err != nil || written == begin {
+	dataEnd, err := f.trailingZerosStart(begin)
+	if err != nil || dataEnd == begin {
 		return nil, err
 	}
 	// A crash can extend a file before its data reaches the disk. A torn record
 	// followed by zeros then looks damaged, so parse it again without the zeros.
 	size := f.size
-	f.size = written
+	f.size = dataEnd
 	_, confirmations, err := f.skim(begin, new(format.Record))
 	f.size = size
 	if err != nil && !isFormatError(err) {
@@ -58,7 +59,7 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 	if confirmations > 0 {
 		return nil, nil // a beacon inside the record confirms its length
 	}
-	recordOff, err := f.findCompleteRecord(begin, written)
+	recordOff, err := f.findCompleteRecord(begin, dataEnd)
 	if err != nil || recordOff == 0 {
 		return nil, err
 	}
@@ -71,7 +72,8 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 
 var zeros [readAhead]byte
 
-// trailingZerosStart returns where the file's trailing zeros start, at least begin.
+// trailingZerosStart returns the offset at which the file's trailing zeros start. It
+// does not look at bytes before begin.
 func (f *file) trailingZerosStart(begin int64) (int64, error) {
 	for end := f.size; end > begin; {
 		from := max(begin, end-readAhead)
@@ -89,7 +91,8 @@ func (f *file) trailingZerosStart(begin int64) (int64, error) {
 
 // findCompleteRecord returns the offset of the first complete record that starts after
 // begin and fits before end, or 0 if there is none. When checksumBudget runs out, it
-// assumes that it has found one.
+// returns the current candidate unverified, so the tail counts as damaged and is not
+// truncated.
 func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 	region, err := f.peek(begin, int(end-begin), 0)
 	if err != nil {
@@ -116,15 +119,15 @@ func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 // plausibleRecord is a cheap test of whether b, at the file offset off, could start
 // with a complete record. It also returns the payload length, or 0 if a beacon splits
 // the head.
-func (f *file) plausibleRecord(b []byte, off int64) (payload int, ok bool) {
+func (f *file) plausibleRecord(b []byte, off int64) (payloadLen int, ok bool) {
 	k := int(b[0])
 	if k == 0 || k > format.MaxKey || len(b) < format.RecordOverhead+k || off%f.interval() == 0 {
 		return 0, false
 	}
-	length := 1 + k + 8 + 8 + 8
-	if int64(length+4) > f.interval()-off%f.interval() {
+	lengthFieldAt := 1 + k + 8 + 8 + 8
+	if int64(lengthFieldAt+4) > f.interval()-off%f.interval() {
 		return 0, true
 	}
-	n := int64(b[length])<<24 | int64(b[length+1])<<16 | int64(b[length+2])<<8 | int64(b[length+3])
-	return int(n), n <= int64(len(b)-length-4-format.TailLen) && format.ValidKey(b[1:1+k])
+	n := int64(b[lengthFieldAt])<<24 | int64(b[lengthFieldAt+1])<<16 | int64(b[lengthFieldAt+2])<<8 | int64(b[lengthFieldAt+3])
+	return int(n), n <= int64(len(b)-lengthFieldAt-4-format.TailLen) && format.ValidKey(b[1:1+k])
 }

@@ -10,10 +10,10 @@ import (
 
 // slot is a decoded slot of a position file.
 type slot struct {
-	counter uint64
-	end     int    // offset after the last valid change
-	sum     uint32 // checksum of that change, or of the snapshot if there is none
-	state   state
+	counter  uint64
+	end      int    // offset after the last valid change
+	checksum uint32 // checksum of that change, or of the snapshot if there is none
+	state    state
 }
 
 // decodeSlot decodes a slot. It returns nil for an unused or partly written slot, and
@@ -26,13 +26,13 @@ func decodeSlot(b []byte) (*slot, error) {
 	if uint64(n) > uint64(len(b)-slotHeadLen) {
 		return nil, nil
 	}
-	s := &slot{counter: binary.BigEndian.Uint64(b[4:]), end: slotHeadLen + int(n), sum: binary.BigEndian.Uint32(b[16:])}
-	if slotSum(b[:s.end]) != s.sum {
+	s := &slot{counter: binary.BigEndian.Uint64(b[4:]), end: slotHeadLen + int(n), checksum: binary.BigEndian.Uint32(b[16:])}
+	if slotChecksum(b[:s.end]) != s.checksum {
 		return nil, nil
 	}
 	d := decoder{rest: b[slotHeadLen:s.end]}
 	d.readState()
-	for d.reason == "" {
+	for d.errReason == "" {
 		body := s.nextChange(b)
 		if body == nil {
 			break
@@ -40,8 +40,8 @@ func decodeSlot(b []byte) (*slot, error) {
 		d.rest = body
 		d.applyChange()
 	}
-	if d.reason != "" {
-		return nil, fmt.Errorf("slot %d, before offset %d: %s", s.counter, s.end, d.reason)
+	if d.errReason != "" {
+		return nil, fmt.Errorf("slot %d, before offset %d: %s", s.counter, s.end, d.errReason)
 	}
 	s.state = d.result()
 	return s, nil
@@ -59,26 +59,26 @@ func (s *slot) nextChange(b []byte) []byte {
 	}
 	body := b[s.end+changeHeadLen:][:n]
 	sum := binary.BigEndian.Uint32(b[s.end+4:])
-	if changeSum(body, s.sum) != sum {
+	if changeChecksum(body, s.checksum) != sum {
 		return nil
 	}
-	s.sum, s.end = sum, s.end+changeHeadLen+int(n)
+	s.checksum, s.end = sum, s.end+changeHeadLen+int(n)
 	return body
 }
 
 // decoder rebuilds a state from a slot's snapshot and changes.
 type decoder struct {
-	rest      []byte
-	reason    string // first decoding error, or ""
-	decoded   state
-	settled   []bool // parallel to decoded.unsettled
-	unsettled int
-	prev      Place // location of the previous entry, the base for deltas
+	rest           []byte
+	errReason      string // first decoding error, or ""
+	decoded        state
+	settled        []bool // whether each element of decoded.unsettled has since been settled
+	unsettledCount int
+	deltaBase      Place // place of the previous entry
 }
 
 func (d *decoder) fail(reason string) {
-	if d.reason == "" {
-		d.reason = reason
+	if d.errReason == "" {
+		d.errReason = reason
 	}
 	d.rest = nil
 }
@@ -114,7 +114,7 @@ func (d *decoder) readState() {
 		d.decoded.last.Sequence = d.uint(math.MaxUint64)
 		d.decoded.last.Time = d.int()
 	}
-	d.prev = d.decoded.next
+	d.deltaBase = d.decoded.next
 	d.readEntries()
 	d.expectEnd()
 }
@@ -128,18 +128,18 @@ func (d *decoder) expectEnd() {
 // readEntries reads a list of unsettled records.
 func (d *decoder) readEntries() {
 	n := d.uint(MaxUnsettled)
-	if d.unsettled += int(n); d.unsettled > MaxUnsettled {
+	if d.unsettledCount += int(n); d.unsettledCount > MaxUnsettled {
 		d.fail("there are too many unsettled records")
 	}
-	for ; n > 0 && d.reason == ""; n-- {
+	for ; n > 0 && d.errReason == ""; n-- {
 		head := d.uint(math.MaxUint32<<1 | 1)
-		p := d.prev
+		p := d.deltaBase
 		if head&1 != 0 {
 			p.Created += d.int()
 		}
 		p.Offset += d.int()
-		d.prev = p
-		d.decoded.unsettled = append(d.decoded.unsettled, savedEntry{place: p, count: uint32(head >> 1)})
+		d.deltaBase = p
+		d.decoded.unsettled = append(d.decoded.unsettled, savedEntry{place: p, deliveries: uint32(head >> 1)})
 		d.settled = append(d.settled, false)
 	}
 }
@@ -151,11 +151,11 @@ func (d *decoder) applyChange() {
 	case changeDeliver:
 		d.applyDeliver()
 	case changeRedeliver:
-		d.readRuns(func(i uint64) { d.decoded.unsettled[i].count = saturatingInc(d.decoded.unsettled[i].count) })
+		d.readRuns(func(i uint64) { d.decoded.unsettled[i].deliveries = saturatingInc(d.decoded.unsettled[i].deliveries) })
 	case changeSettled:
-		d.readRuns(func(i uint64) { d.settled[i] = true; d.unsettled-- })
+		d.readRuns(func(i uint64) { d.settled[i] = true; d.unsettledCount-- })
 	case changeMoved:
-		d.decoded.next = d.readDelta(d.prev)
+		d.decoded.next = d.readDelta(d.deltaBase)
 	default:
 		d.fail(fmt.Sprintf("a change of the unknown kind %d", kind))
 	}
@@ -169,21 +169,21 @@ func (d *decoder) applyDeliver() {
 		d.fail("an empty delivery entry")
 	}
 	d.decoded.hasLast = true
-	d.decoded.last = RecordRef{Place: d.prev, Sequence: d.uint(math.MaxUint64), Time: d.int()}
-	d.decoded.next = d.readDelta(d.prev)
+	d.decoded.last = RecordRef{Place: d.deltaBase, Sequence: d.uint(math.MaxUint64), Time: d.int()}
+	d.decoded.next = d.readDelta(d.deltaBase)
 }
 
-// readRuns decodes run-length encoded record ids and calls each for every id.
-func (d *decoder) readRuns(each func(i uint64)) {
-	at, all := uint64(0), uint64(len(d.decoded.unsettled))
-	for n := d.uint(all); n > 0 && d.reason == ""; n-- {
-		at += d.uint(all)
-		for k := d.uint(all); k > 0 && d.reason == ""; k-- {
-			if at >= all || d.settled[at] {
+// readRuns decodes run-length encoded record ids and calls visit for each id.
+func (d *decoder) readRuns(visit func(i uint64)) {
+	at, entryCount := uint64(0), uint64(len(d.decoded.unsettled))
+	for n := d.uint(entryCount); n > 0 && d.errReason == ""; n-- {
+		at += d.uint(entryCount)
+		for k := d.uint(entryCount); k > 0 && d.errReason == ""; k-- {
+			if at >= entryCount || d.settled[at] {
 				d.fail("an entry refers to an unknown record")
 				return
 			}
-			each(at)
+			visit(at)
 			at++
 		}
 	}

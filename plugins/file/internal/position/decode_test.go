@@ -58,8 +58,8 @@ func TestRuns(t *testing.T) {
 		d.readRuns(func(i uint64) { got = append(got, uint32(i)) })
 		d.expectEnd()
 		slices.Sort(ids)
-		if !slices.Equal(got, ids) || d.reason != "" {
-			t.Errorf("%v became %v (%s)", ids, got, d.reason)
+		if !slices.Equal(got, ids) || d.errReason != "" {
+			t.Errorf("%v became %v (%s)", ids, got, d.errReason)
 		}
 	}
 }

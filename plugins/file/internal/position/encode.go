@@ -68,7 +68,8 @@ var slotMagic = [4]byte{'l', 's', 'p', 's'}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendEntry encodes an unsettled record at p as a delta from the previous entry.
+// appendEntry encodes an unsettled record: its delivery count and its place p. The
+// place is stored relative to from, the previous entry's place.
 func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	head := uint64(count) << 1
 	if p.Created != from.Created {
@@ -110,7 +111,8 @@ func appendRuns(b []byte, ids []uint32) []byte {
 	return b
 }
 
-// appendState encodes a snapshot, except for its n entries.
+// appendState encodes the start of a snapshot with n entries. The caller appends the
+// entries.
 func appendState(b []byte, s *state, n int) []byte {
 	b = appendDelta(b, Place{}, s.next)
 	if s.hasLast {
@@ -130,25 +132,25 @@ func sealSlot(b []byte, counter uint64) uint32 {
 	copy(b, slotMagic[:])
 	binary.BigEndian.PutUint64(b[4:], counter)
 	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-slotHeadLen))
-	sum := slotSum(b)
+	sum := slotChecksum(b)
 	binary.BigEndian.PutUint32(b[16:], sum)
 	return sum
 }
 
-func slotSum(b []byte) uint32 {
+func slotChecksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[4:16], castagnoli), castagnoli, b[slotHeadLen:])
 }
 
 // sealChange fills in the change head at the start of b and returns the checksum. The
 // checksum covers prevSum, so stale changes from an older snapshot never validate.
 func sealChange(b []byte, prevSum uint32) uint32 {
-	sum := changeSum(b[changeHeadLen:], prevSum)
+	sum := changeChecksum(b[changeHeadLen:], prevSum)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-changeHeadLen))
 	binary.BigEndian.PutUint32(b[4:], sum)
 	return sum
 }
 
-func changeSum(body []byte, prevSum uint32) uint32 {
+func changeChecksum(body []byte, prevSum uint32) uint32 {
 	var seed [4]byte
 	binary.BigEndian.PutUint32(seed[:], prevSum)
 	return crc32.Update(crc32.Checksum(seed[:], castagnoli), castagnoli, body)

@@ -9,7 +9,7 @@ type Entry struct {
 	Attempt uint32 // number of deliveries of the record, including this one
 
 	stage      stage
-	untracked  bool   // exceeds MaxUnsettled, so it is not saved
+	untracked  bool   // the record was delivered beyond the MaxUnsettled limit, so it is not saved
 	id         uint32 // record id in the active slot
 	prev, next *Entry // neighbors in stream order
 }
@@ -27,7 +27,7 @@ const (
 // entryList is a doubly linked list of entries.
 type entryList struct {
 	first, last    *Entry
-	total, tracked int // tracked excludes untracked entries
+	total, tracked int // number of all entries, and of those that are saved
 }
 
 func (l *entryList) push(e *Entry) {
@@ -60,18 +60,18 @@ func (l *entryList) replace(old, e *Entry) {
 	old.prev, old.next = nil, nil
 }
 
-// relink points e's predecessor to after and e's successor to before. It updates the
+// relink points e's predecessor to newNext and e's successor to newPrev. It updates the
 // list's ends if e is first or last.
-func (l *entryList) relink(e, after, prevSum *Entry) {
+func (l *entryList) relink(e, newNext, newPrev *Entry) {
 	if e.prev != nil {
-		e.prev.next = after
+		e.prev.next = newNext
 	} else {
-		l.first = after
+		l.first = newNext
 	}
 	if e.next != nil {
-		e.next.prev = prevSum
+		e.next.prev = newPrev
 	} else {
-		l.last = prevSum
+		l.last = newPrev
 	}
 }
 

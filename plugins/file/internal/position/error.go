@@ -23,7 +23,8 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("the group's position %s is held by %s, process %s", e.Path, owner, pid)
 }
 
-// CorruptError reports a position file that is damaged or has the wrong owner.
+// CorruptError reports a position file that is damaged, or belongs to another group or
+// subscription.
 type CorruptError struct {
 	Path   string
 	Reason string
@@ -40,7 +41,7 @@ func corruptError(path, reason string) *CorruptError {
 
 // NameError reports an invalid group or subscription name.
 type NameError struct {
-	Field, Value string // "group" or "name"
+	Field, Value string // Field is "group" or "name", and Value is the invalid string
 	Reason       string
 }
 

@@ -159,7 +159,7 @@ func (m *model) read(t *rapid.T, d *fakeDisk) (*Tracker, wantState) {
 		if i <= last {
 			t.Fatalf("record %d comes behind record %d", i, last)
 		}
-		got.counts[i], last = u.count, i
+		got.counts[i], last = u.deliveries, i
 	}
 	return tr, got
 }

@@ -24,8 +24,8 @@ type RecordRef struct {
 
 // savedEntry is the stored form of an unsettled record.
 type savedEntry struct {
-	place Place
-	count uint32 // number of deliveries, excluding refunded attempts
+	place      Place
+	deliveries uint32 // number of deliveries, excluding refunded attempts
 }
 
 // state is the stored form of a position.

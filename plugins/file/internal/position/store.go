@@ -163,7 +163,7 @@ func allZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 // fits reports whether the active slot has room for n more bytes.
 func (s *store) fits(n int) bool { return s.counter > 0 && s.end+n <= s.limit }
 
-// append writes sealed changes to the active slot.
+// append writes encoded changes, with their checksums, to the active slot.
 func (s *store) append(b []byte) error {
 	if err := s.write(b, s.active, s.end); err != nil {
 		return err

@@ -18,14 +18,14 @@ const (
 	slotSize     = 2 << 20 // fits a snapshot of MaxUnsettled records, at up to 23 bytes each
 )
 
-// maxName is the maximum length of a group or subscription name, excluding "*".
-const maxName = format.MaxKey
+// maxNameLen is the maximum length of a group or subscription name, excluding "*".
+const maxNameLen = format.MaxKey
 
 var headMagic = [8]byte{'l', 's', 'p', 'o', 's', 0, 0, 1}
 
-// fileName returns the name of a subscription's position file. Keys cannot contain "+",
-// so names never collide. The extension keeps the keys "." and ".." from naming
-// directories.
+// fileName returns the name of a subscription's position file. It replaces "*" with
+// "+", which no key contains, so names never collide. The extension keeps the keys "."
+// and ".." from naming directories.
 func fileName(name string) string { return strings.ReplaceAll(name, "*", "+") + ".pos" }
 
 func checkNames(group, name string) error {

@@ -22,23 +22,23 @@ type Tracker struct {
 	store store
 	isNew bool
 
-	stored state // its unsettled records are kept in list instead
+	stored state // the position to save; stored.unsettled is unused, because list holds those records
 	list   entryList
 	queue  queue
 	slab   slab
 	frozen bool // MaxUnsettled was exceeded, so stored.next no longer advances
 
-	released int // number of released entries in list
+	releasedCount int // number of released entries in list
 
-	needSnapshot bool     // the next write must be a full snapshot
-	dirty        bool     // there are unsaved changes
-	moved        bool     // stored.next changed without a delivery
-	redelivered  []uint32 // ids redelivered but not yet encoded
-	settled      []uint32 // ids settled but not yet encoded
-	pending      []byte   // changes encoded but not yet written
-	sum          uint32   // checksum of the last change
-	nextID       uint32   // next record id in the active slot
-	prev         Place    // last entry in the active slot, the base for deltas
+	needSnapshot   bool     // the next write must be a full snapshot
+	dirty          bool     // there are unsaved changes
+	nextMoved      bool     // stored.next changed without a delivery
+	redeliveredIDs []uint32 // records redelivered since the last encoded change
+	settledIDs     []uint32 // records settled since the last encoded change
+	pending        []byte   // changes encoded but not yet written
+	lastChecksum   uint32   // checksum of the last change or snapshot
+	nextID         uint32   // next record id in the active slot
+	deltaBase      Place    // place of the last entry encoded for the active slot
 }
 
 // Outcome is the result of applying a verdict.
@@ -57,10 +57,10 @@ type Verdict struct {
 	Outcome Outcome
 }
 
-// Open opens and locks the position of group for the subscription name, which is a key
-// or a pattern. The file is in groupsDir/group. Other readers see owner in their
-// *LockedError. Open can also return a *NameError, a *CorruptError or a file system
-// error.
+// Open opens and locks a group's position for one subscription. name is the
+// subscription's key or pattern. The file is in groupsDir/group. owner identifies the
+// caller in the *LockedError that other readers get. Open can also return a *NameError,
+// a *CorruptError or a file system error.
 func Open(groupsDir, group, name, owner string) (*Tracker, error) {
 	if err := checkNames(group, name); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func open(d disk, path string) (*Tracker, error) {
 	}
 	for _, u := range s.unsettled {
 		e := t.slab.alloc()
-		*e = Entry{Place: u.place, Attempt: u.count, stage: queued}
+		*e = Entry{Place: u.place, Attempt: u.deliveries, stage: queued}
 		t.list.push(e)
 		t.queue.push(e)
 	}
@@ -124,7 +124,7 @@ func (t *Tracker) Last() (RecordRef, bool) {
 	return t.stored.last, t.stored.hasLast
 }
 
-// Unsettled returns the number of unsettled records before Next.
+// Unsettled returns the number of unsettled records in the saved position.
 func (t *Tracker) Unsettled() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,10 +136,12 @@ func (t *Tracker) Unsettled() int {
 func (t *Tracker) Idle() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.list.total == t.released
+	return t.list.total == t.releasedCount
 }
 
-// Full reports whether the position has stopped advancing; see MaxUnsettled.
+// Full reports whether more than MaxUnsettled records have been unsettled at once. If
+// so, the saved read position stays where it is until Reset is called or the group is
+// reopened.
 func (t *Tracker) Full() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +157,7 @@ func (t *Tracker) Reset(at Place) error {
 	for e := t.list.first; e != nil; e = e.next {
 		e.stage = finished
 	}
-	t.list, t.queue, t.released, t.frozen, t.isNew = entryList{}, queue{}, 0, false, false
+	t.list, t.queue, t.releasedCount, t.frozen, t.isNew = entryList{}, queue{}, 0, false, false
 	t.stored = state{next: at}
 	t.needSnapshot, t.dirty = true, true
 	return t.flush()
@@ -167,7 +169,7 @@ func (t *Tracker) Advance(next Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.frozen && next != t.stored.next {
-		t.stored.next, t.moved, t.dirty = next, true, true
+		t.stored.next, t.nextMoved, t.dirty = next, true, true
 	}
 }
 

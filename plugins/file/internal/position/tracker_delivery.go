@@ -13,7 +13,7 @@ func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entr
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.encodeBatched()
+	t.encodeCollectedIDs()
 	tracked := t.track(records, next)
 	for i, r := range records {
 		e := t.slab.alloc()
@@ -28,8 +28,8 @@ func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entr
 	return dst
 }
 
-// track advances the stored position over as many records as MaxUnsettled allows, and
-// returns their number.
+// track adds as many records to the stored position as MaxUnsettled allows, and returns
+// how many it added.
 func (t *Tracker) track(records []RecordRef, next Place) int {
 	if t.frozen {
 		return 0
@@ -38,7 +38,7 @@ func (t *Tracker) track(records []RecordRef, next Place) int {
 	if n < len(records) {
 		t.frozen, next = true, records[n].Place
 	}
-	t.stored.next, t.moved, t.dirty = next, n == 0, true
+	t.stored.next, t.nextMoved, t.dirty = next, n == 0, true
 	if n > 0 {
 		t.stored.last, t.stored.hasLast = records[n-1], true
 		t.addDeliverChange(records[:n])
@@ -66,13 +66,14 @@ func (t *Tracker) Redeliver() *Entry {
 	t.list.replace(old, e)
 	old.stage = finished
 	if !e.untracked {
-		t.redelivered = append(t.redelivered, e.id)
+		t.redeliveredIDs = append(t.redeliveredIDs, e.id)
 		t.dirty = true
 	}
 	return e
 }
 
-// DropRedelivery settles the first redelivery, whose record is unreadable.
+// DropRedelivery dequeues the first redelivery and marks it as settled. Call it when
+// the record can no longer be read.
 func (t *Tracker) DropRedelivery() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -109,7 +110,7 @@ func (t *Tracker) Settle(vs []Verdict) error {
 // recordSettled adds e to the settled records of the next save.
 func (t *Tracker) recordSettled(e *Entry) {
 	if !e.untracked {
-		t.settled = append(t.settled, e.id)
+		t.settledIDs = append(t.settledIDs, e.id)
 		t.dirty = true
 	}
 }
@@ -127,22 +128,22 @@ func (t *Tracker) Release(es ...*Entry) {
 func (t *Tracker) release(e *Entry) {
 	if e.stage == inFlight {
 		e.stage = released
-		t.released++
+		t.releasedCount++
 	}
 }
 
-// RefundAttempts uncounts the attempt of each in-flight delivery, because no handler
-// started it. Released deliveries and those in except stay counted. The caller must not
-// deliver or settle afterwards.
+// RefundAttempts decrements the attempt count of each in-flight delivery, on the
+// assumption that no handler started it. Released deliveries and the entries in handled
+// keep their counts. The caller must not deliver or settle afterwards.
 //
-// Close saves the refund as a new snapshot, so a failed write leaves the attempts
-// counted. Pending changes are saved first, because that smaller write can succeed even
-// if Close fails.
-func (t *Tracker) RefundAttempts(except ...*Entry) error {
+// Close saves the new counts as a snapshot. If that write fails, the old counts remain.
+// RefundAttempts saves pending changes first, because that smaller write can succeed
+// even if the snapshot does not.
+func (t *Tracker) RefundAttempts(handled ...*Entry) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	err := t.flush()
-	for _, e := range except {
+	for _, e := range handled {
 		t.release(e)
 	}
 	for e := t.list.first; e != nil; e = e.next {

@@ -17,16 +17,16 @@ func (t *Tracker) flush() error {
 	if err != nil {
 		return err
 	}
-	t.encodeBatched()
-	if t.moved {
-		t.addChange(changeMoved, func(b []byte) []byte { return appendDelta(b, t.prev, t.stored.next) })
+	t.encodeCollectedIDs()
+	if t.nextMoved {
+		t.addChange(changeMoved, func(b []byte) []byte { return appendDelta(b, t.deltaBase, t.stored.next) })
 	}
 	if !t.needSnapshot && t.store.fits(len(t.pending)) {
 		err = t.store.append(t.pending)
 	} else {
-		t.sum, err = t.store.switchSlot(t.encodeSnapshot())
+		t.lastChecksum, err = t.store.switchSlot(t.encodeSnapshot())
 	}
-	t.pending, t.moved = t.pending[:0], false
+	t.pending, t.nextMoved = t.pending[:0], false
 	t.needSnapshot, t.dirty = err != nil, err != nil
 	if err == nil && recreated {
 		err = &RecreatedError{Path: t.store.path}
@@ -34,15 +34,15 @@ func (t *Tracker) flush() error {
 	return err
 }
 
-// encodeBatched turns the collected settled and redelivered ids into pending changes.
-func (t *Tracker) encodeBatched() {
-	if len(t.settled) > 0 {
-		t.addChange(changeSettled, func(b []byte) []byte { return appendRuns(b, t.settled) })
-		t.settled = t.settled[:0]
+// encodeCollectedIDs encodes t.settledIDs and t.redeliveredIDs as changes in t.pending.
+func (t *Tracker) encodeCollectedIDs() {
+	if len(t.settledIDs) > 0 {
+		t.addChange(changeSettled, func(b []byte) []byte { return appendRuns(b, t.settledIDs) })
+		t.settledIDs = t.settledIDs[:0]
 	}
-	if len(t.redelivered) > 0 {
-		t.addChange(changeRedeliver, func(b []byte) []byte { return appendRuns(b, t.redelivered) })
-		t.redelivered = t.redelivered[:0]
+	if len(t.redeliveredIDs) > 0 {
+		t.addChange(changeRedeliver, func(b []byte) []byte { return appendRuns(b, t.redeliveredIDs) })
+		t.redeliveredIDs = t.redeliveredIDs[:0]
 	}
 }
 
@@ -54,35 +54,36 @@ func (t *Tracker) addChange(kind byte, body func(b []byte) []byte) {
 	at := len(t.pending)
 	t.pending = append(t.pending, make([]byte, changeHeadLen)...)
 	t.pending = body(append(t.pending, kind))
-	t.sum = sealChange(t.pending[at:], t.sum)
+	t.lastChecksum = sealChange(t.pending[at:], t.lastChecksum)
 }
 
 func (t *Tracker) addDeliverChange(records []RecordRef) {
 	t.addChange(changeDeliver, func(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(len(records)))
 		for _, r := range records {
-			b = appendEntry(b, t.prev, r.Place, 1)
-			t.prev = r.Place
+			b = appendEntry(b, t.deltaBase, r.Place, 1)
+			t.deltaBase = r.Place
 		}
 		last := records[len(records)-1]
 		b = binary.AppendUvarint(b, last.Sequence)
 		b = binary.AppendVarint(b, last.Time)
-		return appendDelta(b, t.prev, t.stored.next)
+		return appendDelta(b, t.deltaBase, t.stored.next)
 	})
 }
 
-// encodeSnapshot encodes the state after a blank slot head and renumbers entries.
+// encodeSnapshot returns a snapshot of the position, preceded by space for the slot
+// head. It assigns new ids to the entries, starting at 0.
 func (t *Tracker) encodeSnapshot() []byte {
 	b := append(t.pending[:0], make([]byte, slotHeadLen)...)
 	b = appendState(b, &t.stored, t.list.tracked)
-	t.prev, t.nextID = t.stored.next, 0
+	t.deltaBase, t.nextID = t.stored.next, 0
 	b = slices.Grow(b, 4*t.list.tracked)
 	for e := t.list.first; e != nil; e = e.next {
 		if e.untracked {
 			continue
 		}
-		b = appendEntry(b, t.prev, e.Place, e.Attempt)
-		t.prev = e.Place
+		b = appendEntry(b, t.deltaBase, e.Place, e.Attempt)
+		t.deltaBase = e.Place
 		e.id = t.nextID
 		t.nextID++
 	}

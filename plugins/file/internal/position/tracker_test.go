@@ -160,7 +160,7 @@ func TestOneReaderForEachName(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	long := string(make([]byte, maxName+1))
+	long := string(make([]byte, maxNameLen+1))
 	for _, tt := range []struct{ group, name, field string }{
 		{"", "orders", "group"},
 		{"..", "orders", "group"},
@@ -248,7 +248,7 @@ func withChange(b []byte, body ...byte) []byte {
 		panic(err)
 	}
 	c := append(make([]byte, changeHeadLen), body...)
-	sealChange(c, s.sum)
+	sealChange(c, s.checksum)
 	return append(b[:slotsOffset+s.end], c...)
 }
 

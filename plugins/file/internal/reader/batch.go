@@ -17,8 +17,9 @@ const (
 	Beginning StartKind = iota
 	// End is the current end of the active file.
 	End
-	// Sequence is the key's first record with at least that sequence. 0 and 1 mean the
-	// beginning. One past the last sequence waits for the next record.
+	// Sequence is the key's first record with a sequence of at least Start.Sequence. 0
+	// and 1 mean the beginning. If Start.Sequence is one past the key's last sequence,
+	// the cursor waits for the next record.
 	Sequence
 	// Time is the first record strictly later than Start.Time.
 	Time
@@ -48,7 +49,7 @@ type Record struct {
 // Batch is the result of [Cursor.Next]. The next call reuses its slices.
 type Batch struct {
 	Records  []Record
-	Problems []*Problem // found after Records in the file
+	Problems []*Problem // defects that follow Records in the file
 	// CaughtUp means that a replay has reached the end of the stream.
 	CaughtUp bool
 	// Ended means that a live cursor has reached an end mark with nothing after it.

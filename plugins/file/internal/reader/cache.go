@@ -32,8 +32,8 @@ const (
 type probeResult struct {
 	kind    probeKind
 	chunk   *chunk
-	gen     uint64   // watcher generation before the read
-	final   bool     // the segment was sealed, so it cannot grow
+	epoch   uint64   // watcher epoch before the read
+	sealed  bool     // the segment was sealed, so it cannot grow
 	off     int64    // probed offset
 	size    int64    // file size at the time of the read
 	problem *Problem // set for foundPartial and foundDamage
@@ -52,20 +52,21 @@ type sharedRead struct {
 type cache struct {
 	limit int64
 
-	mu    sync.Mutex
-	used  int64
-	spare [][]byte // recycled read buffers
+	mu           sync.Mutex
+	used         int64
+	spareBuffers [][]byte // recycled read buffers
 	// newest and oldest are the ends of the LRU list.
 	newest, oldest *chunk
 }
 
-// forceRead is a generation higher than any real one. It makes probe ignore a
-// remembered end of file and read again.
+// forceRead is an epoch higher than any real one. Passing it to probe makes probe
+// ignore the remembered end of the file and read again.
 const forceRead = math.MaxUint64
 
-// probe returns the contents of s at off, as of watcher generation gen or later. It
-// uses the cache if possible, and concurrent callers share one read.
-func (r *Reader) probe(ctx context.Context, s *source, off int64, gen uint64) (probeResult, error) {
+// probe returns the contents of s at off. It uses a cached chunk if possible. It reuses
+// a result without a chunk, such as the end of the file, only if that result is from
+// the given watcher epoch or a later one. Concurrent callers share one read.
+func (r *Reader) probe(ctx context.Context, s *source, off int64, epoch uint64) (probeResult, error) {
 	c := &r.cache
 	c.mu.Lock()
 	for {
@@ -74,60 +75,60 @@ func (r *Reader) probe(ctx context.Context, s *source, off int64, gen uint64) (p
 			c.mu.Unlock()
 			return probeResult{chunk: ch}, nil
 		}
-		if m := s.lastProbe; m.kind != foundChunk && m.off == off && m.gen >= gen && (m.final || !s.sealed) {
+		if last := s.lastProbe; last.kind != foundChunk && last.off == off && last.epoch >= epoch && (last.sealed || !s.sealed) {
 			c.mu.Unlock()
-			return m, nil
+			return last, nil
 		}
-		f := s.reads[off]
-		if f == nil {
+		read := s.reads[off]
+		if read == nil {
 			break
 		}
-		if f.done == nil {
-			f.done = make(chan struct{})
+		if read.done == nil {
+			read.done = make(chan struct{})
 		}
 		c.mu.Unlock()
 		select {
-		case <-f.done:
+		case <-read.done:
 		case <-ctx.Done():
 			return probeResult{}, ctx.Err()
 		}
-		if f.err != nil || f.result.chunk != nil || f.result.gen >= gen {
-			return f.result, f.err
+		if read.err != nil || read.result.chunk != nil || read.result.epoch >= epoch {
+			return read.result, read.err
 		}
 		c.mu.Lock()
 	}
-	f := new(sharedRead)
-	s.reads[off] = f
-	final, limit := s.sealed, s.nextChunkOffset(off)
+	read := new(sharedRead)
+	s.reads[off] = read
+	sealed, limit := s.sealed, s.nextChunkOffset(off)
 	c.mu.Unlock()
-	if gen == forceRead {
-		gen = r.watcher.generation()
+	if epoch == forceRead {
+		epoch = r.watcher.epoch()
 	}
 
-	f.result, f.err = s.fill(off, limit)
-	f.result.gen, f.result.final, f.result.off = gen, final, off
+	read.result, read.err = s.fill(off, limit)
+	read.result.epoch, read.result.sealed, read.result.off = epoch, sealed, off
 
 	c.mu.Lock()
 	delete(s.reads, off)
-	if f.err == nil {
-		s.size = f.result.size
-		if ch := f.result.chunk; ch != nil {
+	if read.err == nil {
+		s.size = read.result.size
+		if ch := read.result.chunk; ch != nil {
 			c.insert(ch)
-			if ch.next == f.result.size {
-				s.lastProbe = probeResult{kind: foundEOF, gen: gen, final: final, off: ch.next, size: ch.next}
+			if ch.next == read.result.size {
+				s.lastProbe = probeResult{kind: foundEOF, epoch: epoch, sealed: sealed, off: ch.next, size: ch.next}
 			}
 		} else {
-			s.lastProbe = f.result
+			s.lastProbe = read.result
 		}
 	}
-	if f.done != nil {
-		close(f.done)
+	if read.done != nil {
+		close(read.done)
 	}
 	c.mu.Unlock()
-	if f.result.chunk != nil && !final {
+	if read.result.chunk != nil && !sealed {
 		r.watcher.resetBackoff()
 	}
-	return f.result, f.err
+	return read.result, read.err
 }
 
 // compareChunk compares a chunk's start with a file offset.
@@ -145,7 +146,8 @@ func (s *source) chunkAt(off int64) *chunk {
 	return nil
 }
 
-// nextChunkOffset returns the start of the next cached chunk from off, or 0.
+// nextChunkOffset returns the start of the first cached chunk at or after off, or 0 if
+// there is none.
 func (s *source) nextChunkOffset(off int64) int64 {
 	i, _ := slices.BinarySearchFunc(s.chunks, off, compareChunk)
 	if i < len(s.chunks) {

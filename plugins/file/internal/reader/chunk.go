@@ -8,19 +8,20 @@ import (
 	"sync/atomic"
 )
 
-// entry indexes one record of a chunk. It contains no pointers.
+// entry describes one record of a chunk. It has no pointers, so the garbage collector
+// need not scan it.
 type entry struct {
-	sequence  uint64
-	time      int64
-	at, end   uint32 // byte range, relative to chunk.off
-	payloadAt uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joined
-	size      uint32 // payload length
-	key       uint32 // index in keys
-	next      uint32 // index of the next entry of the key; 0 = none
+	sequence   uint64
+	time       int64
+	at, end    uint32 // byte range, relative to chunk.off
+	payloadAt  uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joined
+	payloadLen uint32
+	key        uint32 // index in chunk.keys
+	next       uint32 // index of the next entry with the same key; 0 = none
 }
 
-// joinedFlag marks a payload that beacons split, so that it is stored in chunk.joined.
-// Offsets within a chunk never reach this bit.
+// joinedFlag is set in entry.payloadAt if a beacon splits the record. The reassembled
+// payload is then in chunk.joined. Offsets within a chunk never reach this bit.
 const joinedFlag = 1 << 31
 
 // entrySize is the size of an entry, for cache accounting.
@@ -35,16 +36,16 @@ type damagedRange struct {
 // chunk is a range of a segment that is read and parsed once for all cursors. Its
 // records are immutable.
 type chunk struct {
-	src       *source
-	off, next int64 // file range; both are record boundaries
-	entries   []entry
-	buf       []byte
-	retained  int      // bytes of memory that buf pins
-	joined    [][]byte // reassembled payloads that beacons split
-	keys      []string
-	firsts    []uint32          // index of each key's first entry
-	table     map[string]uint32 // maps a key to its index; nil up to maxLinearKeys keys
-	damaged   []damagedRange
+	src          *source
+	off, next    int64 // file range; both are record boundaries
+	entries      []entry
+	buf          []byte
+	pinnedBytes  int      // size of the allocation that buf keeps alive
+	joined       [][]byte // reassembled payloads that beacons split
+	keys         []string
+	firstEntries []uint32          // index of each key's first entry
+	keyIndexes   map[string]uint32 // maps a key to its index in keys; nil for maxLinearKeys keys or fewer
+	damaged      []damagedRange
 
 	memory  []byte       // backing array of buf, if it can be recycled
 	loans   atomic.Int32 // unreleased batches that refer to buf
@@ -55,9 +56,9 @@ type chunk struct {
 
 	// inline backs the slices of a single-record chunk, to save allocations.
 	inline struct {
-		entries [1]entry
-		keys    [1]string
-		firsts  [1]uint32
+		entries      [1]entry
+		keys         [1]string
+		firstEntries [1]uint32
 	}
 }
 
@@ -71,7 +72,7 @@ const chunkOverhead = 2 << 10
 // bytes returns the chunk's size for cache accounting.
 func (c *chunk) bytes() int64 {
 	const perKey = 64
-	n := chunkOverhead + c.retained + len(c.entries)*entrySize + len(c.keys)*perKey
+	n := chunkOverhead + c.pinnedBytes + len(c.entries)*entrySize + len(c.keys)*perKey
 	for _, p := range c.joined {
 		n += len(p)
 	}
@@ -80,8 +81,8 @@ func (c *chunk) bytes() int64 {
 
 // keyIndex returns the index of key in c.keys.
 func (c *chunk) keyIndex(key string) (uint32, bool) {
-	if c.table != nil {
-		k, ok := c.table[key]
+	if c.keyIndexes != nil {
+		k, ok := c.keyIndexes[key]
 		return k, ok
 	}
 	k := slices.Index(c.keys, key)
@@ -99,7 +100,7 @@ func (c *chunk) payload(e *entry) []byte {
 	if e.payloadAt&joinedFlag != 0 {
 		return c.joined[e.payloadAt&^joinedFlag]
 	}
-	return c.buf[e.payloadAt : e.payloadAt+e.size : e.payloadAt+e.size]
+	return c.buf[e.payloadAt : e.payloadAt+e.payloadLen : e.payloadAt+e.payloadLen]
 }
 
 // record converts an entry to a Record.

@@ -11,23 +11,23 @@ import (
 
 // builder parses a buffer into a chunk's index. It is reused between chunks.
 type builder struct {
-	entries []entry
-	keys    []string
-	firsts  []uint32
-	lasts   []uint32
-	table   map[string]uint32
-	joined  [][]byte
-	damaged []damagedRange
-	parser  format.Parser
+	entries      []entry
+	keys         []string
+	firstEntries []uint32
+	lastEntries  []uint32
+	keyIndexes   map[string]uint32
+	joined       [][]byte
+	damaged      []damagedRange
+	parser       format.Parser
 }
 
 // reset makes the builder ready for another chunk.
 func (b *builder) reset(interval uint32) {
-	b.entries, b.firsts, b.lasts, b.damaged = b.entries[:0], b.firsts[:0], b.lasts[:0], nil
+	b.entries, b.firstEntries, b.lastEntries, b.damaged = b.entries[:0], b.firstEntries[:0], b.lastEntries[:0], nil
 	clear(b.keys)
 	clear(b.joined)
 	b.keys, b.joined = b.keys[:0], b.joined[:0]
-	b.table = nil
+	b.keyIndexes = nil
 	b.parser.Interval, b.parser.Spill = interval, nil
 }
 
@@ -38,8 +38,8 @@ func (b *builder) keyIndex(name []byte, intern func([]byte) string) (k uint32, k
 			return k, true
 		}
 	}
-	if b.table != nil {
-		if k, known = b.table[string(name)]; known {
+	if b.keyIndexes != nil {
+		if k, known = b.keyIndexes[string(name)]; known {
 			return k, true
 		}
 	} else {
@@ -53,12 +53,12 @@ func (b *builder) keyIndex(name []byte, intern func([]byte) string) (k uint32, k
 	key := intern(name)
 	b.keys = append(b.keys, key)
 	switch {
-	case b.table != nil:
-		b.table[key] = k
+	case b.keyIndexes != nil:
+		b.keyIndexes[key] = k
 	case len(b.keys) > maxLinearKeys:
-		b.table = make(map[string]uint32, 4*maxLinearKeys)
+		b.keyIndexes = make(map[string]uint32, 4*maxLinearKeys)
 		for i, key := range b.keys {
-			b.table[key] = uint32(i)
+			b.keyIndexes[key] = uint32(i)
 		}
 	}
 	return k, false
@@ -70,24 +70,25 @@ func (b *builder) add(e entry, name []byte, intern func([]byte) string) {
 	k, known := b.keyIndex(name, intern)
 	e.key = k
 	if known {
-		b.entries[b.lasts[k]].next = i
-		b.lasts[k] = i
+		b.entries[b.lastEntries[k]].next = i
+		b.lastEntries[k] = i
 	} else {
-		b.firsts = append(b.firsts, i)
-		b.lasts = append(b.lasts, i)
+		b.firstEntries = append(b.firstEntries, i)
+		b.lastEntries = append(b.lastEntries, i)
 	}
 	b.entries = append(b.entries, e)
 }
 
-// build copies the parsed index into a new chunk. buf pins retained bytes.
-func (b *builder) build(s *source, off, next int64, buf []byte, retained int) *chunk {
-	c := &chunk{src: s, off: off, next: next, buf: buf, retained: retained, table: b.table, damaged: b.damaged}
+// build copies the parsed index into a new chunk. pinnedBytes is the size of the
+// allocation that buf keeps alive.
+func (b *builder) build(s *source, off, next int64, buf []byte, pinnedBytes int) *chunk {
+	c := &chunk{src: s, off: off, next: next, buf: buf, pinnedBytes: pinnedBytes, keyIndexes: b.keyIndexes, damaged: b.damaged}
 	if len(b.joined) > 0 {
 		c.joined = slices.Clone(b.joined)
 	}
 	c.entries = append(c.inline.entries[:0:1], b.entries...)
 	c.keys = append(c.inline.keys[:0:1], b.keys...)
-	c.firsts = append(c.inline.firsts[:0:1], b.firsts...)
+	c.firstEntries = append(c.inline.firstEntries[:0:1], b.firstEntries...)
 	return c
 }
 
@@ -148,7 +149,7 @@ func (b *builder) makeEntry(buf []byte, off int64, at, n int, rec *format.Record
 	size := len(rec.Payload)
 	e := entry{
 		sequence: rec.Sequence, time: rec.Time,
-		at: uint32(at), end: uint32(at + n), payloadAt: uint32(at + n - recordTail - size), size: uint32(size),
+		at: uint32(at), end: uint32(at + n), payloadAt: uint32(at + n - recordTailLen - size), payloadLen: uint32(size),
 	}
 	if (off+int64(at))%int64(b.parser.Interval) == 0 {
 		// A beacon precedes the record, so the record starts after it.
@@ -163,13 +164,15 @@ func (b *builder) makeEntry(buf []byte, off int64, at, n int, rec *format.Record
 	return e
 }
 
-// recordTail is the length of the checksum and delimiter after a payload.
-const recordTail = 3
+// recordTailLen is the length of the checksum and delimiter after a payload.
+const recordTailLen = 3
 
 // classifyError converts a parse error at the file offset off to a parseEnd. have is
-// the number of bytes that the parser was given. A record with a bad checksum is safe
-// to skip only if a plausible record follows. So classifyError asks for more bytes at
-// the end of the buffer, and clears Resume at the end of the file.
+// the number of bytes that the parser was given.
+//
+// A record with a bad checksum is safe to skip only if a plausible record follows. If
+// the buffer ends too early to check that, classifyError asks for more bytes. If
+// nothing follows in the file, it clears Resume so that the record is not skipped.
 func (b *builder) classifyError(err error, have int, off, size int64) parseEnd {
 	if short, ok := errors.AsType[*format.ShortError](err); ok {
 		return parseEnd{need: short.Need}

@@ -12,49 +12,49 @@ import (
 // Next or Seek. Place, Read and Close are safe to call concurrently with them. Seek and
 // Place block while Next runs, so cancel its context first.
 type Cursor struct {
-	r      *Reader
-	match  Match
-	replay bool
-	closed chan struct{}
-	once   sync.Once
+	r         *Reader
+	match     Match
+	replay    bool
+	closed    chan struct{}
+	closeOnce sync.Once
 
-	mu             sync.Mutex
-	src            *source // nil while there is no file to read
-	off            int64   // record boundary at which reading continues
-	created        int64   // creation time of src, or of the previous source if src is nil
-	filter         startFilter
-	paused         bool  // the replay has caught up and waits for Resume or Seek
-	reportedEnd    int64 // offset of the end mark already reported, or -1
-	reportedDamage int64 // offset of the damage already reported, or -1
-	tailWait       tailWait
-	missingWait    missingWait
-	pending        []*Problem // problems for the next batch
-	keyMatches     []bool     // scratch: whether each key of the current chunk matches
-	records        []Record
-	problems       []*Problem
-	borrowed       []*chunk // chunks that the last batch's payloads refer to
-	consumed       []*chunk // chunks that the last batch read to their end
+	mu               sync.Mutex
+	src              *source // nil while there is no file to read
+	off              int64   // record boundary at which reading continues
+	created          int64   // creation time of src, or of the previous source if src is nil
+	filter           startFilter
+	paused           bool  // the replay has caught up and waits for Resume or Seek
+	reportedEndAt    int64 // offset of the end mark already reported, or -1
+	reportedDamageAt int64 // offset of the damage already reported, or -1
+	tailWait         tailWait
+	missingWait      missingWait
+	pendingProblems  []*Problem // reported in the next batch
+	keyMatches       []bool     // scratch space: whether each key of the current chunk matches
+	records          []Record
+	problems         []*Problem
+	borrowed         []*chunk // chunks that the last batch's payloads refer to
+	consumed         []*chunk // chunks that the last batch read to their end
 }
 
 // tailWait tracks the grace period for an incomplete record at the end of the file.
 type tailWait struct {
 	off, size int64
-	until     time.Time
+	deadline  time.Time
 }
 
 // missingWait tracks the grace period for a missing active file.
 type missingWait struct {
-	until    time.Time // when to report the missing file
+	deadline time.Time // when to report the missing file
 	reported bool
 }
 
 // startFilter skips the records before a cursor's start position.
 type startFilter struct {
 	sequence  uint64 // minimum sequence
-	time      int64  // if timed, records must be later than this
-	timed     bool
-	minOffset int64 // applies only to the segment identified by created
-	created   int64
+	time      int64  // if hasTime is set, records must be later than this
+	hasTime   bool
+	minOffset int64 // minimum offset within one segment
+	created   int64 // creation time of the segment that minOffset applies to
 }
 
 // passes reports whether a record is at or after the start position. The first such
@@ -63,7 +63,7 @@ func (f *startFilter) passes(s *source, off int64, e *entry) bool {
 	if *f == (startFilter{}) {
 		return true
 	}
-	if e.sequence < f.sequence || f.timed && e.time <= f.time ||
+	if e.sequence < f.sequence || f.hasTime && e.time <= f.time ||
 		f.minOffset > 0 && s.header.Created == f.created && off+int64(e.at) < f.minOffset {
 		return false
 	}
@@ -85,9 +85,9 @@ func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batc
 		if err := c.checkOpen(ctx); err != nil {
 			return Batch{}, err
 		}
-		if len(c.pending) > 0 {
-			b.Problems = append(b.Problems, c.pending...)
-			c.pending = nil
+		if len(c.pendingProblems) > 0 {
+			b.Problems = append(b.Problems, c.pendingProblems...)
+			c.pendingProblems = nil
 			break
 		}
 		if err := c.step(ctx, limits{maxRecords, maxBytes}, &b); err != nil {
@@ -114,11 +114,11 @@ func (c *Cursor) extendBatch(ctx context.Context, l limits, b *Batch) {
 				return
 			}
 		}
-		f, err := c.r.probe(ctx, c.src, c.off, c.r.watcher.generation())
-		if err != nil || f.chunk == nil {
+		probed, err := c.r.probe(ctx, c.src, c.off, c.r.watcher.epoch())
+		if err != nil || probed.chunk == nil {
 			return // the next call handles the error or end of file
 		}
-		c.readChunk(f.chunk, rest, b)
+		c.readChunk(probed.chunk, rest, b)
 	}
 }
 
@@ -143,36 +143,36 @@ func (c *Cursor) step(ctx context.Context, l limits, b *Batch) error {
 	if c.paused {
 		return c.waitForClose(ctx)
 	}
-	gen := c.r.watcher.generation()
+	epoch := c.r.watcher.epoch()
 	if c.src == nil {
-		return c.reopen(ctx, gen, b)
+		return c.reopen(ctx, epoch, b)
 	}
-	minGen := gen
+	minEpoch := epoch
 	if c.replay {
-		minGen = forceRead // a replay must see earlier writes even if no notification has arrived
+		minEpoch = forceRead // a replay must see earlier writes even if no notification has arrived
 	}
-	f, err := c.r.probe(ctx, c.src, c.off, minGen)
+	probed, err := c.r.probe(ctx, c.src, c.off, minEpoch)
 	switch {
 	case err != nil:
 		return err
-	case f.chunk != nil:
-		c.readChunk(f.chunk, l, b)
+	case probed.chunk != nil:
+		c.readChunk(probed.chunk, l, b)
 		return nil
-	case f.kind == foundChange:
-		return c.handleChange(&f, b)
-	case f.final:
-		return c.nextSegment(ctx, gen, &f, b)
+	case probed.kind == foundChange:
+		return c.handleChange(&probed, b)
+	case probed.sealed:
+		return c.nextSegment(ctx, epoch, &probed, b)
 	}
-	sealed, missing, err := c.r.checkSealed(c.src, minGen)
+	sealed, missing, err := c.r.checkSealed(c.src, minEpoch)
 	switch {
 	case sealed || err != nil:
 		return err // the next step probes again for the segment's last records
 	case !missing:
 		c.missingWait = missingWait{}
 	case !c.replay && !c.missingWait.reported:
-		return c.handleMissing(ctx, gen, b)
+		return c.handleMissing(ctx, epoch, b)
 	}
-	return c.handleEOF(ctx, gen, &f, b)
+	return c.handleEOF(ctx, epoch, &probed, b)
 }
 
 // waitForClose blocks until ctx is done or the cursor is closed.
@@ -201,11 +201,13 @@ func (c *Cursor) Resume() {
 
 // Close makes a running Next and all later calls return [ErrClosed].
 func (c *Cursor) Close() {
-	c.once.Do(func() { close(c.closed) })
+	c.closeOnce.Do(func() { close(c.closed) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.moveTo(nil, c.off)
-	clear(c.consumed) // do not evict: this cursor is no longer counted, so another could be using them
+	// Forget the consumed chunks without evicting them. Once this cursor leaves
+	// cursorCount, evictConsumed cannot tell whether another cursor uses them.
+	clear(c.consumed)
 	c.consumed = c.consumed[:0]
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
@@ -219,7 +221,7 @@ func (c *Cursor) Close() {
 // reference to s and releases the previous source.
 func (c *Cursor) moveTo(s *source, off int64) {
 	old := c.src
-	c.src, c.off, c.reportedDamage, c.reportedEnd = s, off, -1, -1
+	c.src, c.off, c.reportedDamageAt, c.reportedEndAt = s, off, -1, -1
 	if s != nil {
 		c.created = s.header.Created
 	}

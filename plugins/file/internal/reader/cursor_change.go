@@ -14,10 +14,10 @@ import (
 
 // handleChange reports that the cursor's file was rewritten or truncated, and
 // repositions the cursor.
-func (c *Cursor) handleChange(f *probeResult, b *Batch) error {
+func (c *Cursor) handleChange(probed *probeResult, b *Batch) error {
 	s := c.src
 	c.r.invalidate(s)
-	p := &Problem{Kind: f.change.kind, Path: s.file.Path, Offset: c.off, Reason: f.change.reason}
+	p := &Problem{Kind: probed.change.kind, Path: s.file.Path, Offset: c.off, Reason: probed.change.reason}
 	b.Problems = append(b.Problems, p)
 	c.filter = startFilter{}
 	sealed, _, err := c.r.checkSealed(s, forceRead)
@@ -34,7 +34,7 @@ func (c *Cursor) handleChange(f *probeResult, b *Batch) error {
 		c.moveTo(next, format.HeaderSize)
 		return nil
 	}
-	if f.change.kind == Shrunk && f.size >= format.HeaderSize {
+	if probed.change.kind == Shrunk && probed.size >= format.HeaderSize {
 		resume, err := c.r.resumeAfterTruncation(s)
 		if err != nil {
 			return err
@@ -51,21 +51,21 @@ func (c *Cursor) handleChange(f *probeResult, b *Batch) error {
 }
 
 // reopen moves the cursor to the start of the active file, once that exists.
-func (c *Cursor) reopen(ctx context.Context, gen uint64, b *Batch) error {
+func (c *Cursor) reopen(ctx context.Context, epoch uint64, b *Batch) error {
 	s, err := c.r.openActive()
 	if err == nil {
 		c.moveTo(s, format.HeaderSize)
 		return nil
 	}
-	kind, ok := errors.AsType[*segment.NotStreamError](err)
+	notStream, ok := errors.AsType[*segment.NotStreamError](err)
 	switch {
-	case ok && !kind.Short && c.reportedDamage != 0:
-		c.reportedDamage = 0
-		b.Problems = append(b.Problems, &Problem{Kind: Replaced, Path: c.r.path, Offset: kind.Offset, Reason: kind.Reason + "; reading waits for a stream file"})
+	case ok && !notStream.Short && c.reportedDamageAt != 0:
+		c.reportedDamageAt = 0
+		b.Problems = append(b.Problems, &Problem{Kind: Replaced, Path: c.r.path, Offset: notStream.Offset, Reason: notStream.Reason + "; reading waits for a stream file"})
 	case !ok && !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	return c.waitForFile(ctx, gen, b)
+	return c.waitForFile(ctx, epoch, b)
 }
 
 // resumeAfterTruncation returns the new end of a truncated file, if its remaining
@@ -91,8 +91,9 @@ func (r *Reader) resumeAfterTruncation(s *source) (startPoint, error) {
 	return r.skipToEnd(current, off)
 }
 
-// samePrefix reports whether current is the same file as s and still matches the last
-// cached chunk of s that starts within it.
+// samePrefix reports whether a truncated file still has its earlier contents. current
+// must be the same file as s, and must match the last cached chunk of s that starts
+// before the new end.
 func (r *Reader) samePrefix(s, current *source) (bool, error) {
 	if current.key() != s.key() {
 		return false, nil

@@ -5,8 +5,8 @@ package reader
 import "math"
 
 // readChunk adds the matching records of ch to b, up to the limits, and advances the
-// cursor. It stops after a damaged range, so that problems follow the records of their
-// batch.
+// cursor. It stops after a damaged range, because a batch's problems must come after
+// all its records.
 func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	if l.records <= 0 {
 		l.records = math.MaxInt
@@ -26,7 +26,7 @@ func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 		}
 		b.Records = append(b.Records, ch.record(e))
 		l.records--
-		l.bytes -= int64(e.size)
+		l.bytes -= int64(e.payloadLen)
 		if l.records <= 0 || l.bytes <= 0 {
 			c.off = ch.off + int64(e.end)
 			return
@@ -40,12 +40,13 @@ func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	if damage.end == 0 {
 		c.off = ch.next
 	}
-	if p := damage.problem; c.reportedDamage != ch.off+int64(damage.at) && (damage.end == 0 || p.Key == "" || c.match.Has(p.Key)) {
+	if p := damage.problem; c.reportedDamageAt != ch.off+int64(damage.at) && (damage.end == 0 || p.Key == "" || c.match.Has(p.Key)) {
 		b.Problems = append(b.Problems, p)
 	}
 }
 
-// trackChunk notes that the batch has n records of ch, and whether ch is consumed.
+// trackChunk adds ch to c.borrowed if the batch took any records from it (n > 0), and
+// to c.consumed if the cursor has reached its end.
 func (c *Cursor) trackChunk(ch *chunk, n int) {
 	if n > 0 {
 		ch.loans.Add(1)
@@ -69,12 +70,12 @@ func (c *chunk) nextDamage(at uint32) (*damagedRange, uint32) {
 
 // entryIter iterates over the matching entries of a chunk.
 type entryIter struct {
-	ch    *chunk
-	index int
-	until uint32 // relative offset at which to stop
-	exact bool   // follow the entry.next links of a single key
-	done  bool
-	keys  []bool // whether each key of the chunk matches; nil = all
+	ch         *chunk
+	index      int
+	until      uint32 // relative offset at which to stop
+	singleKey  bool   // follow the entry.next links of a single key
+	done       bool
+	keyMatches []bool // whether each key in ch.keys matches; nil if all do
 }
 
 // iterate returns an iterator over the matching entries that start in [at, until).
@@ -82,7 +83,7 @@ func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
 	it := entryIter{ch: ch, until: until}
 	if c.match.Exact() {
 		key, ok := ch.keyIndex(c.match.text)
-		if it.exact, it.done = true, !ok; ok {
+		if it.singleKey, it.done = true, !ok; ok {
 			it.seekKey(key, at)
 		}
 		return it
@@ -98,7 +99,7 @@ func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
 		c.keyMatches = append(c.keyMatches, has)
 	}
 	if !all {
-		it.keys = c.keyMatches
+		it.keyMatches = c.keyMatches
 	}
 	return it
 }
@@ -106,7 +107,7 @@ func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
 // seekKey moves to the key's first entry at or after the relative offset at.
 func (it *entryIter) seekKey(key, at uint32) {
 	entries := it.ch.entries
-	it.index = int(it.ch.firsts[key])
+	it.index = int(it.ch.firstEntries[key])
 	if entries[it.index].at >= at {
 		return
 	}
@@ -126,7 +127,7 @@ func (it *entryIter) nextOfKey() {
 
 // next returns the index of the next entry.
 func (it *entryIter) next() (int, bool) {
-	if it.exact {
+	if it.singleKey {
 		if it.done || it.ch.entries[it.index].at >= it.until {
 			return 0, false
 		}
@@ -139,7 +140,7 @@ func (it *entryIter) next() (int, bool) {
 		if e.at >= it.until {
 			return 0, false
 		}
-		if it.keys == nil || it.keys[e.key] {
+		if it.keyMatches == nil || it.keyMatches[e.key] {
 			it.index++
 			return it.index - 1, true
 		}

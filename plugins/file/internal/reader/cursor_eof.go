@@ -17,8 +17,8 @@ import (
 // as torn or damaged. It allows for a write in progress.
 const tailGrace = 50 * time.Millisecond
 
-// missingGrace is how long the active file must be missing before that is reported. It
-// outlasts a rotation.
+// missingGrace is how long the active file must be missing before that is reported. The
+// file is also missing during a rotation, but for much less time.
 const missingGrace = time.Second
 
 // pauseIfCaughtUp pauses a replay and reports true if no records follow the current
@@ -28,8 +28,8 @@ func (c *Cursor) pauseIfCaughtUp(ctx context.Context) bool {
 	if c.hasMoreData() {
 		return false
 	}
-	f, err := c.r.probe(ctx, c.src, c.off, forceRead)
-	if err != nil || f.final || f.kind != foundEOF && f.kind != foundEndMark {
+	probed, err := c.r.probe(ctx, c.src, c.off, forceRead)
+	if err != nil || probed.sealed || probed.kind != foundEOF && probed.kind != foundEndMark {
 		return false
 	}
 	sealed, _, err := c.r.checkSealed(c.src, forceRead)
@@ -37,59 +37,59 @@ func (c *Cursor) pauseIfCaughtUp(ctx context.Context) bool {
 	return c.paused
 }
 
-// hasMoreData reports whether the last known file size leaves room for more than an end
-// mark after the cursor.
+// hasMoreData reports whether, at the last known file size, more bytes follow the
+// cursor than an end mark would take.
 func (c *Cursor) hasMoreData() bool {
 	c.r.cache.mu.Lock()
 	defer c.r.cache.mu.Unlock()
 	return c.src.size-c.off > int64(format.EndLen)
 }
 
-// handleEOF handles the end of the active file. It reports a bad tail, an end mark or
-// the end of a replay, and otherwise waits for a change.
-func (c *Cursor) handleEOF(ctx context.Context, gen uint64, f *probeResult, b *Batch) error {
-	if f.kind == foundDamage && c.reportedDamage != c.off || f.kind == foundPartial && c.replay {
-		if wait, err := c.waitForStableTail(ctx, gen, f); wait || err != nil {
+// handleEOF handles the end of the active file. It reports a torn or damaged last
+// record, an end mark or the end of a replay. Otherwise it waits for a change.
+func (c *Cursor) handleEOF(ctx context.Context, epoch uint64, probed *probeResult, b *Batch) error {
+	if probed.kind == foundDamage && c.reportedDamageAt != c.off || probed.kind == foundPartial && c.replay {
+		if wait, err := c.waitForStableTail(ctx, epoch, probed); wait || err != nil {
 			return err
 		}
 	}
 	switch {
-	case f.kind == foundDamage, f.kind == foundPartial && c.replay:
-		if err := c.reportTail(f, b); err != nil {
+	case probed.kind == foundDamage, probed.kind == foundPartial && c.replay:
+		if err := c.reportTail(probed, b); err != nil {
 			return err
 		}
-	case f.kind == foundEndMark && !c.replay && c.reportedEnd != c.off:
-		c.reportedEnd = c.off
+	case probed.kind == foundEndMark && !c.replay && c.reportedEndAt != c.off:
+		c.reportedEndAt = c.off
 		b.Ended = true
 	}
 	if c.replay {
 		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watcher.wait(ctx, c.closed, gen)
+		return c.r.watcher.wait(ctx, c.closed, epoch)
 	}
 	return nil
 }
 
 // waitForStableTail waits for an incomplete or damaged tail to change. It returns false
 // without waiting once the tail has been unchanged for tailGrace.
-func (c *Cursor) waitForStableTail(ctx context.Context, gen uint64, f *probeResult) (bool, error) {
+func (c *Cursor) waitForStableTail(ctx context.Context, epoch uint64, probed *probeResult) (bool, error) {
 	now := time.Now()
-	if u := &c.tailWait; u.off != c.off || u.size != f.size {
-		*u = tailWait{off: c.off, size: f.size, until: now.Add(c.r.tailGrace)}
+	if u := &c.tailWait; u.off != c.off || u.size != probed.size {
+		*u = tailWait{off: c.off, size: probed.size, deadline: now.Add(c.r.tailGrace)}
 	}
-	if !now.Before(c.tailWait.until) {
+	if !now.Before(c.tailWait.deadline) {
 		return false, nil
 	}
-	return true, c.waitUntil(ctx, gen, c.tailWait.until)
+	return true, c.waitUntil(ctx, epoch, c.tailWait.deadline)
 }
 
 // waitUntil waits for a file change or the deadline. At the deadline it starts a new
-// generation, so that the next probe rereads the file.
-func (c *Cursor) waitUntil(ctx context.Context, gen uint64, until time.Time) error {
-	short, cancel := context.WithDeadline(ctx, until)
+// watcher epoch, so that the next probe rereads the file.
+func (c *Cursor) waitUntil(ctx context.Context, epoch uint64, deadline time.Time) error {
+	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	err := c.r.watcher.wait(short, c.closed, gen)
+	err := c.r.watcher.wait(waitCtx, c.closed, epoch)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		c.r.watcher.wake()
 		return nil
@@ -100,32 +100,32 @@ func (c *Cursor) waitUntil(ctx context.Context, gen uint64, until time.Time) err
 // reportTail adds a problem for a torn or damaged tail to b, once per offset. A live
 // cursor does not report a torn tail of the active file, because a writer can still
 // complete or replace it.
-func (c *Cursor) reportTail(f *probeResult, b *Batch) error {
-	if c.reportedDamage == c.off || f.problem == nil {
+func (c *Cursor) reportTail(probed *probeResult, b *Batch) error {
+	if c.reportedDamageAt == c.off || probed.problem == nil {
 		return nil
 	}
-	damage, err := index.CheckTail(c.src.file, f.size, c.src.header, c.off)
+	damage, err := index.CheckTail(c.src.file, probed.size, c.src.header, c.off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil // the file was truncated after the probe
 	}
 	if err != nil {
 		return fmt.Errorf("check the end of %s: %w", c.src.file.Path, err)
 	}
-	last := c.replay || f.final
-	if damage == nil && !last {
+	givingUp := c.replay || probed.sealed
+	if damage == nil && !givingUp {
 		return nil
 	}
-	p := *f.problem
+	p := *probed.problem
 	switch {
 	case damage == nil:
 		p.Kind = TornTail
-	case f.kind == foundPartial:
+	case probed.kind == foundPartial:
 		p.Kind, p.Reason = Damage, damage.Reason
 	}
-	if last {
-		p.Skipped = f.size - p.Offset
+	if givingUp {
+		p.Skipped = probed.size - p.Offset
 	}
-	c.reportedDamage = c.off
+	c.reportedDamageAt = c.off
 	b.Problems = append(b.Problems, &p)
 	return nil
 }

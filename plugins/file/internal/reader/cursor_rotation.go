@@ -16,19 +16,19 @@ import (
 )
 
 // checkSealed reports whether s is sealed, which means that another file has become the
-// active one and s cannot grow. missing reports that the path has no file. It checks at
-// most once per generation.
-func (r *Reader) checkSealed(s *source, gen uint64) (sealed, missing bool, err error) {
+// active one and s cannot grow. missing reports that the path has no file. It checks
+// the file system at most once per watcher epoch, unless epoch is forceRead.
+func (r *Reader) checkSealed(s *source, epoch uint64) (sealed, missing bool, err error) {
 	c := &r.cache
 	c.mu.Lock()
 	sealed, missing = s.sealed, s.missing
-	checked := s.checkedGen > gen
+	checked := s.nextCheckEpoch > epoch
 	c.mu.Unlock()
 	if sealed || checked {
 		return sealed, missing, nil
 	}
-	if gen == forceRead {
-		gen = r.watcher.generation()
+	if epoch == forceRead {
+		epoch = r.watcher.epoch()
 	}
 	id, err := segment.IdentifyPath(r.path)
 	missing = errors.Is(err, fs.ErrNotExist)
@@ -38,18 +38,18 @@ func (r *Reader) checkSealed(s *source, gen uint64) (sealed, missing bool, err e
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.sealed = s.sealed || !missing && id != s.file.ID
-	s.missing, s.checkedGen = missing, gen+1
+	s.missing, s.nextCheckEpoch = missing, epoch+1
 	return s.sealed, missing, nil
 }
 
 // handleMissing reports a removed active file once missingGrace has passed.
-func (c *Cursor) handleMissing(ctx context.Context, gen uint64, b *Batch) error {
+func (c *Cursor) handleMissing(ctx context.Context, epoch uint64, b *Batch) error {
 	now := time.Now()
-	if c.missingWait.until.IsZero() {
-		c.missingWait.until = now.Add(missingGrace)
+	if c.missingWait.deadline.IsZero() {
+		c.missingWait.deadline = now.Add(missingGrace)
 	}
-	if now.Before(c.missingWait.until) {
-		return c.waitUntil(ctx, gen, c.missingWait.until)
+	if now.Before(c.missingWait.deadline) {
+		return c.waitUntil(ctx, epoch, c.missingWait.deadline)
 	}
 	c.missingWait.reported = true
 	b.Problems = append(b.Problems, &Problem{
@@ -59,8 +59,8 @@ func (c *Cursor) handleMissing(ctx context.Context, gen uint64, b *Batch) error 
 }
 
 // nextSegment moves the cursor from the end of a sealed segment to the following one.
-func (c *Cursor) nextSegment(ctx context.Context, gen uint64, f *probeResult, b *Batch) error {
-	if err := c.reportTail(f, b); err != nil {
+func (c *Cursor) nextSegment(ctx context.Context, epoch uint64, probed *probeResult, b *Batch) error {
+	if err := c.reportTail(probed, b); err != nil {
 		return err
 	}
 	next, problems, err := c.r.openSuccessor(c.src, c.off)
@@ -75,17 +75,17 @@ func (c *Cursor) nextSegment(ctx context.Context, gen uint64, f *probeResult, b 
 		c.moveTo(next, format.HeaderSize)
 		return nil
 	}
-	return c.waitForFile(ctx, gen, b)
+	return c.waitForFile(ctx, epoch, b)
 }
 
-// waitForFile handles the lack of a file to read. A replay has then caught up, and a
-// live cursor waits for a change.
-func (c *Cursor) waitForFile(ctx context.Context, gen uint64, b *Batch) error {
+// waitForFile is called when the cursor has no file to read. It marks a replay as
+// caught up, and makes a live cursor wait for a change.
+func (c *Cursor) waitForFile(ctx context.Context, epoch uint64, b *Batch) error {
 	if c.replay {
 		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watcher.wait(ctx, c.closed, gen)
+		return c.r.watcher.wait(ctx, c.closed, epoch)
 	}
 	return nil
 }
@@ -150,16 +150,16 @@ func (r *Reader) openNextByName(s *source) *source {
 // indexOfFile returns the index in list of the file with the given id. It tries the
 // expected segment number first.
 func indexOfFile(list []segment.Segment, number uint64, id segment.ID) (int, bool) {
-	is := func(seg segment.Segment) bool {
+	isSameFile := func(seg segment.Segment) bool {
 		current, err := segment.IdentifyPath(seg.Path)
 		return err == nil && current == id
 	}
 	expected := len(list) - len(segmentsFrom(list, number))
-	if expected < len(list) && is(list[expected]) {
+	if expected < len(list) && isSameFile(list[expected]) {
 		return expected, true
 	}
 	for i, seg := range slices.Backward(list) {
-		if is(seg) {
+		if isSameFile(seg) {
 			return i, true
 		}
 	}
@@ -169,25 +169,25 @@ func indexOfFile(list []segment.Segment, number uint64, id segment.ID) (int, boo
 // unreadableProblem returns a Problem if err means that a rotated segment is not a
 // stream file, which is permanent. Otherwise it returns nil.
 func unreadableProblem(seg segment.Segment, err error) *Problem {
-	kind, ok := errors.AsType[*segment.NotStreamError](err)
+	notStream, ok := errors.AsType[*segment.NotStreamError](err)
 	if !ok || seg.Active {
 		return nil
 	}
-	return &Problem{Kind: Damage, Path: seg.Path, Offset: kind.Offset, Reason: kind.Reason + "; reading continues in the next file"}
+	return &Problem{Kind: Damage, Path: seg.Path, Offset: notStream.Offset, Reason: notStream.Reason + "; reading continues in the next file"}
 }
 
 // openListed acquires a segment from a directory listing. It returns nil, nil if the
 // segment has since been renamed or is still being created.
 func (r *Reader) openListed(seg segment.Segment) (*source, error) {
-	join := r.acquire
+	open := r.acquire
 	if seg.Active {
-		join = func(segment.Segment) (*source, error) { return r.openActive() }
+		open = func(segment.Segment) (*source, error) { return r.openActive() }
 	}
-	s, err := join(seg)
+	s, err := open(seg)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if kind, ok := errors.AsType[*segment.NotStreamError](err); ok && kind.Short && seg.Active {
+	if notStream, ok := errors.AsType[*segment.NotStreamError](err); ok && notStream.Short && seg.Active {
 		return nil, nil
 	}
 	if err == nil && r.segmentNumber(s) != seg.Number {

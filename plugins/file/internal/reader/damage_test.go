@@ -215,16 +215,16 @@ func TestDamageEverywhere(t *testing.T) {
 	if n := int64(len(g.problems)); len(g.records) > 0 || n < damaged-1 || n > damaged {
 		t.Errorf("got %d records and %d problems, want none and %d", len(g.records), n, damaged)
 	}
-	if read := r.loaded.Load(); read > int64(8*len(s.b)) {
+	if read := r.bytesRead.Load(); read > int64(8*len(s.b)) {
 		t.Errorf("read %d bytes of a file of %d", read, len(s.b))
 	}
 	s = newStream(1024, created+1)
 	s.fill("orders", 20000, 100)
 	s.b[s.starts[1]] = 0xff
 	s.write(t, path)
-	chunks := r.loaded.Load()
+	chunks := r.bytesRead.Load()
 	g = replayed(t, cursor(t, r, "orders", Start{}, true))
-	if read := r.loaded.Load() - chunks; len(g.problems) != 1 || read > int64(2*len(s.b)) {
+	if read := r.bytesRead.Load() - chunks; len(g.problems) != 1 || read > int64(2*len(s.b)) {
 		t.Errorf("one damaged record: %d problems, %d bytes read of %d", len(g.problems), read, len(s.b))
 	}
 }

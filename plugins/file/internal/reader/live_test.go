@@ -204,7 +204,7 @@ func TestLargeRecordIsNotReadAgain(t *testing.T) {
 	g := <-done
 	checkNoProblems(t, g)
 	check(t, g, 8<<20, numbers(1, 1))
-	if n := r.loaded.Load(); n > 2*int64(len(s.b)) {
+	if n := r.bytesRead.Load(); n > 2*int64(len(s.b)) {
 		t.Errorf("%d bytes were read for a record of %d", n, len(s.b))
 	}
 }

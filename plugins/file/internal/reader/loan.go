@@ -12,8 +12,8 @@ import (
 // recycled instead, once all payloads are released. A recycled buffer is likely to be
 // in the CPU cache, and needs no zeroing or garbage collection.
 
-// maxSpare is the maximum number of recycled buffers kept.
-const maxSpare = 4
+// maxSpareBuffers is the maximum number of recycled buffers kept.
+const maxSpareBuffers = 4
 
 // Loan keeps a batch's payloads valid until Release. The zero value is empty.
 type Loan struct {
@@ -60,7 +60,7 @@ func (c *Cursor) ReleaseBatch() {
 
 // dropLastBatch forgets the last batch and evicts the chunks that it consumed.
 func (c *Cursor) dropLastBatch() {
-	clear(c.borrowed) // never released, so these buffers are left to the garbage collector
+	clear(c.borrowed) // the caller never released these chunks, so their buffers are not recycled
 	c.borrowed = c.borrowed[:0]
 	for _, ch := range c.consumed {
 		c.r.evictConsumed(ch)
@@ -69,8 +69,9 @@ func (c *Cursor) dropLastBatch() {
 	c.consumed = c.consumed[:0]
 }
 
-// evictConsumed evicts a fully read chunk, unless another cursor is open. The check is
-// safe because cursorCount includes a cursor from before its first read until Close.
+// evictConsumed evicts a fully read chunk, unless another cursor is open. No other
+// cursor can then be using the chunk, because cursorCount includes every cursor from
+// before its first read until Close.
 func (r *Reader) evictConsumed(ch *chunk) {
 	k := &r.cache
 	k.mu.Lock()
@@ -91,22 +92,22 @@ func (c *cache) recycle(ch *chunk) {
 		return
 	}
 	poison.Bytes(ch.memory)
-	if len(c.spare) < maxSpare {
-		c.spare = append(c.spare, ch.memory)
+	if len(c.spareBuffers) < maxSpareBuffers {
+		c.spareBuffers = append(c.spareBuffers, ch.memory)
 	}
 	ch.memory, ch.buf = nil, nil
 }
 
 // allocBuffer returns an unused buffer of n bytes, recycled if possible.
 func (r *Reader) allocBuffer(n int) []byte {
-	if n == r.chunk && n > maxSlabAlloc {
+	if n == r.chunkSize && n > maxSlabAlloc {
 		k := &r.cache
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if last := len(k.spare) - 1; last >= 0 {
-			b := k.spare[last]
-			k.spare[last] = nil
-			k.spare = k.spare[:last]
+		if last := len(k.spareBuffers) - 1; last >= 0 {
+			b := k.spareBuffers[last]
+			k.spareBuffers[last] = nil
+			k.spareBuffers = k.spareBuffers[:last]
 			return b
 		}
 	}

@@ -104,7 +104,7 @@ func TestLentMemoryUnderLoad(t *testing.T) {
 	}
 	close(back)
 	spending.Wait()
-	if len(r.cache.spare) == 0 {
+	if len(r.cache.spareBuffers) == 0 {
 		t.Error("no memory is used again")
 	}
 }
@@ -212,7 +212,7 @@ func TestNextOfAClosedCursorLetsNothingGo(t *testing.T) {
 	if _, err := a.Next(t.Context(), 400, 0); !errors.Is(err, ErrClosed) {
 		t.Errorf("Next of a closed cursor: %v", err)
 	}
-	if n := len(b.src.chunks); n != before || len(r.cache.spare) > 0 {
-		t.Errorf("%d of %d chunks are left, %d are to be written over", n, before, len(r.cache.spare))
+	if n := len(b.src.chunks); n != before || len(r.cache.spareBuffers) > 0 {
+		t.Errorf("%d of %d chunks are left, %d are to be written over", n, before, len(r.cache.spareBuffers))
 	}
 }

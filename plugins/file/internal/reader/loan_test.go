@@ -33,7 +33,7 @@ func TestSpentMemoryIsUsedAgain(t *testing.T) {
 			if n := r.cursorCount.Load(); n != 0 {
 				t.Errorf("%d cursors are counted after all were closed", n)
 			}
-			if cursors == 1 && len(r.cache.spare) == 0 {
+			if cursors == 1 && len(r.cache.spareBuffers) == 0 {
 				t.Error("no memory is used again")
 			}
 		})

@@ -10,7 +10,7 @@
 //   - A chunk is a parsed range of a source. Chunks are kept in a bounded LRU cache, so
 //     that cursors can read at different speeds without blocking each other.
 //   - The watcher wakes waiting cursors when a file changes. Each wake starts a new
-//     generation, which invalidates the remembered end of the file.
+//     epoch. A result such as "end of file" is reused only within its epoch.
 //
 // A [Cursor] returns the records of one key or pattern. A replay stops at the end of
 // the stream, and a live cursor waits for more. [Cursor.Next] probes its source at the
@@ -68,16 +68,16 @@ type Options struct {
 
 // Reader reads the files of one path. It is safe for concurrent use.
 type Reader struct {
-	path    string
-	chunk   int
-	log     *slog.Logger
-	watcher *watcher
-	cache   cache
-	slab    slab
+	path      string
+	chunkSize int
+	log       *slog.Logger
+	watcher   *watcher
+	cache     cache
+	slab      slab
 
-	tailGrace time.Duration // the constant tailGrace, unless a test overrides it
-	parsed    atomic.Int64  // bytes parsed, for tests
-	loaded    atomic.Int64  // bytes read for chunks, for tests
+	tailGrace   time.Duration // the constant tailGrace, unless a test overrides it
+	bytesParsed atomic.Int64  // for tests
+	bytesRead   atomic.Int64  // counts only reads for chunks; for tests
 
 	mu          sync.Mutex
 	closed      bool
@@ -85,8 +85,8 @@ type Reader struct {
 	cursors     map[*Cursor]struct{}
 	cursorCount atomic.Int32 // len(cursors), readable without mu
 
-	keysMu sync.Mutex
-	keys   map[string]string
+	keysMu       sync.Mutex
+	internedKeys map[string]string
 }
 
 // New returns a reader for the stream at path, which must have at least one file. It
@@ -122,13 +122,14 @@ func New(path string, o Options) (*Reader, error) {
 		o.Cache = defaultCache
 	}
 	return &Reader{
-		path: full, chunk: max(o.Chunk, minChunk), log: o.Logger, watcher: newWatcher(full, o),
+		path: full, chunkSize: max(o.Chunk, minChunk), log: o.Logger, watcher: newWatcher(full, o),
 		cache: cache{limit: o.Cache}, tailGrace: tailGrace,
-		sources: make(map[sourceKey]*source), cursors: make(map[*Cursor]struct{}), keys: make(map[string]string),
+		sources: make(map[sourceKey]*source), cursors: make(map[*Cursor]struct{}), internedKeys: make(map[string]string),
 	}, nil
 }
 
-// Notify wakes waiting cursors after a write, ahead of the file system's event.
+// Notify wakes waiting cursors after a write, without waiting for the file system's
+// notification.
 func (r *Reader) Notify() { r.watcher.requestWake() }
 
 // Close closes all cursors, whose calls return [ErrClosed], and waits for the
@@ -216,13 +217,13 @@ func (r *Reader) release(s *source) {
 func (r *Reader) intern(key []byte) string {
 	r.keysMu.Lock()
 	defer r.keysMu.Unlock()
-	if s, ok := r.keys[string(key)]; ok {
+	if s, ok := r.internedKeys[string(key)]; ok {
 		return s
 	}
-	if len(r.keys) >= maxInternedKeys {
-		clear(r.keys)
+	if len(r.internedKeys) >= maxInternedKeys {
+		clear(r.internedKeys)
 	}
 	s := string(key)
-	r.keys[s] = s
+	r.internedKeys[s] = s
 	return s
 }

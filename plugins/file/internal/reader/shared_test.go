@@ -43,8 +43,8 @@ func TestManyKeys(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if want := int64(len(s.b)) - format.HeaderSize; r.parsed.Load() != want {
-		t.Errorf("%d bytes were parsed of %d", r.parsed.Load(), want)
+	if want := int64(len(s.b)) - format.HeaderSize; r.bytesParsed.Load() != want {
+		t.Errorf("%d bytes were parsed of %d", r.bytesParsed.Load(), want)
 	}
 	if n := len(replayed(t, still).records); n != keys*each-1 {
 		t.Errorf("the one that stood still got %d records, want %d", n, keys*each-1)
@@ -76,8 +76,8 @@ func TestManyTails(t *testing.T) {
 		appendTo(t, path, s.b[from:])
 	}
 	wg.Wait()
-	if want := int64(len(s.b)) - format.HeaderSize; r.parsed.Load() != want {
-		t.Errorf("%d bytes were parsed of %d", r.parsed.Load(), want)
+	if want := int64(len(s.b)) - format.HeaderSize; r.bytesParsed.Load() != want {
+		t.Errorf("%d bytes were parsed of %d", r.bytesParsed.Load(), want)
 	}
 }
 

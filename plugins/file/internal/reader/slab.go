@@ -4,8 +4,8 @@ package reader
 
 import "sync"
 
-// Small reads, typical of live cursors, share slabs. Used slab space is never
-// overwritten, because callers can retain payloads.
+// Small read buffers, which are typical of live cursors, are cut from shared blocks of
+// slabSize bytes. Used space is never overwritten, because callers can retain payloads.
 const (
 	slabSize     = 64 << 10
 	maxSlabAlloc = slabSize / 4 // larger buffers are allocated separately
@@ -34,7 +34,7 @@ func (s *slab) alloc(n int) []byte {
 
 // trim shortens a buffer from alloc to n bytes, and returns how much memory it still
 // pins. If b was the latest allocation, the rest goes back to the slab.
-func (s *slab) trim(b []byte, n int) (kept []byte, retained int) {
+func (s *slab) trim(b []byte, n int) (kept []byte, pinnedBytes int) {
 	b = b[:cap(b)]
 	kept = b[:n:n]
 	if len(b) > maxSlabAlloc || n == len(b) {

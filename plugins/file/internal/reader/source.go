@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// anchorSize is the maximum length of an anchor. It covers the timestamp of a record
-// with a typical key.
+// anchorSize is the maximum length of an anchor. It includes the record's whole
+// timestamp only if the key has at most 71 bytes.
 const anchorSize = 96
 
 // source is an open segment, shared by the cursors that read it.
@@ -29,13 +29,13 @@ type source struct {
 	number uint64 // segment number when last acquired
 
 	// Guarded by cache.mu.
-	chunks     []*chunk // sorted by offset
-	reads      map[int64]*sharedRead
-	size       int64       // file size at the last probe
-	lastProbe  probeResult // the latest result without a chunk, usually the end of the file
-	sealed     bool        // no longer the active file, so it cannot grow
-	missing    bool        // the path has no active file
-	checkedGen uint64      // 1 + the generation in which sealed and missing were last checked
+	chunks         []*chunk // sorted by offset
+	reads          map[int64]*sharedRead
+	size           int64       // file size at the last probe
+	lastProbe      probeResult // the latest result without a chunk, usually the end of the file
+	sealed         bool        // no longer the active file, so it cannot grow
+	missing        bool        // the path has no active file
+	nextCheckEpoch uint64      // first watcher epoch in which checkSealed checks again
 
 	mu        sync.Mutex
 	anchor    anchor
@@ -43,8 +43,8 @@ type source struct {
 	readShift int // number of times the read size is halved
 }
 
-// anchor holds the first bytes of the furthest record read. Comparing them with the
-// file detects a rewrite.
+// anchor holds the first bytes of the record with the highest offset read so far. If
+// the file no longer has these bytes at that offset, it was rewritten.
 type anchor struct {
 	off  int64
 	head []byte
@@ -103,18 +103,18 @@ func (s *source) stat() (int64, *change, error) {
 	if len(a.head) == 0 || size < a.off+int64(len(a.head)) {
 		return size, nil, nil
 	}
-	var now [anchorSize]byte
-	if err := s.readFull(now[:len(a.head)], a.off); err != nil {
+	var current [anchorSize]byte
+	if err := s.readFull(current[:len(a.head)], a.off); err != nil {
 		return 0, nil, err
 	}
-	if !bytes.Equal(now[:len(a.head)], a.head) {
+	if !bytes.Equal(current[:len(a.head)], a.head) {
 		return size, &change{Replaced, fmt.Sprintf("the file was rewritten: a different record is at offset %d", a.off)}, nil
 	}
 	return size, nil, nil
 }
 
-// readFull fills b from off. It pads with zeros past the end of the file, which makes
-// later comparisons fail.
+// readFull fills b from off. Bytes past the end of the file are set to zero, so a
+// truncated file does not match its earlier contents.
 func (s *source) readFull(b []byte, off int64) error {
 	n, err := s.file.ReadAt(b, off)
 	clear(b[n:])
@@ -138,12 +138,12 @@ func (s *source) updateAnchor(c *chunk) {
 	}
 }
 
-// partialRecord remembers a large incomplete record. The source does not reread it
-// until the file size reaches until or the record's head changes.
+// partialRecord remembers a large incomplete record. The source does not reread the
+// record until the file has grown to rereadAtSize or the record's head changes.
 type partialRecord struct {
-	off, until int64
-	head       []byte
-	problem    *Problem
+	off, rereadAtSize int64
+	head              []byte
+	problem           *Problem
 }
 
 // An incomplete record is remembered once minPartialSize bytes of it exist. Its first
@@ -159,22 +159,22 @@ func (s *source) stillPartial(off, size int64) *Problem {
 	s.mu.Lock()
 	p := s.partial
 	s.mu.Unlock()
-	if p.head == nil || p.off != off || size >= p.until || size-off < int64(len(p.head)) {
+	if p.head == nil || p.off != off || size >= p.rereadAtSize || size-off < int64(len(p.head)) {
 		return nil
 	}
-	var now [partialHeadSize]byte
-	if err := s.readFull(now[:], off); err == nil && bytes.Equal(now[:], p.head) {
+	var current [partialHeadSize]byte
+	if err := s.readFull(current[:], off); err == nil && bytes.Equal(current[:], p.head) {
 		return p.problem
 	}
 	return nil
 }
 
 // rememberPartial remembers the incomplete record at off, whose first bytes are buf.
-func (s *source) rememberPartial(off, until int64, buf []byte, problem *Problem) {
+func (s *source) rememberPartial(off, rereadAtSize int64, buf []byte, problem *Problem) {
 	if len(buf) < minPartialSize {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.partial = partialRecord{off: off, until: until, head: bytes.Clone(buf[:partialHeadSize]), problem: problem}
+	s.partial = partialRecord{off: off, rereadAtSize: rereadAtSize, head: bytes.Clone(buf[:partialHeadSize]), problem: problem}
 }

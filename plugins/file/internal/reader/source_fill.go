@@ -27,91 +27,92 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 	if err != nil {
 		return probeResult{}, err
 	}
-	f := probeResult{size: size, change: fileChange}
+	result := probeResult{size: size, change: fileChange}
 	switch {
 	case fileChange != nil:
-		f.kind = foundChange
-		return f, nil
+		result.kind = foundChange
+		return result, nil
 	case size < off:
-		f.kind = foundChange
-		f.change = &change{Shrunk, fmt.Sprintf("the file has %d bytes now, fewer than were already read", size)}
-		return f, nil
+		result.kind = foundChange
+		result.change = &change{Shrunk, fmt.Sprintf("the file has %d bytes now, fewer than were already read", size)}
+		return result, nil
 	case size == off:
-		f.kind = foundEOF
-		return f, nil
+		result.kind = foundEOF
+		return result, nil
 	}
 	if p := s.stillPartial(off, size); p != nil {
-		f.kind, f.problem = foundPartial, p
-		return f, nil
+		result.kind, result.problem = foundPartial, p
+		return result, nil
 	}
 	b := builders.Get().(*builder)
 	defer builders.Put(b)
-	window := min(s.readSize(), size-off)
+	readLen := min(s.readSize(), size-off)
 	if limit > off {
-		window = min(window, limit-off)
+		readLen = min(readLen, limit-off)
 	}
-	// Read a record longer than the window only after the next beacon has confirmed its
-	// length. This bounds the cost of a corrupt length field.
+	// If a record is longer than readLen, first read up to the next beacon, which
+	// confirms the record's length. A corrupt length field then cannot cause a huge
+	// read.
 	beacon := format.NextBeaconOffset(off+1, s.header.Interval) + min(int64(s.header.Interval), maxBeaconLen)
-	verifyLen := min(size-off, max(int64(s.r.chunk), beacon-off))
+	verifyLen := min(size-off, max(int64(s.r.chunkSize), beacon-off))
 	for {
-		buf, err := s.read(off, window)
+		buf, err := s.read(off, readLen)
 		if err != nil {
 			return probeResult{}, err
 		}
-		if int64(len(buf)) < window {
+		if int64(len(buf)) < readLen {
 			// The file shrank during the read. The next probe reports that.
 			size = off + int64(len(buf))
-			f.size = size
+			result.size = size
 			if len(buf) == 0 {
-				f.kind = foundEOF
-				return f, nil
+				result.kind = foundEOF
+				return result, nil
 			}
 		}
 		b.reset(s.header.Interval)
 		stop := b.parse(buf, off, size, s.r.intern)
-		s.r.parsed.Add(int64(stop.at))
+		s.r.bytesParsed.Add(int64(stop.at))
 		s.adjustReadSize(stop.damage == nil)
 		if stop.at > 0 {
-			used, retained := s.r.slab.trim(buf, stop.at)
-			f.chunk = b.build(s, off, off+int64(stop.at), used, retained)
-			if cap(buf) == s.r.chunk && cap(buf) > maxSlabAlloc {
-				f.chunk.memory = buf[:cap(buf)]
+			used, pinnedBytes := s.r.slab.trim(buf, stop.at)
+			result.chunk = b.build(s, off, off+int64(stop.at), used, pinnedBytes)
+			if cap(buf) == s.r.chunkSize && cap(buf) > maxSlabAlloc {
+				result.chunk.memory = buf[:cap(buf)]
 			}
-			s.setProblemPaths(f.chunk)
-			s.updateAnchor(f.chunk)
-			return f, nil
+			s.setProblemPaths(result.chunk)
+			s.updateAnchor(result.chunk)
+			return result, nil
 		}
 		have := int64(len(buf))
 		if stop.need > 0 && (b.atEOF(buf, 0, off, size) || int64(len(buf)) == size-off && format.IsEndRemnant(buf)) {
 			s.r.slab.trim(buf, 0)
-			f.kind = foundEOF
-			return f, nil
+			result.kind = foundEOF
+			return result, nil
 		}
 		if stop.need > 0 {
 			need := max(int64(stop.need), have+1)
 			switch {
 			case have < verifyLen && have < need:
-				window = min(max(need, int64(s.r.chunk)), verifyLen)
+				readLen = min(max(need, int64(s.r.chunkSize)), verifyLen)
 			case off+need <= size:
 				// need assumes beacons of minimum length, so read extra.
-				window = min(need+int64(s.r.chunk), size-off)
+				readLen = min(need+int64(s.r.chunkSize), size-off)
 			default:
-				f.kind, f.problem = foundPartial, s.tornProblem(buf, off, need, size)
-				until := off + need
+				result.kind, result.problem = foundPartial, s.tornProblem(buf, off, need, size)
+				rereadAtSize := off + need
 				if beacon > size {
-					until = min(until, beacon)
+					rereadAtSize = min(rereadAtSize, beacon)
 				}
-				s.rememberPartial(off, until, buf, f.problem)
+				s.rememberPartial(off, rereadAtSize, buf, result.problem)
 				s.r.slab.trim(buf, 0)
-				return f, nil
+				return result, nil
 			}
 			s.r.slab.trim(buf, 0)
 			continue
 		}
-		err = s.classifyStop(&f, stop, buf, off, size)
+		err = s.classifyStop(&result, stop, buf, off, size)
 		s.r.slab.trim(buf, 0)
-		return f, err
+		return result, err
 	}
 }
 
@@ -122,7 +123,7 @@ const minReadSize = 4 << 10
 func (s *source) readSize() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(s.r.chunk) >> s.readShift
+	return int64(s.r.chunkSize) >> s.readShift
 }
 
 // adjustReadSize drops the read size to the minimum after damage, and doubles it after
@@ -133,7 +134,7 @@ func (s *source) adjustReadSize(clean bool) {
 	defer s.mu.Unlock()
 	switch {
 	case !clean:
-		for s.r.chunk>>s.readShift > minReadSize {
+		for s.r.chunkSize>>s.readShift > minReadSize {
 			s.readShift++
 		}
 	case s.readShift > 0:
@@ -148,15 +149,15 @@ func (s *source) read(off, n int64) ([]byte, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read %s at offset %d: %w", s.file.Path, off, err)
 	}
-	s.r.loaded.Add(int64(got))
+	s.r.bytesRead.Add(int64(got))
 	return buf[:got], nil
 }
 
-// classifyStop fills in f when parsing stopped before the first record. If a later
-// beacon allows skipping the damage, the result is a chunk without records.
-func (s *source) classifyStop(f *probeResult, stop parseEnd, buf []byte, off, size int64) error {
+// classifyStop fills in result when parsing stopped before the first record. If a later
+// beacon allows skipping the damage, result gets a chunk without records.
+func (s *source) classifyStop(result *probeResult, stop parseEnd, buf []byte, off, size int64) error {
 	if stop.damage == nil {
-		f.kind = foundEndMark
+		result.kind = foundEndMark
 		return nil
 	}
 	p := s.damageProblem(stop.damage)
@@ -167,27 +168,27 @@ func (s *source) classifyStop(f *probeResult, stop parseEnd, buf []byte, off, si
 	case next > 0:
 		p.Skipped = next - p.Offset
 		p.Reason += fmt.Sprintf("; reading continues after the beacon before offset %d", next)
-		f.chunk = &chunk{src: s, off: off, next: next, damaged: []damagedRange{{problem: p}}}
+		result.chunk = &chunk{src: s, off: off, next: next, damaged: []damagedRange{{problem: p}}}
 	case int64(len(buf)) == size-off && format.IsEndRemnant(buf):
-		f.kind = foundEOF
+		result.kind = foundEOF
 	case len(bytes.TrimLeft(buf, "\x00")) == 0:
-		f.kind, f.problem = foundPartial, &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: "zeros where a record would begin"}
+		result.kind, result.problem = foundPartial, &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: "zeros where a record would begin"}
 	default:
-		f.kind, f.problem = foundDamage, p
+		result.kind, result.problem = foundDamage, p
 	}
 	return nil
 }
 
-// resync returns the record boundary that the first readable beacon after the damage at
-// offset at identifies. It returns 0 if there is none yet.
-func (s *source) resync(at, size int64) (int64, error) {
+// resync finds where reading can continue after the damage at damageOff. It returns the
+// record boundary after the next readable beacon, or 0 if there is none yet.
+func (s *source) resync(damageOff, size int64) (int64, error) {
 	parser := format.Parser{Interval: s.header.Interval}
 	interval := int64(s.header.Interval)
 	longest := min(interval, maxBeaconLen)
 	var buf []byte // can cover several beacons if the interval is small
 	var from int64
 	n := longest // start small, because the first beacon is usually valid
-	for beaconOff := format.NextBeaconOffset(at+1, s.header.Interval); beaconOff < size; beaconOff += interval {
+	for beaconOff := format.NextBeaconOffset(damageOff+1, s.header.Interval); beaconOff < size; beaconOff += interval {
 		if rest := from + int64(len(buf)) - beaconOff; rest < min(longest, size-beaconOff) {
 			var err error
 			if buf, err = s.readInto(buf, beaconOff, n); err != nil {

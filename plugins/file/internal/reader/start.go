@@ -14,9 +14,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// Cursor opens a cursor for the keys of m, positioned at s. A replay stops at the end
-// of the stream, and a live cursor waits for new records. A start past the end is a
-// *[PositionError].
+// Cursor opens a cursor for the keys that match m, positioned at s. A replay stops at
+// the end of the stream, and a live cursor waits for new records. If s is past the end,
+// the error is a *[PositionError].
 func (r *Reader) Cursor(m Match, s Start, replay bool) (*Cursor, error) {
 	c := &Cursor{r: r, match: m, replay: replay, closed: make(chan struct{})}
 	at, err := r.findStart(m, s)
@@ -59,16 +59,16 @@ type startPoint struct {
 	src       *source
 	off       int64
 	filter    startFilter
-	atEndMark bool       // an end mark is at off, and must not end the cursor
+	atEndMark bool       // an end mark is at off; the cursor ignores it and waits for new records
 	problems  []*Problem // reported before any records
 }
 
-// startAt moves the cursor to b and takes over its source reference.
-func (c *Cursor) startAt(b startPoint) {
-	c.moveTo(b.src, b.off)
-	c.filter, c.paused, c.pending, c.tailWait = b.filter, false, b.problems, tailWait{}
-	if b.atEndMark {
-		c.reportedEnd = b.off
+// startAt moves the cursor to p and takes over p's reference to its source.
+func (c *Cursor) startAt(p startPoint) {
+	c.moveTo(p.src, p.off)
+	c.filter, c.paused, c.pendingProblems, c.tailWait = p.filter, false, p.problems, tailWait{}
+	if p.atEndMark {
+		c.reportedEndAt = p.off
 	}
 }
 
@@ -92,25 +92,25 @@ func (r *Reader) findStart(m Match, s Start) (startPoint, error) {
 // findOldest returns the start of the oldest readable segment.
 func (r *Reader) findOldest() (startPoint, error) {
 	for {
-		b := startPoint{off: format.HeaderSize}
+		start := startPoint{off: format.HeaderSize}
 		list, err := segment.List(r.path)
 		if err != nil {
-			return b, err
+			return start, err
 		}
 		for len(list) > 0 && !list[0].Active {
-			b.src, err = r.acquire(list[0])
+			start.src, err = r.acquire(list[0])
 			p := unreadableProblem(list[0], err)
 			if p == nil {
 				break
 			}
-			b.problems, list = append(b.problems, p), list[1:]
+			start.problems, list = append(start.problems, p), list[1:]
 		}
 		if len(list) == 0 || list[0].Active {
-			b.src, err = r.openActive()
-			return b, err
+			start.src, err = r.openActive()
+			return start, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			return b, err
+			return start, err
 		}
 	}
 }
@@ -136,10 +136,10 @@ func (r *Reader) boundaryNearEnd(s *source) (int64, error) {
 		return format.HeaderSize, err
 	}
 	r.cache.mu.Lock()
-	m := s.lastProbe
+	last := s.lastProbe
 	r.cache.mu.Unlock()
-	if near := size - m.off; m.kind != foundChunk && m.kind != foundChange && 0 <= near && near <= int64(s.header.Interval) {
-		return m.off, nil
+	if near := size - last.off; last.kind != foundChunk && last.kind != foundChange && 0 <= near && near <= int64(s.header.Interval) {
+		return last.off, nil
 	}
 	var t *index.Tail
 	err = s.retryIfShrunk(size, func(size int64) error {
@@ -157,35 +157,36 @@ func (r *Reader) boundaryNearEnd(s *source) (int64, error) {
 func (s *source) retryIfShrunk(size int64, read func(size int64) error) error {
 	err := read(size)
 	for errors.Is(err, io.ErrUnexpectedEOF) {
-		now, change, statErr := s.stat()
-		if statErr != nil || change != nil || now >= size {
+		newSize, change, statErr := s.stat()
+		if statErr != nil || change != nil || newSize >= size {
 			return err
 		}
-		size = now
+		size = newSize
 		err = read(size)
 	}
 	return err
 }
 
-// skipToEnd reads from the record boundary off to the current end of s. A final end
-// mark will not end the cursor, and an incomplete record will be its first record. On
-// error it releases s.
+// skipToEnd reads from the record boundary off to the current end of s, and returns
+// that point. A cursor that starts there ignores an existing end mark. If the last
+// record is incomplete, the cursor delivers it once it is complete. On error, skipToEnd
+// releases s.
 func (r *Reader) skipToEnd(s *source, off int64) (startPoint, error) {
 	for {
-		f, err := r.probe(context.Background(), s, off, forceRead)
+		probed, err := r.probe(context.Background(), s, off, forceRead)
 		if err != nil {
 			r.release(s)
 			return startPoint{}, err
 		}
-		if f.chunk != nil {
-			off = f.chunk.next
+		if probed.chunk != nil {
+			off = probed.chunk.next
 			continue
 		}
-		b := startPoint{src: s, off: off, atEndMark: f.kind == foundEndMark}
-		if f.kind == foundDamage {
-			b.filter = startFilter{minOffset: f.size, created: s.header.Created}
+		start := startPoint{src: s, off: off, atEndMark: probed.kind == foundEndMark}
+		if probed.kind == foundDamage {
+			start.filter = startFilter{minOffset: probed.size, created: s.header.Created}
 		}
-		return b, nil
+		return start, nil
 	}
 }
 
@@ -195,11 +196,11 @@ func (r *Reader) findPlace(m Match, p Place) (startPoint, error) {
 	if err != nil {
 		return startPoint{}, err
 	}
-	b, err := r.alignToRecord(m, s, max(p.Offset, format.HeaderSize))
+	start, err := r.alignToRecord(m, s, max(p.Offset, format.HeaderSize))
 	if err != nil {
 		r.release(s)
 	}
-	return b, err
+	return start, err
 }
 
 func (r *Reader) alignToRecord(m Match, s *source, off int64) (startPoint, error) {
@@ -210,27 +211,27 @@ func (r *Reader) alignToRecord(m Match, s *source, off int64) (startPoint, error
 	if size < off {
 		return startPoint{}, &PositionError{Path: s.file.Path, Key: m.String(), Offset: off, Size: size}
 	}
-	b := startPoint{src: s, off: off}
-	f, err := r.probe(context.Background(), s, off, forceRead)
-	if err != nil || f.kind != foundDamage && (f.chunk == nil || f.chunk.off != off || len(f.chunk.damaged) == 0 || f.chunk.damaged[0].at > 0) {
-		return b, err
+	start := startPoint{src: s, off: off}
+	probed, err := r.probe(context.Background(), s, off, forceRead)
+	if err != nil || probed.kind != foundDamage && (probed.chunk == nil || probed.chunk.off != off || len(probed.chunk.damaged) == 0 || probed.chunk.damaged[0].at > 0) {
+		return start, err
 	}
 	t, err := index.FindTail(s.file, off, s.header)
 	if err != nil {
 		return startPoint{}, fmt.Errorf("find the record at offset %d of %s: %w", off, s.file.Path, err)
 	}
 	if t.End < off && t.Damage == nil {
-		b.off, b.filter = t.End, startFilter{minOffset: off, created: s.header.Created}
+		start.off, start.filter = t.End, startFilter{minOffset: off, created: s.header.Created}
 	}
-	return b, nil
+	return start, nil
 }
 
 // openByCreated acquires the segment with the given creation time. It returns a
 // *Problem if that segment no longer exists.
-func (r *Reader) openByCreated(at int64) (*source, error) {
+func (r *Reader) openByCreated(created int64) (*source, error) {
 	r.mu.Lock()
 	for key, s := range r.sources {
-		if key.created == at {
+		if key.created == created {
 			s.refs++
 			r.mu.Unlock()
 			return s, nil
@@ -248,14 +249,14 @@ func (r *Reader) openByCreated(at int64) (*source, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case s.header.Created == at:
+		case s.header.Created == created:
 			return s, nil
 		}
-		older := s.header.Created < at
+		older := s.header.Created < created
 		r.release(s)
 		if older {
 			break
 		}
 	}
-	return nil, &Problem{Kind: Gone, Path: r.path, Reason: fmt.Sprintf("the file created at %d (ms) no longer exists", at)}
+	return nil, &Problem{Kind: Gone, Path: r.path, Reason: fmt.Sprintf("the file created at %d (ms) no longer exists", created)}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // search finds a start position across the segments of a stream. It visits the newest
-// first, because most positions are recent.
+// segment first, because most positions are recent.
 type search struct {
 	r     *Reader
 	match startPoint // the oldest match so far
@@ -22,7 +22,8 @@ type search struct {
 	skipped []*Problem
 }
 
-// searchFunc searches one segment. It returns true if older ones can be skipped.
+// searchFunc searches one segment. It returns true if older segments need not be
+// searched.
 type searchFunc func(s *source, size int64) (index.SearchResult, bool, error)
 
 // run calls find for each segment, newest first, until find returns true.
@@ -32,15 +33,15 @@ func (sr *search) run(find searchFunc) error {
 		return err
 	}
 	number := sr.r.segmentNumber(s)
-	enough, err := sr.visit(s, find)
-	if enough || err != nil {
+	done, err := sr.visit(s, find)
+	if done || err != nil {
 		return err
 	}
 	list, err := segment.List(sr.r.path)
 	if err != nil {
 		return err
 	}
-	for i := len(list) - 1; i >= 0 && !enough; i-- {
+	for i := len(list) - 1; i >= 0 && !done; i-- {
 		if list[i].Number >= number {
 			continue
 		}
@@ -55,7 +56,7 @@ func (sr *search) run(find searchFunc) error {
 		if err != nil {
 			return err
 		}
-		if enough, err = sr.visit(s, find); err != nil {
+		if done, err = sr.visit(s, find); err != nil {
 			return err
 		}
 	}
@@ -74,9 +75,9 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 		return false, &Problem{Kind: change.kind, Path: s.file.Path, Reason: change.reason}
 	}
 	var found index.SearchResult
-	var enough bool
+	var done bool
 	err = s.retryIfShrunk(size, func(size int64) error {
-		found, enough, err = find(s, size)
+		found, done, err = find(s, size)
 		return err
 	})
 	if err != nil {
@@ -85,7 +86,7 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 	keep := &sr.match
 	if !found.OK {
 		if keep = &sr.end; keep.src != nil {
-			return enough, nil
+			return done, nil
 		}
 	} else {
 		sr.skipped = nil // the cursor will reach and report the newer segments itself
@@ -93,14 +94,14 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 	sr.release(keep)
 	sr.r.retain(s)
 	*keep = startPoint{src: s, off: found.Offset}
-	return enough, nil
+	return done, nil
 }
 
-// release drops b's source reference, if any, and clears b.
-func (sr *search) release(b *startPoint) {
-	if b.src != nil {
-		sr.r.release(b.src)
-		*b = startPoint{}
+// release drops p's reference to its source, if any, and clears p.
+func (sr *search) release(p *startPoint) {
+	if p.src != nil {
+		sr.r.release(p.src)
+		*p = startPoint{}
 	}
 }
 
@@ -144,12 +145,12 @@ func (r *Reader) findTime(m Match, ms int64) (startPoint, error) {
 		found, err := index.FindTime(s.file, size, s.header, func(key []byte) bool { return m.Has(string(key)) }, ms)
 		return found, s.header.Created <= ms, err
 	})
-	return sr.result(err, startFilter{time: ms, timed: true}, func() error { return nil })
+	return sr.result(err, startFilter{time: ms, hasTime: true}, func() error { return nil })
 }
 
 // result returns the match. Without a match it returns the end of the stream, unless
 // checkPastEnd returns an error.
-func (sr *search) result(err error, from startFilter, checkPastEnd func() error) (startPoint, error) {
+func (sr *search) result(err error, filter startFilter, checkPastEnd func() error) (startPoint, error) {
 	if err == nil && sr.match.src == nil {
 		err = checkPastEnd()
 	}
@@ -158,19 +159,19 @@ func (sr *search) result(err error, from startFilter, checkPastEnd func() error)
 		sr.release(&sr.end)
 		return startPoint{}, err
 	}
-	b := sr.match
-	if b.src != nil {
+	start := sr.match
+	if start.src != nil {
 		sr.release(&sr.end)
 	} else {
-		b = sr.end
-		f, err := sr.r.probe(context.Background(), b.src, b.off, forceRead)
+		start = sr.end
+		probed, err := sr.r.probe(context.Background(), start.src, start.off, forceRead)
 		if err != nil {
-			sr.r.release(b.src)
+			sr.r.release(start.src)
 			return startPoint{}, err
 		}
-		// As with the End start, an existing end mark does not end the cursor.
-		b.atEndMark = f.kind == foundEndMark
+		// Ignore an existing end mark, as a cursor that starts at End does.
+		start.atEndMark = probed.kind == foundEndMark
 	}
-	b.filter, b.problems = from, sr.skipped
-	return b, nil
+	start.filter, start.problems = filter, sr.skipped
+	return start, nil
 }

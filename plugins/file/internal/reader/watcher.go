@@ -14,8 +14,9 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Without notifications, polling starts at minPoll after new data and doubles up to
-// maxPoll. With them, backupPoll covers file systems that lose events.
+// Polling intervals. Without file system notifications, the interval starts at minPoll
+// after new data and doubles up to maxPoll. With notifications, the watcher still polls
+// every backupPoll, because some file systems lose events.
 const (
 	minPoll    = time.Millisecond
 	maxPoll    = 1024 * time.Millisecond
@@ -26,35 +27,35 @@ const (
 // next wake by n times this, so that many cursors are not all woken for every write.
 const wakeDelayPerWaiter = 5 * time.Microsecond
 
-// watcher wakes the cursors that wait for a stream's files to change. Each wake
-// increments the generation. A cursor gets the generation before it reads the file and
-// then waits for a later one, so it cannot miss a change.
+// watcher wakes the cursors that wait for a stream's files to change. It counts its
+// wakes, and the current count is called the epoch. A cursor notes the epoch before it
+// reads the file and then waits for a later epoch, so it cannot miss a change.
 type watcher struct {
-	base, stem   string // "orders.ss", "orders."
-	notify       *fsnotify.Watcher
-	minInterval  time.Duration // bounds of the polling interval
-	maxInterval  time.Duration
-	log          *slog.Logger
-	stop         chan struct{}
-	stopped      chan struct{}
-	arm          chan struct{} // capacity 1; asks run to start the poll timer
-	wakeRequests chan struct{} // capacity 1; asks run to wake the waiters
+	fileName, rotatedPrefix string // for example, "orders.ss" and "orders."
+	notify                  *fsnotify.Watcher
+	minInterval             time.Duration // bounds of the polling interval
+	maxInterval             time.Duration
+	log                     *slog.Logger
+	stop                    chan struct{}
+	stopped                 chan struct{}
+	armRequests             chan struct{} // capacity 1; asks run to start the poll timer
+	wakeRequests            chan struct{} // capacity 1; asks run to wake the waiters
 
-	mu       sync.Mutex
-	gen      uint64
-	changed  chan struct{} // closed by the next wake; nil while nobody waits
-	waiters  int
-	interval time.Duration // delay before the next poll
-	armed    time.Duration // duration of the running poll timer, or 0
+	mu            sync.Mutex
+	wakeCount     uint64
+	changed       chan struct{} // closed by the next wake; nil while nobody waits
+	waiters       int
+	interval      time.Duration // delay before the next poll
+	timerDuration time.Duration // duration of the running poll timer, or 0
 }
 
 // newWatcher watches the directory of path, or polls if that is not possible.
 func newWatcher(path string, o Options) *watcher {
 	base := filepath.Base(path)
 	w := &watcher{
-		base: base, stem: strings.TrimSuffix(base, filepath.Ext(base)) + ".",
+		fileName: base, rotatedPrefix: strings.TrimSuffix(base, filepath.Ext(base)) + ".",
 		log: o.Logger, minInterval: minPoll, maxInterval: maxPoll,
-		stop: make(chan struct{}), stopped: make(chan struct{}), arm: make(chan struct{}, 1), wakeRequests: make(chan struct{}, 1),
+		stop: make(chan struct{}), stopped: make(chan struct{}), armRequests: make(chan struct{}, 1), wakeRequests: make(chan struct{}, 1),
 	}
 	if !o.NoNotify {
 		w.notify = w.watchDir(filepath.Dir(path))
@@ -70,7 +71,8 @@ func newWatcher(path string, o Options) *watcher {
 	return w
 }
 
-// watchDir subscribes to notifications for dir, or logs why not and returns nil.
+// watchDir subscribes to notifications for dir. On failure it logs a warning and
+// returns nil.
 func (w *watcher) watchDir(dir string) *fsnotify.Watcher {
 	n, err := fsnotify.NewWatcher()
 	if err == nil {
@@ -89,7 +91,8 @@ func (w *watcher) close() {
 	<-w.stopped
 }
 
-// run turns notifications and polls into wakes.
+// run is the watcher's goroutine. It wakes the waiting cursors after each notification
+// or poll.
 func (w *watcher) run() {
 	defer close(w.stopped)
 	var events chan fsnotify.Event
@@ -97,7 +100,7 @@ func (w *watcher) run() {
 	if w.notify != nil {
 		defer func() {
 			if err := w.notify.Close(); err != nil {
-				w.log.Warn("failed to close the directory watcher", "path", w.base, "error", err)
+				w.log.Warn("failed to close the directory watcher", "path", w.fileName, "error", err)
 			}
 		}()
 		events, errs = w.notify.Events, w.notify.Errors
@@ -132,9 +135,9 @@ func (w *watcher) run() {
 			if !ok {
 				errs = nil
 			} else if w.wake(); !errors.Is(err, fsnotify.ErrEventOverflow) {
-				w.log.Warn("directory watcher failed; polling continues", "path", w.base, "error", err)
+				w.log.Warn("directory watcher failed; polling continues", "path", w.fileName, "error", err)
 			}
-		case <-w.arm:
+		case <-w.armRequests:
 			timer.Reset(w.armTimer())
 		case <-timer.C:
 			w.onPoll()
@@ -155,14 +158,14 @@ func (w *watcher) isRelevant(e fsnotify.Event) bool {
 		return false
 	}
 	name := filepath.Base(e.Name)
-	return name == w.base || strings.HasPrefix(name, w.stem) && filepath.Ext(name) == filepath.Ext(w.base)
+	return name == w.fileName || strings.HasPrefix(name, w.rotatedPrefix) && filepath.Ext(name) == filepath.Ext(w.fileName)
 }
 
-// generation returns the count of wakes so far.
-func (w *watcher) generation() uint64 {
+// epoch returns the number of wakes so far.
+func (w *watcher) epoch() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.gen
+	return w.wakeCount
 }
 
 // requestWake asks run to wake the waiters, subject to throttling.
@@ -173,7 +176,7 @@ func (w *watcher) requestWake() {
 	}
 }
 
-// wake starts a new generation and returns the number of waiters woken.
+// wake starts a new epoch, wakes all waiting cursors and returns their number.
 func (w *watcher) wake() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,7 +185,7 @@ func (w *watcher) wake() int {
 
 func (w *watcher) wakeLocked() int {
 	n := w.waiters
-	w.gen++
+	w.wakeCount++
 	w.waiters = 0
 	if w.changed != nil {
 		close(w.changed)
@@ -202,8 +205,8 @@ func (w *watcher) resetBackoff() {
 func (w *watcher) armTimer() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.armed = w.interval
-	return w.armed
+	w.timerDuration = w.interval
+	return w.timerDuration
 }
 
 // onPoll wakes all waiters and doubles the polling interval. The next call to wait
@@ -211,15 +214,15 @@ func (w *watcher) armTimer() time.Duration {
 func (w *watcher) onPoll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.armed = 0
+	w.timerDuration = 0
 	w.interval = min(2*w.interval, w.maxInterval)
 	w.wakeLocked()
 }
 
-// wait blocks until the generation differs from gen.
-func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, gen uint64) error {
+// wait blocks until the current epoch differs from the given one.
+func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, epoch uint64) error {
 	w.mu.Lock()
-	if w.gen != gen {
+	if w.wakeCount != epoch {
 		w.mu.Unlock()
 		return nil
 	}
@@ -228,9 +231,9 @@ func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, gen uint64) 
 	}
 	changed := w.changed
 	w.waiters++
-	if w.armed == 0 || w.interval < w.armed {
+	if w.timerDuration == 0 || w.interval < w.timerDuration {
 		select {
-		case w.arm <- struct{}{}:
+		case w.armRequests <- struct{}{}:
 		default:
 		}
 	}

@@ -20,7 +20,7 @@ func polls(t *testing.T, w *watcher, n int) []time.Duration {
 	var out []time.Duration
 	for range n {
 		from := time.Now()
-		if err := w.wait(t.Context(), nil, w.generation()); err != nil {
+		if err := w.wait(t.Context(), nil, w.epoch()); err != nil {
 			t.Fatal(err)
 		}
 		out = append(out, time.Since(from))
@@ -46,12 +46,12 @@ func TestPollingBacksOff(t *testing.T) {
 		}
 		// Progress shortens a poll that others already wait for.
 		polls(t, w, 10)
-		gen, from := w.generation(), time.Now()
+		epoch, from := w.epoch(), time.Now()
 		waited := make(chan error)
-		go func() { waited <- w.wait(t.Context(), nil, gen) }()
+		go func() { waited <- w.wait(t.Context(), nil, epoch) }()
 		synctest.Wait()
 		w.resetBackoff()
-		if err := w.wait(t.Context(), nil, gen); err != nil {
+		if err := w.wait(t.Context(), nil, epoch); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-waited; err != nil || time.Since(from) != minPoll {
@@ -81,7 +81,7 @@ func TestWakesAreSpread(t *testing.T) {
 		for range n {
 			go func() {
 				for range 2 {
-					if err := w.wait(t.Context(), nil, w.generation()); err != nil {
+					if err := w.wait(t.Context(), nil, w.epoch()); err != nil {
 						t.Error(err)
 					}
 				}
@@ -100,8 +100,8 @@ func TestWakesAreSpread(t *testing.T) {
 		if took := time.Since(from); took != n*wakeDelayPerWaiter {
 			t.Errorf("the second wake came after %v, want %v", took, n*wakeDelayPerWaiter)
 		}
-		if gen := w.generation(); gen != 2 {
-			t.Errorf("%d wakes for five changes in a row, want 2", gen)
+		if epoch := w.epoch(); epoch != 2 {
+			t.Errorf("%d wakes for five changes in a row, want 2", epoch)
 		}
 	})
 }
@@ -119,17 +119,17 @@ func TestWaitEnds(t *testing.T) {
 	w := newWatcher(filepath.Join(t.TempDir(), "orders.ss"), Options{Poll: time.Hour})
 	closed := make(chan struct{})
 	close(closed)
-	if err := w.wait(t.Context(), closed, w.generation()); !errors.Is(err, ErrClosed) {
+	if err := w.wait(t.Context(), closed, w.epoch()); !errors.Is(err, ErrClosed) {
 		t.Errorf("closed: %v", err)
 	}
-	if err := w.wait(t.Context(), nil, w.generation()-1); err != nil {
-		t.Errorf("a generation that has passed: %v", err)
+	if err := w.wait(t.Context(), nil, w.epoch()-1); err != nil {
+		t.Errorf("an epoch that has passed: %v", err)
 	}
 	w.close()
 }
 
 func TestConcerns(t *testing.T) {
-	w := &watcher{base: "orders.ss", stem: "orders."}
+	w := &watcher{fileName: "orders.ss", rotatedPrefix: "orders."}
 	for _, c := range []struct {
 		name string
 		op   fsnotify.Op

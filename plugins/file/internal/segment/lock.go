@@ -22,7 +22,7 @@ const LockSuffix = ".lock"
 // Size limits, in bytes, for a lock file and for the owner name in it.
 const (
 	maxLockFileSize = 4096
-	maxOwner        = 1024
+	maxOwnerLen     = 1024
 )
 
 // Lock is the exclusive right to write a path. It uses flock, so the kernel releases it
@@ -113,7 +113,7 @@ func tryAcquire(path, owner string) (*Lock, error) {
 	}
 	// Overwrite first and truncate afterwards, so that a concurrent reader always sees
 	// a complete process id.
-	owner = owner[:min(len(owner), maxOwner)]
+	owner = owner[:min(len(owner), maxOwnerLen)]
 	text := strconv.Itoa(os.Getpid()) + "\n" + strings.ReplaceAll(owner, "\n", " ") + "\n"
 	if _, err = f.WriteAt([]byte(text), 0); err == nil {
 		err = f.Truncate(int64(len(text)))
@@ -181,7 +181,7 @@ func readHolder(f *os.File) (pid int, owner string) {
 
 // stillAtPath reports whether the lock file's path still refers to the locked file.
 func (l *Lock) stillAtPath() (bool, error) {
-	ours, err := Identify(l.file)
+	locked, err := Identify(l.file)
 	if err != nil {
 		return false, err
 	}
@@ -189,14 +189,14 @@ func (l *Lock) stillAtPath() (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return ours == current, err
+	return locked == current, err
 }
 
 // Unlock releases the lock and removes the lock file, unless that was replaced.
 func (l *Lock) Unlock() error {
 	atPath, err := l.stillAtPath()
 	if atPath {
-		err = os.Remove(l.path) // remove before unlocking, so that a process that has it open retries
+		err = os.Remove(l.path) // remove first, so that a process that already opened this file retries with a new one
 	}
 	if err := errors.Join(err, l.file.Close()); err != nil {
 		return fmt.Errorf("unlock: %w", err)

@@ -29,9 +29,9 @@ const minDigits = 6
 // MaxNumber is the highest number that a rotated file can have.
 const MaxNumber = 1<<63 - 1
 
-// Segment names one file of a path.
+// Segment identifies one file of a stream.
 type Segment struct {
-	Number uint64 // starts at 1; the active file follows the highest rotated number
+	Number uint64 // starts at 1; the active file has the highest rotated number plus 1
 	Path   string
 	Active bool
 }

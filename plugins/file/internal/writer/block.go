@@ -25,43 +25,43 @@ type block struct {
 // splitPoint is the location of a beacon within a record.
 type splitPoint struct {
 	at  int // index of the record byte that follows the beacon
-	end int // end of the beacon in block.beacons, where beacons are contiguous
+	end int // end offset of this beacon in block.beacons
 }
 
-// appendRecord encodes the next record of the key name, with any beacons inside or
-// directly after it, and returns its sequence. The key must be valid. size and wrapped
-// come from measure.
-func (b *block) appendRecord(t *keyTable, name string, headers core.Headers, payload []byte, size int, wrapped bool, time int64) uint64 {
-	k := t.advance(name, time)
+// appendRecord encodes the next record for the named key and returns its sequence. It
+// also adds any beacons that fall inside or directly after the record. The key must be
+// valid. size and needsEnvelope are the results of measure.
+func (b *block) appendRecord(t *keyTable, name string, headers core.Headers, payload []byte, size int, needsEnvelope bool, time int64) uint64 {
+	k := t.nextSequence(name, time)
 	start := len(b.bytes)
 	b.bytes = slices.Grow(b.bytes, format.RecordLen(name, size))
 	b.bytes = format.AppendHead(b.bytes, format.Head{Key: name, Sequence: k.sequence, Time: time}, size)
-	body := len(b.bytes)
-	if wrapped {
+	payloadStart := len(b.bytes)
+	if needsEnvelope {
 		b.bytes = envelope.Append(b.bytes, headers, payload)
 	} else {
 		b.bytes = append(b.bytes, payload...)
 	}
-	b.finishRecord(t, k, start, body)
+	b.finishRecord(t, k, start, payloadStart)
 	return k.sequence
 }
 
-// appendEndMark encodes an end mark. As in RustStream, a beacon that splits the mark
-// lists its key among the markers.
+// appendEndMark encodes an end mark. As in RustStream, a beacon that splits the end
+// mark can include a marker for format.EndKey.
 func (b *block) appendEndMark(t *keyTable, time int64) {
-	k := t.advance(format.EndKey, time)
+	k := t.nextSequence(format.EndKey, time)
 	k.sequence = 0
 	start := len(b.bytes)
 	b.bytes = format.AppendHead(b.bytes, format.Head{Key: format.EndKey, Time: time}, len(format.EndPayload))
-	body := len(b.bytes)
+	payloadStart := len(b.bytes)
 	b.bytes = append(b.bytes, format.EndPayload...)
-	b.finishRecord(t, k, start, body)
+	b.finishRecord(t, k, start, payloadStart)
 }
 
-// finishRecord appends the tail of the record at start, whose payload begins at body,
-// and inserts any beacons.
-func (b *block) finishRecord(t *keyTable, k *key, start, body int) {
-	checksum := format.Checksum(b.bytes[body:])
+// finishRecord appends the checksum and delimiter to the record at b.bytes[start], and
+// inserts any beacons that fall within it.
+func (b *block) finishRecord(t *keyTable, k *key, start, payloadStart int) {
+	checksum := format.Checksum(b.bytes[payloadStart:])
 	b.bytes = format.AppendTail(b.bytes, checksum)
 	k.lastChecksum = checksum
 	k.runningChecksum = format.UpdateRunning(k.runningChecksum, checksum)
@@ -72,21 +72,21 @@ func (b *block) finishRecord(t *keyTable, k *key, start, body int) {
 	}
 }
 
-// insertBeacons inserts beacons into the record at start. The first goes before byte at
-// of the record, and the rest follow at the beacon interval.
-func (b *block) insertBeacons(t *keyTable, start, length, at int) {
+// insertBeacons inserts beacons into the record at b.bytes[start]. The first beacon
+// goes after splitAt bytes of the record, and the others follow at the beacon interval.
+func (b *block) insertBeacons(t *keyTable, start, length, splitAt int) {
 	b.beacons, b.splits = b.beacons[:0], b.splits[:0]
-	for at <= length {
+	for splitAt <= length {
 		from := len(b.beacons)
 		b.beacons = format.AppendBeacon(b.beacons, format.Beacon{
-			Remaining: uint32(length - at),
+			Remaining: uint32(length - splitAt),
 			Markers:   t.nextMarkers(b.maxMarkers),
 		})
-		b.splits = append(b.splits, splitPoint{at: at, end: len(b.beacons)})
-		if at == length {
+		b.splits = append(b.splits, splitPoint{at: splitAt, end: len(b.beacons)})
+		if splitAt == length {
 			break
 		}
-		at += int(b.interval) - (len(b.beacons) - from)
+		splitAt += int(b.interval) - (len(b.beacons) - from)
 	}
 	// Work backwards, so that each byte moves only once.
 	b.bytes = slices.Grow(b.bytes, len(b.beacons))[:start+length+len(b.beacons)]
@@ -105,7 +105,7 @@ func (b *block) insertBeacons(t *keyTable, start, length, at int) {
 // maxSize returns an upper bound on the file space for a record of length bytes,
 // including its beacons.
 func (b *block) maxSize(t *keyTable, name string, length int) int64 {
-	beacon := (format.Beacon{}).Len() + min(b.maxMarkers, t.len()+1)*(max(t.longestName, len(name))+markerLen)
+	beacon := (format.Beacon{}).Len() + min(b.maxMarkers, t.activeKeyCount()+1)*(max(t.maxNameLen, len(name))+markerLen)
 	off := (b.off + int64(len(b.bytes))) % int64(b.interval)
 	if off+int64(length) < int64(b.interval) {
 		return int64(length)

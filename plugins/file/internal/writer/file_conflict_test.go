@@ -101,7 +101,7 @@ func TestAFileInTheMakingThatIsLeftIsReplaced(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	for i := range 3 {
-		left, _, err := w.createNext(w.opts.Now())
+		left, _, err := w.createNextFile(w.opts.Now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,8 +64,8 @@ func closed(t testing.TB, w *Writer) {
 // kill abandons a writer without closing it cleanly, as a crash would.
 func kill(t testing.TB, w *Writer) {
 	t.Helper()
-	if w.sync != nil {
-		_ = w.sync.stop()
+	if w.syncer != nil {
+		_ = w.syncer.stop()
 	}
 	w.stopErr = ErrClosed
 	if err := errors.Join(w.file.Close(), w.lock.Unlock()); err != nil {

@@ -73,7 +73,7 @@ func (ix *keyIndex) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, k.sequence)
 		b = binary.BigEndian.AppendUint64(b, uint64(k.time))
 		b = binary.BigEndian.AppendUint16(b, k.lastChecksum)
-		if k.inActive {
+		if k.inActiveFile {
 			b = append(b, 1)
 		} else {
 			b = append(b, 0)
@@ -116,7 +116,7 @@ func parseKeyIndex(b []byte) (*keyIndex, error) {
 		}
 		at = at[1+len(name):]
 		k := key{name: name, sequence: uint64(number()), time: number()}
-		k.lastChecksum, k.inActive = binary.BigEndian.Uint16(at), at[2] == 1
+		k.lastChecksum, k.inActiveFile = binary.BigEndian.Uint16(at), at[2] == 1
 		at = at[3:]
 		ix.keys = append(ix.keys, k)
 	}
@@ -126,8 +126,8 @@ func parseKeyIndex(b []byte) (*keyIndex, error) {
 	return ix, nil
 }
 
-// looksLikeKeyIndex checks a file's magic and that its size fits its key count. This
-// avoids loading a large unrelated file.
+// looksLikeKeyIndex checks a file's magic number, and that the file size is plausible
+// for its number of keys. This avoids loading a large unrelated file.
 func looksLikeKeyIndex(f io.ReaderAt, size int64) bool {
 	var head [keyIndexHeadLen]byte
 	if _, err := f.ReadAt(head[:], 0); err != nil || !bytes.HasPrefix(head[:], []byte(keyIndexMagic)) {
@@ -159,7 +159,8 @@ func readKeyIndex(path string) (*keyIndex, error) {
 }
 
 // replaceKeyIndex atomically replaces the key index at path. It refuses to overwrite an
-// unrelated file, but accepts zeros, which a power failure can leave.
+// unrelated file. It does overwrite a file that starts with zeros, which a power
+// failure can leave.
 func replaceKeyIndex(path string, b []byte, sync bool) error {
 	for _, p := range []string{path, path + nextSuffix} {
 		prefix, err := readPrefix(p, len(keyIndexMagic))

@@ -32,7 +32,7 @@ func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *
 		fileIndex, ix = 0, &keyIndex{offset: format.HeaderSize}
 	}
 	for _, k := range ix.keys {
-		w.table.restore(k.name, k.sequence, k.time, k.lastChecksum, k.inActive && fileIndex == len(w.rotated))
+		w.table.restore(k.name, k.sequence, k.time, k.lastChecksum, k.inActiveFile && fileIndex == len(w.rotated))
 	}
 	from := ix.offset
 	for _, r := range w.rotated[min(fileIndex, len(w.rotated)):] {
@@ -52,9 +52,9 @@ func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *
 	return nil
 }
 
-// findKeyIndex returns the key index and the index in w.rotated of the file that it
-// describes. len(w.rotated) means the active file. It returns nil if the key index
-// matches no file.
+// findKeyIndex loads the key index and finds the file that it describes. The second
+// result is that file's position in w.rotated, or len(w.rotated) for the active file.
+// It returns nil if the key index matches no file.
 func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*keyIndex, int) {
 	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil {
@@ -96,9 +96,9 @@ func (ix *keyIndex) matches(f *countingReader, end int64) bool {
 }
 
 // loadKeysFromTail adds the keys of tail to the key table.
-func (w *Writer) loadKeysFromTail(tail *index.Tail, inActive bool) {
+func (w *Writer) loadKeysFromTail(tail *index.Tail, inActiveFile bool) {
 	for name, k := range tail.Keys {
-		w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
+		w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActiveFile)
 	}
 }
 
@@ -129,33 +129,33 @@ func (w *Writer) loadKeysFromRotated(ctx context.Context, s segment.Segment, fro
 	return w.loadKeysFromHeads(in, fi.Size(), f.Header, from, tail, false)
 }
 
-// loadKeysFromHeads scans the record heads between from and end into the key table. It
-// also merges the keys of last, whose beacon can list records that damage hides from
-// the scan.
-func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header, from int64, last *index.Tail, inActive bool) error {
+// loadKeysFromHeads adds keys to the key table by scanning the record heads in
+// f[from:end]. It also adds the keys in fileTail, the result of index.FindTail, because
+// the file's last beacon can list records that the scan skips as damaged.
+func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header, from int64, fileTail *index.Tail, inActiveFile bool) error {
 	if from < end {
 		tail, err := index.ScanHeads(f, end, h, from, nil)
 		if err != nil {
 			return fmt.Errorf("scan the record headers of %s: %w", w.path, err)
 		}
-		w.loadKeysFromTail(tail, inActive)
+		w.loadKeysFromTail(tail, inActiveFile)
 	}
-	for name, k := range last.Keys {
+	for name, k := range fileTail.Keys {
 		if known := w.table.keys[name]; known == nil || known.sequence < k.Sequence {
-			w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
+			w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActiveFile)
 		}
 	}
 	return nil
 }
 
-// needsKeyIndex reports whether the active file's last beacon is insufficient to
-// restore all keys.
+// needsKeyIndex reports whether the next Open will need a key index, because the end of
+// the active file does not list every key.
 func (w *Writer) needsKeyIndex() bool {
 	if len(w.rotated) > 0 {
 		return true
 	}
 	prime := w.table.keys[format.PrimeKey]
-	listed := w.table.len() < w.block.maxMarkers && prime != nil && prime.inActive
+	listed := w.table.activeKeyCount() < w.block.maxMarkers && prime != nil && prime.inActiveFile
 	return !listed && w.block.off > int64(w.block.interval)
 }
 

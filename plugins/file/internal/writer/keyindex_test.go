@@ -24,7 +24,7 @@ func exampleKeyIndex() *keyIndex {
 	return &keyIndex{
 		created: startTime, offset: 4711, digest: [32]byte{1, 2, 3}, prevCreated: startTime - 1, prevSize: 9,
 		keys: []key{
-			{name: "a", sequence: 7, time: startTime + 5, lastChecksum: 0xbeef, inActive: true},
+			{name: "a", sequence: 7, time: startTime + 5, lastChecksum: 0xbeef, inActiveFile: true},
 			{name: strings.Repeat("k", 249), sequence: 1 << 63, time: -1},
 		},
 	}
@@ -204,7 +204,7 @@ func TestSideFilesMayBeOld(t *testing.T) {
 	slices.SortFunc(want, byName)
 	slices.SortFunc(got, byName)
 	for i := range want {
-		if want[i].name != got[i].name || want[i].sequence != got[i].sequence || want[i].lastChecksum != got[i].lastChecksum || want[i].inActive != got[i].inActive {
+		if want[i].name != got[i].name || want[i].sequence != got[i].sequence || want[i].lastChecksum != got[i].lastChecksum || want[i].inActiveFile != got[i].inActiveFile {
 			t.Fatalf("got %+v, want %+v", got[i], want[i])
 		}
 	}

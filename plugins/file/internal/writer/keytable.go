@@ -18,24 +18,25 @@ type key struct {
 	time            int64  // highest record timestamp
 	lastChecksum    uint16 // checksum of the latest record, if known
 	runningChecksum uint16 // running checksum within the active file
-	inActive        bool   // the key has records in the active file
-	batch           uint64 // the last batch that changed the key
+	inActiveFile    bool   // the key has records in the active file
+	batch           uint64 // value of keyTable.batch when the key last changed
 }
 
-// keyTable holds the state of a stream's keys. It can roll back to the last begin.
+// keyTable holds the state of a stream's keys. The changes since the last call to begin
+// can be rolled back.
 type keyTable struct {
-	keys        map[string]*key
-	sorted      []*key // keys of the active file, sorted by name
-	unsorted    []*key // keys of the active file not yet merged into sorted
-	markerCount int    // markers written since the file was opened; drives the round-robin
+	keys           map[string]*key
+	sorted         []*key // keys of the active file, sorted by name
+	unsorted       []*key // keys of the active file not yet merged into sorted
+	markersWritten int    // total for the active file; selects the key with which the next beacon starts
 
-	longestName int // length of the longest key in the active file
+	maxNameLen int // length of the longest key in the active file
 
 	nearOverflow bool // some sequence exceeds overflowThreshold
 
-	batch              uint64
-	undo               []key // old values of the keys changed in this batch; new keys have sequence 0
-	markerCountAtBegin int
+	batch                 uint64
+	undo                  []key // old values of the keys changed in this batch; new keys have sequence 0
+	markersWrittenAtBegin int
 
 	markers []format.Marker
 }
@@ -46,7 +47,7 @@ func newTable() *keyTable { return &keyTable{keys: make(map[string]*key)} }
 func (t *keyTable) begin() {
 	t.batch++
 	t.undo = t.undo[:0]
-	t.markerCountAtBegin = t.markerCount
+	t.markersWrittenAtBegin = t.markersWritten
 }
 
 // rollback undoes the changes since begin.
@@ -54,23 +55,24 @@ func (t *keyTable) rollback() {
 	removed := false
 	for _, old := range t.undo {
 		k := t.keys[old.name]
-		removed = removed || k.inActive && !old.inActive
+		removed = removed || k.inActiveFile && !old.inActiveFile
 		*k = old
 		if old.sequence == 0 {
 			delete(t.keys, old.name)
 		}
 	}
 	if removed {
-		inactive := func(k *key) bool { return !k.inActive }
-		t.sorted = slices.DeleteFunc(t.sorted, inactive)
-		t.unsorted = slices.DeleteFunc(t.unsorted, inactive)
+		notInActiveFile := func(k *key) bool { return !k.inActiveFile }
+		t.sorted = slices.DeleteFunc(t.sorted, notInActiveFile)
+		t.unsorted = slices.DeleteFunc(t.unsorted, notInActiveFile)
 	}
-	t.markerCount = t.markerCountAtBegin
+	t.markersWritten = t.markersWrittenAtBegin
 	t.begin()
 }
 
-// advance assigns the next sequence of the key name, which must be valid.
-func (t *keyTable) advance(name string, time int64) *key {
+// nextSequence increments the sequence of the named key and returns the key's state.
+// The name must be valid.
+func (t *keyTable) nextSequence(name string, time int64) *key {
 	k := t.keys[name]
 	if k == nil {
 		k = &key{name: strings.Clone(name)}
@@ -88,32 +90,32 @@ func (t *keyTable) advance(name string, time int64) *key {
 
 // addToActive adds k to the keys of the active file.
 func (t *keyTable) addToActive(k *key) {
-	if !k.inActive {
-		k.inActive, k.runningChecksum, k.time = true, format.InitialChecksum, 0
+	if !k.inActiveFile {
+		k.inActiveFile, k.runningChecksum, k.time = true, format.InitialChecksum, 0
 		t.unsorted = append(t.unsorted, k)
-		t.longestName = max(t.longestName, len(k.name))
+		t.maxNameLen = max(t.maxNameLen, len(k.name))
 	}
 }
 
 // restore merges a key's state read from disk, unless the table has a higher sequence.
 // Like RustStream, it restarts the running checksum from the last record's checksum.
-func (t *keyTable) restore(name string, sequence uint64, time int64, last uint16, inActive bool) {
+func (t *keyTable) restore(name string, sequence uint64, time int64, lastChecksum uint16, inActiveFile bool) {
 	k := t.keys[name]
 	if k == nil {
 		k = &key{name: name}
 		t.keys[name] = k
 	}
-	if inActive {
+	if inActiveFile {
 		t.addToActive(k)
 	}
 	if sequence >= k.sequence {
-		k.sequence, k.time, k.lastChecksum, k.runningChecksum = sequence, max(k.time, time), last, last
+		k.sequence, k.time, k.lastChecksum, k.runningChecksum = sequence, max(k.time, time), lastChecksum, lastChecksum
 	}
 	t.nearOverflow = t.nearOverflow || sequence > overflowThreshold
 }
 
-// overflowThreshold is the restored sequence above which the writer checks for
-// overflow. No writer runs long enough to overflow a lower one.
+// overflowThreshold enables the check for sequence overflow when a sequence read from
+// disk exceeds it. No writer runs long enough to overflow a sequence that starts lower.
 const overflowThreshold = math.MaxUint64 - 1<<62
 
 // exhausted reports whether a key has reached the maximum sequence.
@@ -125,8 +127,9 @@ func (t *keyTable) exhausted(name string) bool {
 	return k != nil && k.sequence == math.MaxUint64
 }
 
-// admits reports whether a key is known or fits within limit. Keys cannot be evicted, because
-// their sequences must continue.
+// admits reports whether a record with the named key can be written: the key already
+// exists, or the table has fewer than limit keys. A limit of 0 means no limit. Old keys
+// cannot be evicted to make room, because their sequences must continue.
 func (t *keyTable) admits(name string, limit int) bool {
 	if limit == 0 || len(t.keys) < limit || t.keys[name] != nil {
 		return true
@@ -143,13 +146,13 @@ func (t *keyTable) admits(name string, limit int) bool {
 // startFile empties the set of keys in the active file, after a rotation.
 func (t *keyTable) startFile() {
 	for _, k := range t.sorted {
-		k.inActive = false
+		k.inActiveFile = false
 	}
 	for _, k := range t.unsorted {
-		k.inActive = false
+		k.inActiveFile = false
 	}
-	t.sorted, t.unsorted, t.markerCount = t.sorted[:0], t.unsorted[:0], 0
-	t.longestName = 0
+	t.sorted, t.unsorted, t.markersWritten = t.sorted[:0], t.unsorted[:0], 0
+	t.maxNameLen = 0
 }
 
 // list returns all keys.
@@ -161,12 +164,13 @@ func (t *keyTable) list() []key {
 	return list
 }
 
-// len returns the number of keys in the active file.
-func (t *keyTable) len() int { return len(t.sorted) + len(t.unsorted) }
+// activeKeyCount returns the number of keys in the active file.
+func (t *keyTable) activeKeyCount() int { return len(t.sorted) + len(t.unsorted) }
 
-// nextMarkers returns up to slots markers for the next beacon, choosing keys
-// round-robin. The result is valid until the next call.
-func (t *keyTable) nextMarkers(slots int) []format.Marker {
+// nextMarkers returns up to limit markers for the next beacon. If not all keys fit,
+// each call continues with the key after the previous call's last one. The result is
+// valid until the next call.
+func (t *keyTable) nextMarkers(limit int) []format.Marker {
 	if len(t.unsorted) > 0 {
 		byName := func(a, b *key) int { return cmp.Compare(a.name, b.name) }
 		slices.SortFunc(t.unsorted, byName)
@@ -174,29 +178,29 @@ func (t *keyTable) nextMarkers(slots int) []format.Marker {
 		t.unsorted = t.unsorted[:0]
 	}
 	t.markers = t.markers[:0]
-	for n := range min(slots, len(t.sorted)) {
-		k := t.sorted[(t.markerCount+n)%len(t.sorted)]
+	for n := range min(limit, len(t.sorted)) {
+		k := t.sorted[(t.markersWritten+n)%len(t.sorted)]
 		t.markers = append(t.markers, format.Marker{
 			Head:     format.Head{Key: k.name, Sequence: k.sequence, Time: k.time},
 			Checksum: k.runningChecksum,
 		})
 	}
-	t.markerCount += len(t.markers)
+	t.markersWritten += len(t.markers)
 	return t.markers
 }
 
-// merge merges the sorted slice more into the sorted slice list, in place.
-func merge[T any](list, more []T, order func(a, b T) int) []T {
-	i, j := len(list)-1, len(more)-1
-	list = slices.Grow(list, len(more))[:len(list)+len(more)]
-	for at := len(list) - 1; j >= 0; at-- {
-		if i >= 0 && order(list[i], more[j]) > 0 {
-			list[at] = list[i]
+// merge merges the sorted slice src into the sorted slice dst, in place.
+func merge[T any](dst, src []T, order func(a, b T) int) []T {
+	i, j := len(dst)-1, len(src)-1
+	dst = slices.Grow(dst, len(src))[:len(dst)+len(src)]
+	for at := len(dst) - 1; j >= 0; at-- {
+		if i >= 0 && order(dst[i], src[j]) > 0 {
+			dst[at] = dst[i]
 			i--
 		} else {
-			list[at] = more[j]
+			dst[at] = src[j]
 			j--
 		}
 	}
-	return list
+	return dst
 }

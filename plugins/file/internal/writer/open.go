@@ -51,9 +51,9 @@ func Open(ctx context.Context, path string, o Options) (*Writer, error) {
 	}
 	switch o.Sync {
 	case SyncEach:
-		w.sync = newSyncer(w.path, w.file, 0)
+		w.syncer = newSyncer(w.path, w.file, 0)
 	case SyncInterval:
-		w.sync = newSyncer(w.path, w.file, o.SyncEvery)
+		w.syncer = newSyncer(w.path, w.file, o.SyncEvery)
 	}
 	return w, nil
 }
@@ -78,7 +78,7 @@ func (w *Writer) open(ctx context.Context) error {
 		return err
 	}
 	w.fd = int(w.file.Fd())
-	if w.opts.Sync != SyncNone { // synced records are durable only if the directory entry is too
+	if w.opts.Sync != SyncNone { // a synced record survives a power failure only if the file's directory entry is also synced
 		if err := syncDir(w.path); err != nil {
 			return &SyncError{Path: w.path, Err: err}
 		}
@@ -125,9 +125,9 @@ func isEmpty(path string) bool {
 // every earlier segment.
 func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 	h := format.Header{Name: filepath.Base(w.path), Created: now.UnixMilli(), Interval: w.opts.Interval}
-	before, known := int64(0), w.file != nil
+	prevCreated, known := int64(0), w.file != nil
 	if known {
-		before = w.file.Header.Created
+		prevCreated = w.file.Header.Created
 	}
 	for i := len(w.rotated) - 1; i >= 0 && !known; i-- {
 		f, err := segment.Open(w.rotated[i])
@@ -137,7 +137,7 @@ func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 		if err != nil {
 			return h, err
 		}
-		before, known = f.Header.Created, true
+		prevCreated, known = f.Header.Created, true
 		if err := f.Close(); err != nil {
 			return h, err
 		}
@@ -145,10 +145,10 @@ func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 	if !known {
 		return h, nil
 	}
-	if before == math.MaxInt64 {
+	if prevCreated == math.MaxInt64 {
 		return h, &ExhaustedError{Path: w.path, What: "the creation time in its header"}
 	}
-	h.Created = max(h.Created, before+1)
+	h.Created = max(h.Created, prevCreated+1)
 	return h, nil
 }
 

@@ -102,7 +102,7 @@ func syncDir(path string) error {
 
 // recoverInterrupted completes or undoes a creation or rotation after a crash.
 func (w *Writer) recoverInterrupted() error {
-	created, complete, err := w.inspectNext()
+	created, complete, err := w.inspectNextFile()
 	if err != nil || !complete {
 		return err
 	}
@@ -113,7 +113,7 @@ func (w *Writer) recoverInterrupted() error {
 		w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
 		return os.Rename(w.path+nextSuffix, w.path)
 	case errors.As(err, &notStream):
-		return w.removeNext()
+		return w.removeNextFile()
 	case err != nil:
 		return err
 	}
@@ -124,7 +124,7 @@ func (w *Writer) recoverInterrupted() error {
 	}
 	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil || ix.created != created || ix.prevCreated != old || ix.prevSize != fi.Size() {
-		return w.removeNext() // the active file has changed, or the key index is for another file
+		return w.removeNextFile() // the active file has changed, or the key index is for another file
 	}
 	list, err := segment.List(w.path)
 	if err != nil {
@@ -134,28 +134,28 @@ func (w *Writer) recoverInterrupted() error {
 	return w.renameFiles(list[len(list)-1].Number)
 }
 
-// inspectNext examines the .next file left by a crash or a failed rotation. It removes
+// inspectNextFile examines the .next file left by a crash or a failed rotation. It removes
 // the file if it is incomplete.
-func (w *Writer) inspectNext() (created int64, complete bool, err error) {
+func (w *Writer) inspectNextFile() (created int64, complete bool, err error) {
 	f, err := segment.Open(segment.Segment{Path: w.path + nextSuffix})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, false, nil
 	case errors.As(err, new(*segment.NotStreamError)):
-		return 0, false, w.removeNext()
+		return 0, false, w.removeNextFile()
 	case err != nil:
 		return 0, false, err
 	}
-	complete, err = w.checkNext(f)
+	complete, err = w.checkNextFile(f)
 	if err = errors.Join(err, f.Close()); err == nil && !complete {
-		err = w.removeNext()
+		err = w.removeNextFile()
 	}
 	return f.Header.Created, complete, err
 }
 
-// checkNext reports whether the .next file f is complete. It returns a *NameTakenError
+// checkNextFile reports whether the .next file f is complete. It returns a *NameTakenError
 // if f belongs to another stream or contains messages.
-func (w *Writer) checkNext(f *segment.File) (bool, error) {
+func (w *Writer) checkNextFile(f *segment.File) (bool, error) {
 	fi, err := f.Stat()
 	if err != nil {
 		return false, err
@@ -170,9 +170,9 @@ func (w *Writer) checkNext(f *segment.File) (bool, error) {
 	return fi.Size() == initialSize, err
 }
 
-// removeNext removes the .next file. It returns a *NameTakenError instead if a writer
-// could not have left that file.
-func (w *Writer) removeNext() error {
+// removeNextFile removes the .next file. If the contents show that no writer created
+// the file, it keeps the file and returns a *NameTakenError.
+func (w *Writer) removeNextFile() error {
 	b, err := readPrefix(w.path+nextSuffix, int(initialSize)+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

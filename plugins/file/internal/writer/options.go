@@ -20,8 +20,8 @@ const (
 	// SyncInterval syncs new records every Options.SyncEvery. Records are confirmed
 	// before the sync, so a power failure can lose the last interval.
 	SyncInterval
-	// SyncEach confirms a record only when it is on disk. One sync confirms
-	// all that was written before it began.
+	// SyncEach confirms a record only when it is on disk. One sync confirms all records
+	// written before it began.
 	SyncEach
 )
 

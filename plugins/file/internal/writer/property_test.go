@@ -89,8 +89,8 @@ func (m *machine) Kill(*rapid.T) {
 	if _, err := m.w.file.Write(m.w.block.bytes[:part]); err != nil {
 		m.t.Fatal(err)
 	}
-	if m.w.sync != nil {
-		_ = m.w.sync.stop()
+	if m.w.syncer != nil {
+		_ = m.w.syncer.stop()
 	}
 	if err := errors.Join(m.w.file.Close(), m.w.lock.Unlock()); err != nil {
 		m.t.Fatal(err)

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// rotationDue reports whether to rotate before a record that would grow the file to end
-// bytes. A file without messages is never rotated.
+// rotationDue reports whether to rotate before writing the next record. end is the size
+// that the file would have with that record. A file without messages is never rotated.
 func (w *Writer) rotationDue(end int64, now time.Time) bool {
 	if w.block.off+int64(len(w.block.bytes)) <= initialSize {
 		return false
@@ -36,12 +36,12 @@ func (w *Writer) rotate(now time.Time) error {
 		}
 		w.size = w.block.off
 	}
-	if w.sync != nil {
-		if err := w.sync.flush(); err != nil {
+	if w.syncer != nil {
+		if err := w.syncer.flush(); err != nil {
 			return w.stopIfFatal(err)
 		}
 	}
-	file, ix, err := w.createNext(now)
+	file, ix, err := w.createNextFile(now)
 	if err != nil {
 		return w.writeError(err)
 	}
@@ -65,9 +65,9 @@ func (w *Writer) rotate(now time.Time) error {
 	return nil
 }
 
-// createNext creates the .next file with the active file's permissions, and returns it
+// createNextFile creates the .next file with the active file's permissions, and returns it
 // with its key index.
-func (w *Writer) createNext(now time.Time) (*segment.File, *keyIndex, error) {
+func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error) {
 	h, err := w.nextHeader(now)
 	if err != nil {
 		return nil, nil, err
@@ -83,19 +83,19 @@ func (w *Writer) createNext(now time.Time) (*segment.File, *keyIndex, error) {
 	}
 	prime := key{name: format.PrimeKey}
 	for i := range ix.keys {
-		ix.keys[i].inActive = false
+		ix.keys[i].inActiveFile = false
 		if ix.keys[i].name == prime.name {
 			prime.sequence = ix.keys[i].sequence
 		}
 	}
-	prime.sequence, prime.time, prime.inActive = prime.sequence+1, now.UnixMilli(), true
+	prime.sequence, prime.time, prime.inActiveFile = prime.sequence+1, now.UnixMilli(), true
 	prime.lastChecksum = format.Checksum([]byte(primePayload))
 	ix.keys = append(ix.keys, prime) // overrides an earlier entry for the same key
 	next := w.path + nextSuffix
-	if _, leftover, err := w.inspectNext(); err != nil {
+	if _, leftover, err := w.inspectNextFile(); err != nil {
 		return nil, nil, err
-	} else if leftover { // a failed rotation could not remove it
-		if err := w.removeNext(); err != nil {
+	} else if leftover { // an earlier failed rotation left the .next file behind
+		if err := w.removeNextFile(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -142,8 +142,8 @@ func (w *Writer) switchFile(file *segment.File, ix *keyIndex, indexLen int) {
 	w.block.off = ix.offset
 	w.beginBlock()
 	w.scheduleKeyIndex(indexLen)
-	if w.sync != nil {
-		w.sync.switchFile(file)
+	if w.syncer != nil {
+		w.syncer.switchFile(file)
 	}
 	w.opts.Logger.Info("rotated stream file", "path", w.path, "to", w.rotated[len(w.rotated)-1].Path)
 	if err := old.Close(); err != nil {

@@ -210,22 +210,22 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			return os.WriteFile(next(w.path), []byte("Ss\x01"), 0o600)
 		}, 1},
 		{"the next file", func(w *Writer) error {
-			f, _, err := w.createNext(time.Now())
+			f, _, err := w.createNextFile(time.Now())
 			return errors.Join(err, f.Close())
 		}, 1},
 		{"part of the side file", func(w *Writer) error {
-			f, _, err := w.createNext(time.Now())
+			f, _, err := w.createNextFile(time.Now())
 			return errors.Join(err, f.Close(), os.WriteFile(w.path+keyIndexSuffix+nextSuffix, []byte(keyIndexMagic+"part"), 0o600))
 		}, 1},
 		{"the side file", func(w *Writer) error {
-			f, s, err := w.createNext(time.Now())
+			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
 			return errors.Join(err, f.Close())
 		}, 2},
 		{"the side file, and then a foreign write", func(w *Writer) error {
-			f, s, err := w.createNext(time.Now())
+			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
@@ -234,14 +234,14 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			return errors.Join(err, err2, f.Close())
 		}, 1},
 		{"one name", func(w *Writer) error {
-			f, s, err := w.createNext(time.Now())
+			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
 			return errors.Join(err, f.Close(), os.Rename(w.path, segment.RotatedPath(w.path, w.file.Number)))
 		}, 2},
 		{"both names", func(w *Writer) error {
-			f, s, err := w.createNext(time.Now())
+			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}

@@ -10,7 +10,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// maxPending is the number of records waiting for a sync at which Append blocks.
+// maxPending is the maximum number of records that wait for a sync. When it is reached,
+// Append blocks.
 const maxPending = 1 << 16
 
 // syncer syncs the active file in a background goroutine. One sync covers all writes
@@ -20,22 +21,22 @@ type syncer struct {
 	interval time.Duration // 0 = sync after every write
 	syncFile func(*os.File) error
 
-	mu      sync.Mutex
-	changed *sync.Cond // signaled after each sync
-	file    *os.File
-	written uint64 // number of writes
-	synced  uint64 // number of writes covered by a finished sync
-	pending []receipt
-	err     error
+	mu          sync.Mutex
+	syncDone    *sync.Cond // signaled after each sync
+	file        *os.File
+	writeCount  uint64
+	syncedCount uint64 // number of writes covered by a finished sync
+	pending     []pendingReceipt
+	err         error
 
 	wake  chan struct{} // requests an immediate sync
 	quit  chan struct{}
 	ended chan struct{}
-	spare []receipt // swapped with pending; owned by the goroutine
+	spare []pendingReceipt // swapped with pending; owned by the goroutine
 }
 
-// receipt is a record that waits to be confirmed.
-type receipt struct {
+// pendingReceipt is a record that waits to be confirmed.
+type pendingReceipt struct {
 	done     Done
 	index    int
 	sequence uint64
@@ -46,7 +47,7 @@ func newSyncer(path string, f *segment.File, every time.Duration) *syncer {
 		path: path, interval: every, syncFile: datasync, file: f.File,
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
-	s.changed = sync.NewCond(&s.mu)
+	s.syncDone = sync.NewCond(&s.mu)
 	go s.run()
 	return s
 }
@@ -56,11 +57,11 @@ func (s *syncer) noteWrite(records []pendingRecord, done Done) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.pending) >= maxPending {
-		s.changed.Wait()
+		s.syncDone.Wait()
 	}
-	s.written++
+	s.writeCount++
 	for _, r := range records {
-		s.pending = append(s.pending, receipt{done: done, index: r.index, sequence: r.sequence})
+		s.pending = append(s.pending, pendingReceipt{done: done, index: r.index, sequence: r.sequence})
 	}
 	if s.interval == 0 {
 		s.trigger()
@@ -79,8 +80,8 @@ func (s *syncer) flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trigger()
-	for s.err == nil && s.synced < s.written {
-		s.changed.Wait()
+	for s.err == nil && s.syncedCount < s.writeCount {
+		s.syncDone.Wait()
 	}
 	if s.err == nil {
 		return nil
@@ -135,22 +136,22 @@ func (s *syncer) run() {
 // sync syncs the writes made so far and calls the pending callbacks.
 func (s *syncer) sync() {
 	s.mu.Lock()
-	if s.synced == s.written {
+	if s.syncedCount == s.writeCount {
 		s.mu.Unlock()
 		return
 	}
-	file, written, err := s.file, s.written, s.err
+	file, written, err := s.file, s.writeCount, s.err
 	s.pending, s.spare = s.spare[:0], s.pending
 	s.mu.Unlock()
 
-	if err == nil { // after a failed sync, the kernel can report success for pages that it dropped
+	if err == nil { // never retry a failed sync: the kernel can report success for pages that it dropped
 		err = s.syncFile(file)
 	}
 
 	s.mu.Lock()
 	s.err = err
-	s.synced = written
-	s.changed.Broadcast()
+	s.syncedCount = written
+	s.syncDone.Broadcast()
 	s.mu.Unlock()
 	for i, r := range s.spare {
 		if err != nil {
@@ -158,6 +159,6 @@ func (s *syncer) sync() {
 		} else {
 			r.done(r.index, r.sequence, nil)
 		}
-		s.spare[i] = receipt{}
+		s.spare[i] = pendingReceipt{}
 	}
 }

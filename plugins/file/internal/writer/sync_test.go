@@ -24,20 +24,20 @@ type syncGate struct {
 
 func gateSyncs(w *Writer) *syncGate {
 	h := &syncGate{began: make(chan struct{}), end: make(chan error)}
-	w.sync.mu.Lock()
-	w.sync.syncFile = func(*os.File) error {
+	w.syncer.mu.Lock()
+	w.syncer.syncFile = func(*os.File) error {
 		h.began <- struct{}{}
 		return <-h.end
 	}
-	w.sync.mu.Unlock()
+	w.syncer.mu.Unlock()
 	return h
 }
 
 // releaseAll lets the running sync and all later ones finish.
 func (h *syncGate) releaseAll(w *Writer, err error) {
-	w.sync.mu.Lock()
-	w.sync.syncFile = datasync
-	w.sync.mu.Unlock()
+	w.syncer.mu.Lock()
+	w.syncer.syncFile = datasync
+	w.syncer.mu.Unlock()
 	h.end <- err
 }
 
@@ -115,9 +115,9 @@ func TestIntervalsSyncWhatIsNew(t *testing.T) {
 		path := filepath.Join(folder(t), "orders.ss")
 		w := open(t, path, Options{Sync: SyncInterval, SyncEvery: time.Minute})
 		var syncs atomic.Int64
-		w.sync.mu.Lock()
-		w.sync.syncFile = func(*os.File) error { syncs.Add(1); return nil }
-		w.sync.mu.Unlock()
+		w.syncer.mu.Lock()
+		w.syncer.syncFile = func(*os.File) error { syncs.Add(1); return nil }
+		w.syncer.mu.Unlock()
 		for _, step := range []struct {
 			records int
 			want    int64
@@ -142,9 +142,9 @@ func TestIntervalsSyncWhatIsNew(t *testing.T) {
 func TestAFailedIntervalEndsTheWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncInterval})
-		w.sync.mu.Lock()
-		w.sync.syncFile = func(*os.File) error { return unix.EIO }
-		w.sync.mu.Unlock()
+		w.syncer.mu.Lock()
+		w.syncer.syncFile = func(*os.File) error { return unix.EIO }
+		w.syncer.mu.Unlock()
 		put(t, w, plain("a", "1")...)
 		time.Sleep(DefaultSyncEvery)
 		synctest.Wait()
@@ -199,7 +199,7 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 		t.Error("it was closed during a sync")
 	}
 	h.releaseAll(w, nil)
-	<-w.sync.ended
+	<-w.syncer.ended
 }
 
 func TestNextWriterDoesNotWaitForTheLastSync(t *testing.T) {

@@ -31,10 +31,11 @@ import (
 )
 
 const (
-	// maxBlock is the size at which a block is written. The last record can exceed it.
-	maxBlock = 8 << 20
+	// maxBlockSize is the size in bytes at which a block is written. The block's last
+	// record can take it over this size.
+	maxBlockSize = 8 << 20
 	// maxReusedBuffer is the capacity of the largest buffer kept for the next batch.
-	maxReusedBuffer = maxBlock
+	maxReusedBuffer = maxBlockSize
 	// pathCheckInterval is the time between checks that the file is still at its path.
 	// The file size is checked before every write.
 	pathCheckInterval = time.Second
@@ -54,10 +55,10 @@ type Done = func(i int, sequence uint64, err error)
 
 // Writer appends to one path. Append and Close must not be called concurrently.
 type Writer struct {
-	opts Options
-	path string // resolved
-	lock *segment.Lock
-	sync *syncer // nil with SyncNone
+	opts   Options
+	path   string // absolute, with symbolic links resolved
+	lock   *segment.Lock
+	syncer *syncer // nil with SyncNone
 
 	file          *segment.File
 	size          int64 // expected file size
@@ -68,7 +69,7 @@ type Writer struct {
 
 	table          *keyTable
 	nextKeyIndexAt int64 // file size at which the key index is saved again
-	block          block // block.off is the append offset; it is less than size if the file has a final end mark
+	block          block // block.off is the append offset, which is before a final end mark
 	pending        []pendingRecord
 	bytesRead      int64 // bytes read by Open
 	created        bool  // Open has created the file
@@ -87,8 +88,8 @@ type pendingRecord struct {
 func (w *Writer) Append(entries []Entry, done Done) {
 	now := w.opts.Now()
 	w.beginBlock()
-	if w.stopErr == nil && w.sync != nil {
-		w.stopErr = w.sync.failure()
+	if w.stopErr == nil && w.syncer != nil {
+		w.stopErr = w.syncer.failure()
 	}
 	for i := range entries {
 		e := &entries[i]
@@ -96,7 +97,7 @@ func (w *Writer) Append(entries []Entry, done Done) {
 			done(i, 0, w.stopErr)
 			continue
 		}
-		size, wrapped, err := measure(e)
+		size, needsEnvelope, err := measure(e)
 		if err == nil && w.table.exhausted(e.Key) {
 			err = &ExhaustedError{Path: w.path, What: "the last sequence of " + e.Key}
 		}
@@ -110,9 +111,9 @@ func (w *Writer) Append(entries []Entry, done Done) {
 			done(i, 0, err)
 			continue
 		}
-		sequence := w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
+		sequence := w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, needsEnvelope, now.UnixMilli())
 		w.pending = append(w.pending, pendingRecord{index: i, sequence: sequence, end: len(w.block.bytes)})
-		if len(w.block.bytes) >= maxBlock {
+		if len(w.block.bytes) >= maxBlockSize {
 			w.flush(entries, now, done)
 		}
 	}
@@ -127,7 +128,7 @@ func (w *Writer) beginBlock() {
 
 // measure validates an entry. It returns the size of the stored payload, and whether
 // that payload needs an envelope.
-func measure(e *Entry) (size int, wrapped bool, err error) {
+func measure(e *Entry) (size int, needsEnvelope bool, err error) {
 	switch {
 	case !format.ValidKey(e.Key):
 		return 0, false, &KeyError{Key: e.Key, Reason: fmt.Sprintf("a stream key is 1 to %d letters, digits, '.', '_' and '-'", format.MaxKey)}
@@ -135,13 +136,13 @@ func measure(e *Entry) (size int, wrapped bool, err error) {
 		return 0, false, &KeyError{Key: e.Key, Reason: "reserved by the file format"}
 	}
 	size = len(e.Payload)
-	if wrapped = envelope.Needed(e.Headers, e.Payload); wrapped {
+	if needsEnvelope = envelope.Needed(e.Headers, e.Payload); needsEnvelope {
 		size = envelope.Len(e.Headers, e.Payload)
 	}
 	if size > format.MaxPayload {
 		return 0, false, &SizeError{Key: e.Key, Size: size, Limit: format.MaxPayload}
 	}
-	return size, wrapped, nil
+	return size, needsEnvelope, nil
 }
 
 // makeRoom checks that entry i fits in the file, and rotates first if rotation is due.
@@ -187,13 +188,13 @@ func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 	switch {
 	case len(w.pending) == 0:
 	case w.opts.Sync == SyncEach:
-		w.sync.noteWrite(w.pending, done)
+		w.syncer.noteWrite(w.pending, done)
 	default:
 		for _, r := range w.pending {
 			done(r.index, r.sequence, nil)
 		}
-		if w.sync != nil {
-			w.sync.noteWrite(nil, nil)
+		if w.syncer != nil {
+			w.syncer.noteWrite(nil, nil)
 		}
 	}
 	w.block.off += int64(n)
@@ -203,9 +204,9 @@ func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 	}
 }
 
-// salvage handles a failed write whose first n bytes are complete records in the file.
-// Readers might have seen those records, so they stay in w.pending to be confirmed.
-// salvage rolls the key table back to match them and returns the other records.
+// salvage recovers from a failed write that left n bytes of complete records in the
+// file. Readers might have seen those records, so they stay in w.pending to be
+// confirmed. salvage removes the other records from the key table and returns them.
 func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []pendingRecord) {
 	written := 0
 	for written < len(w.pending) && w.pending[written].end <= n {
@@ -215,8 +216,8 @@ func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []pendi
 	w.block.bytes = w.block.bytes[:0]
 	for _, r := range w.pending[:written] {
 		e := &entries[r.index]
-		size, wrapped, _ := measure(e) // Append has already validated e
-		w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
+		size, needsEnvelope, _ := measure(e) // Append has already validated e
+		w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, needsEnvelope, now.UnixMilli())
 	}
 	refused, w.pending = w.pending[written:], w.pending[:written]
 	return refused
@@ -228,7 +229,7 @@ func (w *Writer) write(now time.Time) (n int, err error) {
 	if err := w.checkUnchanged(now); err != nil {
 		return 0, w.stopIfFatal(err)
 	}
-	if w.size > w.block.off { // an end mark
+	if w.size > w.block.off { // the file ends with an end mark, which must be removed first
 		if err := w.file.Truncate(w.block.off); err != nil {
 			return 0, w.writeError(err)
 		}
@@ -294,8 +295,8 @@ func (w *Writer) close(stopErr error) error {
 	}
 	// Nothing more is written, so the next writer need not wait for a slow disk.
 	errs = append(errs, w.lock.Unlock())
-	if w.sync != nil {
-		errs = append(errs, w.sync.stop())
+	if w.syncer != nil {
+		errs = append(errs, w.syncer.stop())
 	} else if healthy {
 		if err := datasync(w.file.File); err != nil {
 			errs = append(errs, &SyncError{Path: w.path, Err: err})
@@ -314,8 +315,8 @@ func (w *Writer) writeEndMark() error {
 	w.block.appendEndMark(w.table, now.UnixMilli())
 	n, err := w.write(now)
 	w.block.off += int64(n)
-	if err == nil && w.sync != nil {
-		w.sync.noteWrite(nil, nil)
+	if err == nil && w.syncer != nil {
+		w.syncer.noteWrite(nil, nil)
 	}
 	return err
 }

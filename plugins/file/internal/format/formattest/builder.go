@@ -89,7 +89,8 @@ func (b *Builder) Put(h format.Head, payload []byte) AddedRecord {
 	return p
 }
 
-// nextBeacon builds a beacon, choosing its keys round-robin.
+// nextBeacon builds a beacon. If not all keys fit, successive beacons take turns
+// listing them.
 func (b *Builder) nextBeacon(remaining int) format.Beacon {
 	keys := slices.Sorted(maps.Keys(b.latest))
 	out := format.Beacon{Remaining: uint32(remaining)}
