@@ -24,7 +24,7 @@ type conn struct {
 
 	mu         sync.Mutex
 	reportLink func(pluginapi.LinkState)
-	downReason string // empty while the output works
+	downReason string // why the output failed; empty while it works
 }
 
 // Subscribe starts a subscription to a stream key.
@@ -75,8 +75,8 @@ func (c *conn) validate(m *pluginapi.Outgoing) *core.Fault {
 //
 // It removes the sequence header from application messages. The next reader assigns a
 // new number anyway, and a message without other headers then needs no envelope. Copies
-// and dead letters keep the header, as in RustStream. So does a message with an empty
-// payload, which cannot be printed without any header.
+// and dead letters keep the header, as in RustStream. A message with an empty payload
+// keeps it too, because a line needs either a payload or a header.
 func (c *conn) print(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) {
 	message := m.Message
 	if m.Purpose == pluginapi.PurposeApplication && len(message.Payload) > 0 {

@@ -30,7 +30,7 @@ func (r contextReader) Read(p []byte) (int, error) {
 // to UTF-8. Other input passes through.
 type textReader struct {
 	raw     io.Reader
-	decoded io.Reader // nil before the first read
+	decoded io.Reader // the input as UTF-8; nil before the first read
 }
 
 func (t *textReader) Read(p []byte) (n int, err error) {
@@ -49,8 +49,9 @@ func detectEncoding(r *bufio.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Wait for more only after a byte that cannot be UTF-8, so that a short first line
-	// is not held back.
+	// A byte order mark of UTF-16 or UTF-32 can start with 0xfe or 0xff, which UTF-8
+	// never uses. Wait for a second byte only in that case, so that a very short first
+	// line is not delayed.
 	if first[0] >= 0xfe {
 		if _, err := r.Peek(2); err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
@@ -70,8 +71,9 @@ func detectEncoding(r *bufio.Reader) (io.Reader, error) {
 	return r, nil
 }
 
-// trimText removes what Windows programs add to a line. Concatenated files have byte
-// order marks after the first line too.
+// trimText removes the leading byte order mark and trailing carriage return that
+// Windows programs add. It applies to every line, because concatenated files have byte
+// order marks in the middle.
 func trimText(line []byte) []byte {
 	line = bytes.TrimSuffix(bytes.TrimPrefix(line, []byte(byteOrderMark)), []byte("\r"))
 	return line[:len(line):len(line)]

@@ -48,7 +48,8 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// otherIDs returns the ids of all registrations except id. They all share one reader.
+// otherIDs returns the ids of all registrations except the given one. All registrations
+// share the endpoint's single reader.
 func otherIDs(rs []pluginapi.Registration, id uint32) []uint32 {
 	var ids []uint32
 	for _, r := range rs {
@@ -75,15 +76,15 @@ func (e *endpoint) capabilities(key string) core.Capabilities {
 	return c
 }
 
-// publishing returns the capabilities of a destination. If loops is true, its messages
-// never leave the process.
-func (e *endpoint) publishing(loops bool) core.Publishing {
+// publishing returns the capabilities of a destination. If isLoopback is true, its
+// messages never leave the process.
+func (e *endpoint) publishing(isLoopback bool) core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true,
 		MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
 	}
 	switch {
-	case loops:
+	case isLoopback:
 		p.Confirms, p.Retains = core.ConfirmQueued, core.RetainProcess
 	case e.settings.PlainOutput:
 		p.Headers, p.Repeats = core.HeadersNone, false

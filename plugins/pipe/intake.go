@@ -15,8 +15,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// Limits on read-ahead. Lines queue up for a subscription without credit while another
-// subscription asks for later lines. Error reports queue up until the next Receive.
+// Limits on read-ahead. Lines queue up for a subscription that has no credit while the
+// intake reads on for another subscription. Reports of bad lines queue up until the
+// next Receive.
 const (
 	maxQueued      = 64
 	maxQueuedBytes = 1 << 20
@@ -54,9 +55,10 @@ type intake struct {
 	sequences  sequences
 	loopback   loopbackUsage
 
-	// The number of the last routed line, and counts of lines that were read but not
-	// delivered, had a key without a subscription, or could not be parsed.
-	lastLine, lost, otherKeys, bad uint64
+	// lastLine is the number of the last routed line. The others count the lines that
+	// were read but not delivered, had a key without a subscription, or could not be
+	// parsed.
+	lastLine, lostLines, otherKeyLines, badLines uint64
 }
 
 func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *intake {
@@ -103,9 +105,9 @@ func (i *intake) run() {
 			if !ok {
 				break
 			}
-			a := i.parse(raw)
-			a.number = raw.number
-			parsed = append(parsed, a)
+			inputLine := i.parse(raw)
+			inputLine.number = raw.number
+			parsed = append(parsed, inputLine)
 		}
 		switch {
 		case len(parsed) > 0:
@@ -130,7 +132,7 @@ func (i *intake) run() {
 func (i *intake) waitForDemand() int {
 	for {
 		i.mu.Lock()
-		n, stopped := i.demand(), i.closed || i.abortFault != nil
+		n, stopped := i.linesWanted(), i.closed || i.abortFault != nil
 		i.mu.Unlock()
 		if stopped {
 			return 0
@@ -146,13 +148,14 @@ func (i *intake) waitForDemand() int {
 	}
 }
 
-// demand returns the number of lines that the subscriptions have credit for. It is 0
-// while loopback messages are queued, so that a service in which every message fails
-// does not fill up with copies. i.mu must be held.
-func (i *intake) demand() int {
+// linesWanted returns the number of lines that the subscriptions have credit for. It
+// returns 0 while loopback messages are queued. Otherwise, a service in which every
+// message fails would keep reading lines and fill its memory with retry copies. i.mu
+// must be held.
+func (i *intake) linesWanted() int {
 	n := 0
 	for _, s := range i.subs {
-		if len(s.looped) > 0 {
+		if len(s.loopQueue) > 0 {
 			return 0
 		}
 		if s.receiving {
@@ -175,8 +178,8 @@ func (i *intake) route(batch []parsedLine) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := range batch {
-		a := &batch[n]
-		for !i.hasRoom(a) {
+		inputLine := &batch[n]
+		for !i.hasRoom(inputLine) {
 			i.wakeAll()
 			i.mu.Unlock()
 			select {
@@ -189,49 +192,49 @@ func (i *intake) route(batch []parsedLine) bool {
 				return false
 			}
 		}
-		i.enqueue(a)
+		i.enqueue(inputLine)
 	}
 	i.wakeAll()
 	return true
 }
 
-// hasRoom reports whether a can be queued. i.mu must be held.
-func (i *intake) hasRoom(a *parsedLine) bool {
-	if a.report != nil {
+// hasRoom reports whether inputLine can be queued. i.mu must be held.
+func (i *intake) hasRoom(inputLine *parsedLine) bool {
+	if inputLine.report != nil {
 		return len(i.reports) < maxReports
 	}
 	for _, s := range i.subs {
-		if s.wants(a) && s.full() {
+		if s.wants(inputLine) && s.full() {
 			return false
 		}
 	}
 	return true
 }
 
-// enqueue queues a for every subscription that wants it. i.mu must be held.
-func (i *intake) enqueue(a *parsedLine) {
-	i.lastLine = a.number
-	if a.report != nil {
-		i.bad++
-		i.reports = append(i.reports, *a.report)
+// enqueue queues inputLine for every subscription that wants it. i.mu must be held.
+func (i *intake) enqueue(inputLine *parsedLine) {
+	i.lastLine = inputLine.number
+	if inputLine.report != nil {
+		i.badLines++
+		i.reports = append(i.reports, *inputLine.report)
 		return
 	}
 	delivered := false
 	for _, s := range i.subs {
-		if s.wants(a) {
-			s.enqueue(a, delivered)
+		if s.wants(inputLine) {
+			s.enqueue(inputLine, delivered)
 			delivered = true
 		}
 	}
 	if !delivered {
-		i.otherKeys++
+		i.otherKeyLines++
 		i.losses.Add(1)
 	}
 }
 
 // countLost counts lines that were read but will not be delivered. i.mu must be held.
 func (i *intake) countLost(n int) {
-	i.lost += uint64(n)
+	i.lostLines += uint64(n)
 	i.losses.Add(n)
 }
 
@@ -288,9 +291,9 @@ func (i *intake) close(ctx context.Context) error {
 	}
 	i.countLost(i.lines.discard(i.in))
 	level, msg := slog.LevelDebug, "standard input closed"
-	if i.lost+i.otherKeys+i.bad > 0 {
+	if i.lostLines+i.otherKeyLines+i.badLines > 0 {
 		level, msg = slog.LevelWarn, "standard input closed; some lines were not delivered"
 	}
-	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lost, "other_keys", i.otherKeys, "bad", i.bad)
+	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lostLines, "other_keys", i.otherKeyLines, "bad", i.badLines)
 	return nil
 }

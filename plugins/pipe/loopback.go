@@ -28,13 +28,14 @@ type loopMessage struct {
 
 // heldReceipt is the delayed receipt of a loopback message.
 //
-// After the input has ended, the host shuts down as soon as nothing is in flight. It
-// must therefore get a copy's delivery before the copy's receipt. Each subscription
-// holds back only its newest receipt, which is enough to keep the host running. Earlier
-// receipts are confirmed, because they free the credit that the deliveries need.
+// After the input has ended, the host shuts down as soon as nothing is in flight. If
+// the host got a copy's receipt before the copy's delivery, it could shut down in
+// between. Each subscription therefore holds back its newest receipt, which is enough
+// to keep the host running. Earlier receipts are confirmed, so that the host can settle
+// the original messages and give credit for their copies.
 type heldReceipt struct {
 	done    func(pluginapi.Receipt)
-	holders int // subscriptions that hold it back
+	holders int // number of subscriptions that are holding the receipt back
 }
 
 // dueReceipts collects receipts to confirm after the intake is unlocked.
@@ -77,11 +78,11 @@ func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(plugina
 		if s.key != m.Name || s.stopped {
 			continue
 		}
-		c := m.Clone() // m is only valid until its receipt
+		c := m.Clone() // the publisher may reuse m's bytes once it has the receipt
 		c.Headers = envelope.SetSequence(c.Headers, strconv.AppendUint(nil, number, 10))
 		l := &loopMessage{message: c, purpose: p, bytes: c.Size(), receipt: r}
 		i.loopback.add(l)
-		s.looped = append(s.looped, l)
+		s.loopQueue = append(s.loopQueue, l)
 		s.holdReceipt(r, &due)
 		s.signal()
 	}
@@ -90,10 +91,10 @@ func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(plugina
 
 // holdReceipt holds back r and releases the receipt that was held before.
 func (s *subscription) holdReceipt(r *heldReceipt, due *dueReceipts) {
-	if s.held != nil {
-		s.held.release(due)
+	if s.heldBack != nil {
+		s.heldBack.release(due)
 	}
-	s.held = r
+	s.heldBack = r
 	r.holders++
 }
 
@@ -103,22 +104,24 @@ func (r *heldReceipt) release(due *dueReceipts) {
 	}
 }
 
-// releaseReceipt releases the held receipt when the subscription has no credit. Holding
-// it could deadlock: the copy's delivery needs credit, and earlier deliveries may be
-// waiting for this receipt. The host will not shut down early, because a host without
-// credit has either paused the subscription or not seen it catch up.
+// releaseReceipt releases the held receipt. Call it when the subscription has no
+// credit, because holding the receipt could then deadlock: the copy's delivery needs
+// credit, and the deliveries that use up the credit may be waiting for this receipt.
+//
+// The host will not shut down early. If it gives no credit, it has either paused the
+// subscription or not yet been sent CaughtUp.
 func (s *subscription) releaseReceipt(due *dueReceipts) {
-	if s.held != nil {
-		s.held.release(due)
-		s.held = nil
+	if s.heldBack != nil {
+		s.heldBack.release(due)
+		s.heldBack = nil
 	}
 }
 
 // markSent records that l's delivery has been sent to the host, so its receipt can
 // follow.
 func (s *subscription) markSent(l *loopMessage, due *dueReceipts) {
-	if s.held == l.receipt {
-		s.held = nil
+	if s.heldBack == l.receipt {
+		s.heldBack = nil
 		l.receipt.release(due)
 	}
 }
@@ -136,16 +139,16 @@ func (s *subscription) stopAndUnlock() {
 	i := s.intake
 	var due dueReceipts
 	s.stopped = true
-	for _, l := range s.lastLooped {
+	for _, l := range s.loopInLastBatch {
 		s.markSent(l, &due)
 	}
-	s.lastLooped = nil
+	s.loopInLastBatch = nil
 	var orphans []orphan
-	for _, l := range s.looped {
+	for _, l := range s.loopQueue {
 		i.loopback.remove(l)
 		o := orphan{message: l.message, purpose: l.purpose, done: i.countRefusal}
-		if s.held == l.receipt {
-			s.held = nil
+		if s.heldBack == l.receipt {
+			s.heldBack = nil
 			if l.receipt.holders--; l.receipt.holders == 0 {
 				o.done = l.receipt.done
 			}
@@ -156,13 +159,14 @@ func (s *subscription) stopAndUnlock() {
 			o.done(pluginapi.Confirmed())
 		}
 	}
-	s.looped = nil
+	s.loopQueue = nil
 	i.mu.Unlock()
 	due.confirm()
 	s.conn.printOrphans(orphans)
 }
 
-// countRefusal receives the result of printing a copy that the host already knows as confirmed.
+// countRefusal counts a loopback message as lost if printing it fails. The failure
+// cannot be reported to the host, which has already received a confirmation.
 func (i *intake) countRefusal(r pluginapi.Receipt) {
 	if r.Fault != nil {
 		i.losses.Add(1)

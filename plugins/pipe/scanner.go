@@ -73,7 +73,8 @@ func (l *lineScanner) cutLine(end, next int) rawLine {
 		l.bufInUse = true
 	}
 	if l.number == 1 && bytes.HasPrefix(r.text, []byte(byteOrderMark+"[")) {
-		// A byte order mark would hide the brackets. A plain payload keeps it.
+		// Strip a byte order mark before "[", or the line's key would not be parsed.
+		// Before any other text, the mark stays in the payload.
 		r.text = r.text[len(byteOrderMark):]
 	}
 	l.start, l.scanned = next, next
@@ -92,8 +93,9 @@ func (l *lineScanner) fill(in io.Reader) error {
 	return err
 }
 
-// discard counts and drops the buffered lines, including a partial one. in must return
-// an error instead of reading more input.
+// discard drops the buffered lines, including a partial one, and returns their number.
+// The reader in must already be canceled, so that it returns only data that it has
+// buffered.
 func (l *lineScanner) discard(in io.Reader) (n int) {
 	for {
 		switch _, ok := l.next(); {

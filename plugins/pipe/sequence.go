@@ -2,17 +2,16 @@
 
 package pipe
 
-// maxSequenceKeys limits the keys that have a counter. Beyond it, the oldest key is
-// evicted and starts again at 0.
+// maxSequenceKeys limits the number of keys that have a counter. At the limit, the
+// oldest key is evicted. Its numbering restarts at 0 if it is used again.
 const maxSequenceKeys = 1 << 16
 
 // sequences holds a counter for each key, starting at 0. The zero value is ready to
 // use.
 type sequences struct {
-	// The values are pointers so that an entry is assigned only once. Assigning again
-	// would store the new key string, which is valid only until its publish completes.
-	counters map[string]*uint64
-	order    []string // keys in order of first use
+	// counters holds the next sequence number of each key.
+	counters  map[string]*uint64
+	keysByAge []string // keys in order of first use
 }
 
 // next returns the counter of key and then increments it.
@@ -23,8 +22,8 @@ func (s *sequences) next(key string) uint64 {
 	return number
 }
 
-// set records an explicit sequence number from the input. As in RustStream, the key's
-// next line without a number gets the same one.
+// set records a sequence number that an input line gave explicitly. If the key's next
+// line has no number, it gets this same number again, as in RustStream.
 func (s *sequences) set(key string, number uint64) { *s.counter(key) = number }
 
 // counter returns the counter of key, creating it if necessary.
@@ -35,11 +34,11 @@ func (s *sequences) counter(key string) *uint64 {
 	if s.counters == nil {
 		s.counters = make(map[string]*uint64)
 	}
-	if len(s.order) == maxSequenceKeys {
-		delete(s.counters, s.order[0])
-		s.order = s.order[1:]
+	if len(s.keysByAge) == maxSequenceKeys {
+		delete(s.counters, s.keysByAge[0])
+		s.keysByAge = s.keysByAge[1:]
 	}
-	s.order = append(s.order, key)
+	s.keysByAge = append(s.keysByAge, key)
 	counter := new(uint64)
 	s.counters[key] = counter
 	return counter

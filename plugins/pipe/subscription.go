@@ -18,17 +18,17 @@ type subscription struct {
 	key    string
 	wake   chan struct{} // wakes Receive
 
-	receiving bool // a Receive call is in progress
-	room      pluginapi.Room
-	queue     []queuedLine
-	bytes     int
-	out       []pluginapi.Delivery // the last batch; reused
-	caughtUp  bool                 // CaughtUp was reported and nothing has been delivered since
+	receiving   bool // a Receive call is in progress
+	room        pluginapi.Room
+	queue       []queuedLine
+	queuedBytes int
+	deliveries  []pluginapi.Delivery // the last batch; the next one reuses the slice
+	caughtUp    bool                 // CaughtUp was reported and nothing has been delivered since
 
-	looped     []*loopMessage
-	lastLooped []*loopMessage // loopback messages in the last batch; sent to the host by the next Receive
-	held       *heldReceipt   // the receipt that this subscription holds back
-	stopped    bool           // loopback messages are printed instead of queued
+	loopQueue       []*loopMessage
+	loopInLastBatch []*loopMessage // loopback messages in the last batch, which the host has by the next Receive
+	heldBack        *heldReceipt   // the receipt that this subscription holds back
+	stopped         bool           // the subscription has stopped and accepts no more loopback messages
 }
 
 // queuedLine is a line that has been read but not yet delivered.
@@ -37,26 +37,26 @@ type queuedLine struct {
 	bytes    int
 }
 
-// wants reports whether a is for this subscription.
-func (s *subscription) wants(a *parsedLine) bool {
-	return !a.skip && a.report == nil && (a.key == "" || a.key == s.key)
+// wants reports whether inputLine is for this subscription.
+func (s *subscription) wants(inputLine *parsedLine) bool {
+	return !inputLine.skip && inputLine.report == nil && (inputLine.key == "" || inputLine.key == s.key)
 }
 
 func (s *subscription) full() bool {
-	return len(s.queue) >= maxQueued && len(s.queue) >= s.room.Messages || s.bytes >= maxQueuedBytes
+	return len(s.queue) >= maxQueued && len(s.queue) >= s.room.Messages || s.queuedBytes >= maxQueuedBytes
 }
 
 // enqueue queues a line. It clones the message if another subscription has it too.
-func (s *subscription) enqueue(a *parsedLine, shared bool) {
-	d := a.delivery
+func (s *subscription) enqueue(inputLine *parsedLine, shared bool) {
+	d := inputLine.delivery
 	if shared {
 		d.Message = d.Message.Clone()
 	}
 	if d.Message.Name == "" {
 		d.Message.Name = s.key
 	}
-	s.queue = append(s.queue, queuedLine{delivery: d, bytes: a.size})
-	s.bytes += a.size
+	s.queue = append(s.queue, queuedLine{delivery: d, bytes: inputLine.size})
+	s.queuedBytes += inputLine.size
 }
 
 func (s *subscription) signal() {
@@ -80,8 +80,8 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	s.beginReceive(&due)
 	for {
 		b, err := s.nextBatch(room)
-		if err != nil || !empty(&b) || ctx.Err() != nil {
-			if err == nil && empty(&b) {
+		if err != nil || !isEmptyBatch(&b) || ctx.Err() != nil {
+			if err == nil && isEmptyBatch(&b) {
 				err = context.Cause(ctx)
 			}
 			s.receiving, s.room = false, pluginapi.Room{}
@@ -104,20 +104,20 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	}
 }
 
-// beginReceive starts a Receive call. By then the previous batch has been sent to the
-// host.
+// beginReceive starts a Receive call. The previous batch has been sent to the host by
+// now, so the receipts of its loopback messages are added to due.
 func (s *subscription) beginReceive(due *dueReceipts) {
 	s.receiving = true
-	for _, l := range s.lastLooped {
+	for _, l := range s.loopInLastBatch {
 		s.markSent(l, due)
 	}
-	s.lastLooped = s.lastLooped[:0]
+	s.loopInLastBatch = s.loopInLastBatch[:0]
 }
 
 // hasCredit reports whether room allows at least one message.
 func hasCredit(room pluginapi.Room) bool { return room.Messages > 0 && room.Bytes > 0 }
 
-func empty(b *pluginapi.Batch) bool {
+func isEmptyBatch(b *pluginapi.Batch) bool {
 	return len(b.Reports)+len(b.Deliveries) == 0 && !b.CaughtUp
 }
 
@@ -131,40 +131,40 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 		b.Reports, i.reports = i.reports, nil
 		i.wakeReader()
 	}
-	s.out = s.out[:0]
+	s.deliveries = s.deliveries[:0]
 	var taken int64
-	more := func() bool { return len(s.out) < room.Messages && taken < room.Bytes }
-	for len(s.looped) > 0 && more() {
-		l := s.looped[0]
-		s.looped = slices.Delete(s.looped, 0, 1)
+	more := func() bool { return len(s.deliveries) < room.Messages && taken < room.Bytes }
+	for len(s.loopQueue) > 0 && more() {
+		l := s.loopQueue[0]
+		s.loopQueue = slices.Delete(s.loopQueue, 0, 1)
 		i.loopback.remove(l)
-		s.lastLooped = append(s.lastLooped, l)
-		s.out = append(s.out, pluginapi.Delivery{Handle: l, Message: l.message})
+		s.loopInLastBatch = append(s.loopInLastBatch, l)
+		s.deliveries = append(s.deliveries, pluginapi.Delivery{Handle: l, Message: l.message})
 		taken += int64(l.bytes)
 	}
 	n := 0
 	for n < len(s.queue) && more() {
-		s.out = append(s.out, s.queue[n].delivery)
+		s.deliveries = append(s.deliveries, s.queue[n].delivery)
 		taken += int64(s.queue[n].bytes)
-		s.bytes -= s.queue[n].bytes
+		s.queuedBytes -= s.queue[n].bytes
 		n++
 	}
 	s.queue = slices.Delete(s.queue, 0, n)
-	if len(s.out) > 0 {
-		b.Deliveries, s.caughtUp = s.out, false
+	if len(s.deliveries) > 0 {
+		b.Deliveries, s.caughtUp = s.deliveries, false
 		i.wakeReader()
 	}
-	if !i.inputEnded || len(s.queue)+len(s.looped) > 0 {
+	if !i.inputEnded || len(s.queue)+len(s.loopQueue) > 0 {
 		return b, nil
 	}
 	switch {
 	case i.settings.Loopback && i.readFault == nil:
 		if !more() {
-			break // without credit, a new copy could not be delivered at once
+			break // report CaughtUp only with credit left to deliver a new copy; see releaseReceipt
 		}
 		b.CaughtUp = !s.caughtUp
 		s.caughtUp = true
-	case !empty(&b):
+	case !isEmptyBatch(&b):
 	case i.readFault != nil:
 		return b, i.readFault
 	default:
@@ -196,7 +196,7 @@ func (s *subscription) Release(handles []any) {
 func (s *subscription) StopIntake() {
 	s.intake.mu.Lock()
 	s.intake.wakeReader()
-	s.stopAndUnlock() // unlocks
+	s.stopAndUnlock()
 }
 
 // Close ends the subscription and prints its queued loopback messages.
@@ -205,8 +205,8 @@ func (s *subscription) Close(context.Context) error {
 	i.mu.Lock()
 	i.subs = slices.DeleteFunc(i.subs, func(o *subscription) bool { return o == s })
 	i.countLost(len(s.queue))
-	s.queue, s.bytes = nil, 0
+	s.queue, s.queuedBytes = nil, 0
 	i.wakeReader()
-	s.stopAndUnlock() // unlocks
+	s.stopAndUnlock()
 	return nil
 }

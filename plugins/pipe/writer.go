@@ -24,8 +24,8 @@ type output interface {
 	Write(ctx context.Context, p []byte) (int, error)
 }
 
-// Limits on the messages queued for output. The host has at most 1024 unconfirmed
-// messages and 8 MiB in flight, plus one larger message.
+// Limits on the messages queued for output. They exceed what the host can have in
+// flight: 1024 unconfirmed messages and 8 MiB, plus one larger message.
 const (
 	maxWaiting      = 4096
 	maxWaitingBytes = 16 << 20
@@ -50,7 +50,7 @@ type writer struct {
 	log       *slog.Logger
 	onFailure func(*core.Fault) // called once, when the output has failed permanently
 
-	retryTimeout time.Duration // for writes that fail for lack of space
+	retryTimeout time.Duration // how long to retry a write that fails for lack of space
 
 	ctx    context.Context //nolint:containedctx // cancels a write in progress
 	cancel context.CancelFunc
@@ -64,11 +64,11 @@ type writer struct {
 	fault   *core.Fault // set once the output has failed or is closed
 
 	// Used only by the writer goroutine.
-	sequences   sequences
-	buf         []byte
-	printing    []entry
-	stampSecond int64 // the Unix time that stamp was formatted for
-	stamp       []byte
+	sequences       sequences
+	buf             []byte
+	printing        []entry
+	timestampSecond int64 // the Unix time, in seconds, that the field timestamp shows
+	timestamp       []byte
 }
 
 // entry is a queued message. Its memory belongs to the publisher and is valid until
@@ -82,7 +82,7 @@ type entry struct {
 func newWriter(out output, plain bool, now func() time.Time, log *slog.Logger, onFailure func(*core.Fault)) *writer {
 	w := &writer{
 		out: out, plain: plain, now: now, log: log, onFailure: onFailure,
-		retryTimeout: retryTimeout, done: make(chan struct{}), ready: make(chan struct{}, 1), stampSecond: -1,
+		retryTimeout: retryTimeout, done: make(chan struct{}), ready: make(chan struct{}, 1), timestampSecond: -1,
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	go w.run()
@@ -96,7 +96,7 @@ func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginap
 			return fault.Permanent(core.FaultUnsupported,
 				"publish to %s: plain output carries no headers, and a retry copy needs one for its attempt count; send copies elsewhere or use loopback", m.Name)
 		}
-		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // printing adds it back
+		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // appendLine adds the newline back
 		if bytes.IndexByte(m.Payload, '\n') >= 0 {
 			return fault.Permanent(core.FaultInvalid,
 				"publish to %s: plain output cannot carry a line break within a payload; publish each line separately, as exec.split_lines does", m.Name)
@@ -192,11 +192,11 @@ func (w *writer) appendLine(m *core.Message) {
 		w.buf = append(append(w.buf, m.Payload...), '\n')
 		return
 	}
-	if now := w.now().UTC(); now.Unix() != w.stampSecond {
-		w.stampSecond, w.stamp = now.Unix(), now.AppendFormat(w.stamp[:0], timeLayout)
+	if now := w.now().UTC(); now.Unix() != w.timestampSecond {
+		w.timestampSecond, w.timestamp = now.Unix(), now.AppendFormat(w.timestamp[:0], timeLayout)
 	}
 	b := append(w.buf, '[')
-	b = append(b, w.stamp...)
+	b = append(b, w.timestamp...)
 	b = append(b, " | "...)
 	b = append(b, m.Name...)
 	b = append(b, " | "...)

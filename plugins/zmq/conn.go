@@ -17,7 +17,7 @@ import (
 type conn struct {
 	endpoint *endpoint
 
-	lifecycle sync.Mutex // held while the socket is opened, reopened or closed
+	lifecycleMu sync.Mutex // held while the socket is opened, reopened or closed
 
 	mu         sync.Mutex // guards the fields below
 	socket     *socket    // nil during a reopen, after a failed one, and after Close
@@ -31,8 +31,9 @@ type conn struct {
 	links linkReporter
 }
 
-// Connect opens the type of socket that the last Inspect call implies. It fails if it
-// cannot listen, but not if no peer is reachable yet.
+// Connect opens the socket: a receiving one if the last Inspect call listed a
+// subscription, and a sending one otherwise. It fails if it cannot listen. It does not
+// fail if no peer is reachable yet.
 func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, resume: bytes.Clone(resume)}
 	subName := ""
@@ -58,8 +59,8 @@ func (c *conn) open(ctx context.Context, subName string) error {
 	c.socket, c.hasSent = s, false
 	save := c.saveResume
 	changed := false
-	if now := s.peers.Resume(); now != nil && !bytes.Equal(now, c.resume) {
-		c.resume, changed = now, true
+	if newResume := s.peers.Resume(); newResume != nil && !bytes.Equal(newResume, c.resume) {
+		c.resume, changed = newResume, true
 	}
 	c.mu.Unlock()
 	if changed && save != nil {
@@ -95,15 +96,15 @@ func (c *conn) checkSocket(s *socket, op string) *core.Fault {
 	return fault.Transient(core.FaultUnavailable, "try again in a moment", "%s: the socket is being opened for a subscription", op)
 }
 
-// Subscribe starts the endpoint's only subscription. If Connect opened a sending socket
-// because Inspect listed no subscription, Subscribe replaces it, provided that it has
-// sent nothing.
+// Subscribe starts the endpoint's only subscription. If Inspect listed no subscription,
+// Connect opened a sending socket. Subscribe replaces that socket with a receiving one,
+// and fails if it has already been used to send.
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
 	if bad := checkName(r.Name); bad != nil {
 		return nil, bad.fault("subscribe")
 	}
-	c.lifecycle.Lock()
-	defer c.lifecycle.Unlock()
+	c.lifecycleMu.Lock()
+	defer c.lifecycleMu.Unlock()
 	c.mu.Lock()
 	s, f := c.socket, c.checkSubscribe(r.Name)
 	c.mu.Unlock()
@@ -176,8 +177,9 @@ func (c *conn) Addresses() []string {
 	return c.socket.peers.Addresses()
 }
 
-// ReportResume passes the resume state, which holds a port that the system chose, to
-// save.
+// ReportResume calls save with the resume state, now and whenever it changes. The state
+// holds the port that the system chose, so that a restarted plugin can listen on it
+// again.
 func (c *conn) ReportResume(save func([]byte)) {
 	c.mu.Lock()
 	c.saveResume = save
@@ -201,8 +203,8 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 // Close stops reading, flushes queued messages until linger expires or ctx ends, and
 // closes all connections.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
-	c.lifecycle.Lock()
-	defer c.lifecycle.Unlock()
+	c.lifecycleMu.Lock()
+	defer c.lifecycleMu.Unlock()
 	c.mu.Lock()
 	s, resume := c.socket, c.resume
 	c.closed, c.socket = true, nil
@@ -220,29 +222,29 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 // lock.
 type linkReporter struct {
 	mu        sync.Mutex
-	last      pluginapi.LinkState
-	pending   bool // callback has not received last yet
-	known     bool // last is set
+	latest    pluginapi.LinkState
+	pending   bool // the callback has not received the latest state yet
+	hasState  bool // a state has been set
 	callback  func(pluginapi.LinkState)
 	reporting bool
 }
 
 func (l *linkReporter) set(up bool, reason string) {
 	l.mu.Lock()
-	l.last, l.known, l.pending = pluginapi.LinkState{Up: up, Reason: reason}, true, true
+	l.latest, l.hasState, l.pending = pluginapi.LinkState{Up: up, Reason: reason}, true, true
 	l.mu.Unlock()
 	l.flush()
 }
 
 func (l *linkReporter) setCallback(callback func(pluginapi.LinkState)) {
 	l.mu.Lock()
-	l.callback, l.pending = callback, l.known
+	l.callback, l.pending = callback, l.hasState
 	l.mu.Unlock()
 	l.flush()
 }
 
-// flush calls the callback until it has the latest state. Only one goroutine does so at
-// a time.
+// flush calls the callback repeatedly until the latest state has been passed on. Only
+// one goroutine does so at a time.
 func (l *linkReporter) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -252,7 +254,7 @@ func (l *linkReporter) flush() {
 	l.reporting = true
 	for l.pending {
 		l.pending = false
-		state, callback := l.last, l.callback
+		state, callback := l.latest, l.callback
 		l.mu.Unlock()
 		callback(state)
 		l.mu.Lock()

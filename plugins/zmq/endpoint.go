@@ -21,14 +21,14 @@ type endpoint struct {
 	settings      settings.Settings
 	bind          *peering.Address // nil if the endpoint dials
 	connect       []peering.Address
-	dial          func(context.Context, peering.Address) (net.Conn, error) // nil except in tests
+	dial          func(context.Context, peering.Address) (net.Conn, error) // replaces the real dialer in tests; otherwise nil
 	log           *slog.Logger
 	registrations []pluginapi.Registration // from the last Inspect call
 	framing       message.Framing
 	lost          *pluginapi.LossCounter
 
-	misframedLog   peering.LogLimiter
-	headersDropped sync.Once
+	misframedLog    peering.LogLimiter
+	warnHeadersOnce sync.Once
 }
 
 func newEndpoint(name string, set settings.Settings, log *slog.Logger) *endpoint {
@@ -38,8 +38,9 @@ func newEndpoint(name string, set settings.Settings, log *slog.Logger) *endpoint
 	return &endpoint{name: name, settings: set, log: log, framing: framings[set.Framing]}
 }
 
-// prefix returns the start of the names that a subscription accepts.
-func (e *endpoint) prefix(subscription string) string {
+// topicPrefix returns the prefix that a message's name must have to match the
+// subscription.
+func (e *endpoint) topicPrefix(subscription string) string {
 	if subscription == settings.AllTopics && e.settings.Pattern == settings.PatternFanOut {
 		return ""
 	}

@@ -33,8 +33,10 @@ func (e *endpoint) prepare(m *pluginapi.Outgoing, via route) (*core.Message, *co
 			fault.PublishTo(name), e.settings.Framing)
 	case via == routeReply:
 		name = message.ReplyName
-	case len(m.Message.Headers) > 0: // forwarded: the host refuses other publishes with headers
-		e.headersDropped.Do(func() {
+	// Only a message that the host forwards can have headers here. For other publishes,
+	// the host refuses headers that the framing cannot carry.
+	case len(m.Message.Headers) > 0:
+		e.warnHeadersOnce.Do(func() {
 			e.log.Warn("this framing cannot carry headers; messages are sent without them", "framing", e.settings.Framing)
 		})
 	}

@@ -56,9 +56,9 @@ func (e *endpoint) inspectRegistration(r, first *pluginapi.Registration) plugina
 	return report
 }
 
-// capabilities returns the capabilities of a subscription. There are no acks. A bound
-// queue or fan-out accepts copies under its own name. Messages are ordered only if the
-// endpoint dials a single address.
+// capabilities returns the capabilities of a subscription. There are no acks. If a
+// queue or fan-out endpoint binds, retry copies can be published to the subscription's
+// own name. Messages are ordered only if the endpoint dials a single address.
 func (e *endpoint) capabilities(name string) core.Capabilities {
 	var c core.Capabilities
 	if e.bind != nil && e.settings.Pattern != settings.PatternRPC {
@@ -102,8 +102,9 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target, registrations []pluginapi.
 }
 
 // inspectSendOnly is inspectTarget for an endpoint without a subscription. An rpc
-// endpoint sends only requests. The host describes an application's requests and
-// publishes alike, so such a destination gets a warning instead of an error.
+// endpoint can send requests but cannot publish. Inspect is not told which of the two
+// an application will do, so an application's destination gets a warning instead of an
+// error.
 func (e *endpoint) inspectSendOnly(t *pluginapi.Target) pluginapi.TargetReport {
 	via, refused := e.routeFor("", t.Name)
 	report := pluginapi.TargetReport{Publishing: e.publishing(via)}
@@ -111,16 +112,16 @@ func (e *endpoint) inspectSendOnly(t *pluginapi.Target) pluginapi.TargetReport {
 	case refused != nil:
 		report.Findings = []pluginapi.Finding{refused.finding()}
 	case via == routeRequest:
-		f := requestsOnly(t.Name).finding()
+		f := requestsOnlyRefusal(t.Name).finding()
 		f.Warning = t.Purpose == pluginapi.PurposeApplication
 		report.Findings = []pluginapi.Finding{f}
 	}
 	return report
 }
 
-// requestsOnly returns the refusal for a publish on an endpoint that sends only
+// requestsOnlyRefusal returns the refusal for a publish on an endpoint that sends only
 // requests.
-func requestsOnly(name string) *refusal {
+func requestsOnlyRefusal(name string) *refusal {
 	return &refusal{
 		displayName(name) + " is on an rpc endpoint, which sends requests only",
 		"use Request, or a queue endpoint",

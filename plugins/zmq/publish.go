@@ -33,7 +33,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 func (s *socket) publish(m *pluginapi.Outgoing, t sendqueue.Ticket) *core.Fault {
 	via, refused := s.endpoint.routeFor(s.subName, m.Message.Name)
 	if refused == nil && via == routeRequest {
-		refused = requestsOnly(m.Message.Name)
+		refused = requestsOnlyRefusal(m.Message.Name)
 	}
 	if refused != nil {
 		return refused.fault(fault.PublishTo(m.Message.Name))

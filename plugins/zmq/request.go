@@ -76,11 +76,11 @@ func (d *dealer) request(ctx context.Context, m *core.Message) (core.Message, *c
 	}
 	defer d.unregister(id, r)
 	for {
-		failed, f := d.send(ctx, r, out)
+		writeFailed, f := d.send(ctx, r, out)
 		if f != nil {
 			return core.Message{}, f
 		}
-		reply, resend, f := d.await(ctx, r, failed)
+		reply, resend, f := d.await(ctx, r, writeFailed)
 		if !resend {
 			return reply, f
 		}
@@ -96,7 +96,9 @@ func (d *dealer) withCorrelationID(m *core.Message) (string, *core.Message) {
 	const digits = 16
 	id := fmt.Sprintf("%s%0*x", d.idPrefix, digits, d.lastID.Add(1))
 	out := *m
-	if d.endpoint.framing.Plain() { // the id travels as the envelope, which responders echo (RFC 28)
+	// Without a header frame, send the id as the request's envelope, which responders
+	// echo (RFC 28).
+	if d.endpoint.framing.Plain() {
 		out.Headers = append(core.Headers{{Value: []byte(id)}, {}}, m.Headers...)
 		return id, &out
 	}
@@ -109,21 +111,22 @@ func (d *dealer) withCorrelationID(m *core.Message) (string, *core.Message) {
 func (d *dealer) send(ctx context.Context, r *request, m *core.Message) (<-chan pluginapi.Receipt, *core.Fault) {
 	ctx, cancel := sendContext(ctx)
 	defer cancel()
-	failed := make(chan pluginapi.Receipt, 1)
+	writeFailed := make(chan pluginapi.Receipt, 1)
 	p, f := d.push.Send(ctx, m, sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		if r.Status != pluginapi.ReceiptConfirmed {
-			failed <- r
+			writeFailed <- r
 		}
 	}})
 	if f != nil {
 		return nil, d.unsentFault(f)
 	}
 	d.assign(r, p)
-	return failed, nil
+	return writeFailed, nil
 }
 
-// sendReserve is the time kept before a request's deadline to report that it was not
-// sent. A caller whose deadline passes must assume that it was sent.
+// sendReserve is how long before a request's deadline we stop looking for a peer. The
+// margin lets the caller learn that the request was not sent. After a plain timeout,
+// the caller would have to assume that it was.
 const sendReserve = 100 * time.Millisecond
 
 // sendContext returns the context for finding a peer. It ends before ctx, by
@@ -138,15 +141,15 @@ func sendContext(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // await waits for the reply. resend is true if the peer disconnected before the request
 // was fully written.
-func (d *dealer) await(ctx context.Context, r *request, failed <-chan pluginapi.Receipt) (_ core.Message, resend bool, f *core.Fault) {
+func (d *dealer) await(ctx context.Context, r *request, writeFailed <-chan pluginapi.Receipt) (_ core.Message, resend bool, f *core.Fault) {
 	select {
 	case m := <-r.reply:
 		return m, false, nil
-	case receipt := <-failed:
+	case receipt := <-writeFailed:
 		resend, f = d.handleUnsent(r, receipt)
 	case f = <-r.failure:
 		select {
-		case receipt := <-failed: // more precise than the disconnect
+		case receipt := <-writeFailed: // a failed write also shows that the request was not sent, so prefer it
 			resend, f = d.handleUnsent(r, receipt)
 		default:
 		}
@@ -161,8 +164,8 @@ func (d *dealer) await(ctx context.Context, r *request, failed <-chan pluginapi.
 	return core.Message{}, resend, f
 }
 
-// handleUnsent decides from its receipt whether to resend a request that was not fully
-// written.
+// handleUnsent handles the receipt of a request that was not fully written. It reports
+// whether to resend the request, and otherwise returns the fault.
 func (d *dealer) handleUnsent(r *request, receipt pluginapi.Receipt) (resend bool, _ *core.Fault) {
 	if receipt.Status == pluginapi.ReceiptRefused && receipt.Fault.Transient {
 		d.unassign(r)
@@ -181,7 +184,8 @@ func contextFault(ctx context.Context) *core.Fault {
 }
 
 // unsentFault returns the fault for a request that was not sent. If no peer is
-// connected, it reports that, whichever timeout expired first.
+// connected, the fault says so, whether peer_wait or the request's own timeout expired
+// first.
 func (d *dealer) unsentFault(f *core.Fault) *core.Fault {
 	d.mu.Lock()
 	noPeers := len(d.peers) == 0 && !d.closed

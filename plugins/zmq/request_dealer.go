@@ -35,7 +35,7 @@ type dealer struct {
 	address  func() string // the endpoint's address, for faults
 	idPrefix string        // prefix of generated correlation ids
 
-	budget *zmtp.Budget // shared by all peers, for large replies
+	budget *zmtp.Budget // limits the memory that all peers together use for large replies
 
 	lastID  atomic.Uint64
 	skipped atomic.Uint64 // unmatched or unreadable replies
@@ -53,8 +53,8 @@ type request struct {
 	id           string
 	reply        chan core.Message              // capacity 1
 	failure      chan *core.Fault               // why no reply will come; capacity 1
-	peer         *peering.Peer                  // the peer that it was sent to; nil until assign
-	earlyReplies map[*peering.Peer]core.Message // replies that arrived before assign
+	peer         *peering.Peer                  // the peer that the request was sent to; nil until assign is called
+	earlyReplies map[*peering.Peer]core.Message // replies that arrived before the request's peer was recorded
 }
 
 func newDealer(e *endpoint, address func() string, push *sending.Push) *dealer {
@@ -100,11 +100,11 @@ func (d *dealer) handleReply(p *peering.Peer, decoder *message.Decoder, frames [
 		return
 	}
 	if !d.matchReply(p, string(id), &m) {
-		d.skip(p, string(id))
+		d.logSkippedReply(p, string(id))
 	}
 }
 
-func (d *dealer) skip(p *peering.Peer, id string) {
+func (d *dealer) logSkippedReply(p *peering.Peer, id string) {
 	d.endpoint.log.Debug("reply skipped: no matching request", "peer", p.Remote, "correlation_id", id, "skipped", d.skipped.Add(1))
 }
 
@@ -117,7 +117,7 @@ func (d *dealer) decode(p *peering.Peer, decoder *message.Decoder, frames [][]by
 		return frames[0], decoder.Decode(frames[2:], m)
 	}
 	if p.Conn.PeerType() == zmq4.Rep && len(frames) > 1 && len(frames[0]) == 0 {
-		frames = frames[1:] // the delimiter
+		frames = frames[1:] // skip the empty delimiter frame
 	}
 	if f = decoder.Decode(frames, m); f != nil || !decoder.Framing.Fits(len(frames)) {
 		d.endpoint.warnMisframed(p, len(frames))
@@ -219,7 +219,7 @@ func (d *dealer) assign(r *request, p *peering.Peer) {
 	m, answered := r.earlyReplies[p]
 	for other := range r.earlyReplies {
 		if other != p {
-			d.skip(other, r.id)
+			d.logSkippedReply(other, r.id)
 		}
 	}
 	r.earlyReplies = nil

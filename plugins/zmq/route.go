@@ -50,7 +50,7 @@ func (e *endpoint) routeFor(subName, name string) (route, *refusal) {
 			fmt.Sprintf("subscription %s %s and would receive the message itself: only %[1]s can be published here, not %[3]s", displayName(subName), e.describe(), displayName(name)),
 			"publish it through another endpoint",
 		}
-	case !strings.HasPrefix(name, e.prefix(subName)):
+	case !strings.HasPrefix(name, e.topicPrefix(subName)):
 		return 0, &refusal{
 			fmt.Sprintf("subscription %s %s, and only names that start with %[1]s can be published here: %[3]s is outside that prefix",
 				displayName(subName), e.describe(), displayName(name)),
@@ -117,8 +117,8 @@ func (e *endpoint) publishing(via route) core.Publishing {
 	return p
 }
 
-// Space reserved in a request for two added headers: the correlation id, and the
-// reply-to header that the responder adds.
+// A request's limits leave room for two headers that are added later: the correlation
+// id, and the responder's reply-to header.
 const (
 	requestExtraBytes   = 1 << 10
 	requestExtraHeaders = 2

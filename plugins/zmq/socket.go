@@ -28,14 +28,14 @@ type socket struct {
 	kind     zmq4.SocketType
 	subName  string // the subscription's name; empty for a sending socket
 
-	intake *intake.Intake  // PULL, SUB and ROUTER
-	router *sending.Router // ROUTER
-	push   *sending.Push   // PUSH
-	pub    *sending.Pub    // PUB
-	dealer *dealer         // DEALER
+	intake *intake.Intake  // set for PULL, SUB and ROUTER sockets
+	router *sending.Router // set for ROUTER sockets
+	push   *sending.Push   // set for PUSH sockets
+	pub    *sending.Pub    // set for PUB sockets
+	dealer *dealer         // set for DEALER sockets
 
 	peers        *peering.Peering
-	boundAddress atomic.Pointer[string] // includes the actual port; nil until the socket listens
+	boundAddress atomic.Pointer[string] // the listening address, with the actual port; nil until the socket listens
 
 	stopped   atomic.Bool // stopReading was called
 	closeOnce sync.Once
@@ -43,14 +43,14 @@ type socket struct {
 }
 
 // minReceiverLinger is the minimum time that a closing receiver waits for its peers to
-// disconnect. Senders disconnect as soon as they see the half-close, but their messages
-// in transit must still be counted.
+// disconnect. Senders disconnect as soon as they see the half-close. The wait lets
+// their messages in transit arrive and be counted as lost.
 const minReceiverLinger = 200 * time.Millisecond
 
 // openSocket opens a receiving socket for the subscription subName, or a sending socket
 // if subName is empty. It does not wait for peers, except that a dialing PUB socket
 // waits for their subscriptions.
-func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte, link func(bool, string)) (*socket, error) {
+func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte, onLink func(bool, string)) (*socket, error) {
 	s := &socket{endpoint: e, subName: subName}
 	memory := &sendqueue.Memory{}
 	s.build(memory)
@@ -62,7 +62,7 @@ func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte,
 		Limits:           sendqueue.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory, Framing: e.framing},
 		Linger:           time.Duration(e.settings.Linger),
 		Heartbeat:        time.Duration(e.settings.Heartbeat),
-		Log:              e.log, Serve: s.serve, OnLink: link,
+		Log:              e.log, Serve: s.serve, OnLink: onLink,
 	}
 	if subName != "" {
 		c.Linger = max(c.Linger, minReceiverLinger)
@@ -82,8 +82,9 @@ func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte,
 	return s, nil
 }
 
-// readLimit returns the size limit for incoming messages. Peers of PUSH and PUB sockets
-// send at most subscriptions, which are one byte and a prefix of a name.
+// readLimit returns the size limit for incoming messages. PUSH and PUB sockets get a
+// small limit, because the only message that they can expect is a subscribe request:
+// one flag byte and a name prefix.
 func (s *socket) readLimit() int64 {
 	if s.push != nil || s.pub != nil {
 		return 1 + maxName
@@ -107,27 +108,27 @@ func (s *socket) build(memory *sendqueue.Memory) {
 		Dials: len(e.connect), Memory: memory, TotalBytes: e.settings.SendTotalBytes, Log: e.log,
 		Framing: e.framing, Lost: e.lost,
 	}
-	read := intake.Options{Name: s.subName, MaxMessage: e.settings.MaxMessage, Framing: e.framing, OnMisframed: e.warnMisframed}
-	switch reads := s.subName != ""; e.settings.Pattern {
+	intakeOpts := intake.Options{Name: s.subName, MaxMessage: e.settings.MaxMessage, Framing: e.framing, OnMisframed: e.warnMisframed}
+	switch receives := s.subName != ""; e.settings.Pattern {
 	case settings.PatternQueue:
-		if s.kind = zmq4.Pull; !reads {
+		if s.kind = zmq4.Pull; !receives {
 			s.kind, s.push = zmq4.Push, sending.NewPush(c)
 		}
 	case settings.PatternFanOut:
-		read.Source = intake.Source{Subscribe: true, Prefix: e.prefix(s.subName)}
-		if s.kind = zmq4.Sub; !reads {
+		intakeOpts.Source = intake.Source{Subscribe: true, Prefix: e.topicPrefix(s.subName)}
+		if s.kind = zmq4.Sub; !receives {
 			s.kind, s.pub = zmq4.Pub, sending.NewPub(c)
 		}
 	case settings.PatternRPC:
-		read.Source = intake.Source{ReplyTo: true}
-		if s.kind = zmq4.Router; reads {
+		intakeOpts.Source = intake.Source{ReplyTo: true}
+		if s.kind = zmq4.Router; receives {
 			s.router = sending.NewRouter(c)
 		} else {
 			s.kind, s.dealer = zmq4.Dealer, newDealer(e, s.address, sending.NewPush(c))
 		}
 	}
 	if s.subName != "" {
-		s.intake = intake.New(read)
+		s.intake = intake.New(intakeOpts)
 	}
 }
 
@@ -189,7 +190,7 @@ func (s *socket) awaitSubscribers(ctx context.Context) error {
 // a half-close and stop sending.
 func (s *socket) stopReading() {
 	s.stopped.Store(true)
-	s.peers.StopListening() // first, so that the disconnects caused by Stop are not reported as lost peers
+	s.peers.StopListening() // called first, so that the disconnects caused by Stop are not reported as lost peers
 	s.intake.Stop()
 }
 
@@ -204,8 +205,8 @@ func (s *socket) closeSubscription(ctx context.Context) error {
 }
 
 // close flushes queued messages until linger expires or ctx ends, closes all
-// connections and logs any losses. A later call waits for the first, and cuts the
-// linger short if its own ctx ends.
+// connections and logs any losses. A second call waits for the first to finish. If the
+// second call's ctx ends, the first stops flushing.
 func (s *socket) close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.peers.CancelLinger)()
 	s.closeOnce.Do(func() { s.closeErr = s.shutdown(ctx) })
@@ -214,7 +215,8 @@ func (s *socket) close(ctx context.Context) error {
 
 func (s *socket) shutdown(ctx context.Context) error {
 	if s.subName == "" {
-		// A sender waits for its backlog and then for the peers' queues. Both share one linger.
+		// A sender waits first for its backlog and then for the peers' queues. This
+		// timer limits both waits together to the linger setting.
 		defer time.AfterFunc(time.Duration(s.endpoint.settings.Linger), s.peers.CancelLinger).Stop()
 	}
 	switch s.kind {

@@ -16,10 +16,11 @@ import (
 	"time"
 )
 
-// validity is long enough for a soak test.
+// validity is the lifetime of a certificate, which is long enough for a soak test.
 const validity = 24 * time.Hour
 
-// A Certificate is an authority, or a certificate that one has issued.
+// A Certificate is the certificate of a certificate authority (CA), or one that a CA
+// has issued.
 type Certificate struct{ tls.Certificate }
 
 // NewAuthority returns a self-signed authority.
@@ -71,7 +72,8 @@ func writePEM(file, kind string, der []byte) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
 }
 
-// sign gives template a new key. A nil issuer makes it self-signed.
+// sign generates a key and returns a certificate for it, based on template. If issuer
+// is nil, the certificate is self-signed.
 func sign(template *x509.Certificate, issuer *Certificate) Certificate {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template.NotBefore = time.Now().Add(-validity)
@@ -83,7 +85,8 @@ func sign(template *x509.Certificate, issuer *Certificate) Certificate {
 	return Certificate{tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: must(x509.ParseCertificate(der))}}
 }
 
-// must is for calls that fail only on a mistake in this package.
+// must panics if err is not nil. It wraps calls that can fail only because of a bug in
+// this package.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

@@ -42,7 +42,7 @@ func Reserve() (port int, release func() error, err error) {
 	return port, release, nil
 }
 
-// bind binds a socket to a free port and then allows reuse.
+// bind binds a socket to a free port and then sets SO_REUSEADDR.
 func bind(s int) (port int, err error) {
 	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		return 0, os.NewSyscallError("bind", err)

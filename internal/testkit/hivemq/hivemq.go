@@ -19,10 +19,11 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// startTimeout allows for a busy machine.
+// startTimeout limits the broker's startup. It is long enough for a busy machine.
 const startTimeout = 5 * time.Minute
 
-// By default, HiveMQ listens on all interfaces and sends usage statistics.
+// config is the template of config.xml. It overrides HiveMQ's defaults of listening on
+// all interfaces and sending usage statistics.
 const config = `<?xml version="1.0"?>
 <hivemq>
   <listeners>
@@ -72,7 +73,7 @@ func Start(tb testing.TB) Broker {
 
 func run(tb testing.TB, cmd *exec.Cmd) {
 	tb.Helper()
-	_, inErr := cmd.StdinPipe() // the launcher exits when this closes
+	_, inErr := cmd.StdinPipe() // the launcher exits when its stdin closes, so it cannot outlive the test process
 	stdout, outErr := cmd.StdoutPipe()
 	cmd.Stderr = cmd.Stdout
 	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
@@ -87,7 +88,7 @@ func run(tb testing.TB, cmd *exec.Cmd) {
 				close(ready)
 			}
 		}
-		_ = cmd.Wait() // it is killed
+		_ = cmd.Wait() // the process is killed, so its exit status does not matter
 	}()
 	tb.Cleanup(func() {
 		_ = cmd.Process.Kill()

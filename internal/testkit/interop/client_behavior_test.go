@@ -82,7 +82,7 @@ func TestClientLeavesTheRestOfItsEndMark(t *testing.T) {
 func TestClientAtAnEndItCannotOpen(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "beacon.ss")
-	Write(t, path, WriteOptions{Interval: 1024}, recordOf("k", 1024-headerLen-headLen-1-bodyLen))
+	Write(t, path, WriteOptions{Interval: 1024}, recordOf("k", 1024-fileHeaderLen-recordHeadLen-1-bodyOverhead))
 	expectWriteFails(t, path) // it ends with a beacon
 
 	torn := filepath.Join(t.TempDir(), "torn.ss")

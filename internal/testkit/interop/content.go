@@ -42,7 +42,7 @@ type Header struct {
 
 // Beacon is an index block that a file has at every multiple of Header.Interval.
 type Beacon struct {
-	Number    uint32   `json:"beacon"` // its offset is Number × Interval
+	Number    uint32   `json:"beacon"` // the beacon's file offset is Number × Header.Interval
 	Remaining uint32   `json:"remaining"`
 	Markers   []Marker `json:"markers"`
 }
@@ -59,13 +59,13 @@ type Marker struct {
 // Content is a whole file, as the client parses it.
 type Content struct {
 	Header  Header
-	Records []Record // includes end marks and any records after them
+	Records []Record // all records, including end-of-stream marks and any records after them
 	Beacons []Beacon
 	End     End
 }
 
 // End is the reason why the client stopped reading.
 type End struct {
-	Why   string `json:"end"`   // eos, eof, seek (refused), error
+	Why   string `json:"end"`   // "eos" (end-of-stream mark), "eof", "seek" (a seek was refused) or "error"
 	Error string `json:"error"` // the client's error message
 }

@@ -21,7 +21,8 @@ import (
 	"testing"
 )
 
-// maxLineSize fits a 64 MiB record in hex, and its header.
+// maxLineSize limits a line of the client's output. It fits a 64 MiB record in hex,
+// with its other fields.
 const maxLineSize = 256 << 20
 
 // Program returns the path of the client. It fails the test if the client is not built.
@@ -34,8 +35,8 @@ func Program(tb testing.TB) string {
 	return path
 }
 
-// programPath returns where tools/seastreamer.sh caches the build of the current
-// sources.
+// programPath returns the path of the client binary, which tools/seastreamer.sh caches
+// under a hash of its sources.
 func programPath() (string, error) {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok {
@@ -86,8 +87,8 @@ func parse(text []byte) (l line, err error) {
 	return l, nil
 }
 
-// checkPath fails the test if the client would misread path, which it parses as a URL
-// with a list of nodes.
+// checkPath fails the test if path has characters that the client would misread. The
+// client parses the path as a comma-separated list of URLs.
 func checkPath(tb testing.TB, path string) {
 	tb.Helper()
 	if strings.ContainsAny(path, ",?#% ") {

@@ -6,44 +6,44 @@ import "fmt"
 
 // Sizes in bytes of the format's fixed parts, excluding keys and payloads.
 const (
-	headerLen    = 128
-	headLen      = 1 + 8 + 8 + 8 // of a record or marker
-	bodyLen      = 4 + 2 + 1     // of a record
-	markerLen    = headLen + 2   // checksum
-	beaconLen    = 1 + 4 + 1 + 1 // without markers
-	maxKeyLen    = 255           // assumed when computing how many markers fit
-	maxMarkerLen = markerLen + maxKeyLen
+	fileHeaderLen = 128
+	recordHeadLen = 1 + 8 + 8 + 8     // key length, time, sequence and shard, which start a record or marker
+	bodyOverhead  = 4 + 2 + 1         // a record's payload length, checksum and terminator
+	markerLen     = recordHeadLen + 2 // a marker is a record head and a checksum
+	beaconLen     = 1 + 4 + 1 + 1     // a beacon without its markers
+	maxKeyLen     = 255               // the key length assumed when computing how many markers fit in a beacon
+	maxMarkerLen  = markerLen + maxKeyLen
 )
 
-// Layout recomputes the offset of each record, followed by the offset after the last
-// one. It returns an error for the first beacon that is misplaced or contradicts the
-// records.
+// Layout computes the file offset of each record from the record sizes. The last
+// element is the offset after the last record. Layout returns an error for the first
+// beacon that is misplaced or contradicts the records.
 func (c Content) Layout() ([]int64, error) {
-	l := layout{c: c, latest: map[string]Record{}, off: headerLen}
-	offsets := []int64{headerLen}
+	l := layout{c: c, latest: map[string]Record{}, off: fileHeaderLen}
+	offsets := []int64{fileHeaderLen}
 	for _, r := range c.Records {
 		if err := l.addRecord(r); err != nil {
 			return nil, err
 		}
 		offsets = append(offsets, l.off)
 	}
-	if l.next < len(c.Beacons) {
-		return nil, fmt.Errorf("%d beacons, want %d", len(c.Beacons), l.next)
+	if l.nextBeacon < len(c.Beacons) {
+		return nil, fmt.Errorf("%d beacons, want %d", len(c.Beacons), l.nextBeacon)
 	}
 	return offsets, nil
 }
 
 type layout struct {
-	c      Content
-	latest map[string]Record
-	off    int64
-	next   int // index of the next beacon
+	c          Content
+	latest     map[string]Record
+	off        int64
+	nextBeacon int // index of the next beacon
 }
 
 // addRecord advances past one record, and any beacons inside it or directly after it.
 func (l *layout) addRecord(r Record) error {
 	l.latest[r.Key] = r
-	left := int64(headLen + len(r.Key) + bodyLen + len(r.Payload))
+	left := int64(recordHeadLen + len(r.Key) + bodyOverhead + len(r.Payload))
 	for {
 		room := int64(l.c.Header.Interval) - l.off%int64(l.c.Header.Interval)
 		n := min(room, left)
@@ -52,7 +52,7 @@ func (l *layout) addRecord(r Record) error {
 		if n < room {
 			return nil
 		}
-		if l.next == len(l.c.Beacons) && left == 0 {
+		if l.nextBeacon == len(l.c.Beacons) && left == 0 {
 			return nil // a beacon is due but not written yet
 		}
 		if err := l.checkBeacon(uint32(left)); err != nil {
@@ -66,11 +66,11 @@ func (l *layout) addRecord(r Record) error {
 
 // checkBeacon compares the next beacon with the computed layout, and advances past it.
 func (l *layout) checkBeacon(left uint32) error {
-	if l.next == len(l.c.Beacons) {
+	if l.nextBeacon == len(l.c.Beacons) {
 		return fmt.Errorf("no beacon at offset %d", l.off)
 	}
-	b := l.c.Beacons[l.next]
-	l.next++
+	b := l.c.Beacons[l.nextBeacon]
+	l.nextBeacon++
 	if at := int64(b.Number) * int64(l.c.Header.Interval); at != l.off || b.Remaining != left {
 		return fmt.Errorf("beacon %d at %d says that %d bytes remain, want %d at %d", b.Number, at, b.Remaining, left, l.off)
 	}
@@ -81,8 +81,8 @@ func (l *layout) checkBeacon(left uint32) error {
 	seen := map[string]bool{}
 	for _, m := range b.Markers {
 		l.off += int64(markerLen + len(m.Key))
-		// The client can write a later time, after the clock went back or for a new key
-		// in an old file.
+		// A marker's time may be later than its record's. The client writes such
+		// markers after the clock went back, and for a new key in an existing file.
 		if r := l.latest[m.Key]; m.Sequence != r.Sequence || m.Time < r.Time || m.Shard != r.Shard || seen[m.Key] {
 			return fmt.Errorf("beacon %d has the marker %+v, the latest record is %d of time %d", b.Number, m, r.Sequence, r.Time)
 		}

@@ -7,12 +7,12 @@ import "encoding/binary"
 // RecordOffsets returns the offsets of the complete records at the start of a file,
 // followed by the offset after the last one. It checks only lengths, not checksums.
 func RecordOffsets(b []byte) []int64 {
-	s := &scanner{b: b, off: headerLen}
-	if len(b) < headerLen {
+	s := &scanner{b: b, off: fileHeaderLen}
+	if len(b) < fileHeaderLen {
 		return nil
 	}
 	s.interval = int64(binary.BigEndian.Uint32(b[4+int(b[3])+8:]))
-	offsets := []int64{headerLen}
+	offsets := []int64{fileHeaderLen}
 	for s.skipRecord() {
 		offsets = append(offsets, s.off)
 	}
@@ -41,7 +41,7 @@ func (s *scanner) skipRecord() bool {
 		s.off = start
 		return false
 	}
-	s.skipBeacon() // it may be due and not written yet
+	s.skipBeacon() // the record is complete even if the beacon after it is not written yet
 	return true
 }
 

@@ -83,8 +83,8 @@ type Follower struct {
 	lines *bufio.Scanner
 }
 
-// Follow starts a follower that stops with the test, and waits until it has its start
-// position. That is the end of the file, unless args has --beginning.
+// Follow starts a follower that stops with the test, and waits until it is ready to
+// read. It starts at the end of the file, unless args has --beginning.
 func Follow(tb testing.TB, path string, args ...string) *Follower {
 	tb.Helper()
 	checkPath(tb, path)
@@ -100,7 +100,7 @@ func Follow(tb testing.TB, path string, args ...string) *Follower {
 	}
 	tb.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // the process was killed, so its exit status does not matter
 		if tb.Failed() && log.Len() > 0 {
 			tb.Logf("the SeaStreamer client says:\n%s", &log)
 		}

@@ -29,15 +29,15 @@ func Run(m *testing.M, cleanups ...func()) int {
 	if code != 0 {
 		return code
 	}
-	if err := find(exitTimeout); err != nil {
+	if err := findLeaks(exitTimeout); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return 0
 }
 
-// find checks for leaked goroutines until there are none or timeout has passed.
-func find(timeout time.Duration, options ...goleak.Option) error {
+// findLeaks checks for leaked goroutines until there are none or timeout has passed.
+func findLeaks(timeout time.Duration, options ...goleak.Option) error {
 	for until := time.Now().Add(timeout); ; {
 		err := goleak.Find(options...)
 		if err == nil || time.Now().After(until) {

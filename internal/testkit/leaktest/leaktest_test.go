@@ -22,14 +22,14 @@ func TestFind(t *testing.T) {
 	if err := goleak.Find(others); err == nil {
 		t.Error("the goroutine is not seen")
 	}
-	if err := find(0, others); err == nil {
+	if err := findLeaks(0, others); err == nil {
 		t.Error("a goroutine that does not end is not told")
 	}
 	go func() {
 		_ = goleak.Find(others) // as long as the first look takes
 		close(end)
 	}()
-	if err := find(exitTimeout, others); err != nil {
+	if err := findLeaks(exitTimeout, others); err != nil {
 		t.Errorf("it has ended in time: %v", err)
 	}
 	<-ended

@@ -25,7 +25,7 @@ type Fixture struct {
 }
 
 // Start returns a broker that listens on a socket and closes with the test. The test
-// fails if the broker's message counts do not add up at that point.
+// then fails if the broker's totals cannot account for every message.
 func Start(tb testing.TB) *Fixture {
 	tb.Helper()
 	b := Broker(tb)
@@ -42,7 +42,8 @@ func Start(tb testing.TB) *Fixture {
 func (b *Fixture) WaitIdle(tb testing.TB, h *host.Host) {
 	tb.Helper()
 	idle := func() bool { return b.Pending() == 0 && hostIsIdle(h.Health()) }
-	// The second check finds a message that moved between the two during the first.
+	// Check twice, because a message can move between the broker and the host during
+	// the first check and be missed.
 	if !waittest.Within(waittest.Timeout, func() bool { return idle() && idle() }) { //nolint:staticcheck // the calls can differ
 		tb.Fatalf("timed out waiting until the broker and the host are idle\nbroker: %v\nhost: %+v", b.Totals(), h.Health())
 	}

@@ -33,9 +33,9 @@ func (b *Broker) RenewCertificates() {
 	b.tls = c
 }
 
-func (c *certificates) configLines(askClients bool) []string {
+func (c *certificates) configLines(requireClientCert bool) []string {
 	lines := []string{"certfile " + c.server, "keyfile " + c.serverKey, "cafile " + c.ca}
-	if askClients {
+	if requireClientCert {
 		lines = append(lines, "require_certificate true")
 	}
 	return lines

@@ -27,8 +27,8 @@ type log struct {
 
 func newLog(tb testing.TB) *log { return &log{tb: tb, changed: make(chan struct{})} }
 
-// readFrom adds the lines of from, except those for which divert returns true. divert
-// may be nil.
+// readFrom adds the lines that it reads to the log, except those for which divert
+// returns true. divert may be nil.
 func (l *log) readFrom(from io.Reader, divert func(line string) bool) {
 	for lines := bufio.NewScanner(from); lines.Scan(); {
 		if line := lines.Text(); divert == nil || !divert(line) {
@@ -64,7 +64,8 @@ func (l *log) String() string {
 	return strings.Join(l.lines, "\n")
 }
 
-// Lines returns the lines since the broker's last start that contain all of words.
+// Lines returns the lines since the broker's last start that contain all of the given
+// words.
 func (l *log) Lines(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

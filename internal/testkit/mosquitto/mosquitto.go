@@ -38,8 +38,9 @@ const (
 // Config configures a broker. The zero value admits every client, persists nothing, and
 // does not limit queued or in-flight messages.
 type Config struct {
-	// Lines are appended to the configuration file, where they also apply to the only
-	// listener. They override earlier numeric settings.
+	// Lines are appended to the configuration file. They can set global options and
+	// options of the broker's only listener. A numeric option overrides this package's
+	// value.
 	Lines []string
 	// Persistent keeps sessions and messages across Stop and Start.
 	Persistent bool
@@ -70,10 +71,10 @@ type Broker struct {
 	exited    chan struct{}
 	cmd       *exec.Cmd
 	tls       *certificates
-	nameCount atomic.Int64 // see uniqueName
+	nameCount atomic.Int64 // counter for the names that uniqueName generates
 
 	prefix string                 // this test's namespace on a shared broker
-	divert func(line string) bool // takes lines out of a shared broker's log
+	divert func(line string) bool // moves a shared broker's log line to a test's own log; see Shared.divert
 }
 
 // Start starts a broker and waits until it is ready. It fails the test if Mosquitto is
@@ -230,7 +231,7 @@ func (b *Broker) Stop() {
 }
 
 func (b *Broker) kill() {
-	_ = b.cmd.Process.Kill() // it may have ended
+	_ = b.cmd.Process.Kill() // fails only if the process has already exited
 	<-b.exited
 }
 

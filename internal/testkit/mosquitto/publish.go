@@ -24,8 +24,8 @@ type Message struct {
 	ResponseTopic string
 	Correlation   string
 	Properties    []Property // the user properties, in order
-	Expiry        uint32     // seconds, 0 = none
-	Text          bool       // the payload format indicator is 1; Publish ignores it
+	Expiry        uint32     // message expiry interval in seconds; 0 means none
+	Text          bool       // the received message is marked as UTF-8 text; Publish ignores this field
 }
 
 // Property is a user property.
@@ -74,7 +74,7 @@ func (b *Broker) Publish(ms ...Message) {
 		if len(m.Payload) == 0 {
 			payloadFlag = "-n"
 		}
-		b.pub(m.Payload, append(b.publishArgs(m), payloadFlag)...)
+		b.runPublisher(m.Payload, append(b.publishArgs(m), payloadFlag)...)
 	}
 }
 
@@ -82,10 +82,10 @@ func (b *Broker) Publish(ms ...Message) {
 // until the broker has them. The payloads must not contain newlines.
 func (b *Broker) PublishAll(m Message, payloads ...string) {
 	b.tb.Helper()
-	b.pub([]byte(strings.Join(payloads, "\n")), append(b.publishArgs(m), "-l")...)
+	b.runPublisher([]byte(strings.Join(payloads, "\n")), append(b.publishArgs(m), "-l")...)
 }
 
-func (b *Broker) pub(stdin []byte, args ...string) {
+func (b *Broker) runPublisher(stdin []byte, args ...string) {
 	b.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()

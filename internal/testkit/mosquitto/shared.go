@@ -25,7 +25,7 @@ type Shared struct {
 	broker  *Broker
 	release func() error // frees the port
 	tests   atomic.Int64
-	logs    sync.Map // prefix -> *log
+	logs    sync.Map // each test's *log, by the test's prefix
 }
 
 // For returns a test's view of the broker, which is started on first use. The view
@@ -59,7 +59,7 @@ func (s *Shared) launch(tb testing.TB) {
 	if b.dir, err = os.MkdirTemp("", "mosquitto"); err != nil {
 		tb.Fatal(err)
 	}
-	defer func() { _ = os.RemoveAll(b.dir) }() // it holds only the configuration, which is read once
+	defer func() { _ = os.RemoveAll(b.dir) }() // the directory holds only the configuration, which the broker reads at startup
 	// Nagle's algorithm would add 40 ms to many round trips.
 	b.Configure(Config{DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}})
 	b.Start()
@@ -86,8 +86,8 @@ func (s *Shared) Close() {
 	}
 }
 
-// Name returns the test's own version of a client id, topic or filter. It changes
-// nothing on a broker that is not shared.
+// Name adds the test's namespace to a client id, topic or filter. On a broker that is
+// not shared, it returns the name unchanged.
 func (b *Broker) Name(name string) string {
 	if rest, ok := strings.CutPrefix(name, "$share/"); ok {
 		group, filter, _ := strings.Cut(rest, "/")

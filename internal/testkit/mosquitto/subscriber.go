@@ -25,7 +25,8 @@ import (
 // markerPrefix starts the topics on which Drain publishes its markers.
 const markerPrefix = "kit/marker/"
 
-// maxLineSize fits a 64 MiB message, printed both in hex and as a JSON string.
+// maxLineSize limits a line of mosquitto_sub's output. It fits a 64 MiB message,
+// printed both in hex and as a JSON string.
 const maxLineSize = 512 << 20
 
 // Subscriber is a mosquitto_sub process that stops with the test. Its methods fail the
@@ -54,8 +55,8 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 		}
 	}
 	s := &Subscriber{b: b, marker: markerPrefix + b.uniqueName("rest"), exited: make(chan struct{}), arrived: make(chan struct{}, 1)}
-	// With a backlog, the broker exceeds the client's receive maximum, which makes
-	// mosquitto_sub exit. So ask for the largest one.
+	// When it has a backlog, the broker can exceed the client's receive maximum, which
+	// makes mosquitto_sub exit. Use the largest receive maximum to avoid that.
 	all := append(b.clientArgs(id), "-D", "connect", "receive-maximum", "65535", "-q", fmt.Sprint(qos), "-F", `%x\t%j`, "-t", b.Name(s.marker))
 	for _, f := range filters {
 		all = append(all, "-t", b.Name(f))
@@ -75,7 +76,7 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 		started <- err
 		if err == nil {
 			s.readLoop(b.tb, out)
-			_ = s.cmd.Wait() // it is killed
+			_ = s.cmd.Wait() // the process is killed, so its exit status does not matter
 		}
 	}()
 	if err := <-started; err != nil {
@@ -90,7 +91,7 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 
 // Close kills the client, so it sends no DISCONNECT.
 func (s *Subscriber) Close() {
-	_ = s.cmd.Process.Kill() // it may have ended
+	_ = s.cmd.Process.Kill() // fails only if the process has already exited
 	<-s.exited
 }
 
@@ -151,7 +152,7 @@ type properties []Property
 // UnmarshalJSON implements json.Unmarshaler.
 func (ps *properties) UnmarshalJSON(text []byte) error {
 	d := json.NewDecoder(strings.NewReader(string(text)))
-	if _, err := d.Token(); err != nil { // the opening brace
+	if _, err := d.Token(); err != nil { // skip the opening brace
 		return fmt.Errorf("parse user properties: %w", err)
 	}
 	for d.More() {
@@ -212,9 +213,9 @@ func toStrings(ms []Message) []string {
 	return out
 }
 
-// readUntil passes messages to enough until it returns true. If done is set, it returns
-// at once.
-func (s *Subscriber) readUntil(enough func(Message) bool, done bool) {
+// readUntil passes each received message to isLast until that returns true. If done is
+// already true, readUntil returns at once.
+func (s *Subscriber) readUntil(isLast func(Message) bool, done bool) {
 	s.b.tb.Helper()
 	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
@@ -224,7 +225,7 @@ func (s *Subscriber) readUntil(enough func(Message) bool, done bool) {
 		for len(s.received) > 0 && !done {
 			m := s.received[0]
 			s.received = s.received[1:]
-			done = enough(m)
+			done = isLast(m)
 		}
 		s.mu.Unlock()
 		switch {
@@ -236,7 +237,7 @@ func (s *Subscriber) readUntil(enough func(Message) bool, done bool) {
 		select {
 		case <-s.arrived:
 		case <-ended:
-			ended = nil // check received one last time
+			ended = nil // check for messages once more before failing
 		case <-timer.C:
 			s.b.tb.Fatalf("timed out waiting for messages from mosquitto_sub\n%s", s.b.log)
 		}

@@ -11,13 +11,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// DefaultPublishing returns the capabilities of a destination, unless a row overrides
-// them.
+// DefaultPublishing returns the capabilities that a destination has unless a row
+// overrides them.
 func DefaultPublishing() core.Publishing {
 	return core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true}
 }
 
-// Kinds returns the capabilities of each source kind, by its letter in table 2.1.
+// Kinds returns the capabilities of each kind of source, by the letter that the
+// transport-neutral rows (table 2.1) use for it.
 func Kinds() map[string]core.Capabilities {
 	return map[string]core.Capabilities{
 		"A": {Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops, Address: "own", Unsettled: core.UnsettledOnDisconnect},
@@ -33,9 +34,9 @@ func Kinds() map[string]core.Capabilities {
 
 // source is a parsed entry of a row's source cell.
 type source struct {
-	name    string
-	address string // the row's name for the source's own address
-	c       core.Case
+	name     string
+	address  string // the row's name for the source's own address
+	planCase core.Case
 }
 
 func (r Row) sources(label string) ([]source, error) {
@@ -57,7 +58,8 @@ func (r Row) sources(label string) ([]source, error) {
 	}
 }
 
-// kindSources parses a source cell of table 2.1: kind letters, then conditions.
+// kindSources parses the source cell of a transport-neutral row: the letters of one or
+// more [Kinds], then conditions.
 func (r Row) kindSources(label string) ([]source, error) {
 	words := strings.Split(r.Source, ", ")
 	names := []string{words[0]}
@@ -75,13 +77,13 @@ func (r Row) kindSources(label string) ([]source, error) {
 		if !ok {
 			return nil, fmt.Errorf("unknown kind %q", n)
 		}
-		s := source{name: n, address: "own", c: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+		s := source{name: n, address: "own", planCase: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
 		for _, w := range rest {
 			if err := s.applyCondition(w, label); err != nil {
 				return nil, err
 			}
 		}
-		if err := s.c.Source.Valid(); err != nil {
+		if err := s.planCase.Source.Valid(); err != nil {
 			return nil, err
 		}
 		out = append(out, s)
@@ -93,48 +95,49 @@ func (s *source) applyCondition(w, label string) error {
 	key, value, _ := strings.Cut(w, " ")
 	switch {
 	case w == "no address":
-		s.c.Source.Address = ""
+		s.planCase.Source.Address = ""
 	case w == "counts natively":
-		s.c.Source.Counts = core.CountNative
+		s.planCase.Source.Counts = core.CountNative
 	case w == "reject dead-letters":
-		s.c.Source.Reject = core.RejectDeadLetters
+		s.planCase.Source.Reject = core.RejectDeadLetters
 	case w == "Unsettled lost":
-		s.c.Source.Unsettled = core.UnsettledLost
+		s.planCase.Source.Unsettled = core.UnsettledLost
 	case key == "MaxDelay" || key == "MaxHold":
 		d, err := time.ParseDuration(value)
 		if err != nil {
 			return err
 		}
 		if key == "MaxDelay" {
-			s.c.Source.MaxDelay = d
+			s.planCase.Source.MaxDelay = d
 		} else {
-			s.c.Source.MaxHold = d
+			s.planCase.Source.MaxHold = d
 		}
 	case w == "journal":
-		s.c.Journal = true
+		s.planCase.Journal = true
 	case w == "bound of waiting copies reached":
-		s.c.Full = true
+		s.planCase.Full = true
 	case w == "own delays by itself":
-		s.c.Retry.Caps.MaxDelay = time.Hour
+		s.planCase.Retry.Caps.MaxDelay = time.Hour
 	case w == "own read by this process alone":
-		s.c.Retry.Caps.Retains = core.RetainProcess
+		s.planCase.Retry.Caps.Retains = core.RetainProcess
 	case w == "its plugin dies while the handler runs":
-		s.c.Void = map[string]core.Void{"returns": core.VoidReturns, "does not return": core.VoidGone}[label]
-		if s.c.Void == core.VoidLive {
+		s.planCase.Void = map[string]core.Void{"returns": core.VoidReturns, "does not return": core.VoidGone}[label]
+		if s.planCase.Void == core.VoidLive {
 			return fmt.Errorf("label %q says nothing of the delivery", label)
 		}
 	case strings.HasPrefix(w, "batch of "), strings.HasSuffix(w, " undecodable"):
-		// The outcome cell and the label describe each batch element.
+		// Nothing to apply: the outcome cell and the label describe each element of the
+		// batch.
 	case stepConditions[w]:
-		// The expected cell marks the affected steps.
+		// Nothing to apply; see stepConditions.
 	default:
 		return fmt.Errorf("unknown condition %q", w)
 	}
 	return nil
 }
 
-// stepConditions describe the result of a step. They need no parsing, because the
-// expected cell repeats them as suffixes such as =FAILED.
+// stepConditions are the conditions that only say how a step ends. They need no
+// parsing, because the expected cell repeats them as suffixes such as =FAILED.
 var stepConditions = map[string]bool{
 	"publish fails beyond the bound":           true,
 	"publish refused for good":                 true,
@@ -146,18 +149,18 @@ var stepConditions = map[string]bool{
 	"the ack is stale after the copy":          true,
 }
 
-// acklessSources returns the source for ZeroMQ, file and stdio rows, which is of kind
-// U.
-func (r Row) acklessSources(address bool) ([]source, error) {
-	s := source{name: "U", address: "own", c: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
-	if !address {
-		s.c.Source.Address = ""
+// acklessSources returns the source for a ZeroMQ, file or pipe row. These transports
+// have no acks, which is kind U in [Kinds].
+func (r Row) acklessSources(hasAddress bool) ([]source, error) {
+	s := source{name: "U", address: "own", planCase: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+	if !hasAddress {
+		s.planCase.Source.Address = ""
 	}
 	if strings.Contains(r.Source, "fan-out bound `events`") {
 		s.address = "events"
 	}
 	if r.Table == "2.2" && strings.Contains(r.Source, "delayed copy pending") {
-		s.c.Retry.Caps.Retains = core.RetainProcess
+		s.planCase.Retry.Caps.Retains = core.RetainProcess
 	}
 	return []source{s}, nil
 }
@@ -167,7 +170,7 @@ var (
 	plainTopicRE  = regexp.MustCompile("topic `([a-z/]+)`")
 )
 
-// mqttSources parses a source cell of table 2.5.
+// mqttSources parses the source cell of an MQTT row.
 func (r Row) mqttSources(label string) ([]source, error) {
 	if strings.Contains(r.Source, "any QoS") {
 		one, zero := r, r
@@ -179,16 +182,16 @@ func (r Row) mqttSources(label string) ([]source, error) {
 		b, err := zero.mqttSources(label)
 		return append(a, b...), err
 	}
-	s := source{name: "M", address: "own", c: core.Case{Source: Kinds()["M"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
-	s.c.Source.Unsettled = core.UnsettledLost
+	s := source{name: "M", address: "own", planCase: core.Case{Source: Kinds()["M"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+	s.planCase.Source.Unsettled = core.UnsettledLost
 	if strings.Contains(r.Source, "session kept") {
-		s.c.Source.Unsettled = core.UnsettledOnResume
+		s.planCase.Source.Unsettled = core.UnsettledOnResume
 	}
 	if strings.Contains(r.Source, "QoS0") {
-		s.name, s.c.Source = "U", Kinds()["U"]
+		s.name, s.planCase.Source = "U", Kinds()["U"]
 	}
 	if strings.Contains(r.Source, "filter `") && !strings.HasPrefix(r.Source, "topic `") {
-		s.c.Source.Address = ""
+		s.planCase.Source.Address = ""
 	}
 	if m := sharedTopicRE.FindStringSubmatch(r.Source); m != nil {
 		s.address = m[1]
@@ -197,18 +200,18 @@ func (r Row) mqttSources(label string) ([]source, error) {
 	}
 	switch label {
 	case "session kept", "session resumes":
-		s.c.Void = core.VoidReturns
+		s.planCase.Void = core.VoidReturns
 	case "new session":
-		s.c.Void = core.VoidGone
+		s.planCase.Void = core.VoidGone
 	case "else":
-		s.c.Void = core.VoidGone
+		s.planCase.Void = core.VoidGone
 	}
 	return []source{s}, nil
 }
 
 var ackTimeoutRE = regexp.MustCompile(`ack_timeout (\d+s)`)
 
-// pulsarSources parses a source cell of table 2.6.
+// pulsarSources parses the source cell of a Pulsar row.
 func (r Row) pulsarSources() ([]source, error) {
 	caps := Kinds()["B"]
 	if m := ackTimeoutRE.FindStringSubmatch(r.Source); m != nil {
@@ -218,9 +221,9 @@ func (r Row) pulsarSources() ([]source, error) {
 		}
 		caps.MaxDelay, caps.MaxHold, caps.Unsettled = d, d, core.UnsettledOnTimeout
 	}
-	shared := source{name: "Shared", c: core.Case{Source: caps}}
+	shared := source{name: "Shared", planCase: core.Case{Source: caps}}
 	caps.Counts = core.CountNone
-	exclusive := source{name: "Exclusive", c: core.Case{Source: caps}}
+	exclusive := source{name: "Exclusive", planCase: core.Case{Source: caps}}
 	switch {
 	case strings.Contains(r.Source, "any type"):
 		return []source{shared, exclusive}, nil
@@ -238,10 +241,10 @@ type rowOutcome struct {
 	minDelay time.Duration
 }
 
-var timesRE = regexp.MustCompile(` ×\w+$`)
+var repeatCountRE = regexp.MustCompile(` ×\w+$`)
 
 func (r Row) outcomes(label string) ([]rowOutcome, error) {
-	cell := timesRE.ReplaceAllString(r.Outcome, "")
+	cell := repeatCountRE.ReplaceAllString(r.Outcome, "")
 	cell, _, _ = strings.Cut(cell, ", then ")
 	if strings.HasPrefix(cell, "none") {
 		return parseOutcome("none")
@@ -275,7 +278,7 @@ func (r Row) outcomes(label string) ([]rowOutcome, error) {
 	case "no run":
 		return parseOutcome("undecodable, default")
 	case "SIGTERM", "SIGTERM, or end of stdin", "SIGTERM, kill -9, or its plugin ends":
-		return parseOutcome("retry_after d") // the delayed retry that was pending
+		return parseOutcome("retry_after d") // these rows test a shutdown or crash while a delayed retry is pending
 	}
 	if before, ok := strings.CutSuffix(cell, " or more"); ok {
 		return parseOutcome(before)
@@ -283,8 +286,8 @@ func (r Row) outcomes(label string) ([]rowOutcome, error) {
 	return parseOutcome(cell)
 }
 
-// elementOutcome returns the outcome of the batch element that label names. Elements
-// beyond the list are retried.
+// elementOutcome returns the outcome of the batch element that label names, such as
+// "e2" for the second. If the list has no outcome for that element, it is retried.
 func (r Row) elementOutcome(list []string, label string) ([]rowOutcome, error) {
 	var n int
 	if _, err := fmt.Sscanf(label, "e%d", &n); err != nil {

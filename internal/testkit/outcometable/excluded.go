@@ -8,8 +8,8 @@ const (
 	transportDetail = "transport detail: "
 )
 
-// ExcludedRows maps the ids of rows that package core cannot test to the reason. Every
-// other row has trials or is a finding of core.Check.
+// ExcludedRows returns the rows that package core cannot test, as a map from row id to
+// reason. Every other row either has trials or expects core.Check to report a finding.
 func ExcludedRows() map[string]string {
 	return map[string]string{
 		"S-GEN-63": byHost + "a rule given twice",

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Delay is the value of the placeholder d in a row.
+// Delay is the retry delay that rows write as "d", as in "retry_after d".
 const Delay = 7 * time.Second
 
 // Trial is one test case derived from a row: the planner's inputs and the expected
@@ -23,18 +23,19 @@ type Trial struct {
 	Case    core.Case
 	Names   core.Names   // the row's names for the destinations
 	Headers core.Headers // the received retry count header, if the row gives one
-	Want    string       // the expected steps, without hostSteps
+	Want    string       // the expected plan's steps, without those in hostSteps
 }
 
-// part is one alternative of an expected cell, such as "label: STEP; STEP".
-type part struct {
+// alternative is one of the results that an expected cell lists, such as "label: STEP;
+// STEP".
+type alternative struct {
 	label string
 	steps []string
 }
 
 var (
-	wireRE  = regexp.MustCompile(` \[[^\]]*\]`)
-	labelRE = regexp.MustCompile(`^([^:(]*): `)
+	wireDetailRE = regexp.MustCompile(` \[[^\]]*\]`)
+	labelRE      = regexp.MustCompile(`^([^:(]*): `)
 	// hostSteps are actions of the host that are not part of a plan.
 	hostSteps = map[string]bool{
 		"INFO(L-DECL)": true, "ERROR(L-LEN)": true, "ERROR(L-STREAM)": true,
@@ -42,12 +43,13 @@ var (
 	}
 )
 
-// parts splits the expected cell at " / ". It omits hostSteps and all steps after =CUT.
-func (r Row) parts() []part {
-	var out []part
+// alternatives splits the expected cell at " / ". It omits the steps in hostSteps, and
+// all steps after one marked =CUT (interrupted).
+func (r Row) alternatives() []alternative {
+	var out []alternative
 	for _, text := range strings.Split(r.Expected, " / ") {
-		var p part
-		text = wireRE.ReplaceAllString(text, "")
+		var p alternative
+		text = wireDetailRE.ReplaceAllString(text, "")
 		if m := labelRE.FindStringSubmatch(text); m != nil {
 			p.label = m[1]
 			text = text[len(m[0]):]
@@ -86,7 +88,8 @@ func splitSteps(text string) []string {
 	return append(out, strings.TrimSpace(text[from:]))
 }
 
-// Results returns the result of each expected step, as its suffix gives it.
+// Results returns the result of each expected step, parsed from a suffix such as
+// =FAILED.
 func (t *Trial) Results() []core.Result {
 	words := map[string]core.Result{
 		"": core.ResultDone, "FAILED": core.ResultFailed, "TRANSIENT": core.ResultTransient,
@@ -109,7 +112,7 @@ func (t *Trial) Results() []core.Result {
 func (r Row) Trials() ([]Trial, error) {
 	var out []Trial
 	batch := ""
-	for _, p := range r.parts() {
+	for _, p := range r.alternatives() {
 		if p.label == "all" {
 			// These steps apply to the whole batch, not to each element's plan.
 			batch = strings.Join(p.steps, "; ")
@@ -153,8 +156,8 @@ func (r Row) Trials() ([]Trial, error) {
 	return out, nil
 }
 
-func newTrial(p part, s source, d declaration, o rowOutcome, a attempt) Trial {
-	c := s.c
+func newTrial(p alternative, s source, d declaration, o rowOutcome, a attempt) Trial {
+	c := s.planCase
 	t := Trial{Policy: d.policy, Headers: d.headers, Names: core.Names{Retry: s.address, Dead: d.deadLetter}}
 	if d.retryTo != "" {
 		c.Retry.State = core.RouteOpen
@@ -210,7 +213,7 @@ func formatDelay(d time.Duration) string {
 type declaration struct {
 	name       string
 	policy     core.Policy
-	retryTo    string // RetryTo, or "fn"
+	retryTo    string // the RetryTo destination, or "fn" if a function computes it
 	deadLetter string
 	backoff    time.Duration
 	refused    bool // the computed destination is refused
@@ -260,14 +263,14 @@ func (r Row) declarations(label string) ([]declaration, error) {
 		case key == "fn":
 			d.policy.RetryTo, d.retryTo = true, "fn"
 			d.refused = strings.HasPrefix(value, "gives ")
-		case w == "wildcard or control-character topic": // the rest of "fn gives an empty, ..."
+		case w == "wildcard or control-character topic": // a fragment of the cell "fn gives an empty, ...", which was split at its comma
 		case key == "backoff":
 			b, err := time.ParseDuration(value)
 			if err != nil {
 				return nil, err
 			}
 			d.policy.Backoff, d.backoff = true, b
-		case key == "or" && strings.HasPrefix(label, "to "): // "no `to`, no `fn`, or to b"
+		case key == "or" && strings.HasPrefix(label, "to "): // a fragment of the cell "no `to`, no `fn`, or to b"
 		default:
 			return nil, fmt.Errorf("declaration %q: unknown word %q", cell, w)
 		}
@@ -342,8 +345,8 @@ func (r Row) attempts(label string) ([]attempt, error) {
 	return []attempt{{name: cell, number: n}}, nil
 }
 
-// redeliveries returns the attempts from delivery k until the minimum retry delay stops
-// growing.
+// redeliveries returns one attempt for each delivery from the k-th to the ninth, by
+// which the minimum retry delay has stopped growing.
 func redeliveries(r Row, k int) []attempt {
 	var out []attempt
 	for ; k <= 9; k++ {

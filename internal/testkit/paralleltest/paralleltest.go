@@ -16,6 +16,6 @@ func AtMost(tests int) {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		_ = flag.Set("test.parallel", strconv.Itoa(tests)) // any integer parses
+		_ = flag.Set("test.parallel", strconv.Itoa(tests)) // cannot fail for an integer
 	}
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// Round robin moves a client to another server connection whenever it can, so that anything that
-// depends on session state fails soon.
+// bouncerConfig is the template of PgBouncer's configuration. server_round_robin moves
+// a client to another server connection as often as possible, so that code that depends
+// on session state fails quickly.
 const bouncerConfig = `[databases]
 * = host=127.0.0.1 port=%d user=postgres
 [pgbouncer]
@@ -42,17 +43,17 @@ func (s *Shared) PgBouncer(tb testing.TB) string {
 		tb.Fatal(err)
 	}
 	if os.Getuid() == 0 {
-		if err := os.Chown(config, nobody, nobody); err != nil {
+		if err := os.Chown(config, nobodyUID, nobodyUID); err != nil {
 			tb.Fatal(err)
 		}
 	}
 	cmd := s.server.command(tb, "pgbouncer", config)
 	exited := s.server.launch(tb, cmd)
 	tb.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have exited
+		_ = cmd.Process.Kill() // fails only if the process has already exited
 		<-exited
 	})
 	url := strings.Replace(direct, fmt.Sprintf(":%d/", s.server.port), fmt.Sprintf(":%d/", port), 1)
-	s.server.await(tb, url)
+	s.server.awaitReady(tb, url)
 	return url
 }

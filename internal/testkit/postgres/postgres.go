@@ -27,10 +27,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// nobody runs the server when the tests run as root, which PostgreSQL refuses.
-const nobody = 65534
+// nobodyUID is the user and group id that the server runs as when the tests run as
+// root. PostgreSQL refuses to run as root.
+const nobodyUID = 65534
 
-// Server is a PostgreSQL server. Its superuser postgres needs no password, and other roles do.
+// Server is a PostgreSQL server. The superuser "postgres" needs no password, but other
+// roles do.
 type Server struct {
 	dir       string
 	port      int
@@ -57,7 +59,7 @@ func (s *Server) create(tb testing.TB) {
 		tb.Fatal(err)
 	}
 	if s.dir, err = os.MkdirTemp("", "postgres"); err == nil && os.Getuid() == 0 {
-		err = os.Chown(s.dir, nobody, nobody)
+		err = os.Chown(s.dir, nobodyUID, nobodyUID)
 	}
 	if err != nil {
 		tb.Fatal(err)
@@ -72,12 +74,13 @@ func (s *Server) create(tb testing.TB) {
 	s.Start(tb)
 }
 
-// command finds a program on PATH or in Debian's directories.
+// command returns a command that runs a program found on PATH or in Debian's
+// directories.
 func (s *Server) command(tb testing.TB, program string, args ...string) *exec.Cmd {
 	tb.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
-		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // the pattern is valid
+		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // fails only for an invalid pattern
 		if found = slices.Concat([]string{"/usr/sbin/" + program}, found); !exists(found[len(found)-1]) {
 			tb.Fatalf("%s is missing: run make needs", program)
 		}
@@ -86,7 +89,7 @@ func (s *Server) command(tb testing.TB, program string, args ...string) *exec.Cm
 	cmd := exec.Command(path, args...)
 	cmd.Dir, cmd.SysProcAttr = s.dir, childproc.Attributes()
 	if os.Getuid() == 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}
 	}
 	return cmd
 }
@@ -110,7 +113,7 @@ func (s *Server) launch(tb testing.TB, cmd *exec.Cmd) chan struct{} {
 		defer close(exited)
 		defer childproc.Pin()()
 		started <- cmd.Start()
-		_ = cmd.Wait() // it is killed
+		_ = cmd.Wait() // a signal ends the process, so its exit status does not matter
 	}()
 	if err := <-started; err != nil {
 		tb.Fatal(err)
@@ -127,12 +130,12 @@ func (s *Server) Start(tb testing.TB) {
 	}
 	s.process = s.command(tb, "postgres", args...)
 	s.exited = s.launch(tb, s.process)
-	s.await(tb, s.URL("postgres"))
+	s.awaitReady(tb, s.URL("postgres"))
 }
 
-func (s *Server) await(tb testing.TB, url string) {
+func (s *Server) awaitReady(tb testing.TB, url string) {
 	tb.Helper()
-	if !waittest.Within(waittest.Timeout, func() bool { return run(url, "SELECT") == nil }) {
+	if !waittest.Within(waittest.Timeout, func() bool { return execSQL(url, "SELECT") == nil }) {
 		tb.Fatalf("%s does not answer:\n%s", url, s.Log())
 	}
 }
@@ -140,7 +143,7 @@ func (s *Server) await(tb testing.TB, url string) {
 // Stop ends the server without a checkpoint, like a crash.
 func (s *Server) Stop() {
 	if s.process != nil && s.process.Process != nil {
-		_ = s.process.Process.Signal(syscall.SIGQUIT) // it may have exited
+		_ = s.process.Process.Signal(syscall.SIGQUIT) // fails only if the process has already exited
 		<-s.exited
 	}
 	s.process = nil
@@ -156,7 +159,7 @@ func (s *Server) close() {
 
 // Log returns what the server has logged.
 func (s *Server) Log() string {
-	b, _ := os.ReadFile(filepath.Join(s.dir, "log")) // empty if there is none
+	b, _ := os.ReadFile(filepath.Join(s.dir, "log")) // a missing file gives an empty log
 	return string(b)
 }
 
@@ -169,13 +172,13 @@ func (s *Server) URL(database string) string {
 func (s *Server) Database(tb testing.TB) string {
 	tb.Helper()
 	name := fmt.Sprint("test", s.databases.Add(1))
-	if err := run(s.URL("postgres"), "CREATE DATABASE "+name+" TEMPLATE template0"); err != nil {
+	if err := execSQL(s.URL("postgres"), "CREATE DATABASE "+name+" TEMPLATE template0"); err != nil {
 		tb.Fatal(err)
 	}
 	return s.URL(name)
 }
 
-func run(url, sql string) error {
+func execSQL(url, sql string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, url)

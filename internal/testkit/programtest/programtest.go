@@ -22,7 +22,7 @@ var built sync.Map // import path -> func() (string, error)
 
 // Path builds a program of this module and returns its path, whose base name is the
 // last element of the import path. The directory also holds other tests' programs. Use
-// BuildInto for a directory with only chosen ones.
+// BuildInto if a test needs a directory with only certain programs.
 func Path(tb testing.TB, importPath string) string {
 	tb.Helper()
 	f, _ := built.LoadOrStore(importPath, sync.OnceValues(func() (string, error) {
@@ -72,13 +72,15 @@ func build(importPaths ...string) (dir string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// go build skips linking if its output is up to date, but may not replace the file
-	// atomically. So it writes to a subdirectory, and tests run a hard link.
+	// go build skips linking if its output is up to date, but it does not always
+	// replace the file atomically. So it writes to a subdirectory, and tests run a hard
+	// link to its output.
 	linked := filepath.Join(dir, "linked")
 	if err := os.MkdirAll(linked, 0o700); err != nil {
 		return "", err
 	}
-	// Test binaries of several packages run at once; one builds at a time.
+	// Test binaries of several packages run at once. The lock lets only one build at a
+	// time.
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return "", fmt.Errorf("build %v: %w", importPaths, err)
@@ -90,7 +92,7 @@ func build(importPaths ...string) (dir string, err error) {
 	// Some helper programs have the integration tag. No product code depends on it.
 	cmd := exec.Command("go", append([]string{"build", "-tags=integration", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
 	cmd.Dir = root
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the same as make, to share its build cache
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the Makefile sets this too, so both share a build cache
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %v: %w\n%s", importPaths, err, out)
 	}
@@ -103,10 +105,10 @@ func build(importPaths ...string) (dir string, err error) {
 	return dir, nil
 }
 
-// replaceAtomically makes path refer to the file linked. Programs that other tests are
-// running keep the old file.
-func replaceAtomically(linked, path string) error {
-	newInfo, err := os.Stat(linked)
+// replaceAtomically makes path a hard link to source, or a copy of it. Programs that
+// other tests are running keep the old file.
+func replaceAtomically(source, path string) error {
+	newInfo, err := os.Stat(source)
 	if err != nil {
 		return err
 	}
@@ -117,7 +119,7 @@ func replaceAtomically(linked, path string) error {
 	if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := linkOrCopy(linked, next); err != nil {
+	if err := linkOrCopy(source, next); err != nil {
 		return err
 	}
 	return os.Rename(next, path)

@@ -50,8 +50,9 @@ func (s *server) admin(ctx context.Context, method, path string, body, out any) 
 	return json.Unmarshal(text, out)
 }
 
-// Admin sends a request to the admin API, such as "PUT", "namespaces/public/a". It
-// encodes body and decodes the response into out as JSON. Either may be nil.
+// Admin sends a request to the admin API, for example with the method "PUT" and the
+// path "namespaces/public/a". It encodes body and decodes the response into out as
+// JSON. Either may be nil.
 func (b *Broker) Admin(method, path string, body, out any) {
 	b.tb.Helper()
 	if err := b.TryAdmin(method, path, body, out); err != nil {
@@ -95,8 +96,8 @@ func (b *Broker) CreatePartitioned(topic string, n int) {
 }
 
 // UpdatePartitions raises a topic's partition count to n. It ignores an error if the
-// count is n afterwards. The broker can report one when a consumer subscribes to a new
-// partition before the broker has created the subscription there.
+// count is n afterwards. The broker can report a harmless error if a consumer
+// subscribes to a new partition before the broker has created the subscription on it.
 func (b *Broker) UpdatePartitions(topic string, n int) {
 	b.tb.Helper()
 	err := b.TryAdmin(http.MethodPost, topicPath(topic)+"/partitions", n, nil)
@@ -135,13 +136,13 @@ func (b *Broker) CreateSubscription(topic, subscription string) {
 	b.Admin(http.MethodPut, topicPath(topic)+"/subscription/"+url.PathEscape(subscription), earliest, nil)
 }
 
-// Grant permits a role actions in a namespace, such as "produce" or "consume".
+// Grant lets a role perform actions, such as "produce" or "consume", in a namespace.
 func (b *Broker) Grant(namespace, role string, actions ...string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/permissions/"+role, actions, nil)
 }
 
-// GrantTopic permits a role actions on a topic.
+// GrantTopic lets a role perform actions on a topic.
 func (b *Broker) GrantTopic(topic, role string, actions ...string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, topicPath(topic)+"/permissions/"+role, actions, nil)

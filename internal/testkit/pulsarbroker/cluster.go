@@ -13,7 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// StartCluster starts ZooKeeper, a bookie and two brokers.
+// StartCluster starts ZooKeeper, a bookie (a BookKeeper storage server) and two
+// brokers.
 func StartCluster(tb testing.TB) (first, second *Broker) {
 	tb.Helper()
 	check := func(err error) {
@@ -52,8 +53,9 @@ func StartCluster(tb testing.TB) (first, second *Broker) {
 	return start(), start()
 }
 
-// createDefaults creates what a standalone broker creates by itself. It ignores errors,
-// because the caller repeats it until the namespace exists.
+// createDefaults creates the cluster, tenant and default namespace, which only a
+// standalone broker creates by itself. It ignores errors, because the caller retries
+// until the namespace exists.
 func (s *server) createDefaults(ctx context.Context) {
 	_ = s.admin(ctx, http.MethodPut, "clusters/standalone", map[string]any{"serviceUrl": fmt.Sprintf("http://127.0.0.1:%d", s.webPort), "brokerServiceUrl": fmt.Sprintf("pulsar://127.0.0.1:%d", s.servicePort)}, nil)
 	_ = s.admin(ctx, http.MethodPut, "tenants/public", map[string]any{"allowedClusters": []string{"standalone"}}, nil)

@@ -62,7 +62,8 @@ func javaCommand(c Config, dir string) (*exec.Cmd, error) {
 	if !c.Load {
 		args = append(args, lightJVMFlags...)
 	}
-	// A killed JVM leaves unpacked files behind, so put them in dir, which is removed.
+	// A killed JVM leaves temporary files behind. Put them in dir, which is removed
+	// afterwards.
 	args = append(args, "-Djava.io.tmpdir="+dir)
 	args = append(args, "-Dlog4j.configurationFile="+filepath.Join(dir, "log4j2.xml"), "-cp", strings.Join(jars, ":"))
 	return exec.Command(program, args...), nil

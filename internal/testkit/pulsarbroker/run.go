@@ -50,7 +50,7 @@ func (s *server) warmUp(ctx context.Context) error {
 		method, path string
 		body         any
 	}{
-		{http.MethodGet, "brokers/health", nil}, // produces and consumes
+		{http.MethodGet, "brokers/health", nil}, // the health check sends and receives a message, which loads the messaging classes
 		{http.MethodPut, "namespaces/public/a", nil},
 		{http.MethodPut, topicPath("public/a/b") + "/partitions", 2},
 		{http.MethodPut, topicPath("public/a/c"), nil},

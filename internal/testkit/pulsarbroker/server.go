@@ -65,7 +65,7 @@ type server struct {
 	exited       chan struct{}
 	client       *http.Client
 
-	brokerOnly bool // it uses another server's bookie
+	brokerOnly bool // the process runs no storage server (bookie) of its own
 }
 
 // newServer prepares a broker in an existing directory, without starting it.
@@ -203,12 +203,12 @@ func (s *server) waitReady() error {
 	}
 }
 
-// checkStorage creates and deletes a topic. That needs a ledger and so a bookie, which
-// a broker can lack even though it answers requests.
+// checkStorage creates and deletes a topic, to check that storage works. A broker can
+// answer requests before its storage server (bookie) is available.
 func (s *server) checkStorage(ctx context.Context) error {
 	topic := topicPath("public/default/longshore-kit")
-	// A killed broker may have left the topic behind. Deleting it lets the next try
-	// succeed.
+	// Delete the topic even if creating it fails. A killed broker may have left it
+	// behind, which would make every try fail.
 	err := s.admin(ctx, http.MethodPut, topic, nil, nil)
 	return errors.Join(err, s.admin(ctx, http.MethodDelete, topic+"?force=true", nil, nil))
 }
@@ -230,7 +230,7 @@ func (s *server) log() string {
 
 // stop sends SIGTERM and waits for the broker to exit.
 func (s *server) stop() error {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = s.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
 	timer := time.NewTimer(startTimeout)
 	defer timer.Stop()
 	select {
@@ -246,6 +246,6 @@ func (s *server) kill() {
 	if s.cmd == nil {
 		return
 	}
-	_ = s.cmd.Process.Kill() // it may have ended
+	_ = s.cmd.Process.Kill() // fails only if the process has already exited
 	<-s.exited
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// statsInterval slows down polling, because a request costs the broker milliseconds of CPU.
+// statsInterval is the pause between polls of the statistics. Each request costs the
+// broker milliseconds of CPU.
 const statsInterval = 50 * time.Millisecond
 
 // Stats holds a topic's statistics from the admin API.

@@ -14,7 +14,7 @@ import (
 // newTempDir creates a broker directory whose name includes this process's id. It also
 // removes directories that killed processes left behind.
 func newTempDir() (string, error) {
-	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-pulsar-*-*")) // the pattern is valid
+	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-pulsar-*-*")) // fails only for an invalid pattern
 	for _, dir := range old {
 		if ownerPID(dir).hasExited() {
 			_ = os.RemoveAll(dir) // fails for another user's directory

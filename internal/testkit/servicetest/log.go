@@ -34,7 +34,7 @@ func (l *Log) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// Lines returns the lines that contain all of words.
+// Lines returns the lines that contain all of the given words.
 func (l *Log) Lines(words ...string) []string {
 	var out []string
 lines:

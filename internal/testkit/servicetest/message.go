@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// AmpleRoom is a window that no test fills.
+// AmpleRoom is more credit than any test uses. Pass it to Receive.
 var AmpleRoom = pluginapi.Room{Messages: 1000, Bytes: 1 << 30}
 
 // Message returns an application message. headers alternates names and values.
@@ -71,7 +71,8 @@ func Publish(ctx context.Context, tb testing.TB, c pluginapi.Conn, msgs ...plugi
 	return rs
 }
 
-// Expect fails the test if got differs from want. what labels the diff.
+// Expect fails the test if got differs from want. The argument what names the values in
+// the failure message.
 func Expect(t testing.TB, what string, got []string, want ...string) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package servicetest holds helpers for the transports' tests. A [Service] is a host
-// that records its handler runs, settlements and [Log]. [Message] and [Text] build and
-// format messages.
+// that records its settlements, its [Log] and each call of a handler, which this
+// package calls a run. [Message] and [Text] build and format messages.
 package servicetest
 
 import (
@@ -19,7 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Timeout limits a test. It allows for a busy machine and the race detector.
+// Timeout limits how long a test's host runs. It is long enough for a busy machine and
+// the race detector.
 const Timeout = 6 * time.Minute
 
 // Service is a host under test. Create it with New, add endpoints and handlers, run it
@@ -55,8 +56,9 @@ func New(t *testing.T, opts ...host.Option) *Service {
 // CloseAtExit registers cs to be closed after the host has stopped.
 func (s *Service) CloseAtExit(cs ...io.Closer) { s.closers = append(s.closers, cs...) }
 
-// Handle sets the handler of a subscription. Each run is recorded as "name attempt
-// payload" before f is called. It adds no rule, so a success takes the fast ack path.
+// Handle sets the handler of a subscription. Each handler call is recorded as "name
+// attempt payload" before f is called. Handle adds no hook, so the host still uses its
+// fast path to ack a successful call.
 func (s *Service) Handle(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) {
 	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
 		s.runs.add(fmt.Sprintf("%s %d %s", m.Name(), m.Attempt(), m.Value))
@@ -64,8 +66,9 @@ func (s *Service) Handle(sub *host.Subscription, f func(m *host.Message[[]byte])
 	}, rules...)
 }
 
-// RecordSettlements returns the rule that [Service.Settlement] needs. It is a hook,
-// which turns off the fast ack path.
+// RecordSettlements returns a rule that records a handler's settlements for
+// [Service.Settlement]. The rule is an AfterSettle hook, so it turns off the host's
+// fast path for acks.
 func (s *Service) RecordSettlements() host.Rule {
 	return host.AfterSettle(func(_ context.Context, d host.Settled) { s.settled.add(d) })
 }
@@ -84,7 +87,7 @@ func (s *Service) Launch() {
 		s.err = s.Run(ctx)
 		cancel()
 		for _, c := range s.closers {
-			_ = c.Close() // some are closed by the test
+			_ = c.Close() // the test may have closed it already
 		}
 	}()
 }
@@ -124,15 +127,17 @@ func (s *Service) await(ok func() bool, what func() string) {
 	}
 }
 
-// AwaitStarted waits until n more runs have begun, and returns them. Use it only if the
-// test blocks the handler or the settlement.
+// AwaitStarted waits until n more handler calls have begun, and returns their records.
+// It does not wait for the calls to finish. Prefer AwaitRuns, unless the test keeps the
+// handler from returning or the message from being settled.
 func (s *Service) AwaitStarted(n int) []string {
 	s.t.Helper()
 	return awaitEvents(s, &s.runs, n, "runs")
 }
 
-// AwaitRuns waits until n more runs have ended and the host has settled them, and
-// returns them. The last verdicts can still be on their way to the broker.
+// AwaitRuns waits until n more handler calls have returned and the host has settled
+// their messages. It returns the calls' records. The last verdicts can still be on
+// their way to the broker.
 func (s *Service) AwaitRuns(n int) []string {
 	s.t.Helper()
 	runs := s.AwaitStarted(n)
@@ -142,7 +147,7 @@ func (s *Service) AwaitRuns(n int) []string {
 			for _, sub := range e.Subscriptions {
 				c := sub.Counters
 				inFlight += c.InWork - c.Waiting
-				settled += c.Received - c.Stale - (c.InWork - c.Waiting) // a stale delivery may never have run
+				settled += c.Received - c.Stale - (c.InWork - c.Waiting) // stale deliveries are left out, because they may never have reached the handler
 			}
 		}
 		return inFlight == 0 || settled >= uint64(s.runs.taken)
@@ -150,7 +155,8 @@ func (s *Service) AwaitRuns(n int) []string {
 	return runs
 }
 
-// Settlement returns the next settlement of a handler with [Service.RecordSettlements].
+// Settlement waits for the next settlement and returns it. The handler must have the
+// rule from [Service.RecordSettlements].
 func (s *Service) Settlement() host.Settled {
 	s.t.Helper()
 	return awaitEvents(s, &s.settled, 1, "settlements")[0]
@@ -165,7 +171,7 @@ func awaitEvents[T any](s *Service, events *eventList[T], n int, what string) (g
 	return got
 }
 
-// Runs returns all runs so far.
+// Runs returns the records of all handler calls so far.
 func (s *Service) Runs() []string { return s.runs.all() }
 
 // Wait waits for the host to stop and returns Run's error.
@@ -191,10 +197,12 @@ func (s *Service) Stop() {
 	s.NoMoreRuns()
 }
 
-// RemainingRuns returns the runs that the test has not waited for yet.
+// RemainingRuns returns the records of the handler calls that the test has not waited
+// for yet.
 func (s *Service) RemainingRuns() []string { return s.runs.next(math.MaxInt) }
 
-// NoMoreRuns fails the test if there are runs that it has not waited for.
+// NoMoreRuns fails the test if there were handler calls that the test has not waited
+// for.
 func (s *Service) NoMoreRuns() {
 	s.t.Helper()
 	if left := s.RemainingRuns(); len(left) > 0 {
@@ -203,7 +211,8 @@ func (s *Service) NoMoreRuns() {
 }
 
 // ExpectRefused runs the host and checks that startup fails with exactly one finding.
-// The finding must name subscription and option, and contain all of texts.
+// The finding must name the given subscription and option, and contain each of the
+// given texts.
 func (s *Service) ExpectRefused(subscription, option string, texts ...string) {
 	s.t.Helper()
 	s.Launch()

@@ -12,9 +12,10 @@ import (
 	"testing"
 )
 
-// CheckTroubleshooting checks that each message quoted in the Troubleshooting table of
-// a page occurs in the sources under roots, or is listed in elsewhere.
-func CheckTroubleshooting(t testing.TB, page string, elsewhere []string, roots ...string) {
+// CheckTroubleshooting checks that each message quoted in a page's Troubleshooting
+// table occurs in the Go sources under the root directories. It skips the messages
+// listed in exempt.
+func CheckTroubleshooting(t testing.TB, page string, exempt []string, roots ...string) {
 	t.Helper()
 	guide, err := os.ReadFile(page)
 	if err != nil {
@@ -39,7 +40,7 @@ func CheckTroubleshooting(t testing.TB, page string, elsewhere []string, roots .
 	for row := range strings.Lines(table) {
 		first, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
 		for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(first, -1) {
-			if text := m[1]; !strings.Contains(sources.String(), text) && !slices.Contains(elsewhere, text) {
+			if text := m[1]; !strings.Contains(sources.String(), text) && !slices.Contains(exempt, text) {
 				t.Errorf("%s quotes %q, which is not in the sources", page, text)
 			}
 		}

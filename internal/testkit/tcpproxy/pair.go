@@ -11,7 +11,7 @@ import (
 // pair is a client connection and its matching broker connection.
 type pair struct {
 	p      *Proxy
-	ends   [2]net.Conn // indexed by the Direction of the packets written to them
+	ends   [2]net.Conn // the broker's connection at index ToServer, and the client's at ToClient
 	closed chan struct{}
 	once   sync.Once
 }
@@ -27,7 +27,7 @@ func (c *pair) forward(d Direction) {
 	defer c.close()
 	from := bufio.NewReader(c.ends[1-d])
 	for {
-		packet, kind, err := c.p.read(from, c.p.Address())
+		packet, kind, err := c.p.readPacket(from, c.p.Address())
 		if err != nil {
 			return
 		}

@@ -35,24 +35,24 @@ type CutPoint int
 
 // The cut points.
 const (
-	After      CutPoint = iota // the whole packet
-	Before                     // none of it
-	Inside                     // half of it
-	dropPacket                 // none of it, and the connection stays open
+	After      CutPoint = iota // the whole packet is forwarded
+	Before                     // none of the packet is forwarded
+	Inside                     // half of the packet is forwarded
+	dropPacket                 // the packet is discarded, but the connection stays open
 )
 
 // Proxy is a TCP proxy that stops with the test. It is safe for concurrent use, but
 // Await and AwaitThat must be called from the test's goroutine.
 type Proxy struct {
-	tb     testing.TB
-	l      net.Listener
-	target string
-	read   Protocol
-	done   sync.WaitGroup
+	tb         testing.TB
+	l          net.Listener
+	target     string
+	readPacket Protocol
+	goroutines sync.WaitGroup
 
 	mu          sync.Mutex
 	changed     chan struct{}  // closed and replaced by update
-	counts      [2]map[int]int // packets written or being written
+	started     [2]map[int]int // number of packets written or being written, by direction and type
 	written     [2]map[int]int
 	accepted    int
 	pairs       map[*pair]bool
@@ -74,7 +74,7 @@ type Packet struct {
 type cut struct {
 	direction Direction
 	kind      int
-	remaining int // matching packets until it triggers
+	remaining int // number of matching packets left until the cut happens
 	point     CutPoint
 }
 
@@ -85,9 +85,9 @@ func Start(tb testing.TB, target string, read Protocol) *Proxy {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	p := &Proxy{tb: tb, l: l, target: target, read: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
-	p.counts, p.written = [2]map[int]int{{}, {}}, [2]map[int]int{{}, {}}
-	p.done.Go(p.accept)
+	p := &Proxy{tb: tb, l: l, target: target, readPacket: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
+	p.started, p.written = [2]map[int]int{{}, {}}, [2]map[int]int{{}, {}}
+	p.goroutines.Go(p.accept)
 	tb.Cleanup(p.close)
 	return p
 }
@@ -99,7 +99,7 @@ func (p *Proxy) close() {
 	p.update(func() { p.closed = true })
 	_ = p.l.Close()
 	p.Cut()
-	p.done.Wait()
+	p.goroutines.Wait()
 }
 
 // update runs f under the lock and wakes all waiters.
@@ -117,7 +117,7 @@ func (p *Proxy) accept() {
 		if err != nil {
 			return
 		}
-		p.done.Go(func() { p.serve(client) })
+		p.goroutines.Go(func() { p.serve(client) })
 	}
 }
 
@@ -153,11 +153,12 @@ func (p *Proxy) serve(client net.Conn) {
 }
 
 // Count returns how many packets of a type have passed in a direction, over all
-// connections. It includes packets being written, whose answers may already be back.
+// connections. It includes packets that are still being written, because a test can see
+// the reply before the write returns.
 func (p *Proxy) Count(d Direction, kind int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.counts[d][kind]
+	return p.started[d][kind]
 }
 
 // Record starts a new recording of packets of these types.
@@ -201,13 +202,14 @@ func (p *Proxy) Await(d Direction, kind, n int) {
 	})
 }
 
-// AwaitThat waits until ok returns true. what describes the condition.
+// AwaitThat waits until ok returns true. The argument what describes the condition in
+// the failure message.
 func (p *Proxy) AwaitThat(what string, ok func() bool) {
 	p.tb.Helper()
 	waittest.Until(p.tb, what, ok)
 }
 
-// Cut closes all connections. New ones are served.
+// Cut closes all current connections. The proxy still accepts new ones.
 func (p *Proxy) Cut() {
 	p.update(func() {
 		for c := range p.pairs {
@@ -270,11 +272,11 @@ func (p *Proxy) matchCut(d Direction, kind int) (at CutPoint, matched bool) {
 }
 
 func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
-	p.update(func() { p.counts[d][kind]++ })
+	p.update(func() { p.started[d][kind]++ })
 	_, err := to.Write(packet)
 	p.update(func() {
 		if err != nil {
-			p.counts[d][kind]--
+			p.started[d][kind]--
 		} else {
 			p.written[d][kind]++
 		}

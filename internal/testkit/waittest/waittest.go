@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// Timeout ends a wait for something that never happens. It is long enough for a
-// busy machine, so reaching it means a fault, and staying under it proves nothing.
+// Timeout limits every wait. It is long enough for a busy machine, so reaching it
+// indicates a bug. It is too long to serve as a check of speed.
 const Timeout = 2 * time.Minute
 
-// The interval grows, so that a short wait ends promptly and a long one is cheap.
+// The polling interval grows from firstInterval to maxInterval, so that a short wait
+// ends promptly and a long one uses little CPU.
 const (
 	firstInterval = time.Millisecond
 	maxInterval   = 20 * time.Millisecond
 )
 
-// Until waits until done returns true. After [Timeout] it fails the test with what,
-// which describes the condition.
+// Until waits until done returns true, and fails the test after [Timeout]. The argument
+// what describes the condition in the failure message.
 func Until(tb testing.TB, what string, done func() bool) {
 	tb.Helper()
 	if !Within(Timeout, done) {

@@ -11,8 +11,9 @@ import (
 
 const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-// strict is vectorised, which speeds up a replay of messages with headers.
-var strict = base64.StdEncoding.Strict()
+// strictBase64 decodes with vector instructions, which speeds up the replay of messages
+// that have headers.
+var strictBase64 = base64.StdEncoding.Strict()
 
 // encodeTable maps 12 bits to their two base64 characters, the first in the low byte.
 var encodeTable = sync.OnceValue(func() *[1 << 12]uint16 {
@@ -74,6 +75,6 @@ func decodedLen(text []byte) (int, bool) {
 // decodeSlack bytes longer than the result.
 func decode(dst, text []byte) bool {
 	want, _ := decodedLen(text)
-	n, err := strict.Decode(dst, text)
-	return err == nil && n == want // the library skips line breaks
+	n, err := strictBase64.Decode(dst, text)
+	return err == nil && n == want // a short result means that the decoder skipped line breaks, which are invalid here
 }

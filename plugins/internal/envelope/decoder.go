@@ -16,7 +16,7 @@ import (
 //
 // The zero value is ready to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
-	expectedCount, expectedBytes int // payloads still to decode; see Expect
+	expectedCount, expectedBytes int // number and total size of the payloads still to decode; see Expect
 
 	byteSlab   slab[byte]
 	headerSlab slab[core.Header]
@@ -34,8 +34,8 @@ type Memory struct {
 	headers []core.Header
 }
 
-// Invalidate marks every message decoded into m as no longer in use. Poison builds
-// overwrite them.
+// Invalidate marks every message decoded into m as no longer in use. Builds with
+// package poison enabled overwrite the messages, to expose a later use.
 func (m *Memory) Invalidate() {
 	if !poison.On {
 		return
@@ -58,7 +58,7 @@ func (d *Decoder) Use(m *Memory) {
 func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
 	d.expectedCount, d.expectedBytes = max(d.expectedCount-1, 0), max(d.expectedBytes-len(data), 0)
 	if hasPrefix(data) {
-		block, payload, ok := d.unwrap(data)
+		block, payload, ok := d.splitEnvelope(data)
 		if ok {
 			headers, ok, err := d.parseHeaders(data, block)
 			if err != nil {
@@ -73,7 +73,7 @@ func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
 	return d.headerSlab.commit(1)[:0], data, nil
 }
 
-// DecodeWithSequence decodes a payload and sets SequenceHeader to number.
+// DecodeWithSequence is like Decode, and also sets SequenceHeader to the given number.
 func (d *Decoder) DecodeWithSequence(data []byte, number uint64) (core.Headers, []byte, error) {
 	headers, payload, err := d.Decode(data)
 	if err != nil {
@@ -100,9 +100,9 @@ func Decode(data []byte) (core.Headers, []byte, error) {
 	return headers, payload, err
 }
 
-// unwrap decodes an envelope's base64 and splits it into header block and payload. It
+// splitEnvelope decodes an envelope's base64 and splits it into header block and payload. It
 // reports false if the envelope is malformed.
-func (d *Decoder) unwrap(data []byte) (block, payload []byte, ok bool) {
+func (d *Decoder) splitEnvelope(data []byte) (block, payload []byte, ok bool) {
 	text := data[prefixLen:]
 	n, ok := decodedLen(text)
 	if !ok || n < lengthSize {

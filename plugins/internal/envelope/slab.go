@@ -8,16 +8,17 @@ import "unsafe"
 type slab[T any] struct {
 	free     []T
 	large    []T  // the last reservation, if it was allocated separately
-	reusable *[]T // storage in a Memory, updated when the slab grows; may be nil
+	reusable *[]T // points to a Memory's slice, which gets each new slab for reuse; may be nil
 }
 
 // slabSize limits the bytes in one slab, because any retained slice keeps the whole
 // slab alive.
 const slabSize = 256 << 10
 
-// reserve returns n scratch elements, which stay free until commit. If the slab is too
-// small, it allocates a new one for total elements, up to slabSize. A large request
-// gets its own allocation.
+// reserve returns space for n elements, which count as used only after commit. If the
+// slab is too small, reserve allocates a new one of up to slabSize bytes. total is the
+// number of elements that the caller expects to need for its whole batch. A large
+// request gets its own allocation.
 func (s *slab[T]) reserve(n, total int) []T {
 	var t T
 	maxElems := slabSize / int(unsafe.Sizeof(t))

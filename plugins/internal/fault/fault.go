@@ -17,8 +17,8 @@ func Permanent(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Transient returns a fault that may succeed on a retry. fix is the advice for the
-// user.
+// Transient returns a fault for an operation that may succeed on a retry. fix is the
+// advice for the user.
 func Transient(code core.FaultCode, fix, format string, args ...any) *core.Fault {
 	f := Permanent(code, format, args...)
 	f.Transient, f.Diagnostics = true, []core.Diagnostic{{Fix: fix}}

@@ -14,6 +14,6 @@ const headroom = 32 << 20
 // AddBallast makes garbage collection less frequent while the live heap is small. The
 // ballast is never touched, so it uses no resident memory. Call release to free it.
 func AddBallast() (release func()) {
-	ballast := make([]byte, headroom/2) // counts as live heap, which the default GOGC=100 doubles
+	ballast := make([]byte, headroom/2) // the default GOGC=100 lets the heap grow to twice its live size
 	return func() { runtime.KeepAlive(ballast) }
 }

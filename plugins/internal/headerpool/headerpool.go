@@ -22,8 +22,8 @@ type Memory struct {
 	headers []core.Header
 }
 
-// Invalidate marks every list allocated from m as no longer in use. Poison builds
-// overwrite them.
+// Invalidate marks every list allocated from m as no longer in use. Builds with package
+// poison enabled overwrite the lists, to expose a later use.
 func (m *Memory) Invalidate() {
 	if !poison.On {
 		return

@@ -27,7 +27,7 @@ type Buffer struct {
 	start     int   // offset of the first byte not yet taken
 	end       int   // offset after the last byte read
 	takenFrom int   // offset of the first taken byte that is not yet lent or released
-	needed    int   // bytes that the caller needs, counted from start; see Need
+	needed    int   // number of bytes from start that the caller is waiting for; see Need
 	nextSize  int   // size of the next slab
 	maxSize   int   // upper limit of nextSize
 
@@ -35,13 +35,14 @@ type Buffer struct {
 
 	retired []span // taken bytes in earlier slabs, not yet lent or released
 
-	read  func(fd uintptr) bool // readFD, stored to avoid allocating a closure per read
-	ready func(fd uintptr) bool // the function readable
-	n     int                   // result of the last read
-	err   error                 // error of the last read
+	readFunc     func(fd uintptr) bool // the method readFD, stored to avoid allocating a closure per read
+	readableFunc func(fd uintptr) bool // the function readable, which Wait passes to raw.Read
+	readN        int                   // number of bytes that the last read returned
+	readErr      error                 // error of the last read
 }
 
-// A Claim is a buffer's share of a memory budget. It limits slabs larger than MaxSize.
+// A Claim is a buffer's share of a memory budget. Only slabs larger than MaxSize count
+// against it.
 type Claim interface {
 	Acquire(n int64) error // waits until the claim can hold n bytes in total
 	Release()              // gives up the whole claim
@@ -59,7 +60,7 @@ func (noClaim) SetReading(bool)     {}
 // connection, an empty buffer holds no memory while it waits.
 func NewBuffer(source io.Reader) *Buffer {
 	b := &Buffer{source: source, nextSize: MinSize, maxSize: MaxSize, claim: noClaim{}}
-	b.read, b.ready = b.readFD, readable
+	b.readFunc, b.readableFunc = b.readFD, readable
 	if c, ok := source.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			b.raw = raw
@@ -114,7 +115,7 @@ func (b *Buffer) Wait() error {
 		return nil
 	}
 	b.retireIfEmpty()
-	return b.raw.Read(b.ready)
+	return b.raw.Read(b.readableFunc)
 }
 
 // Fill waits for input and reads once. Call it when Bytes is too short. It obeys the
@@ -122,7 +123,9 @@ func (b *Buffer) Wait() error {
 // io.ErrUnexpectedEOF if bytes are still buffered. Other errors, such as net.ErrClosed,
 // come from the connection.
 func (b *Buffer) Fill() error {
-	if b.raw == nil || b.Buffered() > 0 { // reserve may block, which inside readFD would block closing the connection
+	// reserve may wait for the memory budget. Call it here first, because a wait inside
+	// readFD would prevent the connection from being closed.
+	if b.raw == nil || b.Buffered() > 0 {
 		if err := b.reserve(); err != nil {
 			return err
 		}
@@ -130,12 +133,12 @@ func (b *Buffer) Fill() error {
 	b.claim.SetReading(true)
 	defer b.claim.SetReading(false)
 	if b.raw == nil {
-		b.n, b.err = b.source.Read(b.slab.data[b.end:])
-	} else if err := b.raw.Read(b.read); err != nil {
-		b.n, b.err = 0, err
+		b.readN, b.readErr = b.source.Read(b.slab.data[b.end:])
+	} else if err := b.raw.Read(b.readFunc); err != nil {
+		b.readN, b.readErr = 0, err
 	}
-	n, err := b.n, b.err
-	b.n, b.err = 0, nil
+	n, err := b.readN, b.readErr
+	b.readN, b.readErr = 0, nil
 	if n > 0 {
 		b.recordRead(n)
 		return nil
@@ -160,23 +163,23 @@ func readable(fd uintptr) bool {
 // readFD reads once. If no input is available, it gives up an empty slab and reports
 // false, which makes the caller wait.
 func (b *Buffer) readFD(fd uintptr) bool {
-	if b.err = b.reserve(); b.err != nil { // does not block: Fill has reserved any large slab
+	if b.readErr = b.reserve(); b.readErr != nil { // never waits here, because Fill has already reserved any large slab
 		return true
 	}
 	for {
 		n, err := syscall.Read(int(fd), b.slab.data[b.end:])
 		switch {
 		case n > 0:
-			b.n, b.err = n, nil
+			b.readN, b.readErr = n, nil
 		case errors.Is(err, syscall.EINTR):
 			continue
 		case errors.Is(err, syscall.EAGAIN):
 			b.retireIfEmpty()
 			return false
 		case err != nil:
-			b.n, b.err = 0, &net.OpError{Op: "read", Err: err}
+			b.readN, b.readErr = 0, &net.OpError{Op: "read", Err: err}
 		default:
-			b.n, b.err = 0, io.EOF
+			b.readN, b.readErr = 0, io.EOF
 		}
 		return true
 	}

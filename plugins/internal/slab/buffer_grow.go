@@ -30,12 +30,12 @@ func (b *Buffer) canReadInPlace(exclusive bool) bool {
 	case exclusive && size < b.nextSize && pending <= size/GrowthFactor:
 		return false // the peer sends enough to justify a larger slab
 	default:
-		return room >= size/GrowthFactor || b.missing() <= room && pending > size/GrowthFactor
+		return room >= size/GrowthFactor || b.missingBytes() <= room && pending > size/GrowthFactor
 	}
 }
 
-// missing returns the number of needed bytes that have not arrived, and at least 1.
-func (b *Buffer) missing() int { return max(b.needed-b.Buffered(), 1) }
+// missingBytes returns the number of needed bytes that have not arrived, and at least 1.
+func (b *Buffer) missingBytes() int { return max(b.needed-b.Buffered(), 1) }
 
 // minGrowthDivisor makes a new slab at least 1/8 larger than the data copied into it.
 // Otherwise small frames that follow a large one would copy it on every read.
@@ -46,7 +46,7 @@ const minGrowthDivisor = 8
 // by announcing a large length.
 func (b *Buffer) switchSlab() error {
 	pending := b.slab.data[b.start:b.end]
-	more := min(b.missing(), (GrowthFactor-1)*max(len(pending), MinSize))
+	more := min(b.missingBytes(), (GrowthFactor-1)*max(len(pending), MinSize))
 	size := max(b.nextSize, len(pending)+max(more, len(pending)/minGrowthDivisor))
 	if size <= MaxSize {
 		b.claim.Release()

@@ -18,27 +18,27 @@ const (
 	MinSize      = 4 << 10
 	GrowthFactor = 4
 	MaxSize      = 256 << 10
-	classes      = 4 // MinSize * GrowthFactor^3 = MaxSize
+	numClasses   = 4 // number of pooled sizes: 4, 16, 64 and 256 KiB
 )
 
 // pools holds unused slabs by size class.
-var pools [classes]sync.Pool
+var pools [numClasses]sync.Pool
 
 // slab is one read buffer. It returns to its pool when no Buffer or Loan refers to it.
 type slab struct {
 	data  []byte
-	class int // index in pools; classes if the slab is not pooled
+	class int // index in pools, or numClasses if the slab is not pooled
 	refs  atomic.Int32
 }
 
 // getSlab returns a slab of at least n bytes with one reference.
 func getSlab(n int) *slab {
 	class, size := 0, MinSize
-	for size < n && class < classes {
+	for size < n && class < numClasses {
 		class, size = class+1, size*GrowthFactor
 	}
 	var s *slab
-	if class < classes {
+	if class < numClasses {
 		if s, _ = pools[class].Get().(*slab); s == nil {
 			s = &slab{data: make([]byte, size), class: class}
 		}
@@ -50,7 +50,7 @@ func getSlab(n int) *slab {
 }
 
 func (s *slab) unref() {
-	if s.refs.Add(-1) == 0 && s.class < classes {
+	if s.refs.Add(-1) == 0 && s.class < numClasses {
 		pools[s.class].Put(s)
 	}
 }

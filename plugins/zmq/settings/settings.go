@@ -14,10 +14,10 @@ const (
 
 // The values of Framing.
 const (
-	FramingHeaders   = "headers"   // name, headers, payload
-	FramingRaw       = "raw"       // payload
-	FramingTopic     = "topic"     // name, payload
-	FramingMultipart = "multipart" // any frames, as a JSON array; handle and publish [][]byte
+	FramingHeaders   = "headers"   // three frames: name, headers, payload
+	FramingRaw       = "raw"       // one frame: the payload
+	FramingTopic     = "topic"     // two frames: name, payload
+	FramingMultipart = "multipart" // any number of frames, as a JSON array; use [][]byte as the message type
 )
 
 // AllTopics is the name of a fan-out subscription that receives every message.
@@ -50,16 +50,17 @@ type Settings struct {
 	// SendQueueBytes limits the bytes queued per peer. A single larger message is
 	// still sent. Default 64 MiB.
 	SendQueueBytes int64 `json:"send_queue_bytes,omitempty" default:"67108864" min:"1" doc:"Maximum bytes queued per peer."`
-	// SendTotalBytes limits the bytes queued for all fan-out subscribers. Beyond it,
-	// the slowest subscriber loses its queue. Default 256 MiB.
+	// SendTotalBytes limits the bytes queued for all fan-out subscribers. At the limit,
+	// the slowest subscriber's queued messages are dropped. Default 256 MiB.
 	SendTotalBytes int64 `json:"send_total_bytes,omitempty" default:"268435456" min:"1" doc:"Maximum bytes queued for all fan-out subscribers."`
 	// MaxPeers limits accepted connections, including those still in their handshake.
 	// Default 1024.
 	MaxPeers int `json:"max_peers,omitempty" default:"1024" min:"1" max:"65536" doc:"Maximum accepted connections."`
 	// HandshakeTimeout limits a peer's handshake. Default 10 s.
 	HandshakeTimeout core.Duration `json:"handshake_timeout,omitempty" default:"10s" min:"1ms" doc:"Timeout for a peer's handshake."`
-	// PeerWait is how long a queue, a request or a connecting fan-out waits for a
-	// peer. Default 5 s. The maximum is 10 s, which is how long the host waits for
+	// PeerWait is how long a message waits for a peer when none is connected. It
+	// applies to queue messages, requests, and fan-out messages on an endpoint that
+	// connects. Default 5 s. The maximum is 10 s, which is how long the host waits for
 	// receipts at shutdown.
 	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected."`
 	// Linger is how long shutdown waits to flush queued messages. Default 1 s.

@@ -22,10 +22,10 @@ import (
 //go:embed peer.py
 var script string
 
-// timeout limits every wait. It allows for a busy machine.
+// timeout limits every wait for the peer. It is long enough for a busy machine.
 const timeout = 2 * time.Minute
 
-// maxLineSize fits a 64 MiB message in base64.
+// maxLineSize limits a line of the script's output. It fits a 64 MiB message in base64.
 const maxLineSize = 128 << 20
 
 // Peer is a process with libzmq sockets. Its methods and those of its sockets fail the
@@ -60,10 +60,10 @@ type command struct {
 	Kind   string   `json:"kind,omitempty"`
 	Frames [][]byte `json:"frames,omitempty"`
 	Times  int      `json:"times,omitempty"`
-	Limit  int64    `json:"limit,omitempty"`  // ms
-	Linger int64    `json:"linger"`           // ms
-	Quiet  int64    `json:"quiet,omitempty"`  // ms
-	Prefix string   `json:"prefix,omitempty"` // "" = everything
+	Limit  int64    `json:"limit,omitempty"`  // timeout of each send, in ms
+	Linger int64    `json:"linger"`           // how long a close waits for unsent messages, in ms
+	Quiet  int64    `json:"quiet,omitempty"`  // how long the peer must be idle for Drain, in ms
+	Prefix string   `json:"prefix,omitempty"` // prefix to subscribe to; empty matches every message
 }
 
 // Python returns the path of an interpreter that has pyzmq, or fails the test. It
@@ -131,7 +131,7 @@ func (p *Peer) read(out io.Reader) {
 			s.received.add(l.Frames)
 		}
 	}
-	_ = p.cmd.Wait() // it is killed
+	_ = p.cmd.Wait() // the process is killed, so its exit status does not matter
 }
 
 func (p *Peer) socket(name string) *Socket {
@@ -176,6 +176,6 @@ func (p *Peer) mustDo(c command) line {
 
 // Kill kills the process and waits for it to exit. The kernel closes its connections.
 func (p *Peer) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
+	_ = p.cmd.Process.Kill() // fails only if the process has already exited
 	<-p.exited
 }

@@ -84,8 +84,8 @@ func (s *Socket) Send(frames ...string) {
 	}
 }
 
-// TrySend sends a message repeatedly, with a timeout for each send. It returns libzmq's
-// error, which is Again if the socket stayed full.
+// TrySend sends a message the given number of times, with a timeout for each send. It
+// returns libzmq's error, which is zmq.Again if the socket stayed full.
 func (s *Socket) TrySend(times int, sendTimeout time.Duration, frames ...string) error {
 	s.p.tb.Helper()
 	bs := make([][]byte, len(frames))

@@ -10,12 +10,13 @@ import (
 	"testing"
 )
 
-// pendingWrites is more than a test writes while the other end is not reading.
+// pendingWrites is the number of writes that the far end of a Pipe buffers. No test
+// needs more.
 const pendingWrites = 64
 
-// Pipe returns an in-memory connection that works in a synctest bubble. Writes to near
-// block until far reads them. Writes to far are buffered, because both sides of a ZMTP
-// handshake write first.
+// Pipe returns the two ends of an in-memory connection that works in a synctest bubble.
+// A Write on the near end blocks until the far end reads it. A Write on the far end is
+// buffered, because both sides of a ZMTP handshake write before they read.
 func Pipe(tb testing.TB) (near, far net.Conn) {
 	near, far = net.Pipe()
 	c := &buffered{Conn: far, writes: make(chan []byte, pendingWrites)}
@@ -24,7 +25,7 @@ func Pipe(tb testing.TB) (near, far net.Conn) {
 		for {
 			select {
 			case b := <-c.writes:
-				_, _ = c.Conn.Write(b) // near may be closed
+				_, _ = c.Conn.Write(b) // fails only if the pipe is closed
 			case <-tb.Context().Done():
 				return
 			}

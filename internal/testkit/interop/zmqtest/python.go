@@ -45,9 +45,13 @@ type Peer struct {
 	stderr bytes.Buffer
 }
 
-// Python starts a script that is killed when the test ends. The script can use zmq, the
-// context ctx and the argument list arg. Its say() prints a line for [Peer.Line]. Its
-// hear() returns the next line from [Peer.Say], and exits at the end of input.
+// Python starts a script that is killed when the test ends. The script can use these
+// predefined names:
+//
+//   - zmq is the pyzmq module, and ctx is a zmq.Context.
+//   - arg is the list of arguments.
+//   - say() prints a line, which [Peer.Line] returns.
+//   - hear() returns the next line sent with [Peer.Say], and exits at the end of input.
 func Python(t testing.TB, script string, args ...string) *Peer {
 	t.Helper()
 	p := &Peer{

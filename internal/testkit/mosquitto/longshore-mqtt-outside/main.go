@@ -65,7 +65,7 @@ func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error
 		default:
 		}
 	}
-	print := func(line any) { // never concurrent: the client's router waits for ready
+	print := func(line any) { // needs no lock: the message callback waits until the "ready" line is printed
 		text, err := json.Marshal(line)
 		if err == nil {
 			_, err = out.Write(append(text, '\n'))

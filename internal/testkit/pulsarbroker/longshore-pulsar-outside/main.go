@@ -59,7 +59,7 @@ type messageLine struct {
 
 func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writer) error {
 	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
-		Topic: topic, SubscriptionName: "collector-" + strconv.Itoa(os.Getpid()), Type: pulsar.Shared, // Shared honors delivery delays
+		Topic: topic, SubscriptionName: "collector-" + strconv.Itoa(os.Getpid()), Type: pulsar.Shared, // Pulsar applies delivery delays only to shared subscriptions
 	})
 	if err != nil {
 		return fmt.Errorf("subscribe to %q: %w", topic, err)
@@ -97,8 +97,8 @@ func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writ
 	}
 }
 
-// headersOf returns a message's keys as headers, followed by its properties sorted by
-// name.
+// headersOf returns a message's partition key and ordering key as headers, followed by
+// its properties sorted by name.
 func headersOf(m pulsar.Message) [][2]any {
 	headers := [][2]any{}
 	add := func(name, value string) { headers = append(headers, [2]any{name, []byte(value)}) }

@@ -135,8 +135,8 @@ func typeOf(command []byte) int {
 }
 
 // redirectLookup returns a frame with the lookup response changed to point to
-// proxyAddr. It only appends the new URL, because protobuf merges repeated messages and
-// keeps the last value of a field.
+// proxyAddr. Appending a second response with only the URL is enough, because a
+// protobuf parser merges the two and keeps the last value of each field.
 func redirectLookup(command []byte, proxyAddr string) []byte {
 	inner := protowire.AppendTag(nil, brokerServiceURL, protowire.BytesType)
 	inner = protowire.AppendString(inner, "pulsar://"+proxyAddr)

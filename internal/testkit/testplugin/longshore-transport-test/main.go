@@ -20,14 +20,14 @@ func main() {
 	mode := os.Getenv(control.EnvMode)
 	control.At("exec")
 	switch mode {
-	case "exit": // before the handshake
+	case "exit": // exit before the handshake
 		fmt.Fprintln(os.Stderr, "no license file")
 		os.Exit(3)
 	case "silent":
 		hang()
-	case "noise": // a line, as a library's init would print it
+	case "noise": // print a line before the handshake, as a library's init function might
 		writeStdout("Welcome to the banner library\n")
-	case "flood": // no newline, so the handshake becomes part of a long line
+	case "flood": // print so much without a newline that the handshake ends an overlong line
 		writeStdout(strings.Repeat("x", 100<<10) + "1|1|unix|/nowhere|grpc\n")
 		hang()
 	case "garbage":
@@ -64,11 +64,11 @@ func main() {
 func writeStdout(text string) { _, _ = os.Stdout.WriteString(text) }
 
 // startGrandchild starts a process that inherits stdout and stderr and outlives the
-// plugin. If session is set, it gets its own session.
-func startGrandchild(session bool) {
+// plugin. If newSession is set, the process gets its own Unix session.
+func startGrandchild(newSession bool) {
 	c := exec.Command("sleep", "600")
 	c.Stdout, c.Stderr = os.Stdout, os.Stderr
-	c.SysProcAttr = &syscall.SysProcAttr{Setsid: session}
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: newSession}
 	if err := c.Start(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -84,7 +84,7 @@ func printNoise() {
 	writeStdout(strings.Repeat("y", 200<<10) + "\n")
 }
 
-// exitSoon simulates a crash shortly after it returns.
+// exitSoon returns at once, and makes the process exit 50 ms later to simulate a crash.
 func exitSoon(status int) {
 	time.AfterFunc(50*time.Millisecond, func() {
 		fmt.Fprintln(os.Stderr, "cannot reach the licence server")

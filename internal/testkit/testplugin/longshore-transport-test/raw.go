@@ -65,7 +65,8 @@ func serveRaw(mode string) {
 	serve(lis)
 }
 
-// acceptedListener first returns a connection that was already accepted.
+// acceptedListener is a listener whose first Accept returns a connection that was
+// accepted earlier.
 type acceptedListener struct {
 	net.Listener
 	conn net.Conn
@@ -86,8 +87,9 @@ func serve(lis net.Listener) {
 	hang()
 }
 
-// serveChatty serves with plain go-plugin. That replaces os.Stdout with a pipe, which
-// blocks the plugin unless the host reads the stdio service.
+// serveChatty serves with go-plugin directly, not through pluginapi. go-plugin replaces
+// os.Stdout with a pipe, so a plugin that prints a lot blocks unless the host reads
+// go-plugin's stdio service.
 func serveChatty() {
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig: plugin.HandshakeConfig{
@@ -112,7 +114,7 @@ func (chattyPlugin) GRPCClient(context.Context, *plugin.GRPCBroker, *grpc.Client
 
 type chattyServer struct{ link.Server }
 
-// Configure prints more than a pipe holds.
+// Configure prints enough to fill the stdout pipe, and then configures the endpoint.
 func (s chattyServer) Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error) {
 	for range 100 {
 		writeStdout(strings.Repeat("z", 4<<10) + "\n")

@@ -113,7 +113,8 @@ func (c *conn) Request(_ context.Context, m pluginapi.Outgoing) (core.Message, e
 	return core.Message{Name: "reply", Payload: m.Message.Payload}, nil
 }
 
-// Close reports its step. In mode "deaf" it then ignores ctx and blocks forever.
+// Close reports the step "Close" to the test. In mode "deaf" it then ignores ctx and
+// blocks forever.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	control.At("Close")
 	if c.t.mode == "deaf" {

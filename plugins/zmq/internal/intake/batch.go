@@ -14,8 +14,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Limits on one batch, whatever the host's credit. A batch should fit in about one RPC
-// message to the host, so that no small remainder needs another.
+// Limits on one batch, regardless of the host's credit. A batch should fit in one RPC
+// message to the host, because a slightly larger batch would need a second, nearly
+// empty one.
 const (
 	maxBatch        = 256
 	maxBatchBytes   = 120 << 10
@@ -25,8 +26,9 @@ const (
 // turnBytes is how much one peer may add to a batch before the next peer gets a turn.
 const turnBytes = 16 << 10
 
-// maxCopyBytes is the amount of buffered input up to which messages are copied instead
-// of lent. Lending would keep a much larger read buffer alive until the host has them.
+// maxCopyBytes decides whether a batch copies a peer's messages or borrows the read
+// buffer. It copies if at most this many bytes are buffered, because borrowing would
+// keep the whole buffer in use for a few small messages.
 const maxCopyBytes = 4 << 10
 
 // batch builds the deliveries for one Receive call. Their contents stay valid until the
@@ -43,7 +45,7 @@ type batch struct {
 	wireBytes  int   // estimated size of the batch in an RPC message
 	lastSize   int   // estimated size of the last message
 	memory     *batchMemory
-	memoryUsed bool // a delivery points into memory
+	memoryUsed bool // a delivery points into the memory field, so the batch must hand it over
 }
 
 // batchMemory owns the memory that one batch's deliveries point into.
@@ -134,21 +136,21 @@ func (b *batch) addSize(m *core.Message) {
 	b.wireBytes += b.lastSize
 }
 
-// addFrom adds about quantum bytes of messages from f, and at least one if any is
+// addFrom adds about targetBytes of messages from f, and at least one if any is
 // complete. It reports whether f may have more messages buffered.
-func (b *batch) addFrom(f *feed, quantum int) (more bool) {
+func (b *batch) addFrom(f *feed, targetBytes int) (more bool) {
 	if f.isLoopback {
-		b.in.takePublished(b, quantum)
+		b.in.takePublished(b, targetBytes)
 		return false
 	}
-	f.parsing.Lock()
-	defer f.parsing.Unlock()
+	f.parseMu.Lock()
+	defer f.parseMu.Unlock()
 	copyFrames := f.reader.Buffered() <= maxCopyBytes
 	if copyFrames {
 		b.memory.reserve(f.reader.Buffered())
 	}
 	before := len(b.out)
-	until := b.wireBytes + quantum
+	until := b.wireBytes + targetBytes
 	for {
 		if more, f.err = f.reader.Next(&b.frames); !more || f.err != nil {
 			break
@@ -170,7 +172,7 @@ func (b *batch) addFrom(f *feed, quantum int) (more bool) {
 		b.memoryUsed = true
 		b.in.counters.messages.Add(uint64(added))
 		b.in.mu.Lock()
-		b.in.loopbackRun = 0
+		b.in.loopbackStreak = 0
 		b.in.mu.Unlock()
 	}
 	if added > 0 && !copyFrames {
@@ -237,7 +239,9 @@ func (f *feed) rejectOversize(d *pluginapi.Delivery, limit int64) {
 func (f *feed) splitRequest(frames [][]byte) (replyTo core.Header, body [][]byte) {
 	envelope, body := f.in.opts.Framing.SplitEnvelope(frames, f.isREQ)
 	replyTo = f.replyTo
-	if !f.isREQ || len(envelope) > 1 { // Router.push adds a REQ peer's lone delimiter
+	// A REQ peer's envelope is usually just the empty delimiter. The reply address
+	// omits it, because sending.Router adds it to the reply.
+	if !f.isREQ || len(envelope) > 1 {
 		replyTo.Value = message.AppendEnvelope(replyTo.Value, envelope)
 	}
 	return replyTo, body

@@ -15,24 +15,25 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// feed is the input from one peer. Ownership of its reader alternates. The Serve
-// goroutine fills the reader and marks the feed as ready. Receive then owns it, until
-// Receive or Stop signals turnDone.
+// feed is the input from one peer. Two goroutines take turns to use its reader. The
+// Serve goroutine fills the reader and marks the feed as ready. Receive then parses the
+// buffered messages, which is called the feed's turn. Receive or Stop ends the turn by
+// signaling turnDone.
 type feed struct {
 	in         *Intake
-	isLoopback bool // a placeholder for the loopback queue, without a peer or reader
+	isLoopback bool // the feed represents the loopback queue, and has no peer or reader
 	next       *feed
 	peer       *peering.Peer
 	reader     *zmtp.Reader
 
-	replyTo core.Header // set if Source.ReplyTo is true
-	isREQ   bool        // messages from a REQ peer always have an envelope
+	replyTo core.Header // the reply-to header for this peer's requests; set if Source.ReplyTo is true
+	isREQ   bool        // the peer is a REQ socket, whose messages always have an envelope
 
 	turnDone  chan struct{}
-	keepAlive *time.Ticker // runs during awaitTurn
+	keepAlive *time.Ticker // triggers PONGs to the peer while awaitTurn waits
 	err       error        // a protocol error found during the feed's turn
 
-	parsing sync.Mutex // held during the feed's turn, so that awaitTurn can search the reader's buffer
+	parseMu sync.Mutex // held while Receive parses, because pingBuffered reads the same buffer
 }
 
 // headerReplyTo is the header with the reply address.
@@ -83,9 +84,9 @@ func (f *feed) serve() error {
 	}
 }
 
-// fill reads once.
+// fill reads from the connection once, and records that the peer is alive.
 func (f *feed) fill() error {
-	if f.in.peers.Load() > manyPeers {
+	if f.in.peerCount.Load() > manyPeers {
 		f.reader.SetMaxRead(maxReadManyPeers)
 	} else {
 		f.reader.SetMaxRead(maxRead)
@@ -97,8 +98,8 @@ func (f *feed) fill() error {
 	return nil
 }
 
-// keepAliveEvery is how often a peer that is not being read is sent a PONG. It is a
-// quarter of the shortest heartbeat timeout in use.
+// keepAliveEvery is how often a peer is sent a PONG while we are not reading from it.
+// It is a quarter of the shortest heartbeat timeout that peers are expected to use.
 const keepAliveEvery = 250 * time.Millisecond
 
 // awaitTurn blocks until Receive has consumed the buffered messages or Stop is called.
@@ -125,11 +126,11 @@ func (f *feed) awaitTurn() {
 	}
 }
 
-// pingBuffered searches the unparsed bytes for a PING. In a large message it searches only
-// the end, where the latest read is.
+// pingBuffered reports whether the unparsed bytes appear to contain a PING. If a large
+// message is buffered, it searches only the most recently read bytes.
 func (f *feed) pingBuffered() bool {
-	f.parsing.Lock()
-	defer f.parsing.Unlock()
+	f.parseMu.Lock()
+	defer f.parseMu.Unlock()
 	b := f.reader.Unparsed()
 	return zmtp.HasPing(b[max(len(b)-2*maxRead, 0):])
 }

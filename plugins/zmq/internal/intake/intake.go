@@ -52,28 +52,28 @@ type Options struct {
 // it delivers nothing, and only counts incoming messages. Only one goroutine at a time
 // may call Receive. The other methods are safe for concurrent use.
 type Intake struct {
-	opts   Options
-	peers  atomic.Int32 // len(feeds), readable without the lock
-	budget *zmtp.Budget // shared by all feeds, for large messages
+	opts      Options
+	peerCount atomic.Int32 // len(feeds), readable without the lock
+	budget    *zmtp.Budget // limits the memory that all feeds together use for large messages
 
 	// Used only by Receive.
 	batch batch
 
-	mu          sync.Mutex
-	feeds       map[*feed]struct{}
-	ready       readyList
-	loopback    loopback
-	loopbackRun int // loopback deliveries since another source last had a turn
-	stopped     bool
-	undelivered Undelivered
-	stopping    chan struct{}
-	wake        chan struct{} // wakes Receive
+	mu             sync.Mutex
+	feeds          map[*feed]struct{}
+	ready          readyList
+	loopback       loopback
+	loopbackStreak int // consecutive deliveries that took priority over the ready list
+	stopped        bool
+	undelivered    Undelivered
+	stopping       chan struct{}
+	wake           chan struct{} // wakes Receive
 
 	counters counters
 }
 
-// Read sizes. With more than manyPeers peers, each reads only one turn's worth at a
-// time. Unread messages thus take at most 16 MiB, for 64 peers as for 1024.
+// Limits on the size of one read. With more than manyPeers peers, each read is limited
+// to turnBytes. The read buffers thus total 16 MiB with either 64 or 1024 peers.
 const (
 	manyPeers        = 64
 	maxRead          = 256 << 10
@@ -94,10 +94,10 @@ func New(o Options) *Intake {
 
 // Counters are totals since New.
 type Counters struct {
-	Messages    uint64 // delivered from peers
-	Loopback    uint64 // delivered from the loopback queue
-	Undecodable uint64 // included in Messages
-	Filtered    uint64 // dropped by the prefix filter
+	Messages    uint64 // messages delivered from peers
+	Loopback    uint64 // messages delivered from the loopback queue
+	Undecodable uint64 // messages from peers that could not be decoded; also counted in Messages
+	Filtered    uint64 // messages dropped by the prefix filter
 }
 
 type counters struct{ messages, loopback, undecodable, filtered atomic.Uint64 }
@@ -115,9 +115,9 @@ func (in *Intake) Counters() Counters {
 // needed only with Source.ReplyTo. Serve does not return until the messages that it has
 // read are delivered or Stop is called, so call Stop before closing the Peering.
 //
-// The result suits [peering.Config.Serve]: io.EOF or a connection error after a
-// disconnect, or a *zmtp.ProtocolError. Without ReplyTo, a disconnect after Stop
-// returns nil.
+// It returns io.EOF or a connection error after a disconnect, or a *zmtp.ProtocolError,
+// as [peering.Config.Serve] expects. Without ReplyTo, a disconnect after Stop returns
+// nil.
 func (in *Intake) Serve(p *peering.Peer, identity []byte) error {
 	f := newFeed(in, p, identity)
 	defer f.reader.Close()
@@ -138,7 +138,7 @@ func (in *Intake) addFeed(f *feed) bool {
 		return false
 	}
 	in.feeds[f] = struct{}{}
-	in.peers.Add(1)
+	in.peerCount.Add(1)
 	return true
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// Limits on the loopback queue. Copies and dead letters get more room, because they
-// replace messages that were already received. The application can retry its own
-// publishes later.
+// Limits on the loopback queue. Retry copies and dead letters get more room, because
+// refusing one could lose a message that was already received. The application can
+// retry its own publishes later.
 const (
 	maxPublished      = 65_536
 	maxPublishedBytes = 64 << 20
@@ -18,32 +18,36 @@ const (
 	maxCopiesBytes    = 512 << 20
 )
 
-// From these sizes on, application messages take priority over peers. Peers can wait,
-// but publishes are refused once the queue is full.
+// Once the loopback queue holds this many application messages or bytes, they are
+// delivered before messages from peers. Peers can wait, but publishes are refused once
+// the queue is full.
 const (
 	priorityPublished      = maxPublished / 8
 	priorityPublishedBytes = maxPublishedBytes / 8
 )
 
-// Copies have priority, but yield to one other message after minCopyRun deliveries, or
-// after copyRounds times the number of queued copies if that is more. A subscription
-// whose copies keep failing thus still gets new messages. Copies stop yielding at
-// yieldMaxCopies or yieldMaxBytes, which bounds their growth beyond the window.
+// Retry copies are delivered first, but regularly yield to one other message, so that a
+// subscription whose copies keep failing still gets new messages. They yield after a
+// streak of minCopyStreak deliveries, or of streakPerCopy deliveries per queued copy if
+// that is more.
+//
+// Each new message can fail and add a copy. To bound the queue, copies stop yielding
+// once it holds yieldMaxCopies or yieldMaxBytes.
 const (
-	minCopyRun     = 16
-	copyRounds     = 4
+	minCopyStreak  = 16
+	streakPerCopy  = 4
 	yieldMaxCopies = 4096
 	yieldMaxBytes  = 16 << 20
 )
 
 // loopback queues the messages that the endpoint publishes to its own subscription.
-// Copies are delivered first. Application messages take turns with the peers, through
-// feed.
+// Copies are delivered first. Application messages take turns with the peers, using a
+// placeholder feed on the ready list.
 type loopback struct {
-	copies    fifo
-	published fifo
-	feed      *feed
-	listed    bool // feed is on the ready list
+	copies      fifo
+	published   fifo
+	feed        *feed
+	onReadyList bool // the placeholder feed is on the ready list
 }
 
 // PublishLoopback queues a clone of m for this subscription. It never blocks. It
@@ -93,8 +97,8 @@ func (in *Intake) checkLoopback(m *core.Message, isCopy bool) *core.Fault {
 // markLoopbackReady puts the loopback feed on the ready list if application messages
 // are queued. in.mu must be held.
 func (in *Intake) markLoopbackReady() {
-	if !in.loopback.listed && in.loopback.published.len() > 0 {
-		in.loopback.listed = true
+	if !in.loopback.onReadyList && in.loopback.published.len() > 0 {
+		in.loopback.onReadyList = true
 		in.ready.push(in.loopback.feed)
 	}
 }
@@ -104,18 +108,18 @@ func (l *loopback) hasPriority() bool {
 	return l.published.len() >= priorityPublished || l.published.bytes >= priorityPublishedBytes
 }
 
-// shouldYield reports whether copies should yield to one other message, after run
-// consecutive loopback deliveries.
-func (l *loopback) shouldYield(run int) bool {
+// shouldYield reports whether copies should yield to one other message. streak is the
+// number of consecutive loopback deliveries so far.
+func (l *loopback) shouldYield(streak int) bool {
 	n := l.copies.len()
-	return n < yieldMaxCopies && l.copies.bytes < yieldMaxBytes && run >= max(minCopyRun, copyRounds*n)
+	return n < yieldMaxCopies && l.copies.bytes < yieldMaxBytes && streak >= max(minCopyStreak, streakPerCopy*n)
 }
 
 // fifo is a queue of messages; the zero value is empty.
 type fifo struct {
 	items []core.Message
 	head  int
-	bytes int64 // sum of queuedSize
+	bytes int64 // total queuedSize of the messages
 }
 
 func (q *fifo) len() int { return len(q.items) - q.head }
@@ -134,8 +138,8 @@ func (q *fifo) push(m core.Message) {
 	q.bytes += queuedSize(&m)
 }
 
-// idleCap is the largest capacity that an empty fifo keeps.
-const idleCap = 4096
+// maxIdleCapacity is the largest capacity that an empty fifo keeps.
+const maxIdleCapacity = 4096
 
 func (q *fifo) pop() core.Message {
 	m := q.items[q.head]
@@ -144,7 +148,7 @@ func (q *fifo) pop() core.Message {
 	q.bytes -= queuedSize(&m)
 	if q.head == len(q.items) {
 		q.items, q.head = q.items[:0], 0
-		if cap(q.items) > idleCap {
+		if cap(q.items) > maxIdleCapacity {
 			q.items = nil
 		}
 	}

@@ -49,11 +49,11 @@ func (in *Intake) nextBatch(room pluginapi.Room) (pluginapi.Batch, bool) {
 		if f == nil {
 			break
 		}
-		quantum := turnBytes
+		targetBytes := turnBytes
 		if alone {
-			quantum = maxBatchBytes
+			targetBytes = maxBatchBytes
 		}
-		in.endTurn(f, b.addFrom(f, quantum))
+		in.endTurn(f, b.addFrom(f, targetBytes))
 	}
 	return b.end()
 }
@@ -61,7 +61,7 @@ func (in *Intake) nextBatch(room pluginapi.Room) (pluginapi.Batch, bool) {
 // takeFairShare adds one message from a ready feed if copies are due to yield.
 func (in *Intake) takeFairShare(b *batch) {
 	in.mu.Lock()
-	if in.loopback.copies.len() == 0 || !in.loopback.shouldYield(in.loopbackRun) {
+	if in.loopback.copies.len() == 0 || !in.loopback.shouldYield(in.loopbackStreak) {
 		in.mu.Unlock()
 		return
 	}
@@ -77,7 +77,7 @@ func (in *Intake) takeCopies(b *batch) {
 	defer in.mu.Unlock()
 	for in.loopback.copies.len() > 0 && !b.full() {
 		b.addLoopback(in.loopback.copies.pop())
-		in.loopbackRun++
+		in.loopbackStreak++
 	}
 }
 
@@ -88,7 +88,7 @@ func (in *Intake) nextFeed(b *batch) (f *feed, alone bool) {
 	defer in.mu.Unlock()
 	for in.loopback.hasPriority() && !b.full() {
 		b.addLoopback(in.loopback.published.pop())
-		in.loopbackRun++
+		in.loopbackStreak++
 	}
 	if b.full() {
 		return nil, false
@@ -101,7 +101,7 @@ func (in *Intake) nextFeed(b *batch) (f *feed, alone bool) {
 func (in *Intake) popReady() *feed {
 	f := in.ready.pop()
 	if f == in.loopback.feed {
-		in.loopback.listed = false
+		in.loopback.onReadyList = false
 	}
 	return f
 }
@@ -121,13 +121,13 @@ func (in *Intake) endTurn(f *feed, more bool) {
 	}
 }
 
-// takePublished adds about quantum bytes of application messages from the loopback
-// queue.
-func (in *Intake) takePublished(b *batch, quantum int) {
+// takePublished adds about targetBytes of application messages from the loopback queue
+// to b.
+func (in *Intake) takePublished(b *batch, targetBytes int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for until := b.wireBytes + quantum; in.loopback.published.len() > 0 && !b.full() && b.wireBytes < until; {
+	for until := b.wireBytes + targetBytes; in.loopback.published.len() > 0 && !b.full() && b.wireBytes < until; {
 		b.addLoopback(in.loopback.published.pop())
-		in.loopbackRun = 0
+		in.loopbackStreak = 0
 	}
 }

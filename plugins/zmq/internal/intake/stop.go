@@ -16,9 +16,9 @@ var errNotReading = errors.New("the peer is not reading")
 // Undelivered counts the messages that were lost because of Stop.
 type Undelivered struct {
 	Messages int   // messages from peers
-	Bytes    int64 // their size, plus that of partial messages
+	Bytes    int64 // size of the messages from peers, including partly received ones
 	Loopback int   // messages in the loopback queue
-	CutOff   int   // peers that we closed before they disconnected, which may have sent more
+	CutOff   int   // peers whose connection we closed while they may still have been sending
 }
 
 // Undelivered counts the messages that were queued at Stop or arrived later. The result
@@ -73,7 +73,7 @@ func (in *Intake) removeFeed(f *feed) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	delete(in.feeds, f)
-	in.peers.Add(-1)
+	in.peerCount.Add(-1)
 }
 
 // drain keeps reading after Stop and counts the messages until the connection ends. A
@@ -94,7 +94,7 @@ func (f *feed) drain() error {
 			return err
 		}
 		if err := f.fill(); err != nil {
-			f.in.addUndelivered(0, int64(f.reader.Buffered())) // part of a message
+			f.in.addUndelivered(0, int64(f.reader.Buffered())) // an incomplete message counts only as bytes
 			return f.finishDrain(err)
 		}
 	}
@@ -108,7 +108,8 @@ func (f *feed) clearDeadline() error {
 	return f.peer.Conn.NetConn().SetReadDeadline(time.Time{})
 }
 
-// finishDrain counts the peer if we cut it off, and returns the result for Serve.
+// finishDrain counts the peer in Undelivered.CutOff if our shutdown closed its
+// connection. It returns the result for Serve.
 func (f *feed) finishDrain(err error) error {
 	if errors.Is(f.peer.Cause(), peering.ErrClosed) {
 		f.in.mu.Lock()

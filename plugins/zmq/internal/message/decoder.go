@@ -17,10 +17,10 @@ import (
 // to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
 	Framing Framing
-	Name    string // for messages whose framing has no name
+	Name    string // the name to give messages if the framing has no name frame
 
-	lists headerpool.Allocator
-	names nameCache
+	headerLists headerpool.Allocator
+	names       nameCache
 }
 
 // Memory is reusable storage for a Decoder's header lists.
@@ -29,7 +29,7 @@ type Memory = headerpool.Memory
 // Use makes the decoder store later header lists in m, overwriting its contents. Lists
 // stored in m earlier must no longer be in use. If m is nil, each list is allocated
 // separately.
-func (d *Decoder) Use(m *Memory) { d.lists.Use(m) }
+func (d *Decoder) Use(m *Memory) { d.headerLists.Use(m) }
 
 // Decode decodes one or more frames into m. In the default framing, they are name,
 // headers and payload. Two frames are read as name and payload, one as a name, and
@@ -43,16 +43,16 @@ func (d *Decoder) Decode(frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(nil, frames, m)
 }
 
-// DecodeWith is like Decode, but puts first at the start of the headers and drops
+// DecodeWith is like Decode, but puts the header extra first in the list and drops
 // received headers with the same name. m has that header even after a fault.
-func (d *Decoder) DecodeWith(first core.Header, frames [][]byte, m *core.Message) *core.Fault {
-	return d.decode(&first, frames, m)
+func (d *Decoder) DecodeWith(extra core.Header, frames [][]byte, m *core.Message) *core.Fault {
+	return d.decode(&extra, frames, m)
 }
 
-func (d *Decoder) decode(first *core.Header, frames [][]byte, m *core.Message) *core.Fault {
+func (d *Decoder) decode(extra *core.Header, frames [][]byte, m *core.Message) *core.Fault {
 	*m = core.Message{Payload: []byte{}}
 	if d.Framing.Plain() {
-		m.Headers = d.headersWith(first)
+		m.Headers = d.headersWithOnly(extra)
 		return d.decodePlain(frames, m)
 	}
 	var block []byte
@@ -67,17 +67,17 @@ func (d *Decoder) decode(first *core.Header, frames [][]byte, m *core.Message) *
 	}
 	if reason, code := checkName(frames[0]); reason != "" {
 		m.Name = strings.ToValidUTF8(string(frames[0][:min(len(frames[0]), truncatedNameLen)]), string(utf8.RuneError))
-		m.Headers = d.headersWith(first)
+		m.Headers = d.headersWithOnly(extra)
 		f := undecodable(m, reason)
 		f.Code = code
 		return f
 	}
 	m.Name = d.names.Intern(frames[0])
 	if len(block) == 0 {
-		m.Headers = d.headersWith(first)
+		m.Headers = d.headersWithOnly(extra)
 		return nil
 	}
-	return d.parseHeaders(first, block, m)
+	return d.parseHeaders(extra, block, m)
 }
 
 // truncatedNameLen is the number of bytes kept from an invalid name.
@@ -95,25 +95,25 @@ func checkName(name []byte) (reason string, code core.FaultCode) {
 }
 
 // parseHeaders parses the header frame into m.
-func (d *Decoder) parseHeaders(first *core.Header, block []byte, m *core.Message) *core.Fault {
+func (d *Decoder) parseHeaders(extra *core.Header, block []byte, m *core.Message) *core.Fault {
 	if !utf8.Valid(block) {
-		m.Headers = d.headersWith(first)
+		m.Headers = d.headersWithOnly(extra)
 		return undecodable(m, "the header frame is not UTF-8")
 	}
 	count, reason := countHeaders(block)
 	if reason != "" {
-		m.Headers = d.headersWith(first)
+		m.Headers = d.headersWithOnly(extra)
 		f := undecodable(m, reason)
 		f.Code = core.FaultTooLarge
 		return f
 	}
 	capacity := count + 1
-	if first != nil {
+	if extra != nil {
 		capacity++
 	}
-	headers := d.lists.Reserve(capacity)
-	if first != nil {
-		headers = append(headers, *first)
+	headers := d.headerLists.Reserve(capacity)
+	if extra != nil {
+		headers = append(headers, *extra)
 	}
 	for number := 1; len(block) > 0; number++ {
 		line, rest := cutLine(block)
@@ -123,14 +123,14 @@ func (d *Decoder) parseHeaders(first *core.Header, block []byte, m *core.Message
 			if len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}
-			m.Headers = d.headersWith(first)
+			m.Headers = d.headersWithOnly(extra)
 			return undecodable(m, fmt.Sprintf("line %d of the header frame, %.60q, has no colon", number, line))
 		}
-		if first == nil || !strings.EqualFold(name, first.Name) {
+		if extra == nil || !strings.EqualFold(name, extra.Name) {
 			headers = append(headers, core.Header{Name: name, Value: value})
 		}
 	}
-	m.Headers = d.lists.Commit(headers)
+	m.Headers = d.headerLists.Commit(headers)
 	return nil
 }
 
@@ -156,13 +156,13 @@ func countHeaders(block []byte) (count int, reason string) {
 	return count, ""
 }
 
-// headersWith returns a list that contains only first, or an empty list if first is
-// nil.
-func (d *Decoder) headersWith(first *core.Header) core.Headers {
-	if first == nil {
-		return d.lists.Commit(d.lists.Reserve(1))
+// headersWithOnly returns a list that contains only the given header, or an empty list
+// if it is nil.
+func (d *Decoder) headersWithOnly(extra *core.Header) core.Headers {
+	if extra == nil {
+		return d.headerLists.Commit(d.headerLists.Reserve(1))
 	}
-	return d.lists.Commit(append(d.lists.Reserve(2), *first))
+	return d.headerLists.Commit(append(d.headerLists.Reserve(2), *extra))
 }
 
 func undecodable(m *core.Message, reason string) *core.Fault {

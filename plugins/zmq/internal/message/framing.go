@@ -18,10 +18,10 @@ type Framing uint8
 
 // The framings, named after the values of the setting.
 const (
-	Headers   Framing = iota // name, headers, payload
-	Raw                      // payload
-	Topic                    // name, payload
-	Multipart                // any frames; the payload is a JSON array of them
+	Headers   Framing = iota // three frames: name, headers, payload
+	Raw                      // one frame: the payload
+	Topic                    // two frames: name, payload
+	Multipart                // any number of frames; the payload is a JSON array of them
 )
 
 // FramingFix is the advice for a message that does not fit the framing.
@@ -38,9 +38,9 @@ func (f Framing) Fits(n int) bool {
 	return f == Headers && n == 3 || f == Raw && n == 1 || f == Topic && n == 2 || f == Multipart
 }
 
-// Prepare checks m and returns it in the form that Size, Append and FirstFrame take.
-// In a plain framing, Payload is then the last frame and the values of Headers are
-// the frames before it, so that queues handle all framings alike.
+// Prepare checks m and converts it to the form that Size, Append and FirstFrame expect.
+// In a plain framing, the result's Payload is the last frame, and its header values are
+// the earlier frames. Send queues can thus handle all framings alike.
 func (f Framing) Prepare(m *core.Message, name string) (*core.Message, *core.Fault) {
 	if !f.Plain() {
 		return m, Check(m)
@@ -65,7 +65,7 @@ func (f Framing) Prepare(m *core.Message, name string) (*core.Message, *core.Fau
 }
 
 func parseFrames(payload []byte) (frames [][]byte, ok bool) {
-	if bytes.Count(payload, []byte{','}) >= zmtp.MaxFrames { // before parsing, to bound memory
+	if bytes.Count(payload, []byte{','}) >= zmtp.MaxFrames { // checked before parsing, to bound the memory that parsing uses
 		return nil, false
 	}
 	err := json.Unmarshal(payload, &frames)
@@ -113,8 +113,9 @@ func (f Framing) FirstFrame(m *core.Message) string {
 	return unsafe.String(unsafe.SliceData(first), len(first))
 }
 
-// decodePlain reads a message in a plain framing. One that does not fit is decoded
-// as Multipart and returned with a fault, so that its dead letter has every frame.
+// decodePlain decodes a message in a framing without a header frame. If the frames do
+// not fit the framing, it decodes them as Multipart and returns a fault. The message's
+// dead letter then has every frame.
 func (d *Decoder) decodePlain(frames [][]byte, m *core.Message) *core.Fault {
 	m.Name = d.Name
 	var reason string

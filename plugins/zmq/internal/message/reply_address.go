@@ -9,18 +9,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// ReplyScheme starts a reply address. The peer's identity follows in hex, as in
-// RustStream, then a dot and the hex of each envelope frame. With the envelope in the
-// address, pending requests need no state and can be retried elsewhere.
+// ReplyScheme is the prefix of a reply address. The peer's identity follows in hex, as
+// in RustStream. Each envelope frame adds a dot and its bytes in hex. Because the
+// address holds the envelope, the plugin keeps no state for a pending request, and the
+// request can be retried through another endpoint.
 const ReplyScheme = "zmq-reply:"
 
 // maxEnvelope bounds the frames of an envelope, and so the length of an address.
 const maxEnvelope = 16
 
-// SplitEnvelope separates a request's routing frames, which its reply must repeat,
-// from its body. RFC 28 ends them with an empty frame. That is ambiguous unless the
-// peer is a REQ socket, because a header frame can be empty too and a DEALER may omit
-// the delimiter. So a delimiter counts only if the frames after it fit the framing.
+// SplitEnvelope separates a request's envelope from its body. The envelope is the
+// routing frames that the reply must repeat.
+//
+// RFC 28 ends the envelope with an empty delimiter frame, which a REQ peer always
+// sends. From other peers, an empty frame is ambiguous: a DEALER may omit the
+// delimiter, and a header frame can be empty too. An empty frame then counts as the
+// delimiter only if the frames after it fit the framing, or all frames before it are
+// known to be routing ids.
 func (f Framing) SplitEnvelope(frames [][]byte, fromREQ bool) (envelope, body [][]byte) {
 	n := 0 // leading frames that are known to be routing frames
 	for i, frame := range frames[:min(len(frames)-1, maxEnvelope)] {
@@ -30,16 +35,16 @@ func (f Framing) SplitEnvelope(frames [][]byte, fromREQ bool) (envelope, body []
 		if len(frame) == 0 || len(frame) > zmtp.MaxIdentity {
 			break
 		}
-		if n == i && generatedID(frame) && f != Multipart && (f != Topic || len(frames)-i > 2) {
+		if n == i && isGeneratedID(frame) && f != Multipart && (f != Topic || len(frames)-i > 2) {
 			n++
 		}
 	}
 	return frames[:n], frames[n:]
 }
 
-// generatedID reports whether frame has the form of the routing id that a libzmq
+// isGeneratedID reports whether frame has the form of the routing id that a libzmq
 // proxy gives an anonymous client.
-func generatedID(frame []byte) bool { return len(frame) == 5 && frame[0] == 0 }
+func isGeneratedID(frame []byte) bool { return len(frame) == 5 && frame[0] == 0 }
 
 // AppendEnvelope appends an envelope to a reply address.
 func AppendEnvelope(address []byte, envelope [][]byte) []byte {

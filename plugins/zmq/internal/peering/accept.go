@@ -35,7 +35,7 @@ func (p *Peering) accept() {
 	for {
 		nc, err := p.listener.Accept()
 		switch {
-		case p.accepting.Err() != nil:
+		case p.acceptCtx.Err() != nil:
 			if err == nil {
 				_ = nc.Close()
 			}
@@ -43,7 +43,7 @@ func (p *Peering) accept() {
 		case err != nil:
 			p.counters.acceptErrors.Add(1)
 			p.logAcceptError(err)
-			if !wait.For(p.accepting, delays.Next()) {
+			if !wait.For(p.acceptCtx, delays.Next()) {
 				return
 			}
 		default:
@@ -68,7 +68,7 @@ func (p *Peering) logAcceptError(err error) {
 func (p *Peering) admit(nc net.Conn) {
 	p.counters.accepted.Add(1)
 	remote := p.remoteName(nc)
-	s, ok := p.slots.acquire(p.accepting)
+	s, ok := p.slots.acquire(p.acceptCtx)
 	if !ok {
 		_ = nc.Close()
 		p.counters.tooMany.Add(1)
@@ -108,7 +108,7 @@ func (p *Peering) handshakeAccepted(s *slot, nc net.Conn, remote string) (*Peer,
 type slot struct {
 	ctx         context.Context // canceled to evict the handshake
 	cancel      context.CancelCauseFunc
-	since       time.Time
+	acceptedAt  time.Time
 	established bool // the handshake is complete
 }
 
@@ -117,7 +117,7 @@ type slotPool struct {
 	limit int
 
 	mu          sync.Mutex
-	evictAfter  time.Duration // tests override the default
+	evictAfter  time.Duration // the constant evictAfter, unless a test overrides it
 	used        int
 	handshaking map[*slot]struct{}
 }
@@ -129,7 +129,7 @@ func (p *slotPool) acquire(ctx context.Context) (*slot, bool) {
 	defer p.mu.Unlock()
 	if p.used >= p.limit {
 		oldest := p.oldest()
-		if oldest == nil || time.Since(oldest.since) < p.evictAfter {
+		if oldest == nil || time.Since(oldest.acceptedAt) < p.evictAfter {
 			return nil, false
 		}
 		delete(p.handshaking, oldest)
@@ -137,7 +137,7 @@ func (p *slotPool) acquire(ctx context.Context) (*slot, bool) {
 		oldest.cancel(errEvicted)
 	}
 	p.used++
-	s := &slot{since: time.Now()}
+	s := &slot{acceptedAt: time.Now()}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	p.handshaking[s] = struct{}{}
 	return s, true
@@ -146,7 +146,7 @@ func (p *slotPool) acquire(ctx context.Context) (*slot, bool) {
 func (p *slotPool) oldest() *slot {
 	var oldest *slot
 	for s := range p.handshaking {
-		if oldest == nil || s.since.Before(oldest.since) {
+		if oldest == nil || s.acceptedAt.Before(oldest.acceptedAt) {
 			oldest = s
 		}
 	}

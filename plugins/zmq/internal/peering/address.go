@@ -29,7 +29,7 @@ type Address struct {
 
 // AddressError says why an address cannot be used.
 type AddressError struct {
-	Text   string // as written
+	Text   string // the address as the user wrote it
 	Reason string
 	Fix    string
 }

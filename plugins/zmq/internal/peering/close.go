@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// closeReserve is the time allowed for goroutines to exit after their connections are
-// closed. Close reserves it before the context's deadline, or adds it if the context
-// has already ended.
-const closeReserve = 100 * time.Millisecond
+// closeGrace is the time allowed for goroutines to exit after their connections are
+// closed. Close stops lingering this long before the context's deadline. If the context
+// ends anyway, Close waits this much longer.
+const closeGrace = 100 * time.Millisecond
 
 // CancelLinger makes a current or future Close stop waiting for queues and peers.
 func (p *Peering) CancelLinger() { p.cancelLinger() }
@@ -27,8 +27,9 @@ func (p *Peering) Close(ctx context.Context) error {
 	if p.waitClosed(ctx) {
 		return nil
 	}
-	// The end of ctx has closed the connections. Give their goroutines time to exit.
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeReserve)
+	// ctx has ended, which makes shutdown close the connections. Give their goroutines
+	// time to exit.
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
 	defer cancel()
 	if p.waitClosed(grace) {
 		return nil
@@ -65,14 +66,14 @@ func (p *Peering) shutdown(ctx context.Context) {
 func (p *Peering) linger(ctx context.Context, peers []*Peer) {
 	limit := p.config.Linger
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)-closeReserve)
+		limit = min(limit, time.Until(deadline)-closeGrace)
 	}
 	if limit <= 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer context.AfterFunc(p.lingering, cancel)()
+	defer context.AfterFunc(p.lingerCtx, cancel)()
 	var all sync.WaitGroup
 	for _, peer := range peers {
 		all.Go(func() { peer.Out.Drain(ctx) })

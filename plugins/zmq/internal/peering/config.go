@@ -21,15 +21,15 @@ const (
 // Config configures a Peering. Set either Bind or Connect.
 type Config struct {
 	Bind    *Address
-	Connect []Address // each is dialed, and redialed after a disconnect
+	Connect []Address // addresses to dial, and to redial after a disconnect
 	Resume  []byte    // the result of an earlier Peering's Resume
 
-	Handshake        zmtp.Options     // Accepted is set per connection
-	HandshakeTimeout time.Duration    // includes the dial; 0 means DefaultHandshakeTimeout
+	Handshake        zmtp.Options     // handshake options; the Peering sets their Accepted field for each connection
+	HandshakeTimeout time.Duration    // timeout for the dial and handshake together; 0 means DefaultHandshakeTimeout
 	MaxPeers         int              // limit on accepted connections, including handshakes; 0 means DefaultMaxPeers
-	Limits           sendqueue.Limits // for each peer's send queue
+	Limits           sendqueue.Limits // limits of each peer's send queue
 	Linger           time.Duration    // how long Close waits for queues to drain and peers to disconnect
-	Heartbeat        time.Duration    // PING interval, or 0 for none; a peer that is silent for three is closed
+	Heartbeat        time.Duration    // PING interval, or 0 for none; a peer is closed after three silent intervals
 
 	Log *slog.Logger // nil disables logging
 
@@ -38,7 +38,7 @@ type Config struct {
 	Dial func(ctx context.Context, a Address) (net.Conn, error)
 
 	// Serve handles one peer on its own goroutine. It must return when the connection
-	// or the peer's Context ends. Its error is the reason; nil or an end-of-connection
+	// or the peer's Context ends, with an error that says why. nil, io.EOF or a similar
 	// error means a normal disconnect. To send the peer's unwritten messages elsewhere,
 	// Serve must collect them with Out.Abort.
 	Serve func(p *Peer) error

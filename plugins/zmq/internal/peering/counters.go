@@ -6,14 +6,14 @@ import "sync/atomic"
 
 // Counters holds totals since Start and current connection counts.
 type Counters struct {
-	Accepted     int64 // connections
+	Accepted     int64 // connections accepted by the listener
 	Attached     int64 // successful handshakes, dialed or accepted
 	Failed       int64 // failed handshakes
 	TooMany      int64 // connections rejected because of MaxPeers
 	Dropped      int64 // accepted peers that were closed because of an error
 	AcceptErrors int64
 	DialErrors   int64
-	Peers        int // currently connected
+	Peers        int // peers that are connected now
 	Handshakes   int // accepted connections currently in the handshake
 }
 

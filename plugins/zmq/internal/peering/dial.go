@@ -42,17 +42,17 @@ func (p *Peering) dialLoop(i int) {
 		switch {
 		case err == nil:
 			since := time.Now()
-			p.links.attached(i)
+			p.links.markConnected(i)
 			err = p.serve(peer)
 			b.ResetIfStable(time.Since(since))
-			if p.accepting.Err() == nil { // disconnects during shutdown are expected
-				p.links.lost(i, err)
+			if p.acceptCtx.Err() == nil { // disconnects during shutdown are expected
+				p.links.markDisconnected(i, err)
 			}
-		case p.accepting.Err() == nil:
+		case p.acceptCtx.Err() == nil:
 			p.counters.dialErrors.Add(1)
-			p.links.failed(i, err)
+			p.links.markDialFailed(i, err)
 		}
-		if !wait.For(p.accepting, b.Next()) {
+		if !wait.For(p.acceptCtx, b.Next()) {
 			return
 		}
 	}
@@ -60,7 +60,7 @@ func (p *Peering) dialLoop(i int) {
 
 // connect dials address i and performs the handshake, both within HandshakeTimeout.
 func (p *Peering) connect(i int) (*Peer, error) {
-	ctx, cancel := context.WithTimeout(p.accepting, p.config.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(p.acceptCtx, p.config.HandshakeTimeout)
 	defer cancel()
 	a := p.config.Connect[i]
 	nc, err := p.config.Dial(ctx, a)

@@ -13,21 +13,22 @@ import (
 )
 
 // linkTracker tracks which dialed addresses are connected. It calls Config.OnLink when
-// the last peer is lost and when the first is back, which the host logs. With several
-// addresses, it also logs the changes of each.
+// the last peer disconnects and when one reconnects, and the host logs those changes.
+// With several addresses, the tracker itself also logs when each one connects or
+// disconnects.
 type linkTracker struct {
 	log       *slog.Logger
 	addresses []Address
-	onLink    func(up bool, reason string)
-	logEach   bool // log the changes of each address
+	onLink    func(connectedCount bool, reason string)
+	logEach   bool // log when each address connects or disconnects
 
-	mu          sync.Mutex
-	down        []bool // by address: a dial failed or the connection was lost
-	lastProblem []string
-	up          int
-	state       linkState
-	reported    linkState
-	reporting   bool
+	mu             sync.Mutex
+	down           []bool // for each address, whether its last dial failed or its connection was lost
+	lastProblem    []string
+	connectedCount int
+	state          linkState
+	reported       linkState
+	reporting      bool
 }
 
 // linkState holds the arguments for OnLink. The zero value means unknown.
@@ -43,12 +44,12 @@ func newLinkTracker(c Config) *linkTracker {
 	}
 }
 
-// attached records that address i has connected.
-func (l *linkTracker) attached(i int) {
+// markConnected records that address i has connected.
+func (l *linkTracker) markConnected(i int) {
 	l.mu.Lock()
 	reconnected := l.down[i]
 	l.down[i], l.lastProblem[i] = false, ""
-	l.up++
+	l.connectedCount++
 	l.state = linkState{known: true, up: true}
 	l.mu.Unlock()
 	switch {
@@ -60,13 +61,13 @@ func (l *linkTracker) attached(i int) {
 	l.report()
 }
 
-// lost records that address i has disconnected.
-func (l *linkTracker) lost(i int, err error) {
+// markDisconnected records that address i has disconnected.
+func (l *linkTracker) markDisconnected(i int, err error) {
 	reason := fmt.Sprintf("%s: %v", l.addresses[i], unwrapNetError(err))
 	l.mu.Lock()
 	l.down[i] = true
-	l.up--
-	if l.up == 0 {
+	l.connectedCount--
+	if l.connectedCount == 0 {
 		l.state = linkState{known: true, reason: reason}
 	}
 	l.mu.Unlock()
@@ -76,10 +77,10 @@ func (l *linkTracker) lost(i int, err error) {
 	l.report()
 }
 
-// failed records a failed dial of address i. It reports the first of consecutive
-// failures, and after that only new lookup or handshake errors, which a restart of the
-// peer may not fix.
-func (l *linkTracker) failed(i int, err error) {
+// markDialFailed records a failed dial of address i. It reports only the first failure
+// in a series. The exception is a name lookup or handshake error that differs from the
+// previous one, because such an error may need a configuration change.
+func (l *linkTracker) markDialFailed(i int, err error) {
 	reason := unwrapNetError(err).Error()
 	problem := problemKey(err)
 	l.mu.Lock()
@@ -89,7 +90,7 @@ func (l *linkTracker) failed(i int, err error) {
 		l.lastProblem[i] = problem
 	}
 	l.down[i] = true
-	if l.up == 0 && (!l.state.known || isNew) {
+	if l.connectedCount == 0 && (!l.state.known || isNew) {
 		l.state = linkState{known: true, reason: fmt.Sprintf("%s: %s", l.addresses[i], reason)}
 	}
 	l.mu.Unlock()
@@ -106,7 +107,7 @@ func (l *linkTracker) failed(i int, err error) {
 // for other errors.
 func problemKey(err error) string {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return "lookup" // its text can contain a new port each time
+		return "lookup" // not the error text, which can name a different local port each time
 	}
 	if _, ok := errors.AsType[*zmtp.HandshakeError](err); ok {
 		return unwrapNetError(err).Error()

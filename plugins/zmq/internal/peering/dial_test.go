@@ -231,7 +231,7 @@ func TestSeveralAddresses(t *testing.T) {
 		l := s.Peering.links
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.up == 2 && !l.reporting && l.reported.up
+		return l.connectedCount == 2 && !l.reporting && l.reported.up
 	})
 	dialed := map[int]string{}
 	for _, p := range s.Peers() {

@@ -11,16 +11,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// silentIntervals is how many heartbeats may go unanswered.
-const silentIntervals = 3
+// maxMissedHeartbeats is how many heartbeats may go unanswered.
+const maxMissedHeartbeats = 3
 
-// The watcher periodically asks the kernel whether the peer's machine still
-// acknowledges data. TCP_USER_TIMEOUT would do the same, but it also drops live peers
-// that are just not reading.
+// Every probeInterval, the watcher asks the kernel whether the peer's machine still
+// acknowledges TCP data. It closes the peer if data stays unacknowledged for
+// ackTimeout. A short heartbeat lowers that timeout, but never below minAckTimeout,
+// which leaves time for retransmissions.
+//
+// TCP_USER_TIMEOUT is not used, because it also drops live peers that are just not
+// reading.
 const (
 	probeInterval = 10 * time.Second
 	ackTimeout    = 30 * time.Second
-	minAckTimeout = 5 * time.Second // lower bound with a short heartbeat; allows for retransmissions
+	minAckTimeout = 5 * time.Second
 )
 
 var (
@@ -43,24 +47,26 @@ func (p *Peer) HandlePing(body []byte) error {
 		default: // a wakeup is already pending
 		}
 	}
-	if !p.Out.PushCommand(zmtp.AppendPong(nil, context)) && !p.backlogged() {
+	if !p.Out.PushCommand(zmtp.AppendPong(nil, context)) && !p.mayHaveBacklog() {
 		return errHeartbeatsUnread
 	}
 	return nil
 }
 
-// HandlePong records the answer to one of our PINGs. Its context is the number of
-// message bytes written before that PING.
+// HandlePong records the answer to one of our PINGs. The PONG echoes the PING's context
+// field, in which we sent the number of message bytes written so far. The peer has
+// therefore read that many.
 func (p *Peer) HandlePong(context []byte) {
 	if read, n := binary.Uvarint(context); n > 0 {
 		p.readByPeer.Store(read)
 	}
 }
 
-// backlogged reports whether unread messages may be ahead of our PINGs. libzmq stops
-// reading at its high-water mark, so silence then does not mean that it is dead. An
-// empty send queue proves nothing: the backlog may be in the peer's socket buffer.
-func (p *Peer) backlogged() bool {
+// mayHaveBacklog reports whether our PINGs may be stuck behind messages that the peer
+// has not read. libzmq stops reading at its high-water mark, so such a peer can be
+// silent and still alive. An empty send queue is not enough to rule this out, because
+// the messages may be in the peer's socket buffer.
+func (p *Peer) mayHaveBacklog() bool {
 	queued, _ := p.Out.Depth()
 	return queued > 0 || p.Out.Written() > p.readByPeer.Load()
 }
@@ -74,10 +80,10 @@ func (p *Peer) HungUp() bool {
 
 // watchState is the watcher's state for one peer.
 type watchState struct {
-	lastPing   time.Time
-	lastUnread time.Time // when unread bytes were last seen, or this process resumed from a pause
-	lastProbe  time.Time
-	stuckSince time.Time // start of the current run of probes without a new acknowledgement, or zero
+	lastPing       time.Time
+	lastSignOfLife time.Time // when bytes were last seen waiting in the socket, or this process resumed from a pause
+	lastProbe      time.Time
+	stuckSince     time.Time // since when sent data has gone unacknowledged; zero if none is outstanding
 }
 
 // watch sends PINGs, closes silent peers and flushes deferred log lines. It wakes for
@@ -91,7 +97,7 @@ func (p *Peering) watch() {
 		select {
 		case <-timer.C:
 		case <-p.wake:
-		case <-p.watching.Done():
+		case <-p.watchCtx.Done():
 			for _, l := range p.limiters.all() {
 				l.flush(time.Now().Add(logInterval)) // force out any deferred line
 			}
@@ -142,9 +148,11 @@ func (p *Peering) check(known map[*Peer]*watchState, now time.Time) time.Duratio
 // check runs the due checks for one peer. It returns the time of the next check, or an
 // error if the peer must be closed.
 func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbing, now time.Time) (time.Time, error) {
-	if heartbeat > 0 { // only TCP can tell whether a backlogged peer is still there
+	// A peer with a backlog cannot answer PINGs, so the TCP check must be as quick as
+	// the heartbeat.
+	if heartbeat > 0 {
 		probing.interval = min(probing.interval, heartbeat)
-		probing.ackTimeout = min(probing.ackTimeout, max(silentIntervals*heartbeat, minAckTimeout))
+		probing.ackTimeout = min(probing.ackTimeout, max(maxMissedHeartbeats*heartbeat, minAckTimeout))
 	}
 	next := w.lastProbe.Add(probing.interval)
 	if !now.Before(next) {
@@ -155,19 +163,19 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 		}
 	}
 	if heartbeat > 0 {
-		if now.Sub(w.lastPing) >= 2*heartbeat { // this process was paused and sent no PING
-			w.lastUnread = now
+		if now.Sub(w.lastPing) >= 2*heartbeat { // this process was paused and missed a PING, so the peer's silence is not its fault
+			w.lastSignOfLife = now
 		}
 		if now.Sub(w.lastPing) >= heartbeat {
 			w.lastPing = now
-			ping := zmtp.AppendPing(nil, silentIntervals*heartbeat, binary.AppendUvarint(nil, peer.Out.Written()))
-			if !peer.Out.PushCommand(ping) && !peer.backlogged() {
+			ping := zmtp.AppendPing(nil, maxMissedHeartbeats*heartbeat, binary.AppendUvarint(nil, peer.Out.Written()))
+			if !peer.Out.PushCommand(ping) && !peer.mayHaveBacklog() {
 				return next, errHeartbeatsUnread
 			}
 		}
 		next = earlier(next, w.lastPing.Add(heartbeat))
-		if peer.backlogged() {
-			heartbeat = 0 // only the peer's own TTL applies
+		if peer.mayHaveBacklog() {
+			heartbeat = 0 // skip our heartbeat timeout, but still enforce the time to live from the peer's PINGs
 		}
 	}
 	limit := silenceTimeout(heartbeat, time.Duration(peer.ttl.Load()))
@@ -180,7 +188,7 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 		if events, err := poll(peer.Conn.NetConn(), pollReadable); err != nil || events == 0 {
 			return next, fmt.Errorf("heartbeat timed out after %v", limit)
 		}
-		w.lastUnread, seen = now, now
+		w.lastSignOfLife, seen = now, now
 	}
 	return earlier(next, seen.Add(limit)), nil
 }
@@ -188,15 +196,15 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 // lastSeen returns when bytes from peer were last read or seen waiting.
 func (w *watchState) lastSeen(peer *Peer) time.Time {
 	seen := peer.connectedAt.Add(time.Duration(peer.lastRead.Load()))
-	if w.lastUnread.After(seen) {
-		return w.lastUnread
+	if w.lastSignOfLife.After(seen) {
+		return w.lastSignOfLife
 	}
 	return seen
 }
 
-// isStuck records one probe and reports whether data has been unacknowledged for limit.
-// age is the time since the last acknowledgement. A large age alone proves nothing,
-// because the data may just have been sent after a long idle period.
+// isStuck records one TCP probe and reports whether data has been unacknowledged for at
+// least limit. age is the time since the last acknowledgement. A large age alone proves
+// nothing, because the data may just have been sent after a long idle period.
 func (w *watchState) isStuck(age time.Duration, outstanding bool, limit time.Duration, now time.Time) bool {
 	switch {
 	case !outstanding:
@@ -209,7 +217,7 @@ func (w *watchState) isStuck(age time.Duration, outstanding bool, limit time.Dur
 
 // silenceTimeout returns how long a peer may stay silent, or 0 for no limit.
 func silenceTimeout(heartbeat, ttl time.Duration) time.Duration {
-	limit := silentIntervals * heartbeat
+	limit := maxMissedHeartbeats * heartbeat
 	if limit == 0 || ttl > 0 && ttl < limit {
 		return ttl
 	}

@@ -16,22 +16,23 @@ const minPeerTimeout = time.Second
 // peekBytes bounds the search of a socket buffer for a PING.
 const peekBytes = 1 << 20
 
-// stallState tracks a peer's heartbeats while we are not reading, so that its PINGs are
-// stuck behind unread messages. A peer that has pinged is sent unprompted PONGs, which
-// libzmq accepts as traffic.
+// stallState keeps a peer from timing out while backpressure stops us from reading. Its
+// PINGs are then stuck behind unread messages, and we cannot answer them. A peer that
+// is known to send PINGs is therefore sent unprompted PONGs, which libzmq accepts as a
+// sign of life.
 //
 // Other TCP peers must be sent nothing. A sender may have closed its socket with
-// megabytes still in its own kernel, and any byte from us would discard them. We cannot
-// tell that sender from one whose first PING is still in its kernel. The latter may
-// time out, and we can only log it.
+// megabytes still in its own kernel, and any byte from us would make that kernel
+// discard them. We cannot tell such a sender from one whose first PING has not reached
+// us yet. The latter may time out, and we can only log a warning.
 //
 // An ipc sender has no such buffer, so it is always sent PONGs. The exception is a ZMTP
-// 3.0 peer that has not pinged, because some of those reject heartbeats.
+// 3.0 peer that has not sent a PING, because some of those reject heartbeats.
 type stallState struct {
-	mu         sync.Mutex
-	firstPing  time.Time     // zero until a PING is seen
-	beforePing time.Duration // time stalled before firstPing; reset once the peer has clearly survived it
-	searched   bufferState   // the socket buffer at the last search
+	mu                sync.Mutex
+	firstPingAt       time.Time     // zero until a PING is seen
+	stalledBeforePing time.Duration // time spent not reading before the first PING; reset once the peer is known not to have timed out
+	lastSearched      bufferState   // state of the socket buffer when it was last searched for a PING
 }
 
 // bufferState detects whether a socket buffer has changed.
@@ -44,70 +45,75 @@ type bufferState struct {
 func (p *Peer) AddStallTime(d time.Duration) {
 	p.stall.mu.Lock()
 	defer p.stall.mu.Unlock()
-	if p.stall.firstPing.IsZero() {
-		p.stall.beforePing += d
+	if p.stall.firstPingAt.IsZero() {
+		p.stall.stalledBeforePing += d
 	}
 }
 
-// KeepAlive calls AddStallTime, and sends a PONG if the peer may need one. The peer's
-// reader calls it periodically while it cannot read. pingBuffered is true if its
-// unparsed bytes contain a PING.
+// KeepAlive records that the peer was not read for d, and sends a PONG if the peer may
+// need one. The goroutine that reads from the peer calls it periodically while it
+// cannot read. pingBuffered is true if the bytes that were read but not yet parsed
+// contain a PING.
 func (p *Peer) KeepAlive(d time.Duration, pingBuffered bool) {
 	p.AddStallTime(d)
 	_, ipc := p.Conn.NetConn().(*net.UnixConn)
 	switch {
-	case ipc && p.HungUp(): // a failed write would end the reads too
+	case ipc && p.HungUp(): // writing to a closed peer would fail and close our read side, losing unread messages
 		return
-	case pingBuffered || p.hasPinged() || p.pingUnread():
+	case pingBuffered || p.hasPinged() || p.socketHasPing():
 		p.notePing()
 	case !ipc || !p.Conn.AcceptsPongs():
 		return
 	}
-	_ = p.Out.PushCommand(zmtp.AppendPong(nil, nil)) // a full queue holds PONGs already
+	_ = p.Out.PushCommand(zmtp.AppendPong(nil, nil)) // if the command queue is full, it already holds PONGs
 }
 
 func (p *Peer) hasPinged() bool {
 	p.stall.mu.Lock()
 	defer p.stall.mu.Unlock()
-	return !p.stall.firstPing.IsZero()
+	return !p.stall.firstPingAt.IsZero()
 }
 
-// pingUnread searches the socket buffer for a PING, unless the buffer is unchanged.
-func (p *Peer) pingUnread() bool {
+// socketHasPing reports whether the kernel's socket buffer appears to contain a PING.
+// It reports false without searching if the buffer is unchanged since the last call.
+func (p *Peer) socketHasPing() bool {
 	now := bufferState{p.lastRead.Load(), unreadBytes(p.Conn.NetConn())}
 	p.stall.mu.Lock()
-	same := now == p.stall.searched
-	p.stall.searched = now
+	same := now == p.stall.lastSearched
+	p.stall.lastSearched = now
 	p.stall.mu.Unlock()
 	return !same && now.bytes > 0 && zmtp.HasPing(peek(p.Conn.NetConn(), min(now.bytes, peekBytes)))
 }
 
-// notePing records that the peer is about to be sent a PONG. A peer that has already
-// timed out answers the first PONG with a reset, so one that is still connected later
-// did not time out.
+// notePing records that the peer sends PINGs and is about to get a PONG. A peer that
+// has already timed out answers our first PONG with a TCP reset. If the peer is still
+// connected minPeerTimeout later, it did not time out, so notePing clears the recorded
+// stall.
 func (p *Peer) notePing() {
 	s := &p.stall
 	s.mu.Lock()
-	if s.firstPing.IsZero() {
-		s.firstPing = time.Now()
+	if s.firstPingAt.IsZero() {
+		s.firstPingAt = time.Now()
 	}
-	due := s.beforePing > 0 && time.Since(s.firstPing) >= minPeerTimeout
+	due := s.stalledBeforePing > 0 && time.Since(s.firstPingAt) >= minPeerTimeout
 	s.mu.Unlock()
 	if due && !p.HungUp() {
 		s.mu.Lock()
-		s.beforePing = 0
+		s.stalledBeforePing = 0
 		s.mu.Unlock()
 	}
 }
 
-// warnIfTimedOut logs a peer that ended after its first PING had waited behind its messages.
+// warnIfTimedOut warns that a disconnected peer may have timed out and lost messages.
+// That is possible if we stopped reading for at least minPeerTimeout before we saw its
+// first PING.
 func (p *Peering) warnIfTimedOut(peer *Peer) {
 	s := &peer.stall
 	s.mu.Lock()
-	late := !s.firstPing.IsZero() && s.beforePing >= minPeerTimeout
+	late := !s.firstPingAt.IsZero() && s.stalledBeforePing >= minPeerTimeout
 	s.mu.Unlock()
 	_, ipc := peer.Conn.NetConn().(*net.UnixConn)
-	if !late || ipc || p.config.Heartbeat > 0 || p.accepting.Err() != nil {
+	if !late || ipc || p.config.Heartbeat > 0 || p.acceptCtx.Err() != nil {
 		return
 	}
 	remote := peer.Remote

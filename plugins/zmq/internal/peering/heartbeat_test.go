@@ -100,7 +100,7 @@ func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer peer.Conn.Reader().Close()
-	if !w.timesOut(silentIntervals, time.Second) {
+	if !w.timesOut(maxMissedHeartbeats, time.Second) {
 		t.Error("no timeout after the bytes were read")
 	}
 }
@@ -142,7 +142,7 @@ func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 		t.Error("timed out with an unread message")
 	}
 	peer.HandlePong(binary.AppendUvarint(nil, peer.Out.Written()))
-	if !w.timesOut(silentIntervals, time.Second) {
+	if !w.timesOut(maxMissedHeartbeats, time.Second) {
 		t.Error("no timeout after it has read everything")
 	}
 }

@@ -18,9 +18,9 @@ import (
 // listener is a listening TCP or ipc socket.
 type listener struct {
 	net.Listener
-	address   Address     // includes the actual port
+	address   Address     // the bound address, with the actual port
 	ephemeral bool        // the system chose the port
-	file      *socketFile // ipc only
+	file      *socketFile // the socket file; nil for TCP
 	once      sync.Once
 }
 
@@ -90,8 +90,8 @@ func previousPort(resume []byte) uint16 {
 	return port
 }
 
-// close stops listening. It removes the socket file first, because the file's inode can
-// be reused as soon as the socket is closed.
+// close stops listening. It removes the socket file first. Once the socket is closed,
+// another process's new file could get the same inode and be mistaken for ours.
 func (l *listener) close(log *slog.Logger) {
 	l.once.Do(func() {
 		if l.file != nil {
@@ -99,7 +99,7 @@ func (l *listener) close(log *slog.Logger) {
 				log.Warn("cannot remove the socket file", "address", l.address.String(), "reason", err.Error())
 			}
 		}
-		_ = l.Close() // a listening socket has nothing to write
+		_ = l.Close() // closing a listener cannot lose data, so the error is ignored
 	})
 }
 

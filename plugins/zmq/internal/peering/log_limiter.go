@@ -55,8 +55,8 @@ func (l *LogLimiter) log(write func(times int)) (deferred bool) {
 	return l.suppressed > 0
 }
 
-// flush logs the saved line if it is due. If it is not due yet, flush returns the time
-// when it will be, and otherwise the zero time.
+// flush logs the saved line if the rate limit allows it. If the line must still wait,
+// flush returns when to call again. Otherwise it returns the zero time.
 func (l *LogLimiter) flush(now time.Time) (next time.Time) {
 	l.mu.Lock()
 	if l.suppressed == 0 {

@@ -25,12 +25,12 @@ type Peer struct {
 	lastRead    atomic.Int64  // time of the last read, as a duration since connectedAt
 	ttl         atomic.Int64  // time to live from the peer's last PING, or 0
 	readByPeer  atomic.Uint64 // message bytes that the peer has read, according to its last PONG
-	wakeWatcher chan struct{} // nil if the peer is not watched
+	wakeWatcher chan struct{} // wakes the goroutine that checks for timeouts; nil if there is none
 	stall       stallState
 }
 
-// NewPeer returns a peer that is not watched: it is sent no PINGs and its TTL is not
-// enforced.
+// NewPeer returns a peer that no Peering checks for timeouts. It is sent no PINGs, and
+// the time to live in its own PINGs is not enforced.
 func NewPeer(conn *zmtp.Conn, out *sendqueue.Queue, remote string, dialIndex int) *Peer {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &Peer{Conn: conn, Out: out, Remote: remote, DialIndex: dialIndex, ctx: ctx, cancel: cancel, connectedAt: time.Now()}
@@ -46,7 +46,7 @@ func (p *Peer) Cause() error { return context.Cause(p.ctx) }
 // kept; nil means ErrDisconnected. Any goroutine may call Close, any number of times.
 func (p *Peer) Close(cause error) {
 	p.cancel(cmp.Or(cause, ErrDisconnected))
-	_ = p.Conn.NetConn().Close() // the send queue reports unwritten messages
+	_ = p.Conn.NetConn().Close() // the error is ignored, because the send queue reports any unwritten messages
 }
 
 // MarkRead records that bytes arrived. The reader must call it after each read, or the

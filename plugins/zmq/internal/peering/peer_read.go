@@ -10,7 +10,8 @@ import "github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 //
 // It passes every other command and message to handle, and the frames are valid only
 // during that call. It calls afterBatch once all frames from one read are handled. It
-// returns the error from handle or the connection, which suits Config.Serve.
+// returns the error from handle or from the connection, which Config.Serve can return
+// unchanged.
 func (p *Peer) Read(handle func(f *zmtp.Frames) error, afterBatch func()) error {
 	r := p.Conn.Reader()
 	defer r.Close()

@@ -26,11 +26,11 @@ type Peering struct {
 	counters counters
 	limiters logLimiters
 
-	accepting     context.Context // canceled by StopListening
+	acceptCtx     context.Context // canceled by StopListening
 	stopAccepting context.CancelFunc
-	watching      context.Context // canceled once all peers are closed
+	watchCtx      context.Context // canceled once all peers are closed
 	stopWatching  context.CancelFunc
-	lingering     context.Context // canceled by CancelLinger
+	lingerCtx     context.Context // canceled by CancelLinger
 	cancelLinger  context.CancelFunc
 	wake          chan struct{} // wakes the watcher
 	goroutines    sync.WaitGroup
@@ -69,9 +69,9 @@ func start(ctx context.Context, c Config, probing tcpProbing) (*Peering, error) 
 		}
 		p.listener = l
 	}
-	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
-	p.watching, p.stopWatching = context.WithCancel(context.Background())
-	p.lingering, p.cancelLinger = context.WithCancel(context.Background())
+	p.acceptCtx, p.stopAccepting = context.WithCancel(context.Background())
+	p.watchCtx, p.stopWatching = context.WithCancel(context.Background())
+	p.lingerCtx, p.cancelLinger = context.WithCancel(context.Background())
 	p.goroutines.Go(p.watch)
 	if p.listener != nil {
 		p.goroutines.Go(p.accept)

@@ -16,7 +16,7 @@ const pollReadable = unix.POLLIN | pollHungUp
 // poll returns which of events are pending on nc, without blocking.
 func poll(nc net.Conn, events int16) (int16, error) {
 	var got int16
-	err := control(nc, func(fd int) error {
+	err := withFD(nc, func(fd int) error {
 		for {
 			fds := []unix.PollFd{{Fd: int32(fd), Events: events}}
 			if _, err := unix.Poll(fds, 0); !errors.Is(err, unix.EINTR) {
@@ -31,15 +31,15 @@ func poll(nc net.Conn, events int16) (int16, error) {
 // peek returns up to limit unread bytes without consuming them or waiting.
 func peek(nc net.Conn, limit int) []byte {
 	buf, n := make([]byte, limit), 0
-	_ = control(nc, func(fd int) (err error) { // the reader reports errors
+	_ = withFD(nc, func(fd int) (err error) { // the error is ignored, because the next real read reports it
 		n, _, err = unix.Recvfrom(fd, buf, unix.MSG_PEEK|unix.MSG_DONTWAIT)
 		return err
 	})
 	return buf[:max(n, 0)]
 }
 
-// control calls f with the file descriptor of nc. It fails if nc is closed.
-func control(nc net.Conn, f func(fd int) error) error {
+// withFD calls f with the file descriptor of nc. It fails if nc is closed.
+func withFD(nc net.Conn, f func(fd int) error) error {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
 		return errors.ErrUnsupported

@@ -48,7 +48,7 @@ func (p *Peering) serve(peer *Peer) error {
 		err = cause // the read error is only a consequence of the close
 	}
 	switch {
-	case err == nil && p.accepting.Err() != nil:
+	case err == nil && p.acceptCtx.Err() != nil:
 		err = ErrClosed // we are shutting down
 	case isDisconnect(err):
 		err = disconnectCause(peer, err)
@@ -94,7 +94,7 @@ func isDisconnect(err error) bool {
 // logHandshakeFailure logs a failed handshake, except for port probes and during
 // shutdown.
 func (p *Peering) logHandshakeFailure(remote string, err error) {
-	if p.accepting.Err() != nil || isPortProbe(err) {
+	if p.acceptCtx.Err() != nil || isPortProbe(err) {
 		return
 	}
 	p.logLimited(&p.limiters.handshake, func(times int) {

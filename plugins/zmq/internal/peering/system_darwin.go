@@ -18,7 +18,7 @@ const pollHungUp = unix.POLLHUP | unix.POLLERR
 // peerPID returns the process id of the peer, or 0 if it is unknown.
 func peerPID(nc *net.UnixConn) int {
 	pid := 0
-	err := control(nc, func(fd int) (err error) {
+	err := withFD(nc, func(fd int) (err error) {
 		pid, err = unix.GetsockoptInt(fd, unix.SOL_LOCAL, unix.LOCAL_PEERPID)
 		return err
 	})
@@ -33,7 +33,7 @@ func lastAckAge(net.Conn) (age time.Duration, outstanding bool) { return 0, fals
 
 // unreadBytes returns how many bytes wait in the socket buffer, or 0 if that is unknown.
 func unreadBytes(nc net.Conn) (n int) {
-	_ = control(nc, func(fd int) (err error) { // the reader reports errors
+	_ = withFD(nc, func(fd int) (err error) { // the error is ignored, because the next real read reports it
 		n, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NREAD)
 		return err
 	})

@@ -18,7 +18,7 @@ const pollHungUp = unix.POLLRDHUP | unix.POLLHUP | unix.POLLERR
 // peerPID returns the process id of the peer, or 0 if it is unknown.
 func peerPID(nc *net.UnixConn) int {
 	pid := 0
-	err := control(nc, func(fd int) error {
+	err := withFD(nc, func(fd int) error {
 		c, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
 		if err == nil {
 			pid = int(c.Pid)
@@ -32,13 +32,14 @@ func peerPID(nc *net.UnixConn) int {
 }
 
 // lastAckAge returns the time since the last TCP acknowledgement, and whether sent data
-// is unacknowledged. outstanding is false if the peer's receive window is closed. The
-// peer is then just not reading, and the kernel's window probes apply.
+// is unacknowledged. outstanding is false if the peer's receive window is closed. Such
+// a peer is just not reading, and the kernel's own zero-window probes detect if it
+// dies.
 func lastAckAge(nc net.Conn) (age time.Duration, outstanding bool) {
 	if _, ok := nc.(*net.TCPConn); !ok {
 		return 0, false
 	}
-	err := control(nc, func(fd int) error {
+	err := withFD(nc, func(fd int) error {
 		i, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err == nil {
 			age = time.Duration(i.Last_ack_recv) * time.Millisecond
@@ -51,7 +52,7 @@ func lastAckAge(nc net.Conn) (age time.Duration, outstanding bool) {
 
 // unreadBytes returns how many bytes wait in the socket buffer, or 0 if that is unknown.
 func unreadBytes(nc net.Conn) (n int) {
-	_ = control(nc, func(fd int) (err error) { // the reader reports errors
+	_ = withFD(nc, func(fd int) (err error) { // the error is ignored, because the next real read reports it
 		n, err = unix.IoctlGetInt(fd, unix.SIOCINQ)
 		return err
 	})

@@ -46,7 +46,7 @@ type backlog struct {
 	bytes        int64
 	lastPeerLeft time.Time
 	timer        *time.Timer
-	running      sync.WaitGroup // tracks the timer's callback
+	callbacks    sync.WaitGroup // lets Close wait for a running timer callback
 }
 
 func (b *backlog) len() int { return len(b.list) - b.first }
@@ -134,9 +134,9 @@ func (b *backlog) arm() {
 	if b.timer != nil || b.len() == 0 {
 		return
 	}
-	b.running.Add(1)
+	b.callbacks.Add(1)
 	b.timer = time.AfterFunc(time.Until(b.deadline(b.peek())), func() {
-		defer b.running.Done()
+		defer b.callbacks.Done()
 		b.onTimeout()
 	})
 }
@@ -144,7 +144,7 @@ func (b *backlog) arm() {
 // disarm stops the timer.
 func (b *backlog) disarm() {
 	if b.timer != nil && b.timer.Stop() {
-		b.running.Done()
+		b.callbacks.Done()
 	}
 	b.timer = nil
 }

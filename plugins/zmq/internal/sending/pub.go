@@ -30,7 +30,7 @@ type Pub struct {
 	mu              sync.Mutex
 	subscribers     []*subscriber
 	backlog         backlog
-	subscribedAddrs map[int]bool  // by dial index: the address has sent a subscription
+	subscribedAddrs map[int]bool  // the indexes of the dialed addresses that have sent a subscription
 	ready           chan struct{} // closed once every dialed address has subscribed
 	drained         chan struct{} // signaled during Close when the backlog is empty
 	closing         bool
@@ -38,22 +38,22 @@ type Pub struct {
 	losses          losses
 	sequence        int // number of the last message, used as its Ticket.Index
 
-	pumping bool
-	wake    chan struct{}  // wakes the pump
-	running sync.WaitGroup // tracks the pump goroutine
-	pacing  pacing
-	full    []*subscriber // scratch list for canSend
+	pumping         bool
+	wake            chan struct{}  // wakes the pump, the goroutine that sends the backlog
+	running         sync.WaitGroup // tracks the pump goroutine
+	pacing          pacing
+	fullSubscribers []*subscriber // matching subscribers whose queue is full; refilled by each canSend call
 }
 
 // subscriber is a peer and its subscriptions.
 type subscriber struct {
-	peer        *peering.Peer
-	filter      filter
-	subscribed  bool // it has sent at least one subscription
-	dropped     uint64
-	unlogged    uint64 // drops that have not been logged yet
-	pace        pace
-	memoryStall struct { // state of stuckFor
+	peer          *peering.Peer
+	filter        filter
+	subscribed    bool // the peer has sent at least one subscription
+	dropped       uint64
+	unloggedDrops uint64 // drops that have not been logged yet
+	pace          pace
+	memoryStall   struct { // progress tracking for updateStuckTime
 		progress  int64
 		checkedAt time.Time
 		stuckFor  time.Duration
@@ -95,9 +95,9 @@ func (p *Pub) subscribe(s *subscriber, f *zmtp.Frames) error {
 	return s.filter.set(prefix, on)
 }
 
-// markSubscribed releases waiting messages after a peer's first subscriptions. It runs
-// after a whole read has been handled, because peers send several subscriptions in a
-// row.
+// markSubscribed marks a peer as subscribed once it has sent a subscription, and lets
+// the backlog be sent. It runs only after all frames from one read are handled, so that
+// subscriptions sent together take effect together.
 func (p *Pub) markSubscribed(s *subscriber) {
 	p.mu.Lock()
 	if s.subscribed || len(s.filter.counts) == 0 {
@@ -120,21 +120,21 @@ func (p *Pub) detach(s *subscriber, cause error) {
 	p.mu.Lock()
 	i := slices.Index(p.subscribers, s)
 	p.subscribers = slices.Delete(p.subscribers, i, i+1)
-	p.full = nil // it may still refer to s
+	p.fullSubscribers = nil // drop the list, which may still refer to s
 	if !p.hasAudience() {
 		p.backlog.lastPeerLeft = time.Now()
 	}
 	p.mu.Unlock()
 	wake(p.wake)
-	s.peer.Out.Abort(cause) // its queued messages are already confirmed
+	s.peer.Out.Abort(cause) // the queued messages were confirmed when queued, so there is nothing to refuse
 	p.mu.Lock()
-	line := p.losses.disconnected(s, s.peer.Out.Lost(), cause)
+	line := p.losses.recordDisconnect(s, s.peer.Out.Lost(), cause)
 	p.mu.Unlock()
 	line.log(p.config)
 }
 
-// hasAudience reports whether the endpoint binds or a peer has subscribed. Until then,
-// messages wait in the backlog. p.mu must be held.
+// hasAudience reports whether messages may be sent, which is when the endpoint binds or
+// a peer has subscribed. Until then, messages wait in the backlog. p.mu must be held.
 func (p *Pub) hasAudience() bool {
 	if p.config.Dials == 0 {
 		return true
@@ -190,14 +190,14 @@ func (p *Pub) fanOut(m *core.Message) bool {
 		}
 		routed = true
 		if overLimit && s.hasQueued() {
-			p.losses.drop(s, 1, msgTotalFull)
+			p.losses.recordDrop(s, 1, msgTotalFull)
 			continue
 		}
 		if shared == nil && (s.underHalf(size) || s.peer.Out.HasRoom()) {
 			shared = p.config.Memory.NewShared(size, func(dst []byte) []byte { return p.config.Framing.Append(dst, m, m.Name) })
 		}
 		if shared == nil || !s.peer.Out.PushShared(shared, sendqueue.Ticket{Index: p.sequence}) {
-			p.losses.drop(s, 1, msgQueueFull)
+			p.losses.recordDrop(s, 1, msgQueueFull)
 			continue
 		}
 		s.pace.recordPush(size)

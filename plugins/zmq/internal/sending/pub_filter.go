@@ -19,26 +19,26 @@ var errTooManyPrefixes = errors.New("the peer subscribes to more than 65536 pref
 // counted (RFC 29). The zero value matches nothing.
 type filter struct {
 	counts  map[string]int
-	lengths []lengthCount // ascending
+	lengths []lengthCount // the distinct prefix lengths in ascending order, which matches tries in turn
 	bytes   int
 }
 
 // lengthCount is the number of prefixes that have a given length.
-type lengthCount struct{ bytes, prefixes int }
+type lengthCount struct{ length, prefixes int }
 
-// set adds a subscription, or removes one if on is false. Removing an unknown prefix
-// does nothing.
-func (f *filter) set(prefix []byte, on bool) error {
+// set adds a subscription to prefix, or removes one if subscribe is false. Removing an
+// unknown prefix does nothing.
+func (f *filter) set(prefix []byte, subscribe bool) error {
 	n := f.counts[string(prefix)]
 	switch {
-	case !on && n > 1:
+	case !subscribe && n > 1:
 		f.counts[string(prefix)] = n - 1
-	case !on && n == 1:
+	case !subscribe && n == 1:
 		delete(f.counts, string(prefix))
-		f.countLength(len(prefix), -1)
-	case on && n > 0:
+		f.updateLengthIndex(len(prefix), -1)
+	case subscribe && n > 0:
 		f.counts[string(prefix)] = n + 1
-	case on:
+	case subscribe:
 		if len(f.counts) >= maxPrefixes || f.bytes+len(prefix) > maxPrefixBytes {
 			return errTooManyPrefixes
 		}
@@ -46,17 +46,18 @@ func (f *filter) set(prefix []byte, on bool) error {
 			f.counts = make(map[string]int)
 		}
 		f.counts[string(prefix)] = 1
-		f.countLength(len(prefix), 1)
+		f.updateLengthIndex(len(prefix), 1)
 	}
 	return nil
 }
 
-// countLength adds delta to the number of prefixes of the given length.
-func (f *filter) countLength(bytes, delta int) {
-	f.bytes += delta * bytes
-	i, found := slices.BinarySearchFunc(f.lengths, bytes, func(l lengthCount, n int) int { return l.bytes - n })
+// updateLengthIndex updates f.lengths and f.bytes after a prefix of the given length
+// was added (delta is 1) or removed (delta is -1).
+func (f *filter) updateLengthIndex(length, delta int) {
+	f.bytes += delta * length
+	i, found := slices.BinarySearchFunc(f.lengths, length, func(l lengthCount, n int) int { return l.length - n })
 	if !found {
-		f.lengths = slices.Insert(f.lengths, i, lengthCount{bytes: bytes})
+		f.lengths = slices.Insert(f.lengths, i, lengthCount{length: length})
 	}
 	if f.lengths[i].prefixes += delta; f.lengths[i].prefixes == 0 {
 		f.lengths = slices.Delete(f.lengths, i, i+1)
@@ -66,10 +67,10 @@ func (f *filter) countLength(bytes, delta int) {
 // matches reports whether a name begins with one of the prefixes.
 func (f *filter) matches(name string) bool {
 	for _, l := range f.lengths {
-		if l.bytes > len(name) {
+		if l.length > len(name) {
 			return false
 		}
-		if l.bytes == 0 || f.counts[name[:l.bytes]] > 0 {
+		if l.length == 0 || f.counts[name[:l.length]] > 0 {
 			return true
 		}
 	}

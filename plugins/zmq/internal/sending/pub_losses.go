@@ -19,11 +19,11 @@ type losses struct {
 	dropped     uint64
 	lost        uint64
 	lastDropLog time.Time
-	line        lossLine
+	pendingLine lossLine
 
-	lastGoneLog time.Time
-	gone        int    // subscribers that disconnected with losses since lastGoneLog
-	missed      uint64 // their losses that have not been logged
+	lastDisconnectLog   time.Time
+	unloggedDisconnects int    // subscribers that disconnected with losses since lastDisconnectLog
+	unloggedMissed      uint64 // messages that those subscribers missed and that have not been logged
 }
 
 // lossLine is a pending warning about lost messages. The zero value logs nothing.
@@ -44,52 +44,52 @@ const (
 	msgTotalFull = "send_total_bytes reached; dropping messages for the slowest subscriber"
 )
 
-// drop counts n messages dropped for s, and prepares a log line if one is due.
-func (l *losses) drop(s *subscriber, n int, msg string) {
+// recordDrop counts n messages dropped for s, and prepares a log line if one is due.
+func (l *losses) recordDrop(s *subscriber, n int, msg string) {
 	l.counter.Add(n)
 	l.dropped += uint64(n)
 	s.dropped += uint64(n)
-	s.unlogged += uint64(n)
+	s.unloggedDrops += uint64(n)
 	now := time.Now()
 	if now.Sub(l.lastDropLog) < lossLogInterval {
 		return
 	}
 	l.lastDropLog = now
-	l.line = lossLine{
+	l.pendingLine = lossLine{
 		text: msg,
-		args: []any{"peer", s.peer.Remote, "dropped", s.unlogged, "total", s.dropped},
+		args: []any{"peer", s.peer.Remote, "dropped", s.unloggedDrops, "total", s.dropped},
 	}
-	s.unlogged = 0
+	s.unloggedDrops = 0
 }
 
 func (l *losses) takeLine() lossLine {
-	line := l.line
-	l.line = lossLine{}
+	line := l.pendingLine
+	l.pendingLine = lossLine{}
 	return line
 }
 
-// disconnected counts the messages left in the queue of a disconnected subscriber. Many
-// subscribers may disconnect at once, so one log line covers all since the previous
-// line.
-func (l *losses) disconnected(s *subscriber, lost int, cause error) lossLine {
+// recordDisconnect counts the messages left in the queue of a disconnected subscriber,
+// and returns a log line if one is due. Many subscribers may disconnect at once, so
+// each line sums up all disconnects since the previous line.
+func (l *losses) recordDisconnect(s *subscriber, lost int, cause error) lossLine {
 	l.counter.Add(lost)
 	l.lost += uint64(lost)
-	if s.unlogged == 0 && lost == 0 {
+	if s.unloggedDrops == 0 && lost == 0 {
 		return lossLine{}
 	}
-	l.gone++
-	l.missed += s.unlogged + uint64(lost)
+	l.unloggedDisconnects++
+	l.unloggedMissed += s.unloggedDrops + uint64(lost)
 	now := time.Now()
-	if now.Sub(l.lastGoneLog) < lossLogInterval {
+	if now.Sub(l.lastDisconnectLog) < lossLogInterval {
 		return lossLine{}
 	}
 	line := lossLine{
 		text: "subscriber disconnected and missed messages",
 		args: []any{
-			"peer", s.peer.Remote, "dropped", s.unlogged, "unwritten", lost, "total", s.dropped + uint64(lost),
-			"cause", cause, "times", l.gone, "missed", l.missed,
+			"peer", s.peer.Remote, "dropped", s.unloggedDrops, "unwritten", lost, "total", s.dropped + uint64(lost),
+			"cause", cause, "times", l.unloggedDisconnects, "missed", l.unloggedMissed,
 		},
 	}
-	l.gone, l.missed, l.lastGoneLog = 0, 0, now
+	l.unloggedDisconnects, l.unloggedMissed, l.lastDisconnectLog = 0, 0, now
 	return line
 }

@@ -20,8 +20,8 @@ func TestLossesOfManyThatLeave(t *testing.T) {
 		var lines []string
 		leave := func(n int, untold uint64, lost int) {
 			for i := range n {
-				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, unlogged: untold, dropped: untold}
-				if line := l.disconnected(s, lost, peering.ErrDisconnected); line.text != "" {
+				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, unloggedDrops: untold, dropped: untold}
+				if line := l.recordDisconnect(s, lost, peering.ErrDisconnected); line.text != "" {
 					lines = append(lines, fmt.Sprintln(line.args...))
 				}
 			}

@@ -21,13 +21,15 @@ func (p *Pub) makeRoom(size int) bool {
 		if s == nil {
 			break
 		}
-		p.losses.drop(s, s.peer.Out.DropShared(), msgTotalFull)
+		p.losses.recordDrop(s, s.peer.Out.DropShared(), msgTotalFull)
 	}
 	if !p.exceedsTotal(size) {
 		return true
 	}
 	now := time.Now()
-	if s := p.furthestBehind(true, func(s *subscriber) bool { return s.stuckFor(now, p.pacing.stallTimeout/2) >= p.pacing.stallTimeout }); s != nil {
+	if s := p.furthestBehind(true, func(s *subscriber) bool {
+		return s.updateStuckTime(now, p.pacing.stallTimeout/2) >= p.pacing.stallTimeout
+	}); s != nil {
 		s.peer.Close(errStalledMidMessage)
 	}
 	return false
@@ -40,15 +42,15 @@ func (p *Pub) exceedsTotal(size int) bool {
 	return held > 0 && held+int64(size) > p.config.TotalBytes
 }
 
-// furthestBehind returns the subscriber with the oldest queued message among those that
-// satisfy match, or nil. inFlight selects messages that are being written, or those
-// that are not. p.mu must be held.
-func (p *Pub) furthestBehind(inFlight bool, match func(*subscriber) bool) *subscriber {
+// furthestBehind returns the eligible subscriber with the oldest queued message, or
+// nil. If inFlight is true, it compares the messages that are being written. Otherwise
+// it compares those that are still waiting. p.mu must be held.
+func (p *Pub) furthestBehind(inFlight bool, eligible func(*subscriber) bool) *subscriber {
 	var found *subscriber
 	oldest := 0
 	for _, s := range p.subscribers {
 		i, ok := s.peer.Out.OldestShared(inFlight)
-		if ok && (found == nil || i < oldest) && s.peer.Cause() == nil && match(s) {
+		if ok && (found == nil || i < oldest) && s.peer.Cause() == nil && eligible(s) {
 			found, oldest = s, i
 		}
 	}
@@ -60,11 +62,12 @@ func (s *subscriber) hasQueued() bool {
 	return n > 0
 }
 
-// stuckFor returns how long a subscriber has made no progress. The time between two
-// calls counts only up to step, because this process may have been paused.
-func (s *subscriber) stuckFor(now time.Time, step time.Duration) time.Duration {
+// updateStuckTime checks the subscriber's progress and returns how long it has made
+// none. Each call adds at most maxStep, because this process may have been paused since
+// the previous call.
+func (s *subscriber) updateStuckTime(now time.Time, maxStep time.Duration) time.Duration {
 	h := &s.memoryStall
-	h.stuckFor += min(now.Sub(h.checkedAt), step)
+	h.stuckFor += min(now.Sub(h.checkedAt), maxStep)
 	if progress := s.peer.Out.Progress(); progress != h.progress || h.checkedAt.IsZero() {
 		h.progress, h.stuckFor = progress, 0
 	}

@@ -13,15 +13,16 @@ import (
 // waiting for it. It is longer than scheduling delays on a busy machine, but short
 // compared with a publisher's other waits.
 //
-// It is also the delay budget: the total time that a reading subscriber with a full
-// queue may delay messages while others have room. The budget refills at half speed
-// while the subscriber delays nothing, because equally fast subscribers take turns
-// being full as they are scheduled.
+// It is also each subscriber's delay budget. A subscriber that is reading but has a
+// full queue may delay messages for this long in total while others have room. Each
+// second without a delay restores half a second of budget. Without that refill, even
+// equally fast subscribers would use up their budgets, because scheduling makes each
+// fall behind now and then.
 const stallTimeout = 200 * time.Millisecond
 
 // maxBlockingAge limits how long a message may wait at the head of the backlog while
-// some subscribers want other topics, since it blocks their messages too. It is the
-// time needed to read the host's 8 MiB publish window at 16 MiB/s.
+// some subscribers want only other topics, because their messages are stuck behind it.
+// It is the time needed to read the host's 8 MiB publish window at 16 MiB/s.
 const maxBlockingAge = 500 * time.Millisecond
 
 // pacing holds a Pub's timeouts and the state of its periodic progress checks.
@@ -31,39 +32,40 @@ type pacing struct {
 	round        uint64
 
 	lastCheck time.Time // time of the last check
-	resumed   time.Time // time of the last check that followed a process pause
+	resumedAt time.Time // time of the last check that followed a process pause
 }
 
-func (c *pacing) tick() time.Duration { return c.stallTimeout / 20 }
+func (c *pacing) tickInterval() time.Duration { return c.stallTimeout / 20 }
 
-// pausedFor estimates how much of the gap between two ticks this process was not
-// running. It wrote nothing meanwhile, so that time does not count against subscribers.
-func (c *pacing) pausedFor(gap time.Duration) time.Duration { return max(0, gap-2*c.tick()) }
+// pausedFor estimates for how much of the gap between two ticks this process was not
+// running. A paused process writes nothing, so that time does not count against
+// subscribers.
+func (c *pacing) pausedFor(gap time.Duration) time.Duration { return max(0, gap-2*c.tickInterval()) }
 
-// readerState decides whether the publisher waits for a lagging subscriber. It waits
-// only in the state reading.
+// readerState classifies a subscriber whose queue is more than half full. The publisher
+// waits for such a subscriber only if its state is reading.
 type readerState int
 
 const (
 	reading readerState = iota
-	stalled             // accepted no bytes for stallTimeout; lasts until it accepts some
-	slow                // delayed other subscribers too long; lasts until it catches up
+	stalled             // the subscriber accepted no bytes for stallTimeout; ends when it accepts some
+	slow                // the subscriber delayed others for too long; ends when it catches up
 )
 
 // pace tracks how fast a subscriber reads. The Pub's mutex guards it.
 type pace struct {
 	state          readerState
-	free           sendqueue.Free // lower bound on the free space in its queue
-	writtenAtStall uint64         // Queue.Written when it became stalled
+	free           sendqueue.Free // cached free space in the subscriber's queue; the real space can be larger
+	writtenAtStall uint64         // Queue.Written when the subscriber became stalled
 	progress       int64          // Queue.Progress at the last check
 	round          uint64         // pacing.round at the last check
-	progressAt     time.Time      // when progress last changed
-	delayUsed      time.Duration  // the used part of its delay budget; see stallTimeout
-	delaying       bool           // it is delaying a message that others have room for
+	progressAt     time.Time      // when Queue.Progress last changed
+	delayUsed      time.Duration  // how much of the delay budget is used; see stallTimeout
+	delaying       bool           // the subscriber is delaying a message that others have room for
 	delayUpdated   time.Time      // when delayUsed was last updated
-	written        uint64         // Queue.Written when its queue was last found full
-	prevWritten    uint64         // written at the last startDelay
-	writtenAt      time.Time      // when written last changed
+	written        uint64         // Queue.Written when the queue was last found full
+	prevWritten    uint64         // value of the field written at the last startDelay call
+	writtenAt      time.Time      // when startDelay last saw the field written change
 }
 
 // underHalf reports whether the cached free space shows that the queue stays at most
@@ -91,13 +93,15 @@ func (p *pace) recordPush(size int) {
 	p.free.HalfBytes -= int64(size)
 }
 
-// canSend reports whether m can be fanned out now. If a matching subscriber is at most
-// half full, m waits only for full subscribers that have delay budget left. Otherwise m
-// waits as long as any matching subscriber is reading. p.mu must be held.
+// canSend reports whether m can be sent to its subscribers now. p.mu must be held.
+//
+// If some matching subscriber's queue is at most half full, m waits only for
+// subscribers that have a full queue and delay budget left. If all matching queues are
+// more than half full, m waits as long as any of those subscribers is reading.
 func (p *Pub) canSend(m *core.Message) bool {
 	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
 	anyUnderHalf, anyReading := false, false
-	p.full = p.full[:0]
+	p.fullSubscribers = p.fullSubscribers[:0]
 	for _, s := range p.subscribers {
 		if !s.filter.matches(topic) {
 			continue
@@ -114,32 +118,32 @@ func (p *Pub) canSend(m *core.Message) bool {
 			anyReading = true
 			if level == sendqueue.Full {
 				s.pace.written = written
-				p.full = append(p.full, s)
+				p.fullSubscribers = append(p.fullSubscribers, s)
 			}
 		}
 	}
 	if !anyUnderHalf {
 		return !anyReading
 	}
-	return !p.delayForFull()
+	return !p.shouldWaitForFull()
 }
 
-// delayForFull reports whether a message should wait for the subscribers in p.full,
-// although others have room.
-func (p *Pub) delayForFull() bool {
-	if len(p.full) == 0 {
+// shouldWaitForFull reports whether a message should wait for the subscribers in
+// p.fullSubscribers, although others have room.
+func (p *Pub) shouldWaitForFull() bool {
+	if len(p.fullSubscribers) == 0 {
 		return false
 	}
 	delay, now := false, time.Now()
-	for _, s := range p.full {
+	for _, s := range p.fullSubscribers {
 		delay = s.pace.startDelay(p.pacing.stallTimeout, now) || delay
 	}
 	return delay
 }
 
 // startDelay reports whether the subscriber may delay a message, and starts timing the
-// delay if so. It may not if it has used up limit, or if nothing was written to it for
-// a quarter of limit.
+// delay if so. limit is the delay budget. The subscriber may not delay a message if it
+// has used up the budget, or has accepted no bytes for a quarter of that time.
 func (p *pace) startDelay(limit time.Duration, now time.Time) bool {
 	if p.written != p.prevWritten || p.writtenAt.IsZero() {
 		p.prevWritten, p.writtenAt = p.written, now
@@ -163,8 +167,9 @@ func (p *pace) endDelay(c *pacing, now time.Time) {
 	p.delayUpdated, p.delaying = now, false
 }
 
-// isReading reports whether the publisher should wait for this subscriber. A stalled
-// subscriber is reading again once written has changed.
+// isReading reports whether the publisher should wait for this subscriber. written is
+// the current Queue.Written. A stalled subscriber counts as reading again once that
+// value changes.
 func (p *pace) isReading(written uint64) bool {
 	if p.state == stalled && written != p.writtenAtStall {
 		p.state = reading
@@ -184,14 +189,14 @@ func (p *Pub) checkProgress(now time.Time) {
 	topic := p.config.Framing.FirstFrame(&first.message)
 	pause := p.pacing.pausedFor(now.Sub(p.pacing.lastCheck))
 	if p.pacing.lastCheck = now; pause >= p.pacing.stallTimeout/2 {
-		p.pacing.resumed = now
+		p.pacing.resumedAt = now
 	}
-	expired := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumed)) >= p.pacing.maxAge && p.hasOtherSubscribers(topic)
+	expired := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumedAt)) >= p.pacing.maxAge && p.hasOtherSubscribers(topic)
 	for _, s := range p.subscribers {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
 		}
-		stalledFor := s.pace.stalledFor(s.peer.Out.Progress(), p.pacing.round, now, pause)
+		stalledFor := s.pace.updateStallTime(s.peer.Out.Progress(), p.pacing.round, now, pause)
 		if s.pace.state != reading {
 			continue
 		}
@@ -204,9 +209,9 @@ func (p *Pub) checkProgress(now time.Time) {
 	}
 }
 
-// stalledFor records the queue's progress and returns how long it has been unchanged
+// updateStallTime records the queue's progress and returns how long it has been unchanged
 // over consecutive checks, excluding process pauses.
-func (p *pace) stalledFor(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
+func (p *pace) updateStallTime(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
 	if progress != p.progress || p.round+1 != round || p.progressAt.IsZero() {
 		p.progress, p.progressAt = progress, now
 	} else {
@@ -216,11 +221,11 @@ func (p *pace) stalledFor(progress int64, round uint64, now time.Time, pause tim
 	return now.Sub(p.progressAt)
 }
 
-// hasOtherSubscribers reports whether any subscriber wants other topics but not name.
-// p.mu must be held.
-func (p *Pub) hasOtherSubscribers(name string) bool {
+// hasOtherSubscribers reports whether any subscriber has subscribed only to other
+// topics than the given one. p.mu must be held.
+func (p *Pub) hasOtherSubscribers(topic string) bool {
 	for _, s := range p.subscribers {
-		if s.subscribed && !s.filter.matches(name) {
+		if s.subscribed && !s.filter.matches(topic) {
 			return true
 		}
 	}

@@ -28,15 +28,15 @@ func TestOwnPauseDoesNotCountAgainstSubscribers(t *testing.T) {
 		now := time.Now()
 		p.checkProgress(now)
 		s.pace.startDelay(stallTimeout, now)
-		s.stuckFor(now, stallTimeout/2)
+		s.updateStuckTime(now, stallTimeout/2)
 		now = now.Add(pause)
 		p.checkProgress(now)
 		s.pace.endDelay(&p.pacing, now)
-		if s.pace.state != reading || !s.pace.startDelay(stallTimeout, now) || s.stuckFor(now, stallTimeout/2) >= stallTimeout {
+		if s.pace.state != reading || !s.pace.startDelay(stallTimeout, now) || s.updateStuckTime(now, stallTimeout/2) >= stallTimeout {
 			t.Errorf("gave up on the subscriber after a pause of %v: %+v", pause, s.pace)
 		}
-		for range stallTimeout / p.pacing.tick() {
-			now = now.Add(p.pacing.tick())
+		for range stallTimeout / p.pacing.tickInterval() {
+			now = now.Add(p.pacing.tickInterval())
 			p.checkProgress(now)
 		}
 		if s.pace.state != stalled {

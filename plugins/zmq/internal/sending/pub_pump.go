@@ -28,7 +28,7 @@ func (p *Pub) startPump() {
 	p.running.Add(1)
 	go func() {
 		defer p.running.Done()
-		timer := time.NewTimer(p.pacing.tick())
+		timer := time.NewTimer(p.pacing.tickInterval())
 		defer timer.Stop()
 		for {
 			moved, more := p.sendBatch()
@@ -84,7 +84,7 @@ func (p *Pub) onTick() time.Duration {
 	if p.hasAudience() {
 		p.checkProgress(now)
 		p.mu.Unlock()
-		return p.pacing.tick()
+		return p.pacing.tickInterval()
 	}
 	expired := p.backlog.takeExpired(now)
 	hasPeers := len(p.subscribers) > 0
@@ -96,5 +96,5 @@ func (p *Pub) onTick() time.Duration {
 			refuse(expired[i].ticket, noPeerFault("subscriber", p.config.Address(), expired[i].name(), p.config.PeerWait))
 		}
 	}
-	return min(p.pacing.tick(), p.config.PeerWait)
+	return min(p.pacing.tickInterval(), p.config.PeerWait)
 }

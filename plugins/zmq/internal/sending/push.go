@@ -30,20 +30,20 @@ type Push struct {
 	next      int // index in members of the next peer to try
 	backlog   backlog
 	stall     stallTimer
-	detaching int // Detach calls still collecting unsent messages; sending pauses to keep order
+	detaching int // number of Detach calls that are collecting unsent messages; sending pauses meanwhile to keep order
 	closing   bool
 	closed    bool
 	drained   chan struct{} // signaled during Close when the backlog is empty
-	changed   chan struct{} // closed to wake Send calls; nil while none waits
+	changed   chan struct{} // closed to wake blocked Send calls; nil while none is blocked
 }
 
 // member is a peer in the round-robin rotation.
 type member struct {
 	peer *peering.Peer
-	full bool // skipped until its queue reports room
+	full bool // the queue rejected a message, so the peer is skipped until it has room
 
 	written   uint64    // Queue.Written at the last stall check
-	writtenAt time.Time // when written last changed
+	writtenAt time.Time // when Queue.Written last changed
 }
 
 // NewPush returns a Push without peers.
@@ -84,7 +84,9 @@ func (p *Push) Detach(peer *peering.Peer, cause error) {
 	}
 	p.detaching++
 	p.mu.Unlock()
-	unsent := peer.Out.Abort(cause) // unlocked: waits for the writer, which may be in onRoom
+	// Abort waits for the writer goroutine, which may need p.mu in onRoom. So call it
+	// without the lock.
+	unsent := peer.Out.Abort(cause)
 	p.mu.Lock()
 	p.detaching--
 	p.backlog.pushFront(unsent)
@@ -138,9 +140,10 @@ func (p *Push) publish(m *core.Message, t sendqueue.Ticket) *core.Fault {
 	return nil
 }
 
-// dispatch queues u, or m if u is nil, for the next peer that has room. It returns that
-// peer, or nil. p.mu must be held.
-func (p *Push) dispatch(m *core.Message, u *sendqueue.Unsent, t sendqueue.Ticket) *peering.Peer {
+// dispatch queues one message for the next peer that has room, and returns that peer or
+// nil. The message is unsent if that argument is set, and m otherwise. p.mu must be
+// held.
+func (p *Push) dispatch(m *core.Message, unsent *sendqueue.Unsent, t sendqueue.Ticket) *peering.Peer {
 	for range p.members {
 		if p.next >= len(p.members) {
 			p.next = 0
@@ -150,7 +153,7 @@ func (p *Push) dispatch(m *core.Message, u *sendqueue.Unsent, t sendqueue.Ticket
 		if candidate.full {
 			continue
 		}
-		if u != nil && candidate.peer.Out.PushUnsent(u) || u == nil && candidate.peer.Out.Push(m, m.Name, p.requestPrefix(candidate.peer), t) {
+		if unsent != nil && candidate.peer.Out.PushUnsent(unsent) || unsent == nil && candidate.peer.Out.Push(m, m.Name, p.requestPrefix(candidate.peer), t) {
 			p.stall.arm(len(p.members))
 			return candidate.peer
 		}
@@ -159,8 +162,9 @@ func (p *Push) dispatch(m *core.Message, u *sendqueue.Unsent, t sendqueue.Ticket
 	return nil
 }
 
-// requestPrefix returns the frames to send before the name. A REP peer expects an empty
-// delimiter frame (RFC 28). In a plain framing, the request already has its envelope.
+// requestPrefix returns the frames to send before the message. A REP peer expects an
+// empty delimiter frame (RFC 28). In a framing without headers, the dealer has already
+// added the delimiter.
 func (p *Push) requestPrefix(peer *peering.Peer) [][]byte {
 	if peer.Conn.PeerType() == zmq4.Rep && !p.config.Framing.Plain() {
 		return emptyFrame
@@ -236,8 +240,8 @@ func (p *Push) Close(ctx context.Context) {
 	p.stall.disarm()
 	unsent := p.takeIfClosed()
 	p.mu.Unlock()
-	p.backlog.running.Wait()
-	p.stall.running.Wait()
+	p.backlog.callbacks.Wait()
+	p.stall.callbacks.Wait()
 	refuseClosed(unsent)
 }
 

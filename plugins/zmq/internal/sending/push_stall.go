@@ -16,11 +16,11 @@ const reassignAfter = time.Second
 // messages are queued and there are at least two peers. The owner's mutex guards all
 // fields except check.
 type stallTimer struct {
-	after   time.Duration
-	check   func()
-	timer   *time.Timer
-	stopped bool
-	running sync.WaitGroup // tracks the timer's callback
+	after     time.Duration
+	check     func()
+	timer     *time.Timer
+	stopped   bool
+	callbacks sync.WaitGroup // lets Close wait for a running timer callback
 }
 
 // arm schedules one check if there are at least two peers.
@@ -28,9 +28,9 @@ func (s *stallTimer) arm(peers int) {
 	if s.timer != nil || s.stopped || peers < 2 {
 		return
 	}
-	s.running.Add(1)
+	s.callbacks.Add(1)
 	s.timer = time.AfterFunc(s.after/2, func() {
-		defer s.running.Done()
+		defer s.callbacks.Done()
 		s.check()
 	})
 }
@@ -39,7 +39,7 @@ func (s *stallTimer) arm(peers int) {
 func (s *stallTimer) disarm() {
 	s.stopped = true
 	if s.timer != nil && s.timer.Stop() {
-		s.running.Done()
+		s.callbacks.Done()
 	}
 	s.timer = nil
 }

@@ -57,11 +57,11 @@ func (e *IdentityError) Error() string {
 }
 
 // Attach registers a peer and returns its identity: the one that it announced, or 16
-// random bytes. If a connected peer has that identity, Attach returns an
-// *IdentityError. If that peer has hung up, it is closed and replaced.
+// random bytes. If another connected peer has that identity, Attach returns an
+// *IdentityError. If the other peer has already hung up, it is closed and replaced.
 //
-// A REQ peer cannot tell a reply to an earlier connection from its own, so its identity
-// gets a random suffix for each connection.
+// A REQ peer would take a late reply from its previous connection for the reply to its
+// current request. Its identity therefore gets a random suffix for each connection.
 func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	identity = bytes.Clone(p.Conn.PeerIdentity())
 	r.mu.Lock()
@@ -105,7 +105,7 @@ func (r *Router) Detach(p *peering.Peer, cause error) {
 	}
 	r.mu.Unlock()
 	cause = causeOf(p, cause)
-	p.Out.Abort(cause) // its queued replies are already confirmed
+	p.Out.Abort(cause) // the queued replies were confirmed when queued, so there is nothing to refuse
 	r.recordLost(p, uint64(p.Out.Lost()), cause)
 }
 

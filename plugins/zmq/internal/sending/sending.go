@@ -44,7 +44,7 @@ type Config struct {
 	TotalBytes int64             // limit on the bytes in all of a Pub's queues; 0 means DefaultTotalBytes
 	Log        *slog.Logger      // nil disables logging
 
-	Framing message.Framing        // must match that of the peers' queues
+	Framing message.Framing        // the framing of messages; the peers' queues must use the same
 	Lost    *pluginapi.LossCounter // counts confirmed messages that are dropped
 }
 

@@ -104,13 +104,13 @@ func (q *Queue) takeUnsent() []Unsent {
 		case e.ticket.Pinned:
 			refusals = append(refusals, func() { e.ticket.complete(pluginapi.Refused(unwrittenFault(&e, cause))) })
 		default:
-			unsent = append(unsent, e.unsent())
+			unsent = append(unsent, e.toUnsent())
 		}
 		q.release(&e)
 	}
 	q.waiting.truncate(0)
-	q.bytes, q.partial, q.inFlight, q.commands = 0, 0, 0, nil
-	q.flushFreed()
+	q.bytes, q.firstWritten, q.inFlight, q.commands = 0, 0, 0, nil
+	q.updateHeldBytes()
 	q.trimMemory()
 	q.mu.Unlock()
 	for _, refuse := range refusals {
@@ -136,7 +136,7 @@ func (q *Queue) TakeBack() []Unsent {
 	var unsent []Unsent
 	for i := keep; i < q.waiting.len(); i++ {
 		e := q.waiting.at(i)
-		unsent = append(unsent, e.unsent())
+		unsent = append(unsent, e.toUnsent())
 		q.bytes -= int64(e.size)
 		q.release(e)
 	}
@@ -145,9 +145,9 @@ func (q *Queue) TakeBack() []Unsent {
 	return unsent
 }
 
-// OldestShared returns the Ticket.Index of the first message that is being written, or
-// of the first that is not if inFlight is false. It reports false if that message does
-// not exist or is not shared.
+// OldestShared returns the Ticket.Index of the oldest message that is being written. If
+// inFlight is false, it looks at the oldest message that is still waiting instead. It
+// reports false if that message does not exist or is not shared.
 func (q *Queue) OldestShared(inFlight bool) (i int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -175,7 +175,7 @@ func (q *Queue) DropShared() int {
 	}
 	n := q.waiting.len() - keep
 	q.waiting.truncate(keep)
-	q.flushFreed()
+	q.updateHeldBytes()
 	return n
 }
 
@@ -184,7 +184,7 @@ func (q *Queue) DropShared() int {
 func (q *Queue) Progress() int64 {
 	unacked := 0
 	if q.raw != nil {
-		_ = q.raw.Control(func(fd uintptr) { unacked = unacknowledged(int(fd)) }) // fails only if the connection is closed
+		_ = q.raw.Control(func(fd uintptr) { unacked = unackedBytes(int(fd)) }) // fails only if the connection is closed
 	}
 	return int64(q.Written()) - int64(unacked)
 }

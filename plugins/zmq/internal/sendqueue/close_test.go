@@ -24,7 +24,7 @@ import (
 func (q *Queue) begunBytes() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.partial
+	return q.firstWritten
 }
 
 // What is written in part no peer can read: it is sent elsewhere, whole.

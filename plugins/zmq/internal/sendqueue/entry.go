@@ -6,23 +6,24 @@ import "unsafe"
 
 // entry is one queued message. On the wire it is head followed by tail.
 type entry struct {
-	head       []byte  // the bytes copied into chunk
-	chunk      *chunk  // nil if nothing was copied
+	head       []byte  // the first part of the message, stored in a chunk
+	chunk      *chunk  // the chunk that holds head; nil if head is empty
 	offset     int     // offset of head in chunk
-	tail       []byte  // the bytes written without copying
+	tail       []byte  // the rest of the message, written from its original memory
 	shared     *Shared // the owner of tail, if any
-	fromShared bool    // added by PushShared; dropped, not rerouted, if unwritten
+	fromShared bool    // added by PushShared, so it is dropped instead of rerouted if the peer is lost
 	size       int     // bytes on the wire
 	name       string
 	ticket     Ticket
 }
 
-// entryOverhead is the memory of one entry in a ring, which may be half empty.
+// entryOverhead estimates the memory that one entry uses in a ring. It is twice the
+// entry's size, because the ring may be half empty.
 const entryOverhead = 2 * int64(unsafe.Sizeof(entry{}))
 
-// cost returns the memory that a shared message uses in this queue, excluding the
+// memoryCost returns the memory that a shared message uses in this queue, excluding the
 // shared buffer.
-func (e *entry) cost() int64 {
+func (e *entry) memoryCost() int64 {
 	if e.shared != nil {
 		return entryOverhead
 	}
@@ -47,8 +48,8 @@ func (u *Unsent) Ticket() Ticket { return u.ticket }
 // Size returns the size of the message on the wire.
 func (u *Unsent) Size() int { return len(u.head) + len(u.payload) }
 
-// unsent converts e to an Unsent, copying head out of its chunk.
-func (e *entry) unsent() Unsent {
+// toUnsent converts e to an Unsent, copying head out of its chunk.
+func (e *entry) toUnsent() Unsent {
 	return Unsent{head: append([]byte(nil), e.head...), payload: e.tail, name: e.name, ticket: e.ticket}
 }
 

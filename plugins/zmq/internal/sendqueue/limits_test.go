@@ -166,8 +166,8 @@ func TestIdleQueueKeepsNothing(t *testing.T) {
 		return q.idle
 	})
 	q.mu.Lock()
-	if q.current != nil || len(q.waiting.slots) > minRingSize || cap(q.toConfirm) > idleSliceCap {
-		t.Errorf("kept: chunk %v, %d slots, %d answers", q.current != nil, len(q.waiting.slots), cap(q.toConfirm))
+	if q.currentChunk != nil || len(q.waiting.slots) > minRingSize || cap(q.toConfirm) > idleSliceCap {
+		t.Errorf("kept: chunk %v, %d slots, %d answers", q.currentChunk != nil, len(q.waiting.slots), cap(q.toConfirm))
 	}
 	q.mu.Unlock()
 	q.Abort(nil)

@@ -13,14 +13,14 @@ import (
 // chunkSize is the size of a pooled chunk, enough for one write.
 const chunkSize = 64 << 10
 
-// Size classes for pooled shared messages, from 1 KiB to 2 MiB. Each doubling has eight
-// steps, to waste little space. Smaller messages use the first class, and larger ones
-// are not pooled.
+// Size classes for pooled shared messages, from 1 KiB to 2 MiB. There are eight classes
+// between consecutive powers of two, to waste little space. Smaller messages use the
+// first class, and larger ones are not pooled.
 const (
 	minClassBits = 10
 	maxClassBits = 21
 	stepBits     = 3
-	classes      = (maxClassBits-minClassBits)<<stepBits + 1
+	numClasses   = (maxClassBits-minClassBits)<<stepBits + 1
 )
 
 // maxSharedCopy is the size up to which a shared message is copied into each queue,
@@ -31,7 +31,7 @@ const maxSharedCopy = 2 << 10
 // garbage collector frees unused buffers.
 type Memory struct {
 	chunks sync.Pool // of *chunk
-	shared [classes]sync.Pool
+	shared [numClasses]sync.Pool
 	held   atomic.Int64
 }
 

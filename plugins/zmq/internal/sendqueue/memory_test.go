@@ -9,7 +9,7 @@ func TestClasses(t *testing.T) {
 	for size := 1; size <= 1<<maxClassBits; size += 1 + size/1000 {
 		class, holds := classOf(size)
 		again, same := classOf(holds)
-		if class < last || class >= classes || holds < size || again != class || same != holds {
+		if class < last || class >= numClasses || holds < size || again != class || same != holds {
 			t.Fatalf("%d bytes: class %d of %d bytes, behind %d; that size has class %d of %d", size, class, holds, last, again, same)
 		}
 		if size > 1<<minClassBits && holds > size+size/8 {
@@ -20,7 +20,7 @@ func TestClasses(t *testing.T) {
 	if class, holds := classOf(1<<maxClassBits + 1); class >= 0 || holds != 1<<maxClassBits+1 {
 		t.Errorf("over the most: class %d of %d bytes", class, holds)
 	}
-	if class, _ := classOf(1 << maxClassBits); class != classes-1 {
-		t.Errorf("the most is class %d of %d", class, classes)
+	if class, _ := classOf(1 << maxClassBits); class != numClasses-1 {
+		t.Errorf("the most is class %d of %d", class, numClasses)
 	}
 }

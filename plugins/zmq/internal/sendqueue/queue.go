@@ -84,24 +84,24 @@ type Queue struct {
 	limits Limits
 	memory *Memory
 
-	mu       sync.Mutex
-	work     sync.Cond // wakes the writer
-	idle     bool      // the writer waits for work
-	waiting  ring
-	bytes    int64  // total size of the waiting messages
-	current  *chunk // the chunk that new messages are encoded into
-	commands []byte // encoded commands, written before the next message
-	full     bool   // a message was rejected; call onRoom when there is room
-	overHalf bool   // call onRoom when the queue is half empty again
-	onRoom   func()
-	partial  int // bytes already written of the first waiting message
-	written  uint64
-	inFlight int // messages in the writer's current batch
-	closing  bool
-	ended    bool
-	cause    error // why the queue ended
-	lost     int   // shared messages that were not fully written
-	freed    int64 // released bytes not yet subtracted from memory.held
+	mu           sync.Mutex
+	workReady    sync.Cond // wakes the writer
+	idle         bool      // the writer waits for work
+	waiting      ring
+	bytes        int64  // total size of the waiting messages
+	currentChunk *chunk // the chunk that new messages are encoded into
+	commands     []byte // encoded commands, written before the next message
+	full         bool   // a message was rejected; call onRoom when there is room
+	overHalf     bool   // Level reported more than half full; call onRoom when that ends
+	onRoom       func()
+	firstWritten int // bytes already written of the first waiting message
+	written      uint64
+	inFlight     int // messages in the writer's current batch
+	closing      bool
+	ended        bool
+	cause        error // why the queue ended
+	lost         int   // shared messages that were not fully written
+	freedBytes   int64 // bytes that release has freed and updateHeldBytes has not yet subtracted
 
 	aborted chan struct{} // closed by Abort
 	done    chan struct{} // closed when the writer exits
@@ -124,7 +124,7 @@ func New(nc net.Conn, l Limits) *Queue {
 		l.Memory = &Memory{}
 	}
 	q := &Queue{nc: nc, limits: l, memory: l.Memory, aborted: make(chan struct{}), done: make(chan struct{})}
-	q.work.L = &q.mu
+	q.workReady.L = &q.mu
 	if sc, ok := nc.(syscall.Conn); ok {
 		q.raw, _ = sc.SyscallConn()
 	}
@@ -170,8 +170,9 @@ func (q *Queue) PushUnsent(u *Unsent) bool {
 	return true
 }
 
-// PushShared is like Push, for an already encoded message. The queue keeps its own
-// reference to s, or a copy. OldestShared reports t.Index.
+// PushShared is like Push, for an already encoded message. The queue copies a small
+// message, and keeps a reference to a large one. t.Index identifies the message in the
+// results of OldestShared.
 func (q *Queue) PushShared(s *Shared, t Ticket) bool {
 	size := len(s.bytes)
 	q.mu.Lock()
@@ -186,7 +187,7 @@ func (q *Queue) PushShared(s *Shared, t Ticket) bool {
 		s.retain()
 		e.shared, e.tail = s, s.bytes
 	}
-	q.memory.held.Add(e.cost())
+	q.memory.held.Add(e.memoryCost())
 	q.enqueue(e)
 	return true
 }
@@ -236,7 +237,7 @@ type Free struct {
 
 // Level returns how full the queue would be with another size bytes. It also returns
 // the current free space and the value of Written. If the level is OverHalf or Full,
-// the OnRoom callback runs when it drops.
+// the OnRoom callback runs once the level falls.
 func (q *Queue) Level(size int) (Level, Free, uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -298,16 +299,16 @@ func (q *Queue) fitsInHalf(size int64) bool {
 	return n == 0 || n < q.limits.Messages/2 && q.bytes+size <= q.limits.Bytes/2
 }
 
-// encode stores the size bytes that appendTo produces in a chunk, as e.head. q.mu must
-// be held.
+// encode reserves size bytes in a chunk, calls appendTo to fill them, and stores them
+// as e.head. q.mu must be held.
 func (q *Queue) encode(e *entry, size int, appendTo func(dst []byte) []byte) {
-	c := q.current
+	c := q.currentChunk
 	if c == nil || cap(c.buf)-len(c.buf) < size {
 		if c != nil && c.refs == 0 {
 			q.memory.putChunk(c)
 		}
 		c = q.memory.getChunk(size)
-		q.current = c
+		q.currentChunk = c
 	}
 	e.chunk, e.offset = c, len(c.buf)
 	c.buf = appendTo(c.buf)
@@ -326,6 +327,6 @@ func (q *Queue) enqueue(e entry) {
 func (q *Queue) wake() {
 	if q.idle {
 		q.idle = false
-		q.work.Signal()
+		q.workReady.Signal()
 	}
 }

@@ -4,9 +4,9 @@ package sendqueue
 
 import "golang.org/x/sys/unix"
 
-// unacknowledged returns the number of written bytes that the peer has not received, or
+// unackedBytes returns the number of written bytes that the peer has not received, or
 // 0 if that is unknown.
-func unacknowledged(fd int) int {
+func unackedBytes(fd int) int {
 	n, err := unix.IoctlGetInt(fd, unix.TIOCOUTQ)
 	if err != nil {
 		return 0

@@ -18,20 +18,20 @@ const (
 
 // writeBatch holds the commands and messages for one writev call.
 type writeBatch struct {
-	segments     [][]byte // not written yet
+	segments     [][]byte // the byte slices that are not written yet
 	backing      [][]byte // the backing array of segments, kept for reuse
 	commands     []byte   // the first segment, if the batch has commands
 	commandBytes int      // command bytes not written yet
 
 	// The callback for RawConn.Write, and its results.
-	try func(fd uintptr) bool
-	n   int
-	err error
+	tryWrite func(fd uintptr) bool
+	n        int
+	err      error
 }
 
 // init creates the write callback once, to avoid allocating a closure per write.
 func (w *writeBatch) init() {
-	w.try = func(fd uintptr) bool {
+	w.tryWrite = func(fd uintptr) bool {
 		w.n, w.err = writeTo(int(fd), w.segments)
 		return !errors.Is(w.err, unix.EAGAIN)
 	}
@@ -110,7 +110,7 @@ func (q *Queue) nextBatch() bool {
 			return false
 		}
 		q.idle = true
-		q.work.Wait()
+		q.workReady.Wait()
 	}
 	defer q.mu.Unlock()
 	if q.ended {
@@ -147,9 +147,9 @@ func (q *Queue) buildBatch() {
 
 // trimMemory frees the buffers of an idle queue. q.mu must be held.
 func (q *Queue) trimMemory() {
-	if q.current != nil && q.current.refs == 0 {
-		q.memory.putChunk(q.current)
-		q.current = nil
+	if q.currentChunk != nil && q.currentChunk.refs == 0 {
+		q.memory.putChunk(q.currentChunk)
+		q.currentChunk = nil
 	}
 	q.waiting.shrink()
 	if cap(q.toConfirm) > idleSliceCap {
@@ -166,7 +166,8 @@ func (q *Queue) trimMemory() {
 	}
 }
 
-// idleSliceCap is the capacity for tickets and segments that an idle queue keeps.
+// idleSliceCap is the largest capacity of the ticket and segment slices that an idle
+// queue keeps.
 const idleSliceCap = minRingSize
 
 // idleCommandCap is the command buffer that an idle queue keeps, in bytes. It is enough
@@ -180,8 +181,8 @@ func (q *Queue) writeOnce() (int, error) {
 		return q.nc.Write(w.segments[0])
 	}
 	w.n, w.err = 0, nil
-	if err := q.raw.Write(w.try); err != nil {
-		return 0, err // closed, or Abort's deadline
+	if err := q.raw.Write(w.tryWrite); err != nil {
+		return 0, err // the connection is closed, or Abort interrupted the write
 	}
 	if w.n == 0 && w.err == nil {
 		return 0, io.ErrShortWrite
@@ -196,11 +197,11 @@ func (q *Queue) advance(n int) {
 	commandBytes := min(n, w.commandBytes)
 	w.commandBytes -= commandBytes
 	q.mu.Lock()
-	q.partial += n - commandBytes
+	q.firstWritten += n - commandBytes
 	q.written += uint64(n - commandBytes)
-	for q.waiting.len() > 0 && q.inFlight > 0 && q.partial >= q.waiting.at(0).size {
+	for q.waiting.len() > 0 && q.inFlight > 0 && q.firstWritten >= q.waiting.at(0).size {
 		e := q.waiting.at(0)
-		q.partial -= e.size
+		q.firstWritten -= e.size
 		q.bytes -= int64(e.size)
 		q.inFlight--
 		if e.ticket.Done != nil {
@@ -216,7 +217,7 @@ func (q *Queue) advance(n int) {
 	if q.overHalf && q.fitsInHalf(0) {
 		q.overHalf, onRoom = false, q.onRoom
 	}
-	q.flushFreed()
+	q.updateHeldBytes()
 	q.mu.Unlock()
 	q.confirmWritten()
 	if onRoom != nil {
@@ -224,18 +225,20 @@ func (q *Queue) advance(n int) {
 	}
 }
 
-// flushFreed subtracts the bytes freed by release from Memory.Held. q.mu must be held.
-func (q *Queue) flushFreed() {
-	if q.freed != 0 {
-		q.memory.held.Add(-q.freed)
-		q.freed = 0
+// updateHeldBytes subtracts q.freedBytes from the total that Memory.Held reports. All
+// queues share that counter, so it is updated once per group of released messages. q.mu
+// must be held.
+func (q *Queue) updateHeldBytes() {
+	if q.freedBytes != 0 {
+		q.memory.held.Add(-q.freedBytes)
+		q.freedBytes = 0
 	}
 }
 
 // release frees the memory of e. q.mu must be held.
 func (q *Queue) release(e *entry) {
 	if e.fromShared {
-		q.freed += e.cost()
+		q.freedBytes += e.memoryCost()
 	}
 	if e.shared != nil {
 		e.shared.Release()
@@ -245,7 +248,7 @@ func (q *Queue) release(e *entry) {
 		return
 	}
 	if c.refs--; c.refs == 0 {
-		if c != q.current {
+		if c != q.currentChunk {
 			q.memory.putChunk(c)
 		} else {
 			c.buf = c.buf[:0]

@@ -14,9 +14,10 @@ import (
 // DefaultBudget has room for two messages of the maximum size.
 const DefaultBudget = 128 << 20
 
-// Limits for a peer that holds part of the budget while others wait for it. The peer
-// may be silent for maxSilence. In total it may take slowGrace, plus the time that its
-// claimed bytes need at minRate, which any network achieves.
+// Limits for a peer whose partly received message holds some of the budget while other
+// readers wait. The peer is disconnected if it sends nothing for maxSilence. It is also
+// disconnected if the message takes more than slowGrace longer than it would at
+// minRate, a speed that any network achieves.
 const (
 	maxSilence = 3 * time.Second
 	slowGrace  = 5 * time.Second
@@ -32,9 +33,10 @@ var errSlow = errors.New("the peer stalled in a large message while others neede
 // Budget limits the memory that several readers use for large messages that are
 // incomplete or not yet taken. Create one with NewBudget.
 //
-// When the budget is used up, readers wait. The oldest holder never waits, which
-// guarantees progress, so the total can exceed the limit by one message. A peer that
-// sends too slowly while others wait is disconnected.
+// When the budget is used up, readers wait. The reader with the oldest claim never
+// waits, so that at least one message can always complete. The total can therefore
+// exceed the limit by one message. A peer that sends too slowly while others wait is
+// disconnected.
 type Budget struct {
 	limit int64
 
@@ -57,10 +59,12 @@ func (b *Budget) Held() int64 {
 // BudgetOptions connects a reader to a shared Budget.
 type BudgetOptions struct {
 	Budget     *Budget
-	Done       <-chan struct{}     // cancels a wait when the connection ends
-	Stop       <-chan struct{}     // cancels a wait when reading stops; may be nil
-	Disconnect func(error)         // closes the connection of a slow peer
-	OnWait     func(time.Duration) // called with the period at each tick of a wait; may be nil
+	Done       <-chan struct{} // cancels a wait when the connection ends
+	Stop       <-chan struct{} // cancels a wait when reading stops; may be nil
+	Disconnect func(error)     // closes the connection of a slow peer
+	// OnWait, if not nil, is called periodically while the reader waits for the budget.
+	// Its argument is the interval between calls.
+	OnWait func(time.Duration)
 }
 
 // claim is one reader's share of a budget. It implements slab.Claim.
@@ -106,7 +110,8 @@ func (c *claim) Acquire(n int64) error {
 	}
 }
 
-// restartClocks keeps a pause of this process from counting against its peers.
+// restartClocks resets the read times of all claims. Acquire calls it after this
+// process was paused, so that peers are not disconnected as slow because of the pause.
 func (b *Budget) restartClocks() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -140,7 +145,7 @@ func (b *Budget) tryAcquire(c *claim, n int64) (changed <-chan struct{}, disconn
 func (b *Budget) findSlowPeer() func(error) {
 	for _, c := range b.holders {
 		if !c.reading {
-			continue // waiting for the budget or the consumer, not for its peer
+			continue // this reader is waiting for the budget or the subscription, so its peer is not at fault
 		}
 		silent := time.Since(c.readStart) // Fill returns as soon as any byte arrives
 		if silent > maxSilence || c.readTime+silent > slowGrace+time.Duration(c.bytes)*time.Second/minRate {

@@ -14,17 +14,17 @@ const (
 
 // A frame begins with flags and a length of one or of eight bytes.
 const (
-	shortHead = 2
-	longHead  = 9
-	maxShort  = 255
+	shortHeadLen = 2
+	longHeadLen  = 9
+	maxShortBody = 255
 )
 
 // HeadSize returns how many bytes AppendHead appends.
 func HeadSize(size int) int {
-	if size > maxShort {
-		return longHead
+	if size > maxShortBody {
+		return longHeadLen
 	}
-	return shortHead
+	return shortHeadLen
 }
 
 // AppendHead appends the flags and length of a message frame with a body of size bytes.
@@ -37,7 +37,7 @@ func AppendHead(dst []byte, size int, more bool) []byte {
 }
 
 func appendHead(dst []byte, flags byte, size int) []byte {
-	if size <= maxShort {
+	if size <= maxShortBody {
 		return append(dst, flags, byte(size))
 	}
 	return binary.BigEndian.AppendUint64(append(dst, flags|flagLong), uint64(size))

@@ -16,9 +16,9 @@ type Stage string
 // The stages, in their order.
 const (
 	StageOptions   Stage = "options"     // checking our options, before anything is sent
-	StageGreeting  Stage = "greeting"    // the peer's signature and version
-	StageMechanism Stage = "mechanism"   // the security mechanism of the greeting
-	StageReady     Stage = "READY"       // the command with the peer's socket type
+	StageGreeting  Stage = "greeting"    // reading the peer's signature and version
+	StageMechanism Stage = "mechanism"   // checking the security mechanism in the peer's greeting
+	StageReady     Stage = "READY"       // reading the READY command, which has the peer's socket type
 	StageType      Stage = "socket type" // checking that the socket types are compatible
 )
 
@@ -38,8 +38,8 @@ func (e *HandshakeError) Error() string {
 // Unwrap returns the reason.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
-// handshakeError explains an error from zmq4. It prefers a violation that the guard
-// found, then the cause of ctx, then err itself.
+// handshakeError converts an error from zmq4 to a HandshakeError. As the reason it uses
+// a violation that the guard found, or else the reason why ctx ended, or else err.
 func (g *handshakeGuard) handshakeError(ctx context.Context, err error) *HandshakeError {
 	switch cause := context.Cause(ctx); {
 	case g.violation != nil:

@@ -20,16 +20,16 @@ import (
 // The layout of the greeting (RFC 23, "The Greeting"): a 10-byte signature, a 2-byte
 // version, a 20-byte mechanism name, the as-server flag and padding.
 const (
-	greetingLen    = 64
-	signatureLen   = 10
-	signatureFirst = 0xff
-	signatureLast  = 0x7f
-	majorAt        = 10
-	minorAt        = 11
-	mechanismAt    = 12
-	mechanismEnd   = 32
-	serverAt       = 32
-	versionMajor   = 3
+	greetingLen     = 64
+	signatureLen    = 10
+	signatureFirst  = 0xff
+	signatureLast   = 0x7f
+	majorOffset     = 10
+	minorOffset     = 11
+	mechanismOffset = 12
+	mechanismEnd    = 32
+	asServerOffset  = 32
+	versionMajor    = 3
 )
 
 // handshakeGuard wraps the connection while zmq4 performs the handshake. It validates
@@ -43,11 +43,11 @@ type handshakeGuard struct {
 
 	ctx      context.Context //nolint:containedctx // scoped to one call of Open
 	accepted bool            // the peer dialed us
-	sendAll  bool            // stop holding back output for the peer to speak first
+	sendAll  bool            // flush sends all output, without waiting for the peer to speak first
 	sent     int             // bytes written to the connection
 
 	out          []byte       // written by zmq4 and not yet sent
-	checked      []byte       // validated input that zmq4 has not read yet
+	validated    []byte       // validated input that zmq4 has not read yet
 	ready        readyCommand // the peer's READY
 	acceptsPongs bool         // the peer's version is 3.1 or later
 }
@@ -63,32 +63,33 @@ func (g *handshakeGuard) Read(p []byte) (int, error) {
 	if err := g.flush(); err != nil {
 		return 0, err
 	}
-	if len(g.checked) == 0 {
+	if len(g.validated) == 0 {
 		if err := g.readStage(); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(p, g.checked)
-	g.checked = g.checked[n:]
+	n := copy(p, g.validated)
+	g.validated = g.validated[n:]
 	return n, nil
 }
 
 // peerFirstTimeout is how long we hold back output so that the peer can speak first. No
-// known peer waits for us, but RFC 23 does not define the order.
+// known peer waits for us to speak first, but RFC 23 allows it, so the wait must end.
 const peerFirstTimeout = 200 * time.Millisecond
 
 // flush sends as much buffered output as the current stage allows.
 //
-// The accepting side first sends only its signature and major version (RFC 23, "The
-// Greeting"). libzmq answers with its whole greeting, and answers our whole greeting
-// with its READY. If libzmq saw a mismatched mechanism or socket type first, it would
-// disconnect silently, and we could not report the reason.
+// The accepting side stays one step behind the peer. It first sends only its signature
+// and major version (RFC 23, "The Greeting"), and libzmq answers with its whole
+// greeting. It then sends the rest of its greeting, and libzmq answers with its READY.
+// We thus detect a mismatched mechanism or socket type first, and can report it. libzmq
+// would just disconnect without a reason.
 func (g *handshakeGuard) flush() error {
 	limit := len(g.out)
 	switch {
 	case !g.accepted || g.sendAll:
 	case g.stage == StageGreeting:
-		limit = min(limit, mechanismAt-1-g.sent)
+		limit = min(limit, mechanismOffset-1-g.sent)
 	case g.stage == StageReady:
 		limit = min(limit, greetingLen-g.sent)
 	}
@@ -174,11 +175,11 @@ func (g *handshakeGuard) readGreeting() error {
 	if name := mechanismName(b); name != string(zmq4.NullSecurity) {
 		return g.refuse(StageMechanism, "the peer requires mechanism %q: only NULL is supported", name)
 	}
-	if b[serverAt] > 1 {
-		return g.refuse(StageGreeting, "as-server is %d: the peer does not speak ZMTP", b[serverAt])
+	if b[asServerOffset] > 1 {
+		return g.refuse(StageGreeting, "as-server is %d: the peer does not speak ZMTP", b[asServerOffset])
 	}
-	g.stage, g.checked = StageReady, b
-	g.acceptsPongs = b[majorAt] > versionMajor || b[minorAt] > 0
+	g.stage, g.validated = StageReady, b
+	g.acceptsPongs = b[majorOffset] > versionMajor || b[minorOffset] > 0
 	return nil
 }
 
@@ -193,8 +194,8 @@ func (g *handshakeGuard) checkGreetingPrefix(b []byte) error {
 		return g.refuse(StageGreeting, "the peer speaks ZMTP 1: version 3 is needed, ZeroMQ 4.0 or later")
 	case len(b) > 0 && b[0] != signatureFirst, len(b) >= signatureLen && b[signatureLen-1] != signatureLast:
 		return g.refuse(StageGreeting, "the peer does not speak ZMTP: it began with %q", b)
-	case len(b) > majorAt && b[majorAt] < versionMajor:
-		return g.refuse(StageGreeting, "the peer speaks ZMTP 2 or older (revision %d): version 3 is needed, ZeroMQ 4.0 or later", b[majorAt])
+	case len(b) > majorOffset && b[majorOffset] < versionMajor:
+		return g.refuse(StageGreeting, "the peer speaks ZMTP 2 or older (revision %d): version 3 is needed, ZeroMQ 4.0 or later", b[majorOffset])
 	}
 	return nil
 }
@@ -211,13 +212,13 @@ func looksLikeHTTP(b []byte) bool {
 
 // mechanismName returns the greeting's mechanism without its zero padding.
 func mechanismName(greeting []byte) string {
-	name, _, _ := bytes.Cut(greeting[mechanismAt:mechanismEnd], []byte{0})
+	name, _, _ := bytes.Cut(greeting[mechanismOffset:mechanismEnd], []byte{0})
 	return string(name)
 }
 
-// maxReady limits the size of the peer's READY. It leaves room for the socket type, the
+// maxReadySize limits the size of the peer's READY. It leaves room for the socket type, the
 // identity and a few Resource and X- properties.
-const maxReady = 4 << 10
+const maxReadySize = 4 << 10
 
 // readReady reads and validates the peer's READY. zmq4 gets a re-encoded copy with only
 // the socket type and identity.
@@ -226,12 +227,12 @@ func (g *handshakeGuard) readReady() error {
 	if err != nil {
 		return err
 	}
-	name, rest, ok := cutShort(body)
+	name, rest, ok := cutShortField(body)
 	switch {
 	case !ok:
 		return g.refuse(StageReady, "a command without a name")
 	case string(name) == commandError:
-		reason, _, _ := cutShort(rest)
+		reason, _, _ := cutShortField(rest)
 		return g.refuse(StageReady, "the peer rejected the handshake: %q", reason)
 	case string(name) != commandReady:
 		return g.refuse(StageReady, "the peer sent %q, not READY", name)
@@ -240,31 +241,31 @@ func (g *handshakeGuard) readReady() error {
 		return g.refuse(StageReady, "%w", err)
 	}
 	if !isKnownType(g.ready.socketType) || !g.ready.socketType.IsCompatible(g.localType) {
-		_ = g.flushAll() // lets the peer report both socket types too
+		_ = g.flushAll() // send our READY, so that the peer can report the mismatch too
 		return g.refuse(StageType, "the peer is a %q socket, which is incompatible with our %s; it must be %s", g.ready.socketType, g.localType, compatibleTypes(g.localType))
 	}
-	g.checked = g.ready.encode()
+	g.validated = g.ready.encode()
 	return nil
 }
 
 func (g *handshakeGuard) readCommandFrame() ([]byte, error) {
-	var head [longHead]byte
-	if _, err := io.ReadFull(peerReader{g}, head[:shortHead]); err != nil {
+	var head [longHeadLen]byte
+	if _, err := io.ReadFull(peerReader{g}, head[:shortHeadLen]); err != nil {
 		return nil, err
 	}
 	size := uint64(head[1])
 	switch head[0] {
 	case flagCommand:
 	case flagCommand | flagLong:
-		if _, err := io.ReadFull(peerReader{g}, head[shortHead:]); err != nil {
+		if _, err := io.ReadFull(peerReader{g}, head[shortHeadLen:]); err != nil {
 			return nil, err
 		}
 		size = binary.BigEndian.Uint64(head[1:])
 	default:
 		return nil, g.refuse(StageReady, "a frame with the flags %#02x where a command was expected", head[0])
 	}
-	if size > maxReady {
-		return nil, g.refuse(StageReady, "a command of %d bytes: the limit is %d", size, maxReady)
+	if size > maxReadySize {
+		return nil, g.refuse(StageReady, "a command of %d bytes: the limit is %d", size, maxReadySize)
 	}
 	body := make([]byte, size)
 	_, err := io.ReadFull(peerReader{g}, body)

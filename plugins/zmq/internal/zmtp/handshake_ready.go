@@ -30,11 +30,11 @@ func parseReady(b []byte) (readyCommand, error) {
 	var r readyCommand
 	hasType, hasIdentity := false, false
 	for len(b) > 0 {
-		name, rest, ok := cutShort(b)
+		name, rest, ok := cutShortField(b)
 		if !ok || len(name) == 0 {
 			return readyCommand{}, errors.New("metadata with a truncated or empty name")
 		}
-		value, rest, ok := cutLong(rest)
+		value, rest, ok := cutLongField(rest)
 		if !ok {
 			return readyCommand{}, fmt.Errorf("metadata: the value of %q is truncated", name)
 		}
@@ -76,8 +76,8 @@ func appendProperty(dst []byte, name string, value []byte) []byte {
 	return append(dst, value...)
 }
 
-// cutShort splits a field with a 1-byte length from the start of b.
-func cutShort(b []byte) (part, rest []byte, ok bool) {
+// cutShortField splits a field with a 1-byte length from the start of b.
+func cutShortField(b []byte) (part, rest []byte, ok bool) {
 	if len(b) == 0 || int(b[0]) > len(b)-1 {
 		return nil, nil, false
 	}
@@ -85,8 +85,8 @@ func cutShort(b []byte) (part, rest []byte, ok bool) {
 	return b[1:n:n], b[n:], true
 }
 
-// cutLong splits a field with a 4-byte length from the start of b.
-func cutLong(b []byte) (part, rest []byte, ok bool) {
+// cutLongField splits a field with a 4-byte length from the start of b.
+func cutLongField(b []byte) (part, rest []byte, ok bool) {
 	const size = 4
 	if len(b) < size {
 		return nil, nil, false

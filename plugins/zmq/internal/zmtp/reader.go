@@ -50,7 +50,8 @@ func (r *Reader) Buffered() int { return r.buf.Buffered() }
 func (r *Reader) Wait() error { return r.buf.Wait() }
 
 // Fill waits for input and reads once. Call it after Next reports false. If the shared
-// budget is used up, Fill first waits for that. Reads obey the connection's deadline.
+// budget is used up, Fill first waits until it has room. Reads obey the connection's
+// deadline.
 //
 // It returns io.EOF if the peer closed the connection between messages, and
 // io.ErrUnexpectedEOF if it did so mid-message. Other errors, such as net.ErrClosed,

@@ -22,17 +22,17 @@ type Frames struct {
 	inline [inlineFrames][]byte
 }
 
-// maxCommand limits the size of a command, and so the prefix in a SUBSCRIBE. It also
+// maxCommandSize limits the size of a command, and so the prefix in a SUBSCRIBE. It also
 // limits the total size of commands between the frames of one message, which stay in
 // memory with it.
-const maxCommand = 64 << 10
+const maxCommandSize = 64 << 10
 
 // partialMessage is the parser's progress through the first buffered message.
 type partialMessage struct {
-	offset   int // offset of the next frame in the buffered bytes
-	count    int // frames parsed so far
-	bytes    int // total size of their bodies
-	commands int // total size of the commands between them
+	offset       int // offset of the next frame in the buffered bytes
+	frames       int // frames parsed so far
+	bytes        int // total size of the parsed frames' bodies
+	commandBytes int // total size of the commands between those frames
 }
 
 // frameHead is the parsed flags and length of a frame.
@@ -65,7 +65,7 @@ func (r *Reader) Next(f *Frames) (bool, error) {
 			return err == nil, err
 		}
 		r.partial.offset = end
-		r.partial.count++
+		r.partial.frames++
 		r.partial.bytes += fr.size
 		if fr.flags&flagMore == 0 {
 			r.takeMessage(f, data)
@@ -77,10 +77,10 @@ func (r *Reader) Next(f *Frames) (bool, error) {
 // parseHead parses a frame's flags and length. It enforces the limits before the body
 // arrives.
 func (r *Reader) parseHead(b []byte) (frameHead, bool, error) {
-	if len(b) < shortHead {
+	if len(b) < shortHeadLen {
 		return frameHead{}, false, nil
 	}
-	fr := frameHead{flags: b[0], headLen: shortHead, size: int(b[1])}
+	fr := frameHead{flags: b[0], headLen: shortHeadLen, size: int(b[1])}
 	if fr.flags&^flagsKnown != 0 {
 		return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a frame with reserved flags (%#02x)", fr.flags)}
 	}
@@ -89,19 +89,19 @@ func (r *Reader) parseHead(b []byte) (frameHead, bool, error) {
 	}
 	size := uint64(fr.size)
 	if fr.flags&flagLong != 0 {
-		if len(b) < longHead {
+		if len(b) < longHeadLen {
 			return frameHead{}, false, nil
 		}
-		fr.headLen, size = longHead, binary.BigEndian.Uint64(b[1:])
+		fr.headLen, size = longHeadLen, binary.BigEndian.Uint64(b[1:])
 	}
 	switch {
 	case fr.flags&flagCommand != 0:
-		if size > maxCommand {
-			return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a command of %d bytes", size), Limit: maxCommand}
+		if size > maxCommandSize {
+			return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a command of %d bytes", size), Limit: maxCommandSize}
 		}
 	case size > uint64(r.maxMessage)-uint64(r.partial.bytes):
 		return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a message with a frame of %d bytes after %d bytes", size, r.partial.bytes), Limit: r.maxMessage}
-	case r.partial.count == MaxFrames:
+	case r.partial.frames == MaxFrames:
 		return frameHead{}, false, &ProtocolError{Reason: "a message with too many frames", Limit: MaxFrames}
 	}
 	fr.size = int(size)
@@ -111,12 +111,12 @@ func (r *Reader) parseHead(b []byte) (frameHead, bool, error) {
 // takeMessage consumes the message that r.partial describes and stores its frames in f.
 func (r *Reader) takeMessage(f *Frames, data []byte) {
 	f.Command, f.Body = "", nil
-	f.List, f.Bytes = slices.Grow(f.inline[:0], r.partial.count), r.partial.bytes
+	f.List, f.Bytes = slices.Grow(f.inline[:0], r.partial.frames), r.partial.bytes
 	for at := 0; at < r.partial.offset; {
 		size := uint64(data[at+1])
-		head := shortHead
+		head := shortHeadLen
 		if data[at]&flagLong != 0 {
-			head, size = longHead, binary.BigEndian.Uint64(data[at+1:])
+			head, size = longHeadLen, binary.BigEndian.Uint64(data[at+1:])
 		}
 		from, end := at+head, at+head+int(size)
 		if data[at]&flagCommand == 0 {
@@ -133,15 +133,15 @@ func (r *Reader) takeMessage(f *Frames, data []byte) {
 // amount of data.
 func (r *Reader) takeCommand(f *Frames, data []byte, fr frameHead) error {
 	at, end := r.partial.offset, r.partial.offset+fr.headLen+fr.size
-	name, rest, ok := cutShort(data[at+fr.headLen : end : end])
+	name, rest, ok := cutShortField(data[at+fr.headLen : end : end])
 	if !ok || len(name) == 0 {
 		return &ProtocolError{Reason: "a command without a name"}
 	}
 	if at == 0 {
 		r.buf.Take(end)
 	} else {
-		if r.partial.commands += end - at; r.partial.commands > maxCommand {
-			return &ProtocolError{Reason: fmt.Sprintf("%d bytes of commands within a message", r.partial.commands), Limit: maxCommand}
+		if r.partial.commandBytes += end - at; r.partial.commandBytes > maxCommandSize {
+			return &ProtocolError{Reason: fmt.Sprintf("%d bytes of commands within a message", r.partial.commandBytes), Limit: maxCommandSize}
 		}
 		r.partial.offset = end
 	}

@@ -9,7 +9,7 @@ import "bytes"
 func HasPing(b []byte) bool {
 	for {
 		before, after, ok := bytes.Cut(b, []byte("\x04"+CommandPing))
-		if n := len(before); !ok || n >= shortHead && before[n-shortHead] == flagCommand {
+		if n := len(before); !ok || n >= shortHeadLen && before[n-shortHeadLen] == flagCommand {
 			return ok
 		}
 		b = after
