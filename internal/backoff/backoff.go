@@ -14,18 +14,18 @@ type Sequence struct {
 	Jitter       float64       // see [Jitter]
 	Stable       time.Duration // see [Sequence.ResetIfStable]
 
-	n int
+	attempts int
 }
 
 // Next returns the delay before the next attempt.
 func (s *Sequence) Next() time.Duration {
-	d := Delay(s.First, s.Limit, s.n)
-	s.n++
+	d := Delay(s.First, s.Limit, s.attempts)
+	s.attempts++
 	return Jitter(d, s.Jitter)
 }
 
 // Reset restarts the sequence at First.
-func (s *Sequence) Reset() { s.n = 0 }
+func (s *Sequence) Reset() { s.attempts = 0 }
 
 // ResetIfStable resets the sequence if a connection stayed up for at least
 // Stable. Delays keep growing while a server accepts connections and drops them.
@@ -47,10 +47,10 @@ func Delay(first, limit time.Duration, n int) time.Duration {
 
 // Jitter shortens d by a random part of at most share (0 to 1), so that clients
 // that failed together do not retry together. A positive d stays positive.
-func Jitter(d time.Duration, share float64) time.Duration {
-	if d <= 0 || share <= 0 {
+func Jitter(d time.Duration, fraction float64) time.Duration {
+	if d <= 0 || fraction <= 0 {
 		return d
 	}
-	cut := time.Duration(min(share, 1) * rand.Float64() * float64(d))
+	cut := time.Duration(min(fraction, 1) * rand.Float64() * float64(d))
 	return d - min(cut, d-1)
 }

@@ -10,11 +10,11 @@ import (
 // alarm is a scheduled callback. Alarms with the same time fire in order of creation.
 // That keeps tests deterministic in a synctest bubble, where such ties are common.
 type alarm struct {
-	b     *Broker
-	at    time.Time
-	seq   uint64
-	fire  func()
-	index int // in the heap, or -1
+	b         *Broker
+	at        time.Time
+	seq       uint64
+	fire      func()
+	heapIndex int // in the heap, or -1
 }
 
 // after schedules fire to run after d with b.mu held. The broker dispatches ready
@@ -23,7 +23,7 @@ func (b *Broker) after(d time.Duration, fire func()) *alarm {
 	b.alarmsCreated++
 	a := &alarm{b: b, at: time.Now().Add(d), seq: b.alarmsCreated, fire: fire}
 	heap.Push(&b.alarms, a)
-	if a.index == 0 {
+	if a.heapIndex == 0 {
 		b.resetTimer()
 	}
 	return a
@@ -31,8 +31,8 @@ func (b *Broker) after(d time.Duration, fire func()) *alarm {
 
 // Stop cancels the alarm. The caller holds the broker's lock.
 func (a *alarm) Stop() {
-	if a.index >= 0 {
-		heap.Remove(&a.b.alarms, a.index)
+	if a.heapIndex >= 0 {
+		heap.Remove(&a.b.alarms, a.heapIndex)
 	}
 }
 
@@ -71,19 +71,19 @@ func (h alarmHeap) Less(i, j int) bool {
 
 func (h alarmHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 func (h *alarmHeap) Push(x any) {
 	a := x.(*alarm)
-	a.index = len(*h)
+	a.heapIndex = len(*h)
 	*h = append(*h, a)
 }
 
 func (h *alarmHeap) Pop() any {
 	old := *h
 	a := old[len(old)-1]
-	a.index = -1
+	a.heapIndex = -1
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
 	return a

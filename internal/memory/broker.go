@@ -50,18 +50,18 @@ type Broker struct {
 	totalLimit      uint64                                // Limit; 0 means unlimited
 	redeliveryLimit uint64                                // LimitRedeliveries; 0 means unlimited
 	limitReached    bool                                  // either limit has been reached
-	looping         *record                               // the message that reached redeliveryLimit
+	loopingRecord   *record                               // the message that reached redeliveryLimit
 	reorderPending  bool                                  // some queue has faults.reorder set
 
-	messages       uint64
-	lastSortKey    int64
-	deliveries     uint64
-	sessions       uint64
-	requests       uint64
-	inboxesCreated uint64 // requests routed to subscriptions
-	responding     int    // running Respond callbacks
-	verdicts       uint64
-	duplicates     uint64
+	messageCount     uint64
+	lastSortKey      int64
+	deliveryCount    uint64
+	sessionCount     uint64
+	lastRequestID    uint64
+	inboxesCreated   uint64 // requests routed to subscriptions
+	activeResponders int    // running Respond callbacks
+	verdictCount     uint64
+	duplicateCount   uint64
 
 	alarms        alarmHeap
 	alarmsCreated uint64
@@ -214,7 +214,7 @@ func (b *Broker) Publish(queue string, ms ...Message) []uint64 {
 	defer b.mu.Unlock()
 	ids := make([]uint64, len(ms))
 	for i, m := range ms {
-		ids[i] = b.accept(b.queue(queue), m).msg.ID
+		ids[i] = b.appendMessage(b.queue(queue), m).msg.ID
 	}
 	b.dispatch()
 	return ids
@@ -230,19 +230,19 @@ func (b *Broker) queue(name string) *queue {
 	return q
 }
 
-// accept appends a message to a queue's log and schedules it for delivery.
-func (b *Broker) accept(q *queue, m Message) *record {
-	b.messages++
+// appendMessage appends a message to a queue's log and schedules it for delivery.
+func (b *Broker) appendMessage(q *queue, m Message) *record {
+	b.messageCount++
 	b.lastSortKey++
-	m.ID, m.Queue, m.PublishedAt = b.messages, q.name, time.Now()
+	m.ID, m.Queue, m.PublishedAt = b.messageCount, q.name, time.Now()
 	if m.Scope == "" {
 		m.Scope, _ = m.Header("partition-key")
 	}
-	r := &record{msg: m, queue: q, sortKey: b.lastSortKey, index: -1}
+	r := &record{msg: m, queue: q, sortKey: b.lastSortKey, heapIndex: -1}
 	q.add(r)
 	count, _ := m.Header(countHeader)
 	fingerprint := string(m.Payload) + "\x00" + count
-	if q.seen[fingerprint]++; q.seen[fingerprint] > 1 {
+	if q.fingerprintCounts[fingerprint]++; q.fingerprintCounts[fingerprint] > 1 {
 		q.totals.Duplicates++
 	}
 	if m.DeliverAfter > 0 {
@@ -259,8 +259,8 @@ const countHeader = "x-ruststream-retry-count"
 
 func (b *Broker) enqueueAfter(r *record, d time.Duration) {
 	r.setState(Queued)
-	r.delay = b.after(d, func() {
-		r.delay = nil
+	r.delayAlarm = b.after(d, func() {
+		r.delayAlarm = nil
 		r.queue.pushReady(r)
 	})
 }
@@ -318,8 +318,8 @@ func (b *Broker) NotifyOnChange(c chan<- struct{}) {
 }
 
 func (b *Broker) nextRequestID() uint64 {
-	b.requests++
-	return b.requests
+	b.lastRequestID++
+	return b.lastRequestID
 }
 
 func newFault(code core.FaultCode, transient bool, format string, args ...any) *core.Fault {

@@ -29,17 +29,17 @@ type consumer struct {
 	wantsIdentity bool
 
 	// Cumulative totals: delivered so far, and allowed by the plugin's credit.
-	count, bytes       uint64
-	maxCount, maxBytes uint64
-	unsettled          map[uint64]*record // unsettled, by delivery id
-	sent               []sentDelivery     // handoff not yet reported
-	batch              []wire.Item
-	batchSize          int
-	caughtUp, ended    bool
-	unreleased         map[uint64]*record // deliveries without acks that the host has not released, by id
-	handedOff          uint64             // deliveries that the plugin has reported as handed off
-	intakeStopped      bool               // the plugin hands off no more deliveries
-	deferred           []deferredReceipt
+	sentCount, sentBytes uint64
+	maxCount, maxBytes   uint64
+	unsettled            map[uint64]*record // unsettled, by delivery id
+	awaitingHandoff      []sentDelivery     // handoff not yet reported
+	batch                []wire.Item
+	batchSize            int
+	caughtUp, ended      bool
+	unreleased           map[uint64]*record // deliveries without acks that the host has not released, by id
+	handedOff            uint64             // deliveries that the plugin has reported as handed off
+	intakeStopped        bool               // the plugin hands off no more deliveries
+	deferredReceipts     []deferredReceipt
 }
 
 // The limits of one Deliver frame.
@@ -61,12 +61,12 @@ func (b *Broker) matches(subscription, queue string) bool {
 // were handed off.
 func (c *consumer) setCredit(handedOff, count, bytes uint64) {
 	c.maxCount, c.maxBytes = count, bytes
-	c.sent = slices.DeleteFunc(c.sent, func(s sentDelivery) bool { return s.seq <= handedOff })
+	c.awaitingHandoff = slices.DeleteFunc(c.awaitingHandoff, func(s sentDelivery) bool { return s.seq <= handedOff })
 	c.sendDeferredReceipts()
 }
 
 func (c *consumer) hasCredit() bool {
-	return !c.ended && c.count < c.maxCount && c.bytes < c.maxBytes
+	return !c.ended && c.sentCount < c.maxCount && c.sentBytes < c.maxBytes
 }
 
 // profile returns the index and capabilities of the profile that r is delivered under.
@@ -131,7 +131,7 @@ func (b *Broker) unsubscribe(p *peer, f *wire.Frame) {
 		unread[f.Items[i].ID] = true
 	}
 	rs := slices.Collect(maps.Values(c.unsettled))
-	for _, s := range c.sent {
+	for _, s := range c.awaitingHandoff {
 		rs = append(rs, s.r)
 	}
 	for _, r := range rs {
@@ -203,7 +203,7 @@ func (b *Broker) takeNext(c *consumer) *record {
 	for {
 		var first *record
 		for _, q := range b.queuesOf(c) {
-			if q.paused || q.faults.reorder > 0 {
+			if q.paused || q.faults.reorderCount > 0 {
 				continue
 			}
 			if r := q.firstReadable(c.peer); r != nil && (first == nil || r.sortKey < first.sortKey) {
@@ -242,11 +242,11 @@ func (q *queue) firstReadable(p *peer) *record {
 // deliver adds a record to a subscription's next Deliver frame.
 func (b *Broker) deliver(c *consumer, r *record) {
 	i, profile := c.profile(r)
-	b.deliveries++
+	b.deliveryCount++
 	r.deliveries++
 	r.queue.totals.Deliveries++
-	r.deliveryID, r.profile, r.session, r.released = b.deliveries, i, "", false
-	b.limitReached = b.limitReached || b.totalLimit > 0 && b.deliveries >= b.totalLimit
+	r.deliveryID, r.profile, r.session, r.released = b.deliveryCount, i, "", false
+	b.limitReached = b.limitReached || b.totalLimit > 0 && b.deliveryCount >= b.totalLimit
 	b.checkRedeliveryLimit(r)
 	if b.applyLoss(c, r, profile) {
 		return
@@ -254,7 +254,7 @@ func (b *Broker) deliver(c *consumer, r *record) {
 	if profile.Ack == core.AckNone {
 		c.unreleased[r.deliveryID] = r
 		b.finish(r, Sent, "")
-		c.sent = append(c.sent, sentDelivery{r: r, seq: c.count + 1})
+		c.awaitingHandoff = append(c.awaitingHandoff, sentDelivery{r: r, seq: c.sentCount + 1})
 	} else {
 		r.setState(Outstanding)
 		r.consumer = c
@@ -277,9 +277,9 @@ func (b *Broker) deliver(c *consumer, r *record) {
 	}
 	b.applyDuplicate(r)
 	c.caughtUp = false
-	c.count++
-	r.lastConsumer, r.seq = c, c.count
-	c.bytes += creditSize(r.msg)
+	c.sentCount++
+	r.lastConsumer, r.lastSeq = c, c.sentCount
+	c.sentBytes += creditSize(r.msg)
 	if n := it.Size(); len(c.batch) > 0 && c.batchSize+n > maxBatchBytes || len(c.batch) == maxBatchItems {
 		c.flush()
 	}
@@ -319,7 +319,7 @@ func (b *Broker) reportIfDrained(c *consumer) {
 			return
 		}
 		end = end && q.endWhenDrained && q.totals.Queued == 0 // no delayed message is left
-		catchUp = catchUp && (q.catchUp || q.endWhenDrained || b.catchUpAll)
+		catchUp = catchUp && (q.reportsCaughtUp || q.endWhenDrained || b.catchUpAll)
 	}
 	switch {
 	case len(qs) == 0 && !b.catchUpAll || c.ended:

@@ -47,13 +47,13 @@ type PublishFault struct {
 }
 
 type faults struct {
-	settles      []*SettleFault
-	publishes    []*PublishFault
-	heldReceipts *heldReceipts
-	lose         int // number of upcoming deliveries to drop
-	duplicate    int
-	delays       []deliveryDelay
-	reorder      int // messages to wait for, which are then delivered in reverse
+	settles        []*SettleFault
+	publishes      []*PublishFault
+	heldReceipts   *heldReceipts
+	dropsLeft      int // number of upcoming deliveries to drop
+	duplicatesLeft int
+	delays         []deliveryDelay
+	reorderCount   int // messages to wait for, which are then delivered in reverse
 }
 
 // FailSettles injects a fault into the next verdicts for a queue's messages. Multiple
@@ -193,12 +193,12 @@ func (b *Broker) Resume(queue string) {
 // Void expires the leases of a queue's unacked deliveries now, as if their MaxHold had
 // run out, and returns how many it expired. The messages are delivered again if
 // redeliver is set, and lost otherwise. If only is not nil, it selects the messages.
-func (b *Broker) Void(queue string, redeliver bool, only func(Message) bool) int {
+func (b *Broker) Void(queue string, redeliver bool, filter func(Message) bool) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var rs []*record
 	for _, r := range b.queue(queue).records {
-		if r.state == Outstanding && (only == nil || only(r.msg)) {
+		if r.state == Outstanding && (filter == nil || filter(r.msg)) {
 			rs = append(rs, r)
 		}
 	}
@@ -241,6 +241,6 @@ func (b *Broker) End(queue string, cause *core.Fault) {
 func (b *Broker) CatchUp(queue string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue(queue).catchUp = true
+	b.queue(queue).reportsCaughtUp = true
 	b.dispatch()
 }

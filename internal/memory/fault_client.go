@@ -48,7 +48,7 @@ func (b *Broker) Client(ctx context.Context, endpoint string) (*Client, error) {
 	var c *Client
 	err := b.Wait(ctx, "a plugin of endpoint "+endpoint, func(View) bool {
 		for _, p := range b.peers {
-			if p.attached && p.endpoint == endpoint {
+			if p.sessionOpen && p.endpoint == endpoint {
 				c = &Client{p: p, pid: p.pid, generation: p.generation, session: p.session}
 			}
 		}
@@ -119,18 +119,18 @@ func (c *Client) Exit(ctx context.Context, status int) error {
 // ExitAfterAcks makes the process exit at its nth ack from now. It exits after the
 // broker has applied that ack but before the host gets the result. If before is set, it
 // exits without sending the ack.
-func (c *Client) ExitAfterAcks(ctx context.Context, n int, before bool) error {
+func (c *Client) ExitAfterAcks(ctx context.Context, n int, beforeAck bool) error {
 	f := &wire.Frame{Text: CommandExitAfter, Num: int64(n)}
-	if before {
+	if beforeAck {
 		f.Num2 = 1
 	}
 	return c.sendAndWait(ctx, f)
 }
 
 // Panic makes the plugin panic. where is one of the Panic constants.
-func (c *Client) Panic(ctx context.Context, where string) error {
-	f := &wire.Frame{Text: CommandPanic, Name: where}
-	if where == PanicGoroutine {
+func (c *Client) Panic(ctx context.Context, place string) error {
+	f := &wire.Frame{Text: CommandPanic, Name: place}
+	if place == PanicGoroutine {
 		return c.sendFatal(ctx, f)
 	}
 	return c.sendAndWait(ctx, f)

@@ -20,7 +20,7 @@ type deliveryDelay struct {
 func (b *Broker) Lose(queue string, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue(queue).faults.lose += n
+	b.queue(queue).faults.dropsLeft += n
 }
 
 // Duplicate makes each of a queue's next n deliveries arrive twice in a row, as if the
@@ -28,7 +28,7 @@ func (b *Broker) Lose(queue string, n int) {
 func (b *Broker) Duplicate(queue string, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue(queue).faults.duplicate += n
+	b.queue(queue).faults.duplicatesLeft += n
 }
 
 // Delay postpones a queue's next n deliveries by d. Later messages overtake them.
@@ -44,7 +44,7 @@ func (b *Broker) Delay(queue string, d time.Duration, n int) {
 func (b *Broker) Reorder(queue string, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue(queue).faults.reorder = n
+	b.queue(queue).faults.reorderCount = n
 	b.reorderPending = true
 	b.dispatch()
 }
@@ -70,12 +70,12 @@ func (b *Broker) applyReorder() {
 	b.reorderPending = false
 	for _, name := range b.queueNames {
 		q := b.queues[name]
-		n := q.faults.reorder
+		n := q.faults.reorderCount
 		if n == 0 || len(q.ready) < n {
 			b.reorderPending = b.reorderPending || n > 0
 			continue
 		}
-		q.faults.reorder = 0
+		q.faults.reorderCount = 0
 		rs := slices.SortedFunc(slices.Values(q.ready), func(a, b *record) int { return cmp.Compare(a.sortKey, b.sortKey) })[:n]
 		keys := make([]int64, n)
 		for i, r := range rs {
@@ -94,11 +94,11 @@ func (b *Broker) applyReorder() {
 // applyLoss drops the delivery if Lose asked for that, and reports whether it did. A
 // dropped delivery uses no credit.
 func (b *Broker) applyLoss(c *consumer, r *record, profile core.Capabilities) bool {
-	r.lostInTransit = r.queue.faults.lose > 0
+	r.lostInTransit = r.queue.faults.dropsLeft > 0
 	if !r.lostInTransit {
 		return false
 	}
-	r.queue.faults.lose--
+	r.queue.faults.dropsLeft--
 	if profile.Ack == core.AckNone {
 		b.lose(r, "injected message loss")
 		return true
@@ -118,13 +118,13 @@ const duplicateIDBase = 1 << 62
 
 func (b *Broker) applyDuplicate(r *record) {
 	q := r.queue
-	if q.faults.duplicate == 0 || r.msg.DuplicateOf != 0 {
+	if q.faults.duplicatesLeft == 0 || r.msg.DuplicateOf != 0 {
 		return
 	}
-	q.faults.duplicate--
-	b.duplicates++
-	dup := &record{msg: r.msg, queue: q, sortKey: r.sortKey, index: -1, owner: r.owner}
-	dup.msg.ID, dup.msg.DuplicateOf = duplicateIDBase+b.duplicates, r.msg.ID
+	q.faults.duplicatesLeft--
+	b.duplicateCount++
+	dup := &record{msg: r.msg, queue: q, sortKey: r.sortKey, heapIndex: -1, owner: r.owner}
+	dup.msg.ID, dup.msg.DuplicateOf = duplicateIDBase+b.duplicateCount, r.msg.ID
 	q.add(dup)
 	q.totals.Duplicates++
 	q.pushReady(dup)

@@ -39,11 +39,11 @@ type PausedPlugin struct {
 
 // Pause blocks plugins at a point.
 type Pause struct {
-	b        *Broker
-	endpoint string
-	at       Point
-	reached  chan PausedPlugin
-	waiting  []func() // guarded by b.mu
+	b           *Broker
+	endpoint    string
+	at          Point
+	reached     chan PausedPlugin
+	heldReplies []func() // guarded by b.mu
 }
 
 // PauseAt blocks every plugin that reaches the point until Release is called. An empty
@@ -75,10 +75,10 @@ func (p *Pause) Release() {
 }
 
 func (p *Pause) release() {
-	for _, f := range p.waiting {
+	for _, f := range p.heldReplies {
 		f()
 	}
-	p.waiting = nil
+	p.heldReplies = nil
 	p.b.pauses = without(p.b.pauses, p)
 }
 
@@ -110,7 +110,7 @@ func (b *Broker) handlePoint(p *peer, f *wire.Frame) {
 	answer := func() { p.send(reply(f.Req, b.takeDenial(p, Point(f.Text)))) }
 	for _, pause := range b.pauses {
 		if pause.at == Point(f.Text) && (pause.endpoint == "" || pause.endpoint == p.endpoint) {
-			pause.waiting = append(pause.waiting, answer)
+			pause.heldReplies = append(pause.heldReplies, answer)
 			select {
 			case pause.reached <- PausedPlugin{PID: p.pid, Endpoint: p.endpoint, Generation: p.generation, Name: f.Name}:
 			default: // the buffer is full; no test waits for that many plugins

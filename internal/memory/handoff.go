@@ -26,8 +26,8 @@ type deferredReceipt struct {
 func (b *Broker) sendOrDeferReceipts(p *peer, f *wire.Frame, stored []*record) {
 	immediate := f.Items[:0]
 	for i, r := range stored {
-		if r != nil && r.lastConsumer != nil && r.lastConsumer.awaitsHandoff(r.seq) {
-			r.lastConsumer.deferred = append(r.lastConsumer.deferred, deferredReceipt{p, f.Items[i], r.seq})
+		if r != nil && r.lastConsumer != nil && r.lastConsumer.awaitsHandoff(r.lastSeq) {
+			r.lastConsumer.deferredReceipts = append(r.lastConsumer.deferredReceipts, deferredReceipt{p, f.Items[i], r.lastSeq})
 			continue
 		}
 		immediate = append(immediate, f.Items[i])
@@ -49,7 +49,7 @@ func (c *consumer) recordHandoff(n uint64) {
 }
 
 func (c *consumer) sendDeferredReceipts() {
-	c.deferred = slices.DeleteFunc(c.deferred, func(e deferredReceipt) bool {
+	c.deferredReceipts = slices.DeleteFunc(c.deferredReceipts, func(e deferredReceipt) bool {
 		if c.awaitsHandoff(e.seq) {
 			return false
 		}

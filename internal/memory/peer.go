@@ -28,7 +28,7 @@ type peer struct {
 	endpoint        string
 	generation      uint64
 	session         string
-	attached        bool // the plugin has called Connect
+	sessionOpen     bool // the plugin has called Connect
 	disconnected    bool
 	unsent          []*wire.Frame
 	writeDelay      time.Duration // applied before each frame
@@ -200,20 +200,20 @@ func (b *Broker) handleHello(p *peer, f *wire.Frame) {
 	p.session = string(f.Data)
 	resumed := false
 	if p.session == "" {
-		b.sessions++
-		p.session = "session-" + strconv.FormatUint(b.sessions, 10)
+		b.sessionCount++
+		p.session = "session-" + strconv.FormatUint(b.sessionCount, 10)
 	} else {
-		resumed = b.resume(p.session)
+		resumed = b.resumeSession(p.session)
 	}
-	p.attached = true
+	p.sessionOpen = true
 	p.send(&wire.Frame{Kind: wire.Welcome, Req: f.Req, Data: []byte(p.session), Flag: resumed})
 	b.notify()
 	b.dispatch()
 }
 
-// resume requeues the unsettled messages of a persistent session, and reports whether
+// resumeSession requeues the unsettled messages of a persistent session, and reports whether
 // it had any.
-func (b *Broker) resume(session string) bool {
+func (b *Broker) resumeSession(session string) bool {
 	found := false
 	for _, name := range b.queueNames {
 		for _, r := range b.queues[name].records {

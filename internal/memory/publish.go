@@ -21,9 +21,9 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 			DedupID: it.Text, DeliverAfter: it.Dur, Options: it.Options, Profile: it.Profile,
 		}
 		injected := q.faults.takePublishFault(m)
-		if b.totalLimit > 0 && b.messages >= b.totalLimit {
+		if b.totalLimit > 0 && b.messageCount >= b.totalLimit {
 			b.limitReached = true
-			injected = &PublishFault{Status: PublishRefused, Fault: newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)}
+			injected = &PublishFault{Status: PublishRefused, Fault: newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messageCount)}
 		}
 		if injected != nil {
 			receipt.Kind, receipt.Fault = uint8(injected.Status), injected.Fault
@@ -60,12 +60,12 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 // message was lost for lack of a subscriber.
 func (b *Broker) store(p *peer, q *queue, it *wire.Item, m Message) (r *record, unrouted bool) {
 	if it.Dedup && m.DedupID != "" {
-		if q.dedup[m.DedupID] {
+		if q.dedupIDs[m.DedupID] {
 			return nil, false
 		}
-		q.dedup[m.DedupID] = true
+		q.dedupIDs[m.DedupID] = true
 	}
-	r = b.accept(q, m)
+	r = b.appendMessage(q, m)
 	switch core.Retention(it.Retain) {
 	case core.RetainTransport:
 	case core.RetainProcess:

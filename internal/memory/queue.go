@@ -10,7 +10,7 @@ type record struct {
 	queue         *queue
 	state         State
 	sortKey       int64 // orders the ready heap
-	index         int   // in the ready heap, or -1
+	heapIndex     int   // in the ready heap, or -1
 	deliveries    uint32
 	reason        string
 	owner         *peer // with RetainProcess, the only connection that may read it
@@ -19,35 +19,35 @@ type record struct {
 	profile       uint32    // profile index of the last delivery
 	session       string    // set while outstanding in a disconnected session
 	ackDeadline   *alarm    // voids the delivery
-	delay         *alarm    // makes the record ready
+	delayAlarm    *alarm    // makes the record ready
 	released      bool      // outstanding, but released or lost in transit, so no verdict will arrive
 	lastConsumer  *consumer // received the last delivery; seq is its position there
-	seq           uint64
+	lastSeq       uint64
 	lostInTransit bool // Broker.Lose dropped the last delivery
 }
 
 func (r *record) stopAlarms() {
-	for _, t := range []*alarm{r.ackDeadline, r.delay} {
+	for _, t := range []*alarm{r.ackDeadline, r.delayAlarm} {
 		if t != nil {
 			t.Stop()
 		}
 	}
-	r.ackDeadline, r.delay = nil, nil
+	r.ackDeadline, r.delayAlarm = nil, nil
 }
 
 // queue holds the messages published to one name. Records are never removed, because
 // Seek and View need the full log.
 type queue struct {
-	name           string
-	records        []*record
-	ready          readyHeap
-	totals         Totals
-	dedup          map[string]bool
-	seen           map[string]int // counts by payload and retry count header, to detect duplicates
-	paused         bool
-	endWhenDrained bool // set by Broker.End
-	catchUp        bool // set by Broker.CatchUp
-	faults         faults
+	name              string
+	records           []*record
+	ready             readyHeap
+	totals            Totals
+	dedupIDs          map[string]bool
+	fingerprintCounts map[string]int // counts by payload and retry count header, to detect duplicates
+	paused            bool
+	endWhenDrained    bool // set by Broker.End
+	reportsCaughtUp   bool // set by Broker.CatchUp
+	faults            faults
 
 	verdicts []Verdict // with KeepVerdicts
 }
@@ -68,7 +68,7 @@ func (q *queue) pending() int {
 }
 
 func newQueue(name string) *queue {
-	return &queue{name: name, dedup: map[string]bool{}, seen: map[string]int{}}
+	return &queue{name: name, dedupIDs: map[string]bool{}, fingerprintCounts: map[string]int{}}
 }
 
 func (q *queue) pushReady(r *record) {
@@ -90,8 +90,8 @@ func (r *record) setState(s State) {
 }
 
 func (q *queue) removeReady(r *record) {
-	if r.index >= 0 {
-		heap.Remove(&q.ready, r.index)
+	if r.heapIndex >= 0 {
+		heap.Remove(&q.ready, r.heapIndex)
 	}
 }
 
@@ -101,17 +101,17 @@ func (h readyHeap) Len() int           { return len(h) }
 func (h readyHeap) Less(i, j int) bool { return h[i].sortKey < h[j].sortKey }
 func (h readyHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 func (h *readyHeap) Push(x any) {
 	r := x.(*record)
-	r.index = len(*h)
+	r.heapIndex = len(*h)
 	*h = append(*h, r)
 }
 func (h *readyHeap) Pop() any {
 	old := *h
 	r := old[len(old)-1]
-	r.index = -1
+	r.heapIndex = -1
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
 	return r

@@ -30,7 +30,7 @@ func (b *Broker) Respond(queue string, f func(Message) Message) {
 }
 
 // Responding returns the number of running Respond callbacks.
-func (v View) Responding() int { return v.b.responding }
+func (v View) Responding() int { return v.b.activeResponders }
 
 // handleRequest passes a request to the queue's Respond callback. Without one, it
 // queues the request for a subscriber, with a new inbox in the reply-to header.
@@ -53,8 +53,8 @@ func (b *Broker) handleRequest(p *peer, f *wire.Frame) {
 			return
 		case injected != nil && !injected.Applied:
 			return // the request is lost
-		case b.responders[it.Name] != nil && q.faults.lose > 0:
-			q.faults.lose--
+		case b.responders[it.Name] != nil && q.faults.dropsLeft > 0:
+			q.faults.dropsLeft--
 			return
 		}
 		deliverReply = injected == nil
@@ -65,27 +65,27 @@ func (b *Broker) handleRequest(p *peer, f *wire.Frame) {
 	case !b.wasSubscribed(it.Name):
 		p.send(reply(f.Req, newFault(core.FaultNotFound, false,
 			"no responder for requests to %q: no subscription reads it, and Broker.Respond was not called for it", it.Name)))
-	case b.totalLimit > 0 && b.messages >= b.totalLimit:
+	case b.totalLimit > 0 && b.messageCount >= b.totalLimit:
 		b.limitReached = true
-		p.send(reply(f.Req, newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)))
+		p.send(reply(f.Req, newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messageCount)))
 	default:
 		b.inboxesCreated++
 		to := "_reply." + strconv.FormatUint(b.inboxesCreated, 10)
 		b.inboxes[to] = inbox{p: p, req: f.Req, deliverReply: deliverReply}
 		m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h core.Header) bool { return strings.EqualFold(h.Name, replyHeader) })
 		m.Headers = append(m.Headers, core.Header{Name: replyHeader, Value: []byte(to)})
-		b.accept(b.queue(it.Name), m)
+		b.appendMessage(b.queue(it.Name), m)
 		b.dispatch()
 	}
 }
 
 func (b *Broker) runResponder(p *peer, req uint64, responder func(Message) Message, m Message, deliverReply bool) {
-	b.responding++
+	b.activeResponders++
 	b.wg.Go(func() {
 		defer func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.responding--
+			b.activeResponders--
 			b.notify()
 		}()
 		m := responder(m)

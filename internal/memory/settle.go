@@ -34,7 +34,7 @@ func (b *Broker) handleVerdict(c *consumer, it *wire.Item) (uint8, *core.Fault) 
 	kind := core.VerdictKind(it.Kind)
 	if injected := r.queue.faults.takeSettleFault(kind, r.msg); injected != nil {
 		if injected.Applied {
-			b.apply(c, r, kind, it)
+			b.applyVerdict(c, r, kind, it)
 		}
 		r.released = r.released || r.state == Outstanding && kind != core.VerdictExtend
 		b.recordVerdict(r, kind, it, injected.Status)
@@ -43,7 +43,7 @@ func (b *Broker) handleVerdict(c *consumer, it *wire.Item) (uint8, *core.Fault) 
 	if kind == core.VerdictAck && c.profiles[r.profile].Ack == core.AckCumulative {
 		return b.ackUpTo(c, r, it), nil
 	}
-	status := b.apply(c, r, kind, it)
+	status := b.applyVerdict(c, r, kind, it)
 	b.recordVerdict(r, kind, it, SettleStatus(status))
 	return status, nil
 }
@@ -64,7 +64,7 @@ func (b *Broker) ackLate(c *consumer, it *wire.Item) uint8 {
 	return wire.StatusStale
 }
 
-func (b *Broker) apply(c *consumer, r *record, kind core.VerdictKind, it *wire.Item) uint8 {
+func (b *Broker) applyVerdict(c *consumer, r *record, kind core.VerdictKind, it *wire.Item) uint8 {
 	profile := c.profiles[r.profile]
 	switch kind {
 	case core.VerdictAck:
@@ -83,7 +83,7 @@ func (b *Broker) apply(c *consumer, r *record, kind core.VerdictKind, it *wire.I
 			b.finish(r, DeadLettered, it.Text)
 			m := r.msg
 			m.Publisher = "broker"
-			b.accept(b.queue(r.msg.Queue+DeadSuffix), m)
+			b.appendMessage(b.queue(r.msg.Queue+DeadSuffix), m)
 		default:
 			return wire.StatusUnsupported
 		}

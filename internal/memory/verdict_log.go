@@ -78,10 +78,10 @@ func (v View) LimitReached() bool { return v.b.limitReached }
 
 // LoopingMessage returns the message that exceeded LimitRedeliveries, if any.
 func (v View) LoopingMessage() (m Message, ok bool) {
-	if v.b.looping == nil {
+	if v.b.loopingRecord == nil {
 		return m, false
 	}
-	return v.b.looping.msg, true
+	return v.b.loopingRecord.msg, true
 }
 
 func (b *Broker) checkRedeliveryLimit(r *record) {
@@ -94,7 +94,7 @@ func (b *Broker) checkRedeliveryLimit(r *record) {
 		n = max(n, copies)
 	}
 	if n >= b.redeliveryLimit && !b.limitReached {
-		b.limitReached, b.looping = true, r
+		b.limitReached, b.loopingRecord = true, r
 	}
 }
 
@@ -119,8 +119,8 @@ func (b *Broker) recordVerdict(r *record, kind core.VerdictKind, it *wire.Item, 
 	if !b.keepVerdicts || kind == core.VerdictExtend {
 		return
 	}
-	b.verdicts++
-	v := Verdict{Number: b.verdicts, Message: r.msg, Kind: kind, Attempt: r.deliveries, Status: status, At: time.Now()}
+	b.verdictCount++
+	v := Verdict{Number: b.verdictCount, Message: r.msg, Kind: kind, Attempt: r.deliveries, Status: status, At: time.Now()}
 	switch kind {
 	case core.VerdictRequeue:
 		v.Delay = it.Dur

@@ -19,26 +19,26 @@ type Totals struct {
 }
 
 // Settled returns the number of acked, rejected and dead-lettered messages.
-func (a Totals) Settled() int { return a.Acked + a.Rejected + a.DeadLettered }
+func (t Totals) Settled() int { return t.Acked + t.Rejected + t.DeadLettered }
 
 // Check returns an error if the counts by state do not add up to Published.
-func (a Totals) Check() error {
-	if sum := a.Queued + a.Outstanding + a.Settled() + a.Sent + a.Lost; sum != a.Published {
-		return fmt.Errorf("memory broker totals do not match: %d published, %d accounted for: %v", a.Published, sum, a)
+func (t Totals) Check() error {
+	if sum := t.Queued + t.Outstanding + t.Settled() + t.Sent + t.Lost; sum != t.Published {
+		return fmt.Errorf("memory broker totals do not match: %d published, %d accounted for: %v", t.Published, sum, t)
 	}
 	return nil
 }
 
 // String lists the nonzero counts.
-func (a Totals) String() string {
+func (t Totals) String() string {
 	var b strings.Builder
 	for _, n := range []struct {
 		name string
 		n    int
 	}{
-		{"published", a.Published}, {"queued", a.Queued}, {"outstanding", a.Outstanding}, {"acked", a.Acked},
-		{"rejected", a.Rejected}, {"dead-lettered", a.DeadLettered}, {"sent", a.Sent}, {"lost", a.Lost},
-		{"deliveries", a.Deliveries}, {"duplicates", a.Duplicates},
+		{"published", t.Published}, {"queued", t.Queued}, {"outstanding", t.Outstanding}, {"acked", t.Acked},
+		{"rejected", t.Rejected}, {"dead-lettered", t.DeadLettered}, {"sent", t.Sent}, {"lost", t.Lost},
+		{"deliveries", t.Deliveries}, {"duplicates", t.Duplicates},
 	} {
 		if n.n != 0 {
 			fmt.Fprintf(&b, "%s=%d ", n.name, n.n)
@@ -65,17 +65,17 @@ func (v View) Totals(queues ...string) Totals {
 	return a
 }
 
-func (a *Totals) add(o Totals) {
+func (t *Totals) add(o Totals) {
 	for s := Queued; s <= Lost; s++ {
-		*a.counter(s) += *o.counter(s)
+		*t.counter(s) += *o.counter(s)
 	}
-	a.Published += o.Published
-	a.Deliveries += o.Deliveries
-	a.Duplicates += o.Duplicates
+	t.Published += o.Published
+	t.Deliveries += o.Deliveries
+	t.Duplicates += o.Duplicates
 }
 
-func (a *Totals) counter(s State) *int {
-	return [...]*int{&a.Queued, &a.Outstanding, &a.Acked, &a.Rejected, &a.DeadLettered, &a.Sent, &a.Lost}[s]
+func (t *Totals) counter(s State) *int {
+	return [...]*int{&t.Queued, &t.Outstanding, &t.Acked, &t.Rejected, &t.DeadLettered, &t.Sent, &t.Lost}[s]
 }
 
 // Published returns all messages published to a queue, in order.
@@ -116,7 +116,7 @@ func (v View) All(queue string) []Settlement {
 	for _, r := range v.b.records(queue) {
 		ss = append(ss, Settlement{
 			Message: r.msg, State: r.state, Deliveries: r.deliveries, Reason: r.reason,
-			LostInTransit: r.lostInTransit, Released: r.released, Delayed: r.delay != nil,
+			LostInTransit: r.lostInTransit, Released: r.released, Delayed: r.delayAlarm != nil,
 		})
 	}
 	return ss
@@ -182,7 +182,7 @@ func (b *Broker) All(queue string) []Settlement {
 // Wait blocks until done returns true. It calls done immediately and after every
 // change. The broker is locked during the call, so done must not call its methods. If
 // ctx ends first, the error includes the description what and the broker's totals.
-func (b *Broker) Wait(ctx context.Context, what string, done func(v View) bool) error {
+func (b *Broker) Wait(ctx context.Context, description string, done func(v View) bool) error {
 	for {
 		b.mu.Lock()
 		ok, closed, changed := done(View{b}), b.closed, b.changed
@@ -191,12 +191,12 @@ func (b *Broker) Wait(ctx context.Context, what string, done func(v View) bool) 
 			return nil
 		}
 		if closed {
-			return fmt.Errorf("wait for %s: %w", what, errClosed)
+			return fmt.Errorf("wait for %s: %w", description, errClosed)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w; %v", what, context.Cause(ctx), b.Totals())
+			return fmt.Errorf("wait for %s: %w; %v", description, context.Cause(ctx), b.Totals())
 		}
 	}
 }

@@ -39,10 +39,10 @@ func reattachAddress(o Options) (address string, ok bool) {
 	return address, ok
 }
 
-// attached is the backend for a manually started plugin. The plugin may be stopped at a
+// attachedBackend is the backend for a manually started plugin. The plugin may be stopped at a
 // breakpoint, so it gets no heartbeats and is never killed. Its generation ends when
 // the connection closes.
-type attached struct {
+type attachedBackend struct {
 	conn      *grpc.ClientConn
 	stop      context.CancelFunc
 	lost      chan struct{}
@@ -79,7 +79,7 @@ func attach(ctx context.Context, generation uint64, address string, o Options) (
 	}
 	o.Heartbeat = -1
 	watchCtx, stop := context.WithCancel(context.Background())
-	a := &attached{conn: conn, stop: stop, lost: make(chan struct{})}
+	a := &attachedBackend{conn: conn, stop: stop, lost: make(chan struct{})}
 	go a.watch(watchCtx)
 	log := o.logger(generation, 0)
 	log.Log(ctx, slog.LevelWarn, "attached to a manually started plugin; heartbeats and process restarts are disabled",
@@ -108,7 +108,7 @@ func dialTarget(address string) (string, error) {
 }
 
 // watch ends the generation when the connection is lost. It does not reconnect.
-func (a *attached) watch(ctx context.Context) {
+func (a *attachedBackend) watch(ctx context.Context) {
 	defer close(a.lost)
 	state := a.conn.GetState()
 	// The state can still be Connecting after the first call has succeeded.
@@ -120,20 +120,20 @@ func (a *attached) watch(ctx context.Context) {
 	a.kill()
 }
 
-func (a *attached) pid() int              { return 0 }
-func (a *attached) done() <-chan struct{} { return a.lost }
-func (a *attached) exit() Exit            { return Exit{Code: -1} }
-func (a *attached) stderr() []string      { return nil }
+func (a *attachedBackend) pid() int              { return 0 }
+func (a *attachedBackend) done() <-chan struct{} { return a.lost }
+func (a *attachedBackend) exit() Exit            { return Exit{Code: -1} }
+func (a *attachedBackend) stderr() []string      { return nil }
 
 // kill closes the connection.
-func (a *attached) kill() {
+func (a *attachedBackend) kill() {
 	a.closeOnce.Do(func() {
 		a.stop()
 		_ = a.conn.Close()
 	})
 }
 
-func (a *attached) shutdown(context.Context, time.Duration) error {
+func (a *attachedBackend) shutdown(context.Context, time.Duration) error {
 	a.kill()
 	<-a.lost
 	return nil

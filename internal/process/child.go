@@ -50,7 +50,7 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 		hostEnds.close()
 		return nil, nil, err
 	}
-	path, err := p.target()
+	path, err := p.execPath()
 	if err != nil {
 		hostEnds.close()
 		return nil, nil, err
@@ -159,7 +159,7 @@ func dupFD(f *os.File) (int, error) {
 // process group first, while the PID cannot be reused yet.
 func (c *child) reap() {
 	defer close(c.done)
-	if !waitDead(c.pid) {
+	if !waitWithoutReaping(c.pid) {
 		// The child may still be running. Wait without the lock, so that kill can
 		// proceed.
 		exit := waitExit(c.pid)

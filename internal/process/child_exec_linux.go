@@ -26,14 +26,14 @@ func procAttr(ownGroup bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: ownGroup, Pdeathsig: syscall.SIGCONT}
 }
 
-func noexec(path string) bool {
+func isNoexecMount(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Flags&unix.ST_NOEXEC != 0
 }
 
-// target returns the path to execute. A file with a verified checksum is executed
+// execPath returns the path to execute. A file with a verified checksum is executed
 // through its descriptor, so replacing the file after the check has no effect.
-func (p *program) target() (path string, err error) {
+func (p *program) execPath() (path string, err error) {
 	if p.file == nil {
 		return p.path, nil
 	}

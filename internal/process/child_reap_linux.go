@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waitDead waits for a child to exit without reaping it, so that its PID cannot be
+// waitWithoutReaping waits for a child to exit without reaping it, so that its PID cannot be
 // reused yet. It returns false if the wait fails, for example because the child was
 // reaped elsewhere.
-func waitDead(pid int) bool {
+func waitWithoutReaping(pid int) bool {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
 		if !errors.Is(err, unix.EINTR) {

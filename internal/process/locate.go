@@ -86,7 +86,7 @@ func (e *LocateError) describeCandidates() string {
 
 // absentFromPath reports whether the candidate is in a PATH directory and does not
 // exist.
-func (p *Candidate) absentFromPath() bool { return p.Origin == originPath && p.Reason == reasonAbsent }
+func (c *Candidate) absentFromPath() bool { return c.Origin == originPath && c.Reason == reasonAbsent }
 
 func countDirs(n int) string {
 	if n == 1 {

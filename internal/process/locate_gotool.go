@@ -28,8 +28,8 @@ func builtByGoCommand() bool {
 	return err == nil && goBuildPath.MatchString(path)
 }
 
-// goTool returns the package of a transport that the nearest go.mod lists as a tool, or "".
-func goTool(name string) string {
+// findGoTool returns the package of a transport that the nearest go.mod lists as a tool, or "".
+func findGoTool(name string) string {
 	// Only a tool directive has a path without a version. Matching it here keeps a
 	// go.mod parser out of every service.
 	directive := regexp.MustCompile(`(?m)^\s*(?:tool\s+)?(\w\S*/` + handshake.FilePrefix + name + `(?:/v\d+)?)\s*(?://.*)?$`)

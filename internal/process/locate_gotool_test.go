@@ -23,7 +23,7 @@ func TestGoToolReadsOnlyToolDirectives(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Chdir(dir)
-		if got := goTool("x"); got != want {
+		if got := findGoTool("x"); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -15,9 +15,9 @@ const (
 // tail keeps the last lines of a plugin's stderr. It also keeps the first lines of a
 // panic, because the end of a long stack trace does not show the cause.
 type tail struct {
-	mu    sync.Mutex
-	panic []string
-	last  []string
+	mu         sync.Mutex
+	panicLines []string
+	lastLines  []string
 }
 
 func newTail() *tail { return &tail{} }
@@ -35,12 +35,12 @@ func (t *tail) addRaw(line string) panicState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	line = truncateLine(line)
-	switch n := len(t.panic); {
+	switch n := len(t.panicLines); {
 	case n == 0 && (strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")):
-		t.panic = append(t.panic, line)
+		t.panicLines = append(t.panicLines, line)
 		return panicBegins
 	case n > 0 && n < tailLines:
-		t.panic = append(t.panic, line)
+		t.panicLines = append(t.panicLines, line)
 		return panicContinues
 	}
 	t.push(line)
@@ -54,17 +54,17 @@ func (t *tail) add(line string) {
 }
 
 func (t *tail) push(line string) {
-	if len(t.last) == tailLines {
-		t.last = append(t.last[:0], t.last[1:]...)
+	if len(t.lastLines) == tailLines {
+		t.lastLines = append(t.lastLines[:0], t.lastLines[1:]...)
 	}
-	t.last = append(t.last, line)
+	t.lastLines = append(t.lastLines, line)
 }
 
 // lines returns the start of the panic, if any, followed by the last lines.
 func (t *tail) lines() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return append(append([]string{}, t.panic...), t.last...)
+	return append(append([]string{}, t.panicLines...), t.lastLines...)
 }
 
 func truncateLine(line string) string {

@@ -143,7 +143,7 @@ func checkExecutable(path string) *startProblem {
 			fix:    "run chmod +x on it",
 		}
 	}
-	if err := unix.Access(path, unix.X_OK); errors.Is(err, unix.EACCES) && !noexec(path) {
+	if err := unix.Access(path, unix.X_OK); errors.Is(err, unix.EACCES) && !isNoexecMount(path) {
 		return &startProblem{
 			reason: fmt.Sprintf("the current user may not execute the file (mode %04o)", info.Mode().Perm()),
 			fix:    "change its owner or mode", err: err,

@@ -12,18 +12,18 @@ import (
 // Only a process stuck in the kernel takes that long.
 const reapTimeout = 5 * time.Second
 
-func (s *spawned) pid() int              { return s.runner.process().pid }
-func (s *spawned) done() <-chan struct{} { return s.runner.process().done }
-func (s *spawned) exit() Exit            { return s.runner.process().result() }
-func (s *spawned) stderr() []string      { return s.runner.logs.tail.lines() }
-func (s *spawned) kill()                 { s.runner.process().kill() }
+func (s *spawnedBackend) pid() int              { return s.runner.currentChild().pid }
+func (s *spawnedBackend) done() <-chan struct{} { return s.runner.currentChild().done }
+func (s *spawnedBackend) exit() Exit            { return s.runner.currentChild().result() }
+func (s *spawnedBackend) stderr() []string      { return s.runner.logs.tail.lines() }
+func (s *spawnedBackend) kill()                 { s.runner.currentChild().kill() }
 
 // shutdown closes the plugin's stdin, waits up to timeout and kills it. It returns once
 // the process is reaped and go-plugin has cleaned up.
-func (s *spawned) shutdown(ctx context.Context, timeout time.Duration) error {
+func (s *spawnedBackend) shutdown(ctx context.Context, timeout time.Duration) error {
 	r := s.runner
 	defer r.dir.remove()
-	c := r.process()
+	c := r.currentChild()
 	if c != nil {
 		_ = r.pipes.stdin.Close()
 		waitClosed(ctx, c.done, timeout)
@@ -42,7 +42,7 @@ func (s *spawned) shutdown(ctx context.Context, timeout time.Duration) error {
 
 // closeClient runs go-plugin's cleanup and reports whether it finished in time. The
 // process must be dead, because go-plugin hangs on a suspended one.
-func (s *spawned) closeClient() bool {
+func (s *spawnedBackend) closeClient() bool {
 	done := make(chan struct{})
 	go func() {
 		s.client.Kill()

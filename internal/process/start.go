@@ -42,7 +42,7 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	}
 	r := &procRunner{program: program, dir: dir, options: o, handshake: newHandshakePipe(), stage: StageExec}
 	r.newLogs = func(pid int) *logBridge { return newLogBridge(o.logger(generation, pid)) }
-	s := &spawned{runner: r, client: newClient(r, o.StartTimeout)}
+	s := &spawnedBackend{runner: r, client: newClient(r, o.StartTimeout)}
 	l, description, err := s.start(ctx)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (o Options) locate(ctx context.Context) (string, error) {
 	}
 	path, err := Locate(o.Name, o.Path)
 	if missing, ok := errors.AsType[*LocateError](err); ok && missing.builtByGoCommand {
-		if pkg := goTool(o.Name); pkg != "" {
+		if pkg := findGoTool(o.Name); pkg != "" {
 			return o.buildTool(ctx, pkg)
 		}
 	}
@@ -98,8 +98,8 @@ func (o Options) startError(path string, stage Stage, problem *startProblem) *St
 	}
 }
 
-// spawned is the backend for a process that this host started.
-type spawned struct {
+// spawnedBackend is the backend for a process that this host started.
+type spawnedBackend struct {
 	runner *procRunner
 	client *plugin.Client
 }
@@ -108,7 +108,7 @@ var errStartTimeout = errors.New("startup timed out")
 
 // start runs the plugin, connects to it and calls Describe, all within the startup
 // timeout.
-func (s *spawned) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
+func (s *spawnedBackend) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
 	r := s.runner
 	startCtx, cancel := withActiveTimeout(ctx, r.options.StartTimeout, errStartTimeout)
 	defer cancel()
@@ -137,7 +137,7 @@ func (s *spawned) start(ctx context.Context) (link.Link, *transportpb.DescribeRe
 }
 
 // abort cleans up after a failed startup and returns its *StartError.
-func (s *spawned) abort(startCtx context.Context, err error) error {
+func (s *spawnedBackend) abort(startCtx context.Context, err error) error {
 	r := s.runner
 	_ = r.Kill(context.Background()) // kill before closing stdin, so that an exit caused by us shows as SIGKILL
 	cleanupErr := s.shutdown(context.Background(), 0)
@@ -153,12 +153,12 @@ func (s *spawned) abort(startCtx context.Context, err error) error {
 
 // diagnose explains a failed startup. It prefers the runner's observations to
 // go-plugin's error.
-func (s *spawned) diagnose(startCtx context.Context, err error) *startProblem {
+func (s *spawnedBackend) diagnose(startCtx context.Context, err error) *startProblem {
 	r := s.runner
 	if problem := r.currentFailure(); problem != nil {
 		return problem
 	}
-	switch c := r.process(); {
+	switch c := r.currentChild(); {
 	case c != nil && c.exitedOnItsOwn():
 		return &startProblem{
 			reason: "the plugin " + c.result().String() + stageSuffix(r.currentStage()), err: err,

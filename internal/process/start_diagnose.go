@@ -22,7 +22,7 @@ func diagnoseExec(path string, err error) *startProblem {
 	switch {
 	case errors.Is(err, unix.ENOEXEC), errors.Is(err, badArchitecture):
 		f.reason, f.fix = diagnoseFormat(path)
-	case errors.Is(err, unix.EACCES) && noexec(path):
+	case errors.Is(err, unix.EACCES) && isNoexecMount(path):
 		f.reason = "the file system is mounted noexec"
 		f.fix = "install it elsewhere, or mount that file system without noexec"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):

@@ -158,7 +158,7 @@ func (r *procRunner) HostToPlugin(network, address string) (string, string, erro
 
 // Wait blocks until the process has been reaped.
 func (r *procRunner) Wait(context.Context) error {
-	if c := r.process(); c != nil {
+	if c := r.currentChild(); c != nil {
 		<-c.done
 	}
 	return nil
@@ -185,7 +185,7 @@ func (r *procRunner) Kill(ctx context.Context) error {
 	return nil
 }
 
-func (r *procRunner) process() *child {
+func (r *procRunner) currentChild() *child {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.child
@@ -232,7 +232,7 @@ func (r *procRunner) Name() string { return r.program.path }
 
 // ID returns the PID. It must not be empty, or go-plugin's Kill would do nothing.
 func (r *procRunner) ID() string {
-	if c := r.process(); c != nil {
+	if c := r.currentChild(); c != nil {
 		return strconv.Itoa(c.pid)
 	}
 	return "not started"

@@ -85,21 +85,21 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	outages := 0 // in a row
 	for n := uint64(1); ; n++ {
 		began := time.Now()
-		failed := s.runGeneration(ctx, n)
+		fail := s.runGeneration(ctx, n)
 		switch {
-		case failed == nil:
+		case fail == nil:
 			return nil
-		case failed.outage:
+		case fail.outage:
 			if outages++; !sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
 				return nil
 			}
 			continue
-		case failed.permanent, failed.startFailed && n == 1 && !s.breaker.policy.Optional:
-			return failed.cause
+		case fail.permanent, fail.startFailed && n == 1 && !s.breaker.policy.Optional:
+			return fail.cause
 		}
 		outages = 0
-		delay, crash := s.breaker.recordCrash(began, time.Now(), failed)
-		if crash != nil && (!s.breaker.policy.Optional || crash.Never && failed.wasUp) {
+		delay, crash := s.breaker.recordCrash(began, time.Now(), fail)
+		if crash != nil && (!s.breaker.policy.Optional || crash.Never && fail.wasUp) {
 			return crash
 		}
 		if crash != nil {
@@ -152,7 +152,7 @@ func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 			s.forwardReports(g, m)
 		case <-g.Done():
 			return s.handleCrash(g, m)
-		case <-m.lost:
+		case <-m.streamEnded:
 			return s.handleCrash(g, m)
 		}
 	}
@@ -172,7 +172,7 @@ func (s *Supervisor) callUp(ctx context.Context, g Generation, m *monitor) error
 		select {
 		case <-g.Done():
 			cancel(&link.LostError{Cause: exitError(g, nil)})
-		case <-m.lost:
+		case <-m.streamEnded:
 			cancel(&link.LostError{Cause: m.err})
 		case <-returned:
 		}

@@ -15,14 +15,14 @@ import (
 // monitor runs the host's side of the Supervise stream for one generation. It sends
 // heartbeats and keeps the plugin's latest reports.
 type monitor struct {
-	cancel  context.CancelFunc
-	tasks   sync.WaitGroup
-	lost    chan struct{} // closed when the stream has ended
-	err     error         // the stream's error; valid once lost is closed
-	updated chan struct{} // signals a new report
+	cancel      context.CancelFunc
+	tasks       sync.WaitGroup
+	streamEnded chan struct{} // closed when the stream has ended
+	err         error         // the stream's error; valid once lost is closed
+	updated     chan struct{} // signals a new report
 
-	answered  atomic.Uint64
-	discarded atomic.Uint64 // total messages that the plugin has discarded
+	lastAnsweredBeat atomic.Uint64
+	discarded        atomic.Uint64 // total messages that the plugin has discarded
 
 	mu            sync.Mutex
 	link          *transportpb.LinkState
@@ -32,11 +32,11 @@ type monitor struct {
 
 func newMonitor(g Generation) *monitor {
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &monitor{cancel: cancel, lost: make(chan struct{}), updated: make(chan struct{}, 1)}
+	m := &monitor{cancel: cancel, streamEnded: make(chan struct{}), updated: make(chan struct{}, 1)}
 	stream, err := g.Link().Supervise(ctx)
 	if err != nil {
 		m.err = err
-		close(m.lost)
+		close(m.streamEnded)
 		return m
 	}
 	m.tasks.Go(func() { m.receive(stream) })
@@ -52,7 +52,7 @@ func (m *monitor) stop() {
 }
 
 func (m *monitor) receive(stream link.SuperviseStream) {
-	defer close(m.lost)
+	defer close(m.streamEnded)
 	for {
 		r, err := stream.Recv()
 		if err != nil {
@@ -61,7 +61,7 @@ func (m *monitor) receive(stream link.SuperviseStream) {
 		}
 		switch part := r.GetPart().(type) {
 		case *transportpb.SuperviseResponse_Beat:
-			m.answered.Store(part.Beat)
+			m.lastAnsweredBeat.Store(part.Beat)
 		case *transportpb.SuperviseResponse_Link:
 			m.mu.Lock()
 			m.link = part.Link
@@ -117,11 +117,11 @@ func (m *monitor) sendHeartbeats(ctx context.Context, stream link.SuperviseStrea
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.lost:
+		case <-m.streamEnded:
 			return
 		case <-ticker.C:
 		}
-		if counter.tick(time.Now(), m.answered.Load()) >= maxMissed {
+		if counter.tick(time.Now(), m.lastAnsweredBeat.Load()) >= maxMissed {
 			h.KillHung()
 			return
 		}
@@ -143,24 +143,24 @@ type heartbeatCounter struct {
 }
 
 // tick records a tick and returns the number of consecutive missed heartbeats.
-func (p *heartbeatCounter) tick(now time.Time, answered uint64) int {
-	hostWasRunning := now.Sub(p.lastTick) < 2*p.interval
-	p.lastTick = now
+func (c *heartbeatCounter) tick(now time.Time, answered uint64) int {
+	hostWasRunning := now.Sub(c.lastTick) < 2*c.interval
+	c.lastTick = now
 	switch {
-	case answered > p.lastAnswered || answered == p.sent:
-		p.lastAnswered, p.missed = answered, 0
+	case answered > c.lastAnswered || answered == c.sent:
+		c.lastAnswered, c.missed = answered, 0
 	case hostWasRunning:
-		p.missed++
+		c.missed++
 	}
-	return p.missed
+	return c.missed
 }
 
-// exitWait is how long a process may take to exit after its Supervise stream ends.
-const exitWait = 250 * time.Millisecond
+// streamEndExitTimeout is how long a process may take to exit after its Supervise stream ends.
+const streamEndExitTimeout = 250 * time.Millisecond
 
 // waitForExit waits briefly for the process to exit if its stream has ended.
 func (m *monitor) waitForExit(g Generation) {
-	if isClosed(m.lost) {
-		waitClosed(context.Background(), g.Done(), exitWait)
+	if isClosed(m.streamEnded) {
+		waitClosed(context.Background(), g.Done(), streamEndExitTimeout)
 	}
 }

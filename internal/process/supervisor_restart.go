@@ -46,12 +46,12 @@ func (p RestartPolicy) withDefaults() RestartPolicy {
 
 // breaker is a circuit breaker that counts crashes and decides whether to restart.
 type breaker struct {
-	policy  RestartPolicy
-	crashes []time.Time // within policy.Within, oldest first
-	since   time.Time   // first of the crashes that opened the breaker
-	total   int         // crashes since then
-	open    bool
-	trial   bool // the current generation was started while the breaker was open
+	policy       RestartPolicy
+	crashes      []time.Time // within policy.Within, oldest first
+	since        time.Time   // first of the crashes that opened the breaker
+	totalCrashes int         // crashes since then
+	open         bool
+	onTrial      bool // the current generation was started while the breaker was open
 }
 
 func newBreaker(p RestartPolicy) breaker { return breaker{policy: p.withDefaults()} }
@@ -59,27 +59,27 @@ func newBreaker(p RestartPolicy) breaker { return breaker{policy: p.withDefaults
 // recordCrash records the crash of a generation that started at began. It returns the
 // delay before the next start, and an error if the breaker is open or restarts are
 // disabled.
-func (b *breaker) recordCrash(began, now time.Time, f *failure) (time.Duration, *CrashError) {
+func (b *breaker) recordCrash(startedAt, now time.Time, f *failure) (time.Duration, *CrashError) {
 	expired := 0
 	for expired < len(b.crashes) && now.Sub(b.crashes[expired]) > b.policy.Within {
 		expired++
 	}
 	b.crashes = append(b.crashes[expired:], now)
-	b.total++
+	b.totalCrashes++
 
 	// If a trial generation crashes quickly, the breaker reopens immediately.
-	trialFailed := b.trial && now.Sub(began) < b.policy.Within
+	trialFailed := b.onTrial && now.Sub(startedAt) < b.policy.Within
 	if !trialFailed && !b.policy.Never && len(b.crashes) < b.policy.Crashes {
-		b.trial = false
+		b.onTrial = false
 		return b.restartDelay(), nil
 	}
 	if !trialFailed && !b.open {
-		b.since, b.total = b.crashes[0], len(b.crashes)
+		b.since, b.totalCrashes = b.crashes[0], len(b.crashes)
 	}
-	b.open, b.trial = true, true
+	b.open, b.onTrial = true, true
 	b.crashes = b.crashes[:0]
 	return b.policy.Retry, &CrashError{
-		Crashes: b.total, Since: b.since, Never: b.policy.Never, Cause: f.cause, Stderr: f.stderr,
+		Crashes: b.totalCrashes, Since: b.since, Never: b.policy.Never, Cause: f.cause, Stderr: f.stderr,
 	}
 }
 

@@ -72,34 +72,34 @@ func (s *Schema) Check(object []byte) ([]core.Diagnostic, error) {
 		return nil, fmt.Errorf("check settings: %w", err)
 	}
 	var out []core.Diagnostic
-	collect(invalid, s.doc, &out)
+	collectDiagnostics(invalid, s.doc, &out)
 	slices.SortStableFunc(out, func(a, b core.Diagnostic) int { return strings.Compare(a.Path, b.Path) })
 	return out, nil
 }
 
-// collect appends a diagnostic to out for each innermost cause of e.
-func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) {
+// collectDiagnostics appends a diagnostic to out for each innermost cause of e.
+func collectDiagnostics(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) {
 	if len(e.Causes) > 0 {
 		switch e.ErrorKind.(type) {
 		case *kind.AnyOf, *kind.OneOf, *kind.Not: // the branches' causes contradict each other
 		default:
 			for _, c := range e.Causes {
-				collect(c, schema, out)
+				collectDiagnostics(c, schema, out)
 			}
 			return
 		}
 	}
-	where := fieldPath(e.InstanceLocation)
+	path := fieldPath(e.InstanceLocation)
 	switch k := e.ErrorKind.(type) {
 	case *kind.Required:
 		for _, name := range k.Missing {
-			*out = append(*out, core.Diagnostic{Path: joinPath(where, name), Message: "is required", Fix: "set it"})
+			*out = append(*out, core.Diagnostic{Path: joinPath(path, name), Message: "is required", Fix: "set it"})
 		}
 	case *kind.AdditionalProperties:
-		known := fields(schema, e.SchemaURL)
+		known := propertyNames(schema, e.SchemaURL)
 		unsupported, _ := subschema(schema, e.SchemaURL)["x-longshore-unsupported"].(map[string]any)
 		for _, name := range k.Properties {
-			d := core.Diagnostic{Path: joinPath(where, name), Message: "is not a known field", Fix: unknownFieldFix(name, known)}
+			d := core.Diagnostic{Path: joinPath(path, name), Message: "is not a known field", Fix: unknownFieldFix(name, known)}
 			if fix, ok := unsupported[name].(string); ok {
 				d.Message, d.Fix = "is not supported", fix
 			}
@@ -118,7 +118,7 @@ func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) 
 				fix = "write it like " + strings.Join(samples, " or ")
 			}
 		}
-		*out = append(*out, core.Diagnostic{Path: where, Message: message, Fix: fix})
+		*out = append(*out, core.Diagnostic{Path: path, Message: message, Fix: fix})
 	}
 }
 
@@ -139,8 +139,8 @@ func unknownFieldFix(name string, known []string) string {
 	return "remove it, or use one of " + strings.Join(known, ", ")
 }
 
-// fields returns the sorted property names of the subschema at url.
-func fields(schema any, url string) []string {
+// propertyNames returns the sorted property names of the subschema at url.
+func propertyNames(schema any, url string) []string {
 	known, _ := subschema(schema, url)["properties"].(map[string]any)
 	return slices.Sorted(maps.Keys(known))
 }

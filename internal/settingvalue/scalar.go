@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	size = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?(?:([kmgt])(i|ib|b)|b)$`)
-	days = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
+	sizePattern = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?(?:([kmgt])(i|ib|b)|b)$`)
+	daysPattern = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
 )
 
 // Bool parses true, yes, on, 1 and their opposites, in any case.
@@ -43,7 +43,7 @@ func Float(s string) (float64, bool) {
 // Size parses a whole number of bytes. 1KB is 1000 and 1KiB is 1024. A bare prefix, as in 10m,
 // is refused because it also reads as a duration.
 func Size(s string) (int64, bool) {
-	m := size.FindStringSubmatch(strings.ToLower(strings.TrimSpace(s)))
+	m := sizePattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(s)))
 	if m == nil {
 		return Int(s)
 	}
@@ -64,7 +64,7 @@ func Size(s string) (int64, bool) {
 // Duration is [time.ParseDuration] with a leading number of 24-hour days, as in 1d12h.
 func Duration(s string) (time.Duration, bool) {
 	s = strings.TrimSpace(s)
-	if m := days.FindStringSubmatch(s); m != nil {
+	if m := daysPattern.FindStringSubmatch(s); m != nil {
 		s = strings.Repeat(m[1]+"h", 24) + m[2] // leaves fractions and overflow to the parser
 	}
 	d, err := time.ParseDuration(s)

@@ -116,33 +116,33 @@ type parser struct {
 	diagnostics []core.Diagnostic
 }
 
-func (r *parser) reject(field, message, fix string) {
-	r.diagnostics = append(r.diagnostics, core.Diagnostic{Path: r.path + "." + field, Message: message, Fix: fix})
+func (p *parser) reject(field, message, fix string) {
+	p.diagnostics = append(p.diagnostics, core.Diagnostic{Path: p.path + "." + field, Message: message, Fix: fix})
 }
 
-func (r *parser) mode(field, name string, names []string, fallback int) int {
+func (p *parser) mode(field, name string, names []string, fallback int) int {
 	if name == "" {
 		return fallback
 	}
 	i := slices.Index(names, name)
 	if i < 0 {
-		r.reject(field, fmt.Sprintf("%q is unknown", name), fmt.Sprintf("give one of %q", names))
+		p.reject(field, fmt.Sprintf("%q is unknown", name), fmt.Sprintf("give one of %q", names))
 		return 0
 	}
 	return i
 }
 
-func (r *parser) duration(field string, d core.Duration) time.Duration {
+func (p *parser) duration(field string, d core.Duration) time.Duration {
 	if d < 0 {
-		r.reject(field, "is negative", "give 0 for no limit")
+		p.reject(field, "is negative", "give 0 for no limit")
 		return 0
 	}
 	return time.Duration(d)
 }
 
-func (r *parser) err() error {
-	if len(r.diagnostics) == 0 {
+func (p *parser) err() error {
+	if len(p.diagnostics) == 0 {
 		return nil
 	}
-	return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: r.diagnostics}
+	return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: p.diagnostics}
 }

@@ -20,7 +20,7 @@ type commands struct {
 	receive, settle gate
 	acksUntilExit   int64 // 0 disables the exit
 	exitBeforeAck   bool
-	panics          map[string]bool
+	panicAt         map[string]bool
 }
 
 // gate blocks callers of wait while a test makes the plugin hang.
@@ -58,16 +58,16 @@ func (g *gate) wait(l *link) {
 	}
 }
 
-func (l *link) hangReceive() { l.commands.receive.wait(l) }
-func (l *link) hangSettle()  { l.commands.settle.wait(l) }
+func (l *link) waitIfReceiveHung() { l.commands.receive.wait(l) }
+func (l *link) waitIfSettleHung()  { l.commands.settle.wait(l) }
 
-func (l *link) panicIfRequested(where string) {
+func (l *link) panicIfRequested(place string) {
 	l.mu.Lock()
-	requested := l.commands.panics[where]
-	delete(l.commands.panics, where)
+	requested := l.commands.panicAt[place]
+	delete(l.commands.panicAt, place)
 	l.mu.Unlock()
 	if requested {
-		panic("memory transport: panic on command in " + where)
+		panic("memory transport: panic on command in " + place)
 	}
 }
 
@@ -111,10 +111,10 @@ func (l *link) runCommand(f *wire.Frame) {
 			return
 		}
 		l.mu.Lock()
-		if l.commands.panics == nil {
-			l.commands.panics = map[string]bool{}
+		if l.commands.panicAt == nil {
+			l.commands.panicAt = map[string]bool{}
 		}
-		l.commands.panics[f.Name] = true
+		l.commands.panicAt[f.Name] = true
 		l.mu.Unlock()
 		l.wakeReceivers()
 	case memory.CommandExit:

@@ -110,7 +110,7 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 	if session == "" {
 		session = e.settings.Session
 	}
-	if err := c.link.attach(ctx, session); err != nil {
+	if err := c.link.openSession(ctx, session); err != nil {
 		e.closeLink()
 		return nil, err
 	}

@@ -39,22 +39,22 @@ type link struct {
 
 	writeMu sync.Mutex // serializes frame writes
 
-	mu            sync.Mutex
-	conn          net.Conn      // nil while disconnected
-	down          chan struct{} // closed when conn has ended
-	hello         wire.Frame
-	attached      bool
-	stopped       bool
-	lastRequestID uint64
-	waiting       map[uint64]func(*wire.Frame) // reply callbacks by request ID; called with nil on disconnect
-	subs          map[uint32]*subscription
-	lastSubID     uint32
-	publishes     map[uint64]*pendingPublish
-	flushed       chan struct{} // closed when publishes becomes empty; nil unless flush is waiting
-	lastPublishID uint64
-	reportLink    func(pluginapi.LinkState)
-	reportResume  func([]byte)
-	commands      commands
+	mu             sync.Mutex
+	conn           net.Conn      // nil while disconnected
+	connClosed     chan struct{} // closed when conn has ended
+	hello          wire.Frame
+	sessionOpen    bool
+	stopped        bool
+	lastRequestID  uint64
+	replyCallbacks map[uint64]func(*wire.Frame) // reply callbacks by request ID; called with nil on disconnect
+	subs           map[uint32]*subscription
+	lastSubID      uint32
+	publishes      map[uint64]*pendingPublish
+	flushed        chan struct{} // closed when publishes becomes empty; nil unless flush is waiting
+	lastPublishID  uint64
+	reportLink     func(pluginapi.LinkState)
+	reportResume   func([]byte)
+	commands       commands
 }
 
 func newLink(t *Transport, address string, log *slog.Logger) *link {
@@ -63,7 +63,7 @@ func newLink(t *Transport, address string, log *slog.Logger) *link {
 	}
 	l := &link{
 		transport: t, address: address, log: log,
-		waiting: map[uint64]func(*wire.Frame){}, subs: map[uint32]*subscription{},
+		replyCallbacks: map[uint64]func(*wire.Frame){}, subs: map[uint32]*subscription{},
 		publishes: map[uint64]*pendingPublish{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -78,21 +78,21 @@ func (l *link) open(ctx context.Context, endpoint string, generation uint64) err
 	}
 	l.hello = wire.Frame{Kind: wire.Hello, Text: endpoint, Num: int64(os.Getpid()), Num2: int64(generation)}
 	l.mu.Lock()
-	l.conn, l.down = conn, make(chan struct{})
+	l.conn, l.connClosed = conn, make(chan struct{})
 	l.mu.Unlock()
 	l.wg.Go(l.run)
-	return l.identify(ctx, endpoint, generation)
+	return l.sendHello(ctx, endpoint, generation)
 }
 
-func (l *link) identify(ctx context.Context, endpoint string, generation uint64) error {
+func (l *link) sendHello(ctx context.Context, endpoint string, generation uint64) error {
 	l.hello.Text, l.hello.Num2 = endpoint, int64(generation)
 	f := l.hello
 	_, err := l.call(ctx, &f)
 	return err
 }
 
-// attach opens the session and enables automatic reconnects.
-func (l *link) attach(ctx context.Context, session string) error {
+// openSession opens the session and enables automatic reconnects.
+func (l *link) openSession(ctx context.Context, session string) error {
 	f := l.hello
 	f.Flag, f.Data = true, []byte(session)
 	welcome, err := l.call(ctx, &f)
@@ -101,7 +101,7 @@ func (l *link) attach(ctx context.Context, session string) error {
 	}
 	l.mu.Lock()
 	l.hello.Flag, l.hello.Data = true, welcome.Data
-	l.attached = true
+	l.sessionOpen = true
 	l.mu.Unlock()
 	return nil
 }
@@ -157,7 +157,7 @@ func (l *link) callAsync(f *wire.Frame, onReply func(*wire.Frame)) error {
 	}
 	l.lastRequestID++
 	f.Req = l.lastRequestID
-	l.waiting[f.Req] = onReply
+	l.replyCallbacks[f.Req] = onReply
 	conn := l.conn
 	l.mu.Unlock()
 	if err := l.write(conn, f); err != nil {
@@ -170,7 +170,7 @@ func (l *link) callAsync(f *wire.Frame, onReply func(*wire.Frame)) error {
 func (l *link) cancelCall(req uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.waiting, req)
+	delete(l.replyCallbacks, req)
 }
 
 func (l *link) send(f *wire.Frame) error {
@@ -225,16 +225,16 @@ func (l *link) handleDisconnect(cause error) bool {
 	l.mu.Lock()
 	_ = l.conn.Close()
 	l.conn = nil
-	close(l.down)
-	waiting, publishes := l.waiting, l.publishes
-	l.waiting, l.publishes = map[uint64]func(*wire.Frame){}, map[uint64]*pendingPublish{}
+	close(l.connClosed)
+	waiting, publishes := l.replyCallbacks, l.publishes
+	l.replyCallbacks, l.publishes = map[uint64]func(*wire.Frame){}, map[uint64]*pendingPublish{}
 	subs := l.subscriptions()
-	redial := l.attached && !l.stopped
+	redial := l.sessionOpen && !l.stopped
 	reportLink := l.reportLink
 	l.mu.Unlock()
 
 	for _, s := range subs {
-		s.reset()
+		s.voidAfterDisconnect()
 	}
 	for _, onReply := range waiting {
 		onReply(nil)
@@ -295,7 +295,7 @@ func (l *link) restoreSession(conn net.Conn) bool {
 		l.mu.Unlock()
 		return false
 	}
-	l.conn, l.down = conn, make(chan struct{})
+	l.conn, l.connClosed = conn, make(chan struct{})
 	subs, reportLink := l.subscriptions(), l.reportLink
 	l.mu.Unlock()
 	for _, s := range subs {
@@ -323,8 +323,8 @@ func (l *link) handle(f *wire.Frame) {
 	switch f.Kind {
 	case wire.Reply, wire.Welcome, wire.Results:
 		l.mu.Lock()
-		onReply := l.waiting[f.Req]
-		delete(l.waiting, f.Req)
+		onReply := l.replyCallbacks[f.Req]
+		delete(l.replyCallbacks, f.Req)
 		l.mu.Unlock()
 		if onReply != nil {
 			onReply(f)

@@ -27,7 +27,7 @@ type pendingPublish struct {
 	done func(pluginapi.Receipt)
 }
 
-func (o *pendingPublish) finish(r pluginapi.Receipt) { o.once.Do(func() { o.done(r) }) }
+func (p *pendingPublish) finish(r pluginapi.Receipt) { p.once.Do(func() { p.done(r) }) }
 
 // Publish sends messages in order. The destination's Confirms setting determines when
 // each receipt is reported.
@@ -157,7 +157,7 @@ func (b *publishBatch) send() {
 func (l *link) flush(ctx context.Context) {
 	for {
 		l.mu.Lock()
-		missing, down := len(l.publishes), l.down
+		missing, down := len(l.publishes), l.connClosed
 		if l.conn == nil {
 			missing = 0
 		}

@@ -19,7 +19,7 @@ const voidTimeout = time.Second
 // Settle sends verdicts to the broker.
 func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.link.panicIfRequested(memory.PanicSettle)
-	s.link.hangSettle()
+	s.link.waitIfSettleHung()
 	results := make([]pluginapi.Result, len(vs))
 	from := 0
 	for i := range vs {
@@ -84,7 +84,7 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, resul
 		}
 		d := vs[i].Handle.(*delivery)
 		delete(s.unsettled, d)
-		if vs[i].Kind == core.VerdictAck && results[i].Status == pluginapi.ResultDone && s.cumulative() {
+		if vs[i].Kind == core.VerdictAck && results[i].Status == pluginapi.ResultDone && s.hasCumulativeAcks() {
 			s.forgetAckedBefore(d)
 		}
 	}
@@ -94,7 +94,7 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, resul
 // The caller holds s.mu.
 func (s *subscription) forgetAckedBefore(d *delivery) {
 	for o := range s.unsettled {
-		if o.d.Scope == d.d.Scope && o.id < d.id {
+		if o.hostDelivery.Scope == d.hostDelivery.Scope && o.id < d.id {
 			delete(s.unsettled, o)
 		}
 	}
@@ -160,7 +160,7 @@ func (s lateAckSubscription) AckLate(ctx context.Context, handles []any) []plugi
 	for i, h := range handles {
 		results[i].Status = pluginapi.ResultStale
 		if d, ok := h.(*delivery); ok {
-			f.Items = append(f.Items, wire.Item{ID: d.id, Kind: uint8(core.VerdictAck), Flag: true, Position: d.d.Position})
+			f.Items = append(f.Items, wire.Item{ID: d.id, Kind: uint8(core.VerdictAck), Flag: true, Position: d.hostDelivery.Position})
 		}
 	}
 	reply, err := s.link.call(ctx, f)

@@ -25,14 +25,14 @@ type subscription struct {
 
 	mu            sync.Mutex
 	wake          chan struct{} // wakes Receive
-	epoch         int           // number of disconnects
+	disconnects   int           // number of disconnects
 	queue         []*delivery   // received, but not yet handed off to the host
 	unsettled     map[*delivery]struct{}
 	voids         []pluginapi.Void
 	reports       []pluginapi.Report
 	caughtUp      bool
 	ended         bool
-	cause         *core.Fault
+	endErr        *core.Fault
 	closed        bool
 	voidsReported chan struct{} // closed when Receive takes the voids caused by a disconnect
 
@@ -44,10 +44,10 @@ type subscription struct {
 
 // delivery is the handle of one delivery.
 type delivery struct {
-	id    uint64
-	epoch int
-	bytes int64
-	d     pluginapi.Delivery
+	id           uint64
+	epoch        int
+	bytes        int64
+	hostDelivery pluginapi.Delivery
 }
 
 func newSubscription(l *link, name string, profiles []core.Capabilities, identities bool) *subscription {
@@ -83,14 +83,14 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	s.reportHandoff(false) // the host now has the previous batch
 	for {
 		s.link.panicIfRequested(memory.PanicReceive)
-		s.link.hangReceive()
+		s.link.waitIfReceiveHung()
 		s.mu.Lock()
 		b, ok := s.takeBatch(room)
 		var err error
 		if !ok && s.ended && len(s.queue) == 0 {
 			err = io.EOF
-			if s.cause != nil {
-				err = s.cause
+			if s.endErr != nil {
+				err = s.endErr
 			}
 		}
 		if ok || err != nil {
@@ -116,18 +116,18 @@ func (s *subscription) StopIntake() { s.reportHandoff(true) }
 
 // reportHandoff tells the broker how many deliveries have reached the host, if
 // ReportHandoffs is set.
-func (s *subscription) reportHandoff(last bool) {
+func (s *subscription) reportHandoff(intakeStopped bool) {
 	if !s.link.transport.reportsHandoffs {
 		return
 	}
 	s.mu.Lock()
 	handedOff := s.handedOff
-	unchanged := s.reportedHandoff == handedOff && !last
+	unchanged := s.reportedHandoff == handedOff && !intakeStopped
 	s.reportedHandoff = handedOff
 	s.mu.Unlock()
 	if !unchanged {
 		// The count is irrelevant after a disconnect.
-		_ = s.link.send(&wire.Frame{Kind: wire.Handoff, Sub: s.id, Num: handedOff, Flag: last})
+		_ = s.link.send(&wire.Frame{Kind: wire.Handoff, Sub: s.id, Num: handedOff, Flag: intakeStopped})
 	}
 }
 
@@ -145,7 +145,7 @@ func (s *subscription) takeBatch(room pluginapi.Room) (b pluginapi.Batch, ok boo
 		d := s.queue[n]
 		bytes += d.bytes
 		n++
-		b.Deliveries = append(b.Deliveries, d.d)
+		b.Deliveries = append(b.Deliveries, d.hostDelivery)
 		s.unsettled[d] = struct{}{}
 	}
 	s.queue = s.queue[n:]
@@ -191,24 +191,24 @@ func (s *subscription) handle(f *wire.Frame) {
 	case wire.CaughtUp:
 		s.caughtUp = true
 	case wire.End:
-		s.ended, s.cause = true, f.Fault
+		s.ended, s.endErr = true, f.Fault
 	default: // ignore unknown kinds
 	}
 }
 
 func (s *subscription) newDelivery(it *wire.Item) *delivery {
-	d := &delivery{id: it.ID, epoch: s.epoch, bytes: int64(len(it.Payload))}
+	d := &delivery{id: it.ID, epoch: s.disconnects, bytes: int64(len(it.Payload))}
 	for _, h := range it.Headers {
 		d.bytes += int64(len(h.Name) + len(h.Value))
 	}
-	d.d = pluginapi.Delivery{
+	d.hostDelivery = pluginapi.Delivery{
 		Handle:  d,
 		Message: core.Message{Name: it.Name, Headers: it.Headers, Payload: it.Payload},
 		Attempt: it.Attempt, Profile: it.Profile, Scope: it.Scope, Identity: it.Identity,
 		Position: it.Position, Carry: it.Carry, Undecodable: it.Fault,
 	}
 	if it.Time != 0 {
-		d.d.PublishedAt = time.Unix(0, it.Time)
+		d.hostDelivery.PublishedAt = time.Unix(0, it.Time)
 	}
 	return d
 }
@@ -241,37 +241,37 @@ func (s *subscription) void(f *wire.Frame) {
 	if len(v.Handles) == 0 {
 		return
 	}
-	if v.Returns && len(s.unsettled) == 0 && s.cumulative() {
+	if v.Returns && len(s.unsettled) == 0 && s.hasCumulativeAcks() {
 		v = voidAll()
 	}
 	s.voids = append(s.voids, v)
 }
 
-// cumulative reports whether acks are cumulative. When all deliveries of such a source
+// hasCumulativeAcks reports whether acks are cumulative. When all deliveries of such a source
 // will be redelivered, it reports a Void with All set. That restarts ack tracking, so
 // redeliveries do not wait behind the voided deliveries.
-func (s *subscription) cumulative() bool { return s.profiles[0].Ack == core.AckCumulative }
+func (s *subscription) hasCumulativeAcks() bool { return s.profiles[0].Ack == core.AckCumulative }
 
 func voidAll() pluginapi.Void { return pluginapi.Void{All: true, Returns: true} }
 
-// reset voids all deliveries after a disconnect.
-func (s *subscription) reset() {
+// voidAfterDisconnect voids all deliveries after a disconnect.
+func (s *subscription) voidAfterDisconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.epoch++
+	s.disconnects++
 	s.queue, s.caughtUp = nil, false
 	s.handedOff, s.handedOffBytes, s.reportedHandoff, s.sentCredit = 0, 0, 0, [2]int64{-1, -1}
 	var lost, redelivered pluginapi.Void
 	redelivered.Returns = true
 	for d := range s.unsettled {
-		if s.profiles[d.d.Profile].Unsettled == core.UnsettledLost {
+		if s.profiles[d.hostDelivery.Profile].Unsettled == core.UnsettledLost {
 			lost.Handles = append(lost.Handles, d)
 		} else {
 			redelivered.Handles = append(redelivered.Handles, d)
 		}
 	}
 	clear(s.unsettled)
-	if s.cumulative() {
+	if s.hasCumulativeAcks() {
 		redelivered = voidAll()
 	}
 	for _, v := range []pluginapi.Void{lost, redelivered} {
@@ -292,7 +292,7 @@ func (s *subscription) reopen() {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.ended, s.cause = true, r.Fault
+		s.ended, s.endErr = true, r.Fault
 		s.signal()
 	})
 	if err != nil {

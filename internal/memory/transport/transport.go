@@ -154,7 +154,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	case t.earlyLink != nil:
 		e.link = t.earlyLink
 		e.link.log = e.logger()
-		if err := e.link.identify(ctx, s.Endpoint, s.Generation); err != nil {
+		if err := e.link.sendHello(ctx, s.Endpoint, s.Generation); err != nil {
 			return nil, err
 		}
 	case set.Control:

@@ -92,8 +92,8 @@ func TooLarge(what string, size, limit int) *core.Fault {
 	}
 }
 
-// tooLong returns the fault for an entry whose strings do not fit in a wire message.
-func tooLong(what string) *core.Fault {
+// entryTooLarge returns the fault for an entry whose strings do not fit in a wire message.
+func entryTooLarge(what string) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultTooLarge,
 		Message: fmt.Sprintf("%s is over the limit of %d bytes on the wire; shorten its text", what, MaxWireSize),

@@ -116,12 +116,12 @@ func appendHeaders(b []byte, field byte, hs core.Headers) []byte {
 	return b
 }
 
-// appendPart appends an embedded message using generated code. Encoding it before the
+// appendGenerated appends an embedded message using generated code. Encoding it before the
 // send lets the caller reject an invalid or oversized message without breaking the
 // stream.
-func appendPart(b []byte, field byte, m proto.Message, limit int) ([]byte, *core.Fault) {
+func appendGenerated(b []byte, field byte, m proto.Message, limit int) ([]byte, *core.Fault) {
 	n := proto.Size(m)
-	if f := checkPart(m, n, limit); f != nil {
+	if f := checkGeneratedSize(m, n, limit); f != nil {
 		return b, f
 	}
 	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(appendLength(b, field, n), m)
@@ -132,7 +132,7 @@ func appendPart(b []byte, field byte, m proto.Message, limit int) ([]byte, *core
 	return out, nil
 }
 
-func checkPart(m proto.Message, n, limit int) *core.Fault {
+func checkGeneratedSize(m proto.Message, n, limit int) *core.Fault {
 	if n += entryOverhead; n > limit {
 		return TooLarge(string(m.ProtoReflect().Descriptor().Name())+" on the wire", n, limit)
 	}

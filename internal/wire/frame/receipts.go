@@ -22,7 +22,7 @@ type ReceiptEncoder struct {
 func (e *ReceiptEncoder) Reset(rs []Receipt) *core.Fault {
 	*e = ReceiptEncoder{splitter: newSplitter(rs, MaxEntries, sizeReceipt)}
 	if !e.splitter.entriesFit() {
-		return tooLong("a receipt")
+		return entryTooLarge("a receipt")
 	}
 	return nil
 }

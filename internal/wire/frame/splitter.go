@@ -5,24 +5,24 @@ package frame
 // splitter divides a list into frames of at most max entries and MaxBytes bytes. A
 // larger entry gets a frame of its own.
 type splitter[T any] struct {
-	rest      []T
-	max       int
-	size      func(*T) int
-	nextCount int // entries in the next frame
-	nextSize  int // their encoded size
+	remaining  []T
+	maxEntries int
+	size       func(*T) int
+	nextCount  int // entries in the next frame
+	nextSize   int // their encoded size
 }
 
 func newSplitter[T any](entries []T, max int, size func(*T) int) splitter[T] {
-	sp := splitter[T]{rest: entries, max: max, size: size}
-	sp.measure()
+	sp := splitter[T]{remaining: entries, maxEntries: max, size: size}
+	sp.measureNext()
 	return sp
 }
 
-// measure sets nextCount and nextSize.
-func (sp *splitter[T]) measure() {
+// measureNext sets nextCount and nextSize.
+func (sp *splitter[T]) measureNext() {
 	sp.nextCount, sp.nextSize = 0, 0
-	for sp.nextCount < len(sp.rest) && sp.nextCount < sp.max {
-		s := sizeMessage(sp.size(&sp.rest[sp.nextCount]))
+	for sp.nextCount < len(sp.remaining) && sp.nextCount < sp.maxEntries {
+		s := sizeMessage(sp.size(&sp.remaining[sp.nextCount]))
 		if sp.nextCount > 0 && sp.nextSize+s > MaxBytes {
 			break
 		}
@@ -33,16 +33,16 @@ func (sp *splitter[T]) measure() {
 
 // next returns the next frame's entries and the size of its content.
 func (sp *splitter[T]) next() (entries []T, content int) {
-	entries, content = sp.rest[:sp.nextCount], sp.nextSize
-	sp.rest = sp.rest[sp.nextCount:]
-	sp.measure()
+	entries, content = sp.remaining[:sp.nextCount], sp.nextSize
+	sp.remaining = sp.remaining[sp.nextCount:]
+	sp.measureNext()
 	return entries, content
 }
 
 // fitsOneFrame reports whether the remaining entries fit in one frame of MaxBytes. If
 // so, they need no individual size checks.
 func (sp *splitter[T]) fitsOneFrame() bool {
-	return sp.nextCount == len(sp.rest) && sp.nextSize <= MaxBytes
+	return sp.nextCount == len(sp.remaining) && sp.nextSize <= MaxBytes
 }
 
 // entriesFit reports whether every entry fits a wire message.
@@ -50,8 +50,8 @@ func (sp *splitter[T]) entriesFit() bool {
 	if sp.fitsOneFrame() {
 		return true
 	}
-	for i := range sp.rest {
-		if sp.size(&sp.rest[i])+entryOverhead > MaxWireSize {
+	for i := range sp.remaining {
+		if sp.size(&sp.remaining[i])+entryOverhead > MaxWireSize {
 			return false
 		}
 	}

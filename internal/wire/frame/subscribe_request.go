@@ -15,36 +15,36 @@ import (
 // SubscribeRequestEncoder encodes a SubscribeRequest as one or more wire messages. Call
 // Reset, then Size and Append each time Next returns true.
 type SubscribeRequestEncoder struct {
-	settle      splitter[VerdictRun]
-	runs        []VerdictRun // in the current wire message
-	contentSize int          // encoded size of runs
-	part        []byte       // the encoded request, if it is not Settle
-	partsLeft   int          // 1 until Next has yielded part
+	settle              splitter[VerdictRun]
+	runs                []VerdictRun // in the current wire message
+	contentSize         int          // encoded size of runs
+	controlMessage      []byte       // the encoded request, if it is not Settle
+	controlMessagesLeft int          // 1 until Next has yielded part
 }
 
 // Reset starts encoding r, which must not change until the last Append. It returns a
 // fault if any of r is invalid or too large.
 func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Fault) {
-	*e = SubscribeRequestEncoder{part: e.part[:0], partsLeft: 1}
+	*e = SubscribeRequestEncoder{controlMessage: e.controlMessage[:0], controlMessagesLeft: 1}
 	switch {
 	case len(r.Settle) > 0:
-		e.partsLeft = 0
-		e.settle = newSplitter(r.Settle, MaxEntries, sizeRun)
+		e.controlMessagesLeft = 0
+		e.settle = newSplitter(r.Settle, MaxEntries, sizeVerdictRun)
 		if !e.settle.entriesFit() {
-			return tooLong("a reject reason")
+			return entryTooLarge("a reject reason")
 		}
 	case r.Credit != nil:
-		e.part = appendLength(e.part, 2, sizeUint(r.Credit.Messages)+sizeUint(r.Credit.Bytes))
-		e.part = appendUint(e.part, 1, r.Credit.Messages)
-		e.part = appendUint(e.part, 2, r.Credit.Bytes)
+		e.controlMessage = appendLength(e.controlMessage, 2, sizeUint(r.Credit.Messages)+sizeUint(r.Credit.Bytes))
+		e.controlMessage = appendUint(e.controlMessage, 1, r.Credit.Messages)
+		e.controlMessage = appendUint(e.controlMessage, 2, r.Credit.Bytes)
 	case r.Start != nil:
-		e.part, refused = appendPart(e.part, 1, r.Start, MaxWireSize)
+		e.controlMessage, refused = appendGenerated(e.controlMessage, 1, r.Start, MaxWireSize)
 	case r.Seek != nil:
-		e.part, refused = appendPart(e.part, 4, r.Seek, MaxWireSize)
+		e.controlMessage, refused = appendGenerated(e.controlMessage, 4, r.Seek, MaxWireSize)
 	case r.Stop:
-		e.part = appendLength(e.part, 5, 0)
+		e.controlMessage = appendLength(e.controlMessage, 5, 0)
 	default:
-		e.partsLeft = 0
+		e.controlMessagesLeft = 0
 	}
 	return refused
 }
@@ -55,8 +55,8 @@ func (e *SubscribeRequestEncoder) Next() bool {
 		e.runs, e.contentSize = e.settle.next()
 		return true
 	}
-	e.partsLeft--
-	return e.partsLeft == 0
+	e.controlMessagesLeft--
+	return e.controlMessagesLeft == 0
 }
 
 // Size is the size of the wire message.
@@ -64,28 +64,28 @@ func (e *SubscribeRequestEncoder) Size() int {
 	if len(e.runs) > 0 {
 		return sizeMessage(e.contentSize)
 	}
-	return len(e.part)
+	return len(e.controlMessage)
 }
 
 // Append appends the wire message.
 func (e *SubscribeRequestEncoder) Append(b []byte) []byte {
 	if len(e.runs) == 0 {
-		return append(b, e.part...)
+		return append(b, e.controlMessage...)
 	}
 	b = appendLength(b, 3, e.contentSize)
 	for i := range e.runs {
-		b = appendRun(b, &e.runs[i])
+		b = appendVerdictRun(b, &e.runs[i])
 	}
 	return b
 }
 
-func sizeRun(v *VerdictRun) int {
+func sizeVerdictRun(v *VerdictRun) int {
 	return sizeUint(v.First) + sizeUint(v.Count) + sizeUint(uint64(v.Kind)) + sizeUint(uint64(v.Delay)) +
 		sizeUint(uint64(v.Hold)) + sizeBytes(len(v.Reason)) + sizeBool(v.WantResult)
 }
 
-func appendRun(b []byte, v *VerdictRun) []byte {
-	b = appendLength(b, 1, sizeRun(v))
+func appendVerdictRun(b []byte, v *VerdictRun) []byte {
+	b = appendLength(b, 1, sizeVerdictRun(v))
 	b = appendUint(b, 1, v.First)
 	b = appendUint(b, 2, v.Count)
 	b = appendUint(b, 3, uint64(v.Kind))
@@ -110,16 +110,16 @@ func (d *SubscribeRequestDecoder) Decode(b []byte, r *SubscribeRequest) error {
 		if err != nil {
 			return fmt.Errorf("decode SubscribeRequest: %w", err)
 		}
-		if err := d.decodePart(tag, &m, r); err != nil {
+		if err := d.decodeOneofField(tag, &m, r); err != nil {
 			return fmt.Errorf("decode SubscribeRequest: %w", err)
 		}
 	}
 	return nil
 }
 
-// decodePart decodes one field of the oneof. As in protobuf, it merges with an earlier
+// decodeOneofField decodes one field of the oneof. As in protobuf, it merges with an earlier
 // value of the same field and replaces any other.
-func (d *SubscribeRequestDecoder) decodePart(tag uint64, m *reader, r *SubscribeRequest) error {
+func (d *SubscribeRequestDecoder) decodeOneofField(tag uint64, m *reader, r *SubscribeRequest) error {
 	if n := tag >> 3; n < 1 || n > 5 || tag&7 != wireBytes {
 		return m.skip(tag)
 	}
@@ -141,7 +141,7 @@ func (d *SubscribeRequestDecoder) decodePart(tag uint64, m *reader, r *Subscribe
 		if r.Settle == nil {
 			d.runs = d.runs[:0]
 		}
-		d.runs, err = readEntries(b, d.runs, readRun)
+		d.runs, err = readEntries(b, d.runs, readVerdictRun)
 		*r = SubscribeRequest{Settle: d.runs}
 		return err
 	case 4:
@@ -186,7 +186,7 @@ func readCredit(b []byte, c *Credit) error {
 	return nil
 }
 
-func readRun(b []byte, v *VerdictRun) error {
+func readVerdictRun(b []byte, v *VerdictRun) error {
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
 		if err != nil {

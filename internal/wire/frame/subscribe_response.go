@@ -14,19 +14,19 @@ import (
 // SubscribeResponseEncoder encodes a SubscribeResponse as one or more wire messages.
 // Call Reset, then Size and Append each time Next returns true.
 type SubscribeResponseEncoder struct {
-	deliveries  splitter[Delivery]
-	settled     splitter[SettleResult]
-	items       []Delivery     // in the current wire message
-	results     []SettleResult // in the current wire message
-	contentSize int            // encoded size of items or results
-	part        []byte         // the encoded response, if it has neither
-	partsLeft   int            // 1 until Next has yielded part
+	deliveries          splitter[Delivery]
+	settled             splitter[SettleResult]
+	items               []Delivery     // in the current wire message
+	results             []SettleResult // in the current wire message
+	contentSize         int            // encoded size of items or results
+	controlMessage      []byte         // the encoded response, if it has neither
+	controlMessagesLeft int            // 1 until Next has yielded part
 }
 
 // Reset starts encoding r, which must not change until the last Append. It returns a
 // fault if any of r is invalid or too large.
 func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fault) {
-	*e = SubscribeResponseEncoder{part: e.part[:0]}
+	*e = SubscribeResponseEncoder{controlMessage: e.controlMessage[:0]}
 	switch {
 	case r.Deliveries != nil:
 		e.deliveries = newSplitter(r.Deliveries.Items, MaxItems, sizeDelivery)
@@ -41,22 +41,22 @@ func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fa
 	case len(r.Settled) > 0:
 		e.settled = newSplitter(r.Settled, MaxEntries, sizeResult)
 		if !e.settled.entriesFit() {
-			return tooLong("a settlement result")
+			return entryTooLarge("a settlement result")
 		}
 	case r.CaughtUp:
-		e.part, e.partsLeft = appendLength(e.part, 6, 0), 1
+		e.controlMessage, e.controlMessagesLeft = appendLength(e.controlMessage, 6, 0), 1
 	default:
-		if field, m := r.generatedPart(); m != nil {
-			e.partsLeft = 1
-			e.part, refused = appendPart(e.part, field, m, MaxControl)
+		if field, m := r.generatedField(); m != nil {
+			e.controlMessagesLeft = 1
+			e.controlMessage, refused = appendGenerated(e.controlMessage, field, m, MaxControl)
 		}
 	}
 	return refused
 }
 
-// generatedPart returns the field number and value of r's generated message, or nil if
+// generatedField returns the field number and value of r's generated message, or nil if
 // it has none.
-func (r *SubscribeResponse) generatedPart() (byte, proto.Message) {
+func (r *SubscribeResponse) generatedField() (byte, proto.Message) {
 	switch {
 	case r.Started != nil:
 		return 1, r.Started
@@ -75,11 +75,11 @@ func (r *SubscribeResponse) generatedPart() (byte, proto.Message) {
 // CheckSize returns a fault if r's control message exceeds MaxControl. It does not
 // check deliveries or results.
 func (r *SubscribeResponse) CheckSize() *core.Fault {
-	_, m := r.generatedPart()
+	_, m := r.generatedField()
 	if m == nil {
 		return nil
 	}
-	return checkPart(m, proto.Size(m), MaxControl)
+	return checkGeneratedSize(m, proto.Size(m), MaxControl)
 }
 
 // Next moves to the next wire message and reports whether there is one.
@@ -92,8 +92,8 @@ func (e *SubscribeResponseEncoder) Next() bool {
 		e.results, e.contentSize = e.settled.next()
 		return true
 	}
-	e.partsLeft--
-	return e.partsLeft == 0
+	e.controlMessagesLeft--
+	return e.controlMessagesLeft == 0
 }
 
 // Size is the size of the wire message.
@@ -101,7 +101,7 @@ func (e *SubscribeResponseEncoder) Size() int {
 	if len(e.items) > 0 || len(e.results) > 0 {
 		return sizeMessage(e.contentSize)
 	}
-	return len(e.part)
+	return len(e.controlMessage)
 }
 
 // Append appends the wire message.
@@ -120,7 +120,7 @@ func (e *SubscribeResponseEncoder) Append(b []byte) []byte {
 		}
 		return b
 	}
-	return append(b, e.part...)
+	return append(b, e.controlMessage...)
 }
 
 func sizeResult(r *SettleResult) int {
@@ -172,16 +172,16 @@ func decodeSubscribeResponse(b []byte, r *SubscribeResponse) error {
 		if field := tag >> 3; field != 2 && field != 3 && len(b) > MaxControl {
 			return errControlTooLarge // repeated fields are merged, so limit the whole message
 		}
-		if err := r.decodePart(tag>>3, v); err != nil {
+		if err := r.decodeOneofField(tag>>3, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// decodePart decodes one field of the oneof. As in protobuf, it merges with an earlier
+// decodeOneofField decodes one field of the oneof. As in protobuf, it merges with an earlier
 // value of the same field and replaces any other.
-func (r *SubscribeResponse) decodePart(field uint64, b []byte) error {
+func (r *SubscribeResponse) decodeOneofField(field uint64, b []byte) error {
 	switch field {
 	case 1:
 		r.replace(SubscribeResponse{Started: orNew(r.Started)})

@@ -20,8 +20,8 @@ import (
 // Limits on a fault in a gRPC status. A status is sent in HTTP/2 trailers, which have
 // their own size limit.
 const (
-	maxMessage     = 16 << 10
-	maxDiagnostics = 64
+	maxFaultMessageBytes = 16 << 10
+	maxDiagnostics       = 64
 )
 
 // AsFault returns the *core.Fault in err's chain, or nil for a nil error. Context
@@ -45,16 +45,16 @@ func AsFault(err error) *core.Fault {
 // closest gRPC code, for clients that ignore details.
 func toStatus(err error) error {
 	f := AsFault(err)
-	if len(f.Message) > maxMessage || len(f.Diagnostics) > maxDiagnostics {
+	if len(f.Message) > maxFaultMessageBytes || len(f.Diagnostics) > maxDiagnostics {
 		short := *f
-		short.Message = f.Message[:min(len(f.Message), maxMessage)]
+		short.Message = f.Message[:min(len(f.Message), maxFaultMessageBytes)]
 		short.Diagnostics = f.Diagnostics[:min(len(f.Diagnostics), maxDiagnostics)]
 		f = &short
 	}
 	p := convert.FromFault(f)
 	for _, d := range p.GetDiagnostics() {
-		d.Message = d.GetMessage()[:min(len(d.GetMessage()), maxMessage/16)]
-		d.Fix = d.GetFix()[:min(len(d.GetFix()), maxMessage/16)]
+		d.Message = d.GetMessage()[:min(len(d.GetMessage()), maxFaultMessageBytes/16)]
+		d.Fix = d.GetFix()[:min(len(d.GetFix()), maxFaultMessageBytes/16)]
 		d.Message, d.Fix = convert.ValidUTF8(d.Message), convert.ValidUTF8(d.Fix)
 	}
 	st, err := status.New(toCode(f.Code), p.GetMessage()).WithDetails(p)
@@ -119,11 +119,11 @@ func fromCode(c codes.Code) core.FaultCode {
 	}
 }
 
-// fromRPC converts a gRPC error for the host. It returns the plugin's fault if the
+// toHostError converts a gRPC error for the host. It returns the plugin's fault if the
 // status has one, the context's error if ctx has ended, and a *LostError if the
 // connection broke or was closed locally. A plugin that returns UNAVAILABLE or
 // CANCELLED attaches a fault, which distinguishes those errors from a lost connection.
-func fromRPC(ctx context.Context, err error) error {
+func toHostError(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
@@ -158,9 +158,9 @@ func contextError(ctx context.Context) error {
 // context.Canceled, so plugins can treat it like a stream that the host canceled.
 var errHostGone = fmt.Errorf("host disconnected: %w", context.Canceled)
 
-// fromHost converts a stream error for the plugin. It returns io.EOF, the context's
+// toPluginError converts a stream error for the plugin. It returns io.EOF, the context's
 // error, errHostGone, or a fault for an unreadable frame.
-func fromHost(ctx context.Context, err error) error {
+func toPluginError(ctx context.Context, err error) error {
 	switch {
 	case err == nil || errors.Is(err, io.EOF):
 		return err

@@ -27,7 +27,7 @@ func call[Out, In any, PIn message[In]](ctx context.Context, c *client, name str
 	}
 	out := new(Out)
 	if err := c.conn.Invoke(ctx, methodPath(name), in, out, withRecvLimit(c.options, responseLimit(out))...); err != nil {
-		return nil, fromRPC(ctx, err)
+		return nil, toHostError(ctx, err)
 	}
 	return out, nil
 }
@@ -62,17 +62,17 @@ func withRecvLimit(options []grpc.CallOption, limit int) []grpc.CallOption {
 	return append(slices.Clone(options), grpc.MaxCallRecvMsgSize(limit))
 }
 
-func (c *client) open(ctx context.Context, name string, limit int) (grpc.ClientStream, error) {
+func (c *client) openStream(ctx context.Context, name string, limit int) (grpc.ClientStream, error) {
 	desc := &grpc.StreamDesc{StreamName: name, ClientStreams: true, ServerStreams: true}
 	s, err := c.conn.NewStream(ctx, desc, methodPath(name), withRecvLimit(c.options, limit)...)
 	if err != nil {
-		return nil, fromRPC(ctx, err)
+		return nil, toHostError(ctx, err)
 	}
 	return s, nil
 }
 
 func (c *client) Subscribe(ctx context.Context) (SubscribeStream, error) {
-	s, err := c.open(ctx, "Subscribe", frame.MaxWireSize)
+	s, err := c.openStream(ctx, "Subscribe", frame.MaxWireSize)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (c *client) Subscribe(ctx context.Context) (SubscribeStream, error) {
 }
 
 func (c *client) Publish(ctx context.Context) (PublishStream, error) {
-	s, err := c.open(ctx, "Publish", frame.MaxWireSize)
+	s, err := c.openStream(ctx, "Publish", frame.MaxWireSize)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (c *client) Publish(ctx context.Context) (PublishStream, error) {
 }
 
 func (c *client) Supervise(ctx context.Context) (SuperviseStream, error) {
-	s, err := c.open(ctx, "Supervise", frame.MaxControl)
+	s, err := c.openStream(ctx, "Supervise", frame.MaxControl)
 	if err != nil {
 		return nil, err
 	}
@@ -109,17 +109,17 @@ func (s *clientSubscribe) Send(r *frame.SubscribeRequest) error {
 	}
 	for s.out.Next() {
 		if err := s.stream.SendMsg(&s.out); err != nil {
-			return fromRPC(s.ctx, err)
+			return toHostError(s.ctx, err)
 		}
 	}
 	return nil
 }
 
-func (s *clientSubscribe) CloseSend() error { return fromRPC(s.ctx, s.stream.CloseSend()) }
+func (s *clientSubscribe) CloseSend() error { return toHostError(s.ctx, s.stream.CloseSend()) }
 
 func (s *clientSubscribe) Recv(r *frame.SubscribeResponse) error {
 	s.in.dst = r
-	return fromRPC(s.ctx, s.stream.RecvMsg(&s.in))
+	return toHostError(s.ctx, s.stream.RecvMsg(&s.in))
 }
 
 type responseReader struct{ dst *frame.SubscribeResponse }
@@ -140,19 +140,19 @@ func (s *clientPublish) Send(p *frame.Publishes) error {
 	}
 	for s.out.Next() {
 		if err := s.stream.SendMsg(&s.out); err != nil {
-			return fromRPC(s.ctx, err)
+			return toHostError(s.ctx, err)
 		}
 	}
 	return nil
 }
 
-func (s *clientPublish) CloseSend() error { return fromRPC(s.ctx, s.stream.CloseSend()) }
+func (s *clientPublish) CloseSend() error { return toHostError(s.ctx, s.stream.CloseSend()) }
 
 func (s *clientPublish) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	s.in.dst = rs
 	err := s.stream.RecvMsg(&s.in)
 	rs, s.in.dst = s.in.dst, nil
-	return rs, fromRPC(s.ctx, err)
+	return rs, toHostError(s.ctx, err)
 }
 
 type receiptReader struct{ dst []frame.Receipt }
@@ -173,15 +173,15 @@ func (s *clientSupervise) Send(r *transportpb.SuperviseRequest) error {
 	if err := checkSize(r); err != nil {
 		return err
 	}
-	return fromRPC(s.ctx, s.stream.SendMsg(r))
+	return toHostError(s.ctx, s.stream.SendMsg(r))
 }
 
-func (s *clientSupervise) CloseSend() error { return fromRPC(s.ctx, s.stream.CloseSend()) }
+func (s *clientSupervise) CloseSend() error { return toHostError(s.ctx, s.stream.CloseSend()) }
 
 func (s *clientSupervise) Recv() (*transportpb.SuperviseResponse, error) {
 	r := &transportpb.SuperviseResponse{}
 	if err := s.stream.RecvMsg(r); err != nil {
-		return nil, fromRPC(s.ctx, err)
+		return nil, toHostError(s.ctx, err)
 	}
 	return r, nil
 }

@@ -29,7 +29,7 @@ func (s *serverSubscribe) Send(r *frame.SubscribeResponse) error {
 	}
 	for s.out.Next() {
 		if err := s.stream.SendMsg(&s.out); err != nil {
-			return fromHost(s.stream.Context(), err)
+			return toPluginError(s.stream.Context(), err)
 		}
 	}
 	return nil
@@ -37,7 +37,7 @@ func (s *serverSubscribe) Send(r *frame.SubscribeResponse) error {
 
 func (s *serverSubscribe) Recv(r *frame.SubscribeRequest) error {
 	s.in.dst = r
-	return fromHost(s.stream.Context(), s.stream.RecvMsg(&s.in))
+	return toPluginError(s.stream.Context(), s.stream.RecvMsg(&s.in))
 }
 
 type requestReader struct {
@@ -64,7 +64,7 @@ func (s *serverPublish) Send(rs []frame.Receipt) error {
 	}
 	for s.out.Next() {
 		if err := s.stream.SendMsg(&s.out); err != nil {
-			return fromHost(s.stream.Context(), err)
+			return toPluginError(s.stream.Context(), err)
 		}
 	}
 	return nil
@@ -74,7 +74,7 @@ func (s *serverPublish) Recv() (*frame.Publishes, error) {
 	err := s.stream.RecvMsg(&s.in)
 	p := s.in.frame
 	s.in.frame = nil
-	return p, fromHost(s.stream.Context(), err)
+	return p, toPluginError(s.stream.Context(), err)
 }
 
 type publishReader struct{ frame *frame.Publishes }
@@ -92,13 +92,13 @@ func (s *serverSupervise) Send(r *transportpb.SuperviseResponse) error {
 	if err := checkResponse(r); err != nil {
 		return err
 	}
-	return fromHost(s.stream.Context(), s.stream.SendMsg(r))
+	return toPluginError(s.stream.Context(), s.stream.SendMsg(r))
 }
 
 func (s *serverSupervise) Recv() (*transportpb.SuperviseRequest, error) {
 	r := &transportpb.SuperviseRequest{}
 	if err := s.stream.RecvMsg(r); err != nil {
-		return nil, fromHost(s.stream.Context(), err)
+		return nil, toPluginError(s.stream.Context(), err)
 	}
 	return r, nil
 }

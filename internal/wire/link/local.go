@@ -109,7 +109,7 @@ func localCall[In, Out any, PIn message[In], POut message[Out]](
 	select {
 	case r := <-results:
 		if r.err != nil {
-			return nil, l.fromServer(ctx, r.err)
+			return nil, l.toHostError(ctx, r.err)
 		}
 		return r.out, nil
 	case <-ctx.Done():
@@ -118,8 +118,8 @@ func localCall[In, Out any, PIn message[In], POut message[Out]](
 	return nil, l.endError(ctx)
 }
 
-// fromServer converts a server's error to the one that the host receives.
-func (l *LocalLink) fromServer(ctx context.Context, err error) error {
+// toHostError converts a server's error to the one that the host receives.
+func (l *LocalLink) toHostError(ctx context.Context, err error) error {
 	if endErr := l.endError(ctx); endErr != nil {
 		return endErr
 	}

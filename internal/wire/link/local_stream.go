@@ -105,7 +105,7 @@ func (s *localStream[Up, Down]) hostRecv() (v Down, err error) {
 	if s.err == nil {
 		return v, io.EOF
 	}
-	return v, s.link.fromServer(s.hostCtx, s.err)
+	return v, s.link.toHostError(s.hostCtx, s.err)
 }
 
 func (s *localStream[Up, Down]) serverSend(v Down) error {

@@ -37,7 +37,7 @@ type adminServer struct {
 	journalPath string // a SQLite journal, which serve opens
 }
 
-func (a *App) adminFlags(cmd *cobra.Command) *adminServer {
+func (a *App) addAdminFlags(cmd *cobra.Command) *adminServer {
 	s := &adminServer{app: a, command: "longshore " + cmd.Name()}
 	cmd.Flags().StringVar(&s.address, "admin", "", "serve health checks, metrics and the web console on this `host:port`")
 	cmd.Flags().StringSliceVar(&s.options.Hosts, "admin-host", nil, "allow console requests for this DNS `name` (repeatable)")
@@ -45,8 +45,8 @@ func (a *App) adminFlags(cmd *cobra.Command) *adminServer {
 }
 
 // meter returns the metrics that the host must record. exported is nil unless OTLP needs them too.
-func (s *adminServer) meter(exported *telemetry.Metrics) *telemetry.Metrics {
-	if s.metrics = exported; s.metrics == nil && s.address != "" {
+func (s *adminServer) meter(otlpMetrics *telemetry.Metrics) *telemetry.Metrics {
+	if s.metrics = otlpMetrics; s.metrics == nil && s.address != "" {
 		s.metrics = telemetry.NewMetrics()
 	}
 	return s.metrics

@@ -69,7 +69,7 @@ long-running worker process or an HTTP endpoint.
 
 To get started, run longshore init or longshore demo.
 
-` + exitStatuses,
+` + exitStatusHelp,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noArgs,

@@ -134,7 +134,7 @@ func (a *App) conform(cmd *cobra.Command, run *suiteRun) error {
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return &interruptedError{caught.last}
+		return &interruptedError{caught.lastSignal}
 	case err != nil:
 		return run.rewordError(err)
 	}

@@ -54,14 +54,14 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 				Out: a.Out, Style: a.Style, Pace: pace, Log: log, Abort: caught.abort,
 			})
 			if ctx.Err() != nil && !errors.Is(err, demo.ErrTotals) {
-				return &interruptedError{caught.last}
+				return &interruptedError{caught.lastSignal}
 			}
 			return err
 		},
 	}
 	durationFlag(cmd, &pace, "pace", defaultPace, "pause between messages")
 	cmd.Flags().BoolVar(&console, "console", false, "show live traffic in the web console")
-	server = a.adminFlags(cmd)
+	server = a.addAdminFlags(cmd)
 	return cmd
 }
 

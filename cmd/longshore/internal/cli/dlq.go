@@ -20,7 +20,7 @@ func (a *App) dlqCommand() *cobra.Command {
 		Long: `List, replay, delete or export the messages that dead_letter: {store: true}
 keeps in a service's journal, whether or not the service is running.
 
-` + journalAccess,
+` + journalAccessHelp,
 		Example: `  longshore dlq list service.yaml --since 2h
   longshore dlq show service.yaml 17
   longshore dlq replay service.yaml --group 3 --rate 50
@@ -42,7 +42,7 @@ func (a *App) dlqListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list SERVICE_FILE",
 		Short: "List dead letters, oldest first, and group them by error",
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.LetterPage(cmd.Context(), sel.filter, after, limit)
 			if err != nil {
 				return err
@@ -50,8 +50,8 @@ func (a *App) dlqListCommand() *cobra.Command {
 			return a.print(output, page, page.Text())
 		}),
 	}
-	sel.filterFlags(cmd)
-	pageFlags(cmd, "dead letters", &after, &limit)
+	sel.addFilterFlags(cmd)
+	addPageFlags(cmd, "dead letters", &after, &limit)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -62,7 +62,7 @@ func (a *App) dlqShowCommand() *cobra.Command {
 		Use:   "show SERVICE_FILE ID",
 		Short: "Show a dead letter with its attempts, headers and payload",
 		Args:  fileAndID(&id),
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			stored, err := s.DeadLetter(cmd.Context(), id)
 			if err != nil {
 				return err
@@ -80,7 +80,7 @@ func (a *App) dlqExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export SERVICE_FILE [ID...]",
 		Short: "Print dead letters in full, one JSON object on each line",
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
 			}
@@ -108,7 +108,7 @@ func (a *App) dlqDeleteCommand() *cobra.Command {
 		Use:   "delete SERVICE_FILE [ID...]",
 		Short: "Delete dead letters permanently",
 		Long:  "Delete dead letters permanently. Select them by ID, with filters, or with --all.",
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := a.previewOrConfirm(cmd, s, &c); err != nil || c.dryRun {
 				return err
 			}

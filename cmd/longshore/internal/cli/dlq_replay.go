@@ -40,7 +40,7 @@ The service performs the replay. If it is stopped, the replay waits until it
 starts. If it is running, this command shows the progress, and exits with status
 1 unless every message succeeds. Ctrl-C does not stop the replay: use
 longshore dlq cancel.`,
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			c.yes = c.yes || len(c.filter.IDs) > 0
 			if err := a.previewOrConfirm(cmd, s, &c); err != nil || c.dryRun {
 				return err
@@ -101,12 +101,12 @@ func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq
 	}
 }
 
-func (a *App) printReplays(cmd *cobra.Command, s *retries.Store, output string, replays []dlq.Replay, none string) error {
+func (a *App) printReplays(cmd *cobra.Command, s *retries.Store, output string, replays []dlq.Replay, emptyText string) error {
 	r, err := s.Progress(cmd.Context(), replays)
 	if err != nil {
 		return err
 	}
-	return a.print(output, r, cmp.Or(r.Text(), none))
+	return a.print(output, r, cmp.Or(r.Text(), emptyText))
 }
 
 func (a *App) dlqReplaysCommand() *cobra.Command {
@@ -115,7 +115,7 @@ func (a *App) dlqReplaysCommand() *cobra.Command {
 		Use:   "replays SERVICE_FILE",
 		Short: "Show the progress of running and recent replays",
 		Args:  exactlyOne("SERVICE_FILE"),
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			replays, err := s.Replays(cmd.Context(), defaultListLimit)
 			if err != nil {
 				return err
@@ -134,7 +134,7 @@ func (a *App) dlqCancelCommand() *cobra.Command {
 		Short:       "Cancel a replay and keep its pending dead letters",
 		Args:        fileAndID(&id),
 		Annotations: map[string]string{"listed-by": "replays"},
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := s.CancelReplay(cmd.Context(), id); err != nil {
 				return err
 			}

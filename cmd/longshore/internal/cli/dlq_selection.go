@@ -22,7 +22,7 @@ type letterSelection struct {
 	filtered bool
 }
 
-func (s *letterSelection) filterFlags(cmd *cobra.Command) {
+func (s *letterSelection) addFilterFlags(cmd *cobra.Command) {
 	f := &s.filter
 	add := func(name, usage string, set func(string) error) {
 		cmd.Flags().Func(name, usage, func(value string) error { s.filtered = true; return set(value) })
@@ -57,7 +57,7 @@ func setTime(into *time.Time) func(string) error {
 }
 
 func (s *letterSelection) requireArgs(cmd *cobra.Command, example string) {
-	s.filterFlags(cmd)
+	s.addFilterFlags(cmd)
 	requireSelection(cmd, "dead letters", example, &s.filter.IDs, func() bool { return s.filtered })
 }
 

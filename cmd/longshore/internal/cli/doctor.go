@@ -47,7 +47,7 @@ Warnings do not change the exit status.`,
 			defer release()
 			report, failure := a.diagnose(ctx, args[0], timeout, log)
 			if ctx.Err() != nil {
-				return &interruptedError{caught.last}
+				return &interruptedError{caught.lastSignal}
 			}
 			if output == "json" {
 				return errors.Join(failure, writeJSON(a.Out, report))

@@ -35,7 +35,7 @@ const (
 	exitSignalBase      = 128
 )
 
-const exitStatuses = `Exit status:
+const exitStatusHelp = `Exit status:
   0    success, including a graceful shutdown on SIGINT or SIGTERM
   1    internal error, or the output cannot be written
   2    invalid arguments or service file
@@ -75,9 +75,9 @@ type statusError struct {
 
 func (e *statusError) Unwrap() error { return e.error }
 
-// needsEdit reports whether a service will keep failing until its file is edited. If
+// needsServiceFileEdit reports whether a service will keep failing until its file is edited. If
 // unsure it returns false, because a needless restart does less harm than an outage.
-func needsEdit(err error) bool {
+func needsServiceFileEdit(err error) bool {
 	if file, ok := errors.AsType[*config.Error](err); ok {
 		return !file.Unavailable
 	}

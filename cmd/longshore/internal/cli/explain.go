@@ -72,7 +72,7 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	}
 	tables, err := h.Explain(ctx)
 	if ctx.Err() != nil {
-		return &interruptedError{caught.last}
+		return &interruptedError{caught.lastSignal}
 	}
 	if err != nil {
 		return rewordStartError(f, err)

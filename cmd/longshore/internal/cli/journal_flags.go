@@ -24,12 +24,12 @@ const (
 	maxListLimit     = 10_000 // a page is built in memory
 )
 
-const journalAccess = `These commands use only the journal, so they need no plugins, brokers or broker
+const journalAccessHelp = `These commands use only the journal, so they need no plugins, brokers or broker
 credentials. If the journal's path is relative, run them in the service's working
 directory.`
 
-// pageFlags makes cmd take a service file, --limit and --after.
-func pageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
+// addPageFlags makes cmd take a service file, --limit and --after.
+func addPageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
 	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "maximum number of "+items+" to list")
 	cmd.Flags().StringVar(after, "after", "", "start after this `ID`")
 	cmd.Args = cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
@@ -56,7 +56,7 @@ func fileAndID(id *string) cobra.PositionalArgs {
 // requireSelection makes cmd take a service file and exactly one of IDs, filters and
 // --all. example is the filter to suggest if nothing is selected. If example is empty,
 // the default is --all.
-func requireSelection(cmd *cobra.Command, items, example string, ids *[]string, filtered func() bool) {
+func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]string, filtered func() bool) {
 	all := cmd.Flags().Bool("all", false, "select all "+items+" in the journal")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -69,8 +69,8 @@ func requireSelection(cmd *cobra.Command, items, example string, ids *[]string, 
 			}
 		}
 		switch named := len(*ids) > 0; {
-		case !named && !filtered() && !*all && example != "":
-			return fmt.Errorf("no %s are selected: give IDs, a filter such as %s, or --all", items, example)
+		case !named && !filtered() && !*all && exampleFilter != "":
+			return fmt.Errorf("no %s are selected: give IDs, a filter such as %s, or --all", items, exampleFilter)
 		case named && filtered(), *all && (named || filtered()):
 			return errors.New("IDs, filters and --all cannot be combined: use one of them")
 		}
@@ -108,7 +108,7 @@ func (a *App) requireTerminal(cmd *cobra.Command, action string) error {
 
 // confirm asks a yes-or-no question. Unless the user agrees, it returns declined as an
 // error.
-func (a *App) confirm(question, declined string) error {
+func (a *App) confirm(question, declinedMessage string) error {
 	if _, err := fmt.Fprintf(a.Err, "%s? [y/N] ", question); err != nil {
 		return fmt.Errorf("ask for confirmation: %w", err)
 	}
@@ -117,7 +117,7 @@ func (a *App) confirm(question, declined string) error {
 	case "y", "yes":
 		return nil
 	}
-	return errors.New(declined)
+	return errors.New(declinedMessage)
 }
 
 // interruptible lets a signal cancel f, so that the caller can report a partial result.
@@ -126,7 +126,7 @@ func interruptible[T any](ctx context.Context, f func(context.Context) (T, error
 	result, err := f(ctx)
 	release()
 	if errors.Is(err, context.Canceled) {
-		err = &interruptedError{caught.last}
+		err = &interruptedError{caught.lastSignal}
 	}
 	return result, err
 }

@@ -37,7 +37,7 @@ the conformance suite, with a test, a CI workflow and a README. Comments marked
 REPLACE show where your code goes. On failure, no files are written.`,
 		Args: exactlyOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m.Name, m.Version = args[0], releaseOf(debug.ReadBuildInfo())
+			m.Name, m.Version = args[0], releaseVersionOf(debug.ReadBuildInfo())
 			return a.newTransport(cmd, m.WithDefaults())
 		},
 	}
@@ -106,9 +106,9 @@ var (
 	pseudoVersion  = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}$`) // names a commit, which may be unpublished
 )
 
-// releaseOf returns this program's version for use in a go.mod, or "" for a development
+// releaseVersionOf returns this program's version for use in a go.mod, or "" for a development
 // build.
-func releaseOf(info *debug.BuildInfo, ok bool) string {
+func releaseVersionOf(info *debug.BuildInfo, ok bool) string {
 	if !ok {
 		return ""
 	}

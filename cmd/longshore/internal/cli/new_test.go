@@ -120,11 +120,11 @@ func TestReleaseOf(t *testing.T) {
 		{"a tool of a module that replaces it", debug.Module{Path: here, Version: "v1.2.3", Replace: &debug.Module{Path: "../longshore"}}, ""},
 		{"another module", debug.Module{Path: "example.com/fork", Version: "v1.2.3"}, ""},
 	} {
-		if got := releaseOf(&debug.BuildInfo{Main: tt.main}, true); got != tt.want {
+		if got := releaseVersionOf(&debug.BuildInfo{Main: tt.main}, true); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
-	if got := releaseOf(nil, false); got != "" {
+	if got := releaseVersionOf(nil, false); got != "" {
 		t.Errorf("got %q without build information", got)
 	}
 }

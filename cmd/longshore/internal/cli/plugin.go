@@ -44,8 +44,8 @@ func (a *App) pluginAction(run func(context.Context, []string, *slog.Logger) err
 		ctx, caught, release := catchSignals(cmd.Context(), log)
 		err = run(ctx, args, log)
 		release()
-		if err != nil && caught.last != nil {
-			return &interruptedError{caught.last}
+		if err != nil && caught.lastSignal != nil {
+			return &interruptedError{caught.lastSignal}
 		}
 		return err
 	}

@@ -108,8 +108,8 @@ func (a *App) storeAction(run func(context.Context, *install.Store, string) erro
 	})
 }
 
-func (a *App) install(ctx context.Context, store *install.Store, from install.Source, only string) error {
-	plugins, err := store.Install(ctx, from, only, a.Err)
+func (a *App) install(ctx context.Context, store *install.Store, from install.Source, onlyTransport string) error {
+	plugins, err := store.Install(ctx, from, onlyTransport, a.Err)
 	for _, p := range plugins {
 		d := p.Description
 		if _, err := fmt.Fprintf(a.Out, "Installed %s %s as %s\n  Capabilities: %s\n", a.Style.Bold(d.GetName()),
@@ -135,7 +135,7 @@ func sameContent(a, b string) bool {
 // pluginResolver finds out where this program came from, to install matching transports.
 func pluginResolver() install.Resolver {
 	info, ok := debug.ReadBuildInfo()
-	r := install.Resolver{Client: http.DefaultClient, Release: releaseOf(info, ok)}
+	r := install.Resolver{Client: http.DefaultClient, Release: releaseVersionOf(info, ok)}
 	if path, err := os.Executable(); err == nil {
 		r.ExecutableDir = filepath.Dir(path)
 	}

@@ -116,13 +116,13 @@ func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
 }
 
 // update rewrites the lock file and returns its old and new entries.
-func (t lockTarget) update(ctx context.Context, add []string, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
+func (t lockTarget) update(ctx context.Context, platformFiles []string, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
 	err = install.EditLock(ctx, t.path, process.DataDir(), progress, func(lock *lockfile.File) error {
 		before, after = maps.Clone(lock.Plugins), lock.Plugins
 		if err := install.Lock(ctx, lock, t.plugins); err != nil {
 			return err
 		}
-		for _, path := range add {
+		for _, path := range platformFiles {
 			if err := install.AddPlatform(ctx, lock, path); err != nil {
 				return fmt.Errorf("--add %s: %w", path, err)
 			}

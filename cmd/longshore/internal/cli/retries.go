@@ -27,7 +27,7 @@ service is running. A retry is in one of these states:
   publishing  the service is publishing it
   parked      its publish failed and will be tried again, or it is damaged
 
-` + journalAccess,
+` + journalAccessHelp,
 		Example: `  longshore retries list service.yaml --state parked
   longshore retries show service.yaml 17
   longshore retries run-now service.yaml --all
@@ -48,7 +48,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list SERVICE_FILE",
 		Short: "List stored retries, oldest first, and the keys they block",
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {
 				return err
@@ -56,8 +56,8 @@ func (a *App) retriesListCommand() *cobra.Command {
 			return a.print(output, page, page.Text(time.Now()))
 		}),
 	}
-	sel.filterFlags(cmd)
-	pageFlags(cmd, "retries", &after, &limit)
+	sel.addFilterFlags(cmd)
+	addPageFlags(cmd, "retries", &after, &limit)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -68,7 +68,7 @@ func (a *App) retriesShowCommand() *cobra.Command {
 		Use:   "show SERVICE_FILE ID",
 		Short: "Show a retry with its errors, headers and payload",
 		Args:  fileAndID(&id),
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			detail, err := s.Detail(cmd.Context(), id)
 			if err != nil {
 				return err
@@ -80,8 +80,8 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	return cmd
 }
 
-// withRetries runs a command on the journal of the service file in its first argument.
-func (a *App) withRetries(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
+// withJournalStore runs a command on the journal of the service file in its first argument.
+func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		f, err := config.LoadForJournal(args[0], a.Lookup)
 		if err != nil {

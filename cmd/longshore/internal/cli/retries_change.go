@@ -27,7 +27,7 @@ or with --all.
 A running service notices within a second. A stopped one runs them when it
 starts. Orphaned retries, whose endpoint or subscription was removed, stay stored.
 Held messages still wait for earlier messages with the same key.`,
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
 			}
@@ -65,7 +65,7 @@ filters, or with --all. Filters and --all need confirmation.
 Retries that the service is running or publishing are skipped, and the exit
 status is 1. With keep_order, cancelling a retry unblocks the next message with
 the same key.`,
-		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
 			}

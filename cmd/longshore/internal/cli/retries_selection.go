@@ -16,7 +16,7 @@ import (
 // retrySelection is the set of retries that a command's arguments choose.
 type retrySelection struct{ journal.Filter }
 
-func (s *retrySelection) filterFlags(cmd *cobra.Command) {
+func (s *retrySelection) addFilterFlags(cmd *cobra.Command) {
 	cmd.Flags().Func("endpoint", "only retries for the endpoint `NAME`", setFilter(&s.Endpoint))
 	cmd.Flags().Func("subscription", "only retries from the subscription `NAME`", setFilter(&s.Subscription))
 	cmd.Flags().Func("key", "only messages with this keep_order `KEY`", setFilter(&s.OrderKey))
@@ -32,7 +32,7 @@ func (s *retrySelection) filterFlags(cmd *cobra.Command) {
 
 // requireArgs makes cmd take a service file and exactly one of IDs, filters and --all.
 func (s *retrySelection) requireArgs(cmd *cobra.Command) {
-	s.filterFlags(cmd)
+	s.addFilterFlags(cmd)
 	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool { return s.Endpoint != "" || s.Subscription != "" || s.State != "" || s.OrderKey != "" })
 }
 

@@ -46,7 +46,7 @@ SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
 retries stay in the journal. Without a journal, they are published before the
 exit. A second signal aborts the service immediately.
 
-` + exitStatuses,
+` + exitStatusHelp,
 		Example: "  producer | longshore run service.yaml | consumer",
 		Args:    exactlyOne("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,7 +61,7 @@ exit. A second signal aborts the service immediately.
 				opts = append(opts, host.StayUp())
 			}
 			err := a.run(cmd.Context(), args[0], opts, server)
-			if configStatus != 0 && needsEdit(err) {
+			if configStatus != 0 && needsServiceFileEdit(err) {
 				return &statusError{configStatus, err}
 			}
 			return err
@@ -70,7 +70,7 @@ exit. A second signal aborts the service immediately.
 	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries (0: none)")
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
 	cmd.Flags().IntVar(&configStatus, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
-	server = a.adminFlags(cmd)
+	server = a.addAdminFlags(cmd)
 	return cmd
 }
 

@@ -41,8 +41,8 @@ func (a *App) pubCommand() *cobra.Command {
 			return errors.Join(err, a.printSent(sent, f.output))
 		}),
 	}
-	f.addTarget(cmd, "publish", "connecting and for each publish")
-	f.addMessage(cmd)
+	f.addTargetFlags(cmd, "publish", "connecting and for each publish")
+	f.addMessageFlags(cmd)
 	outputFlag(cmd, &f.output, "text", "json")
 	return cmd
 }
@@ -77,9 +77,9 @@ The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
 			return c.Request(ctx, m, f.count, a.shellPrinter(&f).Print)
 		}),
 	}
-	f.addTarget(cmd, "publish", "connecting and for each reply")
-	f.addMessage(cmd)
-	f.addPrinter(cmd)
+	f.addTargetFlags(cmd, "publish", "connecting and for each reply")
+	f.addMessageFlags(cmd)
+	f.addOutputFlags(cmd)
 	return cmd
 }
 
@@ -97,7 +97,7 @@ func (a *App) sendAction(f *shellFlags, send func(context.Context, *shell.Client
 		ctx, caught, release := catchSignals(cmd.Context(), slog.New(slog.DiscardHandler))
 		defer release()
 		if err = send(ctx, client, m); ctx.Err() != nil {
-			return &interruptedError{caught.last}
+			return &interruptedError{caught.lastSignal}
 		}
 		return client.Explain(err)
 	}
@@ -137,8 +137,8 @@ Control characters are escaped, except with --output raw to a file or a pipe.
 			return client.Explain(err)
 		},
 	}
-	f.addTarget(cmd, "subscription", "connecting")
-	f.addPrinter(cmd)
+	f.addTargetFlags(cmd, "subscription", "connecting")
+	f.addOutputFlags(cmd)
 	cmd.Flags().IntVarP(&f.count, "count", "n", 0, "exit after this many messages")
 	cmd.Flags().BoolVar(&consume, "consume", false, "subscribe even if that may take messages from other consumers")
 	return cmd

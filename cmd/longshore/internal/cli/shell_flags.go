@@ -32,26 +32,26 @@ type shellFlags struct {
 	showHeaders       bool
 }
 
-func (f *shellFlags) addTarget(cmd *cobra.Command, optionsOf, timeoutOf string) {
+func (f *shellFlags) addTargetFlags(cmd *cobra.Command, optionKind, timeoutScope string) {
 	cmd.Flags().StringVarP(&f.transport, "transport", "t", "", "transport to use instead of SERVICE_FILE and ENDPOINT")
 	cmd.Flags().StringArrayVarP(&f.settings, "set", "s", nil, "endpoint setting as `key=value` (repeatable)")
-	cmd.Flags().StringArrayVar(&f.options, "option", nil, optionsOf+" option as `key=value` (repeatable)")
-	durationFlag(cmd, &f.timeout, "timeout", 30*time.Second, "timeout for "+timeoutOf)
+	cmd.Flags().StringArrayVar(&f.options, "option", nil, optionKind+" option as `key=value` (repeatable)")
+	durationFlag(cmd, &f.timeout, "timeout", 30*time.Second, "timeout for "+timeoutScope)
 }
 
-func (f *shellFlags) addMessage(cmd *cobra.Command) {
+func (f *shellFlags) addMessageFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "header as `key:value` (repeatable)")
 	cmd.Flags().StringVarP(&f.file, "file", "f", "", "read the payload from this file")
 	cmd.Flags().IntVarP(&f.count, "count", "n", 1, "number of times to send the message")
 }
 
-func (f *shellFlags) addPrinter(cmd *cobra.Command) {
+func (f *shellFlags) addOutputFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.showHeaders, "show-headers", false, "include headers in text output")
 	outputFlag(cmd, &f.output, "text", "json", "raw")
 }
 
-// targetArgs is the number of arguments that name the target.
-func (f *shellFlags) targetArgs() int {
+// targetArgCount is the number of arguments that name the target.
+func (f *shellFlags) targetArgCount() int {
 	if f.transport != "" {
 		return 1
 	}
@@ -62,7 +62,7 @@ func (f *shellFlags) targetArgs() int {
 // arguments after NAME.
 func (f *shellFlags) checkArgs(extra int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		switch n := f.targetArgs(); {
+		switch n := f.targetArgCount(); {
 		case len(args) < n || args[n-1] == "":
 			return errors.New("expected SERVICE_FILE ENDPOINT NAME, or --transport TRANSPORT and NAME")
 		case len(args) > n+extra:
@@ -89,11 +89,11 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 	if err != nil {
 		return nil, err
 	}
-	t := shell.Target{Endpoint: f.transport, Name: args[f.targetArgs()-1], Mode: mode, Timeout: f.timeout}
-	if t.Settings, err = a.keyValues("--set", f.settings); err != nil {
+	t := shell.Target{Endpoint: f.transport, Name: args[f.targetArgCount()-1], Mode: mode, Timeout: f.timeout}
+	if t.Settings, err = a.parseKeyValues("--set", f.settings); err != nil {
 		return nil, &usageError{cmd.CommandPath(), err}
 	}
-	if t.Options, err = a.keyValues("--option", f.options); err != nil {
+	if t.Options, err = a.parseKeyValues("--option", f.options); err != nil {
 		return nil, &usageError{cmd.CommandPath(), err}
 	}
 	if f.transport == "" {
@@ -112,8 +112,8 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 	return client, nil
 }
 
-// keyValues parses key=value flags. Errors omit the values, which may be secrets.
-func (a *App) keyValues(flag string, pairs []string) (map[string]any, error) {
+// parseKeyValues parses key=value flags. Errors omit the values, which may be secrets.
+func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error) {
 	values := map[string]any{}
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
@@ -145,8 +145,8 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 	}
 	in := a.In
 	switch {
-	case len(args) > f.targetArgs():
-		m.Payload = []byte(args[f.targetArgs()])
+	case len(args) > f.targetArgCount():
+		m.Payload = []byte(args[f.targetArgCount()])
 		return m, nil
 	case f.file != "" && f.file != "-":
 		if in, err = os.Open(f.file); err != nil {

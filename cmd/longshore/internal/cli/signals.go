@@ -13,8 +13,8 @@ import (
 // signalCatcher turns SIGINT, SIGTERM and SIGHUP into a shutdown. The first signal
 // cancels the context, and the second closes abort.
 type signalCatcher struct {
-	abort chan struct{} // closed by the second signal
-	last  os.Signal     // valid after the context is canceled or abort is closed
+	abort      chan struct{} // closed by the second signal
+	lastSignal os.Signal     // valid after the context is canceled or abort is closed
 
 	ch   chan os.Signal
 	done chan struct{}
@@ -43,7 +43,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 				if !first && sig == syscall.SIGHUP { // a closing terminal can send several
 					continue
 				}
-				s.last = sig
+				s.lastSignal = sig
 				if !first {
 					close(s.abort)
 					return

@@ -76,7 +76,7 @@ for a health check that restarts the service.`,
 			case output == "json":
 				err = writeJSON(a.Out, body)
 			case live:
-				_, err = fmt.Fprintf(a.Out, "The host is %s\n", statusText(s.State))
+				_, err = fmt.Fprintf(a.Out, "The host is %s\n", escapeStatusText(s.State))
 			default:
 				err = a.printStatus(s, token != "")
 			}
@@ -136,7 +136,7 @@ func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Statu
 	}
 	switch err := json.Unmarshal(body, &answer); {
 	case answer.Error != "":
-		return admin.Status{}, nil, errors.New(statusText(answer.Error))
+		return admin.Status{}, nil, errors.New(escapeStatusText(answer.Error))
 	case err != nil || answer.State == "":
 		return admin.Status{}, nil, fmt.Errorf("the response (HTTP %d) is not from longshore; use the address passed to --admin", response.StatusCode)
 	}
@@ -151,7 +151,7 @@ func (a *App) printStatus(s admin.Status, detailed bool) error {
 	}
 	fmt.Fprintln(&text, headline)
 	for _, reason := range s.Reasons {
-		fmt.Fprintf(&text, "  %s\n", statusText(reason))
+		fmt.Fprintf(&text, "  %s\n", escapeStatusText(reason))
 	}
 	if detailed {
 		writeStatusTables(&text, s)
@@ -169,14 +169,14 @@ func (a *App) printStatus(s admin.Status, detailed bool) error {
 func writeStatusTables(text *strings.Builder, s admin.Status) {
 	text.WriteString("\nENDPOINT\tTRANSPORT\tSTATE\tRESTARTS\tPUBLISHED\tDISCARDED\n")
 	for _, e := range s.Endpoints {
-		fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\n", statusText(e.Name), statusText(e.Transport), statusText(e.State),
+		fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\n", escapeStatusText(e.Name), escapeStatusText(e.Transport), escapeStatusText(e.State),
 			e.Restarts, e.Published.Confirmed, e.Lost)
 	}
 	text.WriteString("\nSUBSCRIPTION\tENDPOINT\tSTATE\tRECEIVED\tACKED\tRETRIED\tDEAD\tDROPPED\tIN FLIGHT\n")
 	for _, e := range s.Endpoints {
 		for _, sub := range e.Subscriptions {
 			c := sub.Counters
-			fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", statusText(sub.Name), statusText(e.Name), statusText(sub.State),
+			fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", escapeStatusText(sub.Name), escapeStatusText(e.Name), escapeStatusText(sub.State),
 				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
 		}
 	}
@@ -184,7 +184,7 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 	for _, e := range s.Endpoints {
 		for _, sub := range e.Subscriptions {
 			if sub.LocalRetries+sub.HeldKeys+sub.Held > 0 {
-				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\n", title, statusText(sub.Name), statusText(e.Name), sub.LocalRetries, sub.HeldKeys, sub.Held)
+				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), sub.LocalRetries, sub.HeldKeys, sub.Held)
 				title = ""
 			}
 		}
@@ -202,7 +202,7 @@ func writeReplicas(text *strings.Builder, s admin.Status) {
 	}
 	fmt.Fprintf(text, "Outbox: %d%s waiting\n\nREPLICA\tSTARTED\tLAST HEARTBEAT\n", s.Outbox, more)
 	for _, r := range s.Replicas {
-		name := statusText(r.Name)
+		name := escapeStatusText(r.Name)
 		if r.Self {
 			name += " (this one)"
 		}
@@ -211,4 +211,4 @@ func writeReplicas(text *strings.Builder, s admin.Status) {
 	text.WriteString("\nThe counters are this replica's. Stored retries and the outbox cover all replicas.\n")
 }
 
-func statusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }
+func escapeStatusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }

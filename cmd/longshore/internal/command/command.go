@@ -44,8 +44,8 @@ const (
 	killGrace = 500 * time.Millisecond
 	// maxPayload is the largest payload that the protocol carries.
 	maxPayload = 64 << 20
-	// maxLogged limits the logged bytes of each output stream to about one screen.
-	maxLogged = 4 << 10
+	// maxLoggedBytes limits the logged bytes of each output stream to about one screen.
+	maxLoggedBytes = 4 << 10
 )
 
 // Command runs a program once per message. It is safe for concurrent use.
@@ -89,7 +89,7 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	for _, name := range omitted {
 		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
-	stdout, stderr, headers := &limitedBuffer{max: maxLogged}, &limitedBuffer{max: maxLogged}, &limitedBuffer{max: maxTotalHeaderBytes}
+	stdout, stderr, headers := &limitedBuffer{max: maxLoggedBytes}, &limitedBuffer{max: maxLoggedBytes}, &limitedBuffer{max: maxTotalHeaderBytes}
 	outputs := []*limitedBuffer{stdout, stderr}
 	if c.ReturnOutput {
 		stdout.max = maxPayload
@@ -135,9 +135,9 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 
 	if !c.ReturnOutput {
-		c.log("stdout", stdout)
+		c.logOutput("stdout", stdout)
 	}
-	c.log("stderr", stderr)
+	c.logOutput("stderr", stderr)
 	if terminated.Load() && ctx.Err() != nil {
 		return core.Message{}, ctx.Err()
 	}
@@ -153,13 +153,13 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	if !c.ReturnOutput {
 		return core.Message{}, nil
 	}
-	return c.message(stdout, headers)
+	return c.outputMessage(stdout, headers)
 }
 
-func (c *Command) message(stdout, headers *limitedBuffer) (core.Message, error) {
+func (c *Command) outputMessage(stdout, headers *limitedBuffer) (core.Message, error) {
 	switch {
 	case stdout.discarded > 0:
-		return core.Message{}, c.tooLarge(maxPayload + stdout.discarded)
+		return core.Message{}, c.outputTooLargeError(maxPayload + stdout.discarded)
 	case headers.discarded > 0:
 		return core.Message{}, fmt.Errorf("command %s: the headers in $%s exceed the limit of %d bytes", c.Path, envOutputHeaders, maxTotalHeaderBytes)
 	}
@@ -177,6 +177,6 @@ func (c *Command) message(stdout, headers *limitedBuffer) (core.Message, error) 
 	return m, nil
 }
 
-func (c *Command) tooLarge(size int) error {
+func (c *Command) outputTooLargeError(size int) error {
 	return fmt.Errorf("command %s: output of %d bytes exceeds the payload limit of %d", c.Path, size, maxPayload)
 }

@@ -182,7 +182,7 @@ func TestOutputGoesToTheLog(t *testing.T) {
 			t.Errorf("log lacks %s:\n%.500s", want, log)
 		}
 	}
-	if log.Len() > 3*maxLogged {
+	if log.Len() > 3*maxLoggedBytes {
 		t.Errorf("log has %d bytes, want it bounded", log.Len())
 	}
 }

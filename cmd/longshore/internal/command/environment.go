@@ -30,8 +30,8 @@ const (
 	maxTotalHeaderBytes = 512 << 10
 )
 
-// sourceEnvironment returns the variables that are the same for all messages.
-func sourceEnvironment(inherited []string, in Input) (env []string) {
+// subscriptionEnvironment returns the variables that are the same for all messages.
+func subscriptionEnvironment(inherited []string, in Input) (env []string) {
 	for _, e := range inherited {
 		name, _, _ := strings.Cut(e, "=")
 		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut || name == envOutputHeaders
@@ -46,7 +46,7 @@ func sourceEnvironment(inherited []string, in Input) (env []string) {
 // header is omitted if it contains a zero byte or exceeds a size limit. If several
 // headers have the same name, the last one wins.
 func environment(inherited []string, in Input) (env, omitted []string) {
-	env = append(sourceEnvironment(inherited, in),
+	env = append(subscriptionEnvironment(inherited, in),
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)

@@ -35,7 +35,7 @@ func (e *ExitError) Error() string {
 		how = fmt.Sprintf("exit status %d", e.Status)
 	}
 	if e.Stderr != "" {
-		how += ": " + term.Escape(e.Stderr, maxLine)
+		how += ": " + term.Escape(e.Stderr, maxLineBytes)
 	}
 	return fmt.Sprintf("command %s: %s", e.Command, how)
 }
@@ -85,7 +85,7 @@ func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *limit
 	return e
 }
 
-func (c *Command) log(stream string, o *limitedBuffer) {
+func (c *Command) logOutput(stream string, o *limitedBuffer) {
 	for line := range bytes.Lines(o.kept) {
 		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
 			c.Logger.Info(string(line), "command", c.Path, "stream", stream)

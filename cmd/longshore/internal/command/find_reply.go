@@ -42,10 +42,10 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 		err := d.Decode(&head)
 		before, end := line[:at], at+int(d.InputOffset())
 		switch {
-		case tooDeep(err) && progressSuffix.Match(tail(before)):
+		case isNestingLimitError(err) && progressSuffix.Match(tail(before)):
 			return before, line[at:], ""
 		case err != nil:
-			advice = "a line with the request's id is not valid JSON: " + term.Escape(err.Error(), maxLine)
+			advice = "a line with the request's id is not valid JSON: " + term.Escape(err.Error(), maxLineBytes)
 			// Continue after the valid part, which may contain objects that are not replies.
 			syntax, ok := errors.AsType[*json.SyntaxError](err)
 			if !ok {
@@ -65,9 +65,9 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 	return line, nil, advice
 }
 
-func tail(b []byte) []byte { return b[max(0, len(b)-maxLine):] }
+func tail(b []byte) []byte { return b[max(0, len(b)-maxLineBytes):] }
 
-// tooDeep reports whether err is encoding/json's nesting limit, which has no type of its own.
-func tooDeep(err error) bool {
+// isNestingLimitError reports whether err is encoding/json's nesting limit, which has no type of its own.
+func isNestingLimitError(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "exceeded max depth")
 }

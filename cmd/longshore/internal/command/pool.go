@@ -33,7 +33,7 @@ func (p *Pool) Run(ctx context.Context, in Input) (core.Message, error) {
 			p.put(w)
 		}
 		if p.Command.ReturnOutput && len(out.Payload) > maxPayload {
-			return core.Message{}, p.Command.tooLarge(len(out.Payload))
+			return core.Message{}, p.Command.outputTooLargeError(len(out.Payload))
 		}
 		if !errors.Is(err, errExitedIdle) {
 			return out, err
@@ -64,7 +64,7 @@ func (p *Pool) get(in Input) (*worker, error) {
 		return w, nil
 	}
 	p.mu.Unlock()
-	w, err := startWorker(p.Command, sourceEnvironment(p.Command.Env, in))
+	w, err := startWorker(p.Command, subscriptionEnvironment(p.Command.Env, in))
 	if err != nil {
 		return nil, p.Command.startError(err)
 	}

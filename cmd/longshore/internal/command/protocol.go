@@ -76,7 +76,7 @@ type ReplyError struct {
 }
 
 func (e *ReplyError) Error() string {
-	return "command replied " + e.Outcome + ": " + term.Escape(cmp.Or(e.Reason, "no reason given"), maxLine)
+	return "command replied " + e.Outcome + ": " + term.Escape(cmp.Or(e.Reason, "no reason given"), maxLineBytes)
 }
 
 // Is reports whether target is the reply's Outcome.
@@ -93,11 +93,11 @@ func decodeReply(text []byte) (core.Message, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields() // a misspelt outcome field must not ack
 	switch err := d.Decode(&r); {
-	case tooDeep(err):
+	case isNestingLimitError(err):
 		return core.Message{}, errors.New("invalid reply: it exceeds the nesting limit of 10000 levels; send the payload as a string")
 	case err != nil:
 		return core.Message{}, fmt.Errorf("invalid reply: %s; the fields are id, outcome, error, delay, headers, headers_base64, payload and payload_base64",
-			term.Escape(err.Error(), maxLine))
+			term.Escape(err.Error(), maxLineBytes))
 	case r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil:
 		payload, err := r.payload()
 		return core.Message{Headers: r.headers(), Payload: payload}, err

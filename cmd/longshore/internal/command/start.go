@@ -83,9 +83,9 @@ func firstLine(path string) string {
 }
 
 var (
-	shells       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
-	interpreters = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
-	scripts      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
+	shellPattern       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
+	interpreterPattern = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
+	scriptPattern      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
 	// ignoresCR matches the #! lines that work with a CR after their options.
 	ignoresCR = regexp.MustCompile(`/(perl|ruby)|/env\s+-S`)
 )
@@ -94,7 +94,7 @@ var (
 // Some such scripts work, so the command may still be run.
 func (c *Command) CheckLineEndings() error {
 	i := slices.IndexFunc(c.Args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
-	if i < 0 || !shells.MatchString(c.Path) {
+	if i < 0 || !shellPattern.MatchString(c.Path) {
 		return nil
 	}
 	script := c.Args[i]
@@ -106,7 +106,7 @@ func (c *Command) CheckLineEndings() error {
 
 // script returns the file that a command such as "sh handler.sh" runs, or "".
 func (c *Command) script() string {
-	if len(c.Args) == 0 || !interpreters.MatchString(c.Path) || !scripts.MatchString(c.Args[0]) {
+	if len(c.Args) == 0 || !interpreterPattern.MatchString(c.Path) || !scriptPattern.MatchString(c.Args[0]) {
 		return ""
 	}
 	return c.Args[0]
@@ -115,7 +115,7 @@ func (c *Command) script() string {
 // searchesPath reports whether the command is a shell that looks for scripts in PATH.
 func (c *Command) searchesPath() bool {
 	shell, _ := filepath.EvalSymlinks(c.Path) // sh is often a link to dash
-	return shells.MatchString(c.Path) && !slices.Contains([]string{"dash", "zsh", "busybox"}, filepath.Base(shell))
+	return shellPattern.MatchString(c.Path) && !slices.Contains([]string{"dash", "zsh", "busybox"}, filepath.Base(shell))
 }
 
 // FindScript returns an error if the command passes a missing script to an interpreter.
@@ -139,7 +139,7 @@ func (c *Command) FindScript() error {
 // checkScript returns an ErrStart if the command exited with status because of its script file.
 func (c *Command) checkScript(status int) error {
 	shellError := status == 2 || status == 126 || status == 127
-	if c.script() == "" || shells.MatchString(c.Path) && !shellError {
+	if c.script() == "" || shellPattern.MatchString(c.Path) && !shellError {
 		return nil
 	}
 	if err := c.CheckLineEndings(); err != nil {

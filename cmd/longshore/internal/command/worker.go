@@ -43,7 +43,7 @@ type worker struct {
 	replies       *bufio.Reader
 	stderr        lineLogger
 
-	replied, stopped bool
+	hasReplied, stopped bool
 }
 
 func startWorker(c *Command, env []string) (*worker, error) {
@@ -95,8 +95,8 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	sent, err := w.stdin.Write(encodeRequest(id, in))
-	stray, advice := limitedBuffer{max: maxLogged}, defaultAdvice
-	defer w.command.log("stdout", &stray)
+	stray, advice := limitedBuffer{max: maxLoggedBytes}, defaultAdvice
+	defer w.command.logOutput("stdout", &stray)
 	for err == nil {
 		var line []byte
 		// A worker may exit after a reply that lacks its newline.
@@ -106,7 +106,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 		other, text, why := findReply(id, line)
 		_, _ = stray.Write(other)
 		if text != nil {
-			w.replied = true
+			w.hasReplied = true
 			return decodeReply(text)
 		}
 		advice = cmp.Or(why, advice)
@@ -141,17 +141,17 @@ func (w *worker) fail(ctx context.Context, sent int, cause error, advice string)
 		grace = 0
 	}
 	received := w.stop(grace) < int64(sent)
-	err := w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.all, w.waitErr)
+	err := w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.recent, w.waitErr)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case tooLong:
 		return fmt.Errorf("command %s: output line exceeds the limit of %d bytes; send a smaller reply", w.command.Path, maxReply)
-	case timedOut && !received && !w.replied:
+	case timedOut && !received && !w.hasReplied:
 		return fmt.Errorf("%w: it never read its input: %w; raise exec.timeout if it needs longer to start", ErrStart, err)
 	case timedOut:
 		return fmt.Errorf("%w; %s", err, advice)
-	case !received && w.replied:
+	case !received && w.hasReplied:
 		w.command.Logger.Info("restarting command", "reason", err.Error())
 		return errExitedIdle
 	case !received && !Interrupted(err):

@@ -21,15 +21,15 @@ type checker struct {
 // to decode are zero, and parse discards further problems about them.
 func check(f *File) []Problem {
 	c := &checker{file: f, reported: map[string]bool{}}
-	c.journal()
-	c.endpoints()
-	c.defaults("defaults", f.Defaults)
+	c.checkJournal()
+	c.checkEndpoints()
+	c.checkDefaults("defaults", f.Defaults)
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
-		c.defaults("endpoints."+name+".defaults", f.Endpoints[name].Defaults)
+		c.checkDefaults("endpoints."+name+".defaults", f.Endpoints[name].Defaults)
 	}
 	for i, s := range f.Subscriptions {
 		if s != nil {
-			c.subscription(fmt.Sprintf("subscriptions[%d]", i), s)
+			c.checkSubscription(fmt.Sprintf("subscriptions[%d]", i), s)
 		}
 	}
 	return c.problems
@@ -41,8 +41,8 @@ func (c *checker) fail(path, fix, format string, args ...any) {
 	})
 }
 
-// endpoints checks that the file has at least one endpoint, and at most one with stdio.
-func (c *checker) endpoints() {
+// checkEndpoints checks that the file has at least one endpoint, and at most one with stdio.
+func (c *checker) checkEndpoints() {
 	if c.file.Endpoints != nil && len(c.file.Endpoints) == 0 {
 		c.fail("endpoints", "add an endpoint, such as in: {transport: pipe, stdio: true}", "is empty")
 	}
@@ -59,26 +59,26 @@ func (c *checker) endpoints() {
 	}
 }
 
-func (c *checker) subscription(path string, s *Subscription) {
-	c.endpoint(path+".from", s.From)
+func (c *checker) checkSubscription(path string, s *Subscription) {
+	c.checkEndpointName(path+".from", s.From)
 	if s.Forward != nil {
-		c.forward(path+".forward", s.Forward)
+		c.checkForward(path+".forward", s.Forward)
 	}
 	if s.RetryTo != nil {
-		c.retryTo(path+".retry_to", s.RetryTo)
+		c.checkRetryTo(path+".retry_to", s.RetryTo)
 	}
 	if s.DeadLetter != nil {
-		c.literalName(path+".dead_letter.name", s.DeadLetter.Name)
+		c.warnIfTemplate(path+".dead_letter.name", s.DeadLetter.Name)
 	}
-	c.policy(path, &s.Policy)
+	c.checkPolicy(path, &s.Policy)
 	if s.Collect != nil {
-		c.collect(path, s)
+		c.checkCollect(path, s)
 	} else {
-		c.handler(path, s)
+		c.checkHandler(path, s)
 	}
 }
 
-func (c *checker) endpoint(path, name string) {
+func (c *checker) checkEndpointName(path, name string) {
 	if name == "" || c.file.Endpoints[name] != nil || c.has("endpoints."+name) {
 		return
 	}

@@ -2,19 +2,19 @@
 
 package config
 
-func (c *checker) defaults(path string, d *Defaults) {
+func (c *checker) checkDefaults(path string, d *Defaults) {
 	if d != nil {
-		c.policy(path, &d.Policy)
+		c.checkPolicy(path, &d.Policy)
 	}
 }
 
-// policy checks the policy of a subscription or of a defaults section.
-func (c *checker) policy(path string, p *Policy) {
+// checkPolicy checks the policy of a subscription or of a defaults section.
+func (c *checker) checkPolicy(path string, p *Policy) {
 	if p.DeadLetter != nil {
-		c.deadLetter(path+".dead_letter", p.DeadLetter)
+		c.checkDeadLetter(path+".dead_letter", p.DeadLetter)
 	}
 	if p.Backoff != nil {
-		c.backoff(path+".backoff", p.Backoff)
+		c.checkBackoff(path+".backoff", p.Backoff)
 	}
 	if w := path + ".window"; p.Window != nil && !c.has(w+".messages") && !c.has(w+".bytes") {
 		c.fail(w, "set messages, bytes or both", "sets no limit")
@@ -36,8 +36,8 @@ var backoffFields = map[string][]string{
 	BackoffDelays:      {"delays"},
 }
 
-// backoff checks that a backoff has the fields of its kind and no others.
-func (c *checker) backoff(path string, b *Backoff) {
+// checkBackoff checks that a backoff has the fields of its kind and no others.
+func (c *checker) checkBackoff(path string, b *Backoff) {
 	kind := b.KindOrDefault()
 	if b.Kind == "" && (c.has(path+".kind") || c.has(path+".delays")) && b.Delays == nil {
 		return // the decoder has already reported the invalid field
@@ -73,8 +73,8 @@ var backoffFieldDocs = map[string]string{
 	"first": "the delay before the second attempt", "max": "the maximum delay", "delays": "the list of retry delays",
 }
 
-// snoozeDelay checks that a snooze delay is set if on_exit maps a status to snooze.
-func (c *checker) snoozeDelay(path string, s *Subscription) {
+// checkSnoozeDelay checks that a snooze delay is set if on_exit maps a status to snooze.
+func (c *checker) checkSnoozeDelay(path string, s *Subscription) {
 	if c.file.SnoozeOf(s) != nil || c.has(path+".snooze") {
 		return
 	}

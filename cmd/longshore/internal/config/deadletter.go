@@ -33,24 +33,24 @@ func (f *File) CollectedFor(s *Subscription) *Subscription {
 	return nil
 }
 
-func (c *checker) deadLetter(path string, d *DeadLetter) {
+func (c *checker) checkDeadLetter(path string, d *DeadLetter) {
 	switch {
 	case d.Store && *d != DeadLetter{Store: true}:
 		c.fail(path+".store", "keep store alone, or publish and read that topic with collect_dead_letters", "cannot be combined with to, name or causes")
 	case d.Store:
-		c.needsJournal(path + ".store")
+		c.requireJournal(path + ".store")
 	case d.To == "":
 		c.fail(path+".to", "set to and name, or store: true", "is missing")
 	case d.Name == "":
 		c.fail(path+".name", "set to and name, or store: true", "is missing")
 	}
-	c.endpoint(path+".to", d.To)
+	c.checkEndpointName(path+".to", d.To)
 }
 
-// collect checks a subscription that has collect_dead_letters as its handler.
-func (c *checker) collect(path string, s *Subscription) {
+// checkCollect checks a subscription that has collect_dead_letters as its handler.
+func (c *checker) checkCollect(path string, s *Subscription) {
 	at := path + ".collect_dead_letters"
-	c.needsJournal(at)
+	c.requireJournal(at)
 	policy := s.Policy
 	policy.Window = nil
 	if policy != (Policy{}) || s.Forward != nil || s.Exec != nil || s.HTTP != nil || s.RetryTo != nil {
@@ -65,7 +65,7 @@ func (c *checker) collect(path string, s *Subscription) {
 	}
 }
 
-func (c *checker) needsJournal(path string) {
+func (c *checker) requireJournal(path string) {
 	if !c.has("journal") {
 		c.fail(path, "add journal: {path: journal.db} at the top level", "needs a journal")
 	}

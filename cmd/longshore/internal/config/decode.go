@@ -39,8 +39,8 @@ type decoder struct {
 	tooLarge   bool
 	incomplete bool // values were skipped, so fields cannot be checked against each other
 
-	lookalikes  []lookalike
-	unavailable bool // see Error.Unavailable
+	lookalikes       []lookalike
+	inputUnavailable bool // see Error.Unavailable
 
 	secrets      map[string]*yaml.Node // file paths by name; nil without a secrets section
 	secretValues map[string]string
@@ -53,7 +53,7 @@ func (d *decoder) fail(n *yaml.Node, path, fix, format string, args ...any) {
 }
 
 func (d *decoder) warn(n *yaml.Node, path, fix, message string) {
-	if d.expands(path) {
+	if d.shouldExpand(path) {
 		d.warnings = append(d.warnings, problemAt(n, path, fix, message))
 	}
 }
@@ -89,8 +89,8 @@ func unalias(n *yaml.Node) *yaml.Node {
 
 func (d *decoder) leave() { d.depth-- }
 
-// value decodes n into v, which f describes.
-func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
+// decodeValue decodes n into v, which f describes.
+func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value, f field) {
 	if _, ok := d.positions[path]; !ok {
 		d.positions[path] = Position{Line: n.Line, Column: n.Column}
 	}
@@ -109,44 +109,44 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 	if f.typ == reflect.TypeFor[*KeepOrder]() && n.Kind != yaml.MappingNode {
 		var on bool
-		d.scalar(n, path, reflect.ValueOf(&on).Elem(), field{typ: reflect.TypeFor[bool](), hint: "true, false or {hold_on_dead_letter: true}"})
+		d.decodeScalar(n, path, reflect.ValueOf(&on).Elem(), field{typ: reflect.TypeFor[bool](), hint: "true, false or {hold_on_dead_letter: true}"})
 		v.Set(reflect.ValueOf(&KeepOrder{Off: !on}))
 		return
 	}
 	switch {
 	case f.format == formatCommand:
-		d.command(n, path, v)
+		d.decodeCommand(n, path, v)
 	case f.typ == reflect.TypeFor[map[string]any]():
-		d.freeForm(n, path, v)
+		d.decodeFreeForm(n, path, v)
 	case f.typ.Kind() == reflect.Pointer:
 		v.Set(reflect.New(f.typ.Elem()))
 		f.typ = f.typ.Elem()
 		d.depth-- // the recursive call enters the same node again
-		d.value(n, path, v.Elem(), f)
+		d.decodeValue(n, path, v.Elem(), f)
 		d.depth++
 		if f.typ.Kind() == reflect.Struct && n.Kind != yaml.MappingNode {
 			v.SetZero() // avoids further errors about its fields
 		}
 	case f.typ.Kind() == reflect.Struct:
-		d.structure(n, path, v)
+		d.decodeStruct(n, path, v)
 	case f.typ.Kind() == reflect.Map:
-		d.namedMap(n, path, v, f)
+		d.decodeMap(n, path, v, f)
 	case f.typ.Kind() == reflect.Slice:
-		d.list(n, path, v, f)
+		d.decodeList(n, path, v, f)
 	default:
-		d.scalar(n, path, v, f)
+		d.decodeScalar(n, path, v, f)
 	}
 }
 
-// pairs calls each for the entries of a mapping, then for those that a merge key adds.
+// eachPair calls each for the entries of a mapping, then for those that a merge key adds.
 // If n is not a mapping, it reports a problem with the given fix.
-func (d *decoder) pairs(n *yaml.Node, path, fix string, each func(key, value *yaml.Node, path string)) {
+func (d *decoder) eachPair(n *yaml.Node, path, fix string, each func(key, value *yaml.Node, path string)) {
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
 	done := map[string]bool{}
-	d.entries(n, path, func(key, value *yaml.Node) {
+	d.eachEntry(n, path, func(key, value *yaml.Node) {
 		if done[key.Value] {
 			d.visit(key)
 			return
@@ -157,8 +157,8 @@ func (d *decoder) pairs(n *yaml.Node, path, fix string, each func(key, value *ya
 	})
 }
 
-// entries yields the entries of a mapping and of those merged into it, in order of precedence.
-func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml.Node)) {
+// eachEntry yields the entries of a mapping and of those merged into it, in order of precedence.
+func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *yaml.Node)) {
 	var merged []*yaml.Node
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content) && !d.tooLarge; i += 2 {
@@ -185,7 +185,7 @@ func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml
 			return
 		}
 		if m.Kind == yaml.MappingNode {
-			d.entries(m, path, yield)
+			d.eachEntry(m, path, yield)
 		} else {
 			d.fail(alias, path, "merge a mapping, as in <<: *name", "cannot merge %s", kindOf(m))
 		}
@@ -193,18 +193,18 @@ func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml
 	}
 }
 
-// structure decodes a mapping with known fields.
-func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
+// decodeStruct decodes a mapping with known fields.
+func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 	if v.Type() == reflect.TypeFor[Journal]() && d.reportSplitURL(n, path) {
 		return
 	}
 	fields := fieldsOf(v.Type())
 	given := map[string]bool{}
-	d.pairs(n, path, "use a mapping with these fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {
+	d.eachPair(n, path, "use a mapping with these fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {
 		for _, f := range fields {
 			if f.name == key.Value {
 				given[f.name] = true
-				d.value(value, at, v.FieldByIndex(f.index), f)
+				d.decodeValue(value, at, v.FieldByIndex(f.index), f)
 				return
 			}
 		}
@@ -242,27 +242,27 @@ func didYouMean(name string, valid []string) string {
 	return "remove it; valid fields are " + strings.Join(valid, ", ")
 }
 
-// namedMap decodes a mapping from user-chosen names to structs or strings.
-func (d *decoder) namedMap(n *yaml.Node, path string, v reflect.Value, f field) {
+// decodeMap decodes a mapping from user-chosen names to structs or strings.
+func (d *decoder) decodeMap(n *yaml.Node, path string, v reflect.Value, f field) {
 	v.Set(reflect.MakeMap(f.typ))
 	fix := "use a mapping of name: {...}"
 	if f.typ.Elem().Kind() == reflect.String {
 		fix = "use a mapping of name: value"
 	}
-	d.pairs(n, path, fix, func(key, value *yaml.Node, at string) {
+	d.eachPair(n, path, fix, func(key, value *yaml.Node, at string) {
 		if !regexp.MustCompile(f.pattern).MatchString(key.Value) {
 			d.fail(key, at, "use "+f.hint, "invalid name %q", key.Value)
 			return
 		}
 		e := reflect.New(f.typ.Elem()).Elem()
-		d.value(value, at, e, f.element())
+		d.decodeValue(value, at, e, f.element())
 		if e.Kind() != reflect.Pointer || !e.IsNil() {
 			v.SetMapIndex(reflect.ValueOf(key.Value), e)
 		}
 	})
 }
 
-func (d *decoder) list(n *yaml.Node, path string, v reflect.Value, f field) {
+func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.SequenceNode {
 		d.fail(n, path, "use a list, such as [a, b]", "is %s", kindOf(n))
 		return
@@ -273,7 +273,7 @@ func (d *decoder) list(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 	out := reflect.MakeSlice(f.typ, len(n.Content), len(n.Content))
 	for i, c := range n.Content {
-		d.value(c, path+"["+strconv.Itoa(i)+"]", out.Index(i), f.element())
+		d.decodeValue(c, path+"["+strconv.Itoa(i)+"]", out.Index(i), f.element())
 	}
 	v.Set(out)
 }

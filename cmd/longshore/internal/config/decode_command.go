@@ -23,13 +23,13 @@ var (
 	scriptFlag    = regexp.MustCompile(`^-[a-z]*[ce]$`)
 )
 
-// command decodes a program and its arguments from a list or a string.
-func (d *decoder) command(n *yaml.Node, path string, v reflect.Value) {
+// decodeCommand decodes a program and its arguments from a list or a string.
+func (d *decoder) decodeCommand(n *yaml.Node, path string, v reflect.Value) {
 	before := len(d.problems)
 	var words []string
 	switch n.Kind {
 	case yaml.ScalarNode:
-		words = d.split(n, path)
+		words = d.splitCommand(n, path)
 	case yaml.SequenceNode:
 		for i, arg := range n.Content {
 			if arg = unalias(arg); arg.Kind != yaml.ScalarNode || isNull(arg) {
@@ -54,9 +54,9 @@ func (d *decoder) command(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
-// split splits a string into words with POSIX quoting. Unlike a plain word splitter, it refuses
+// splitCommand splits a string into words with POSIX quoting. Unlike a plain word splitter, it refuses
 // unquoted shell syntax, which would silently become an argument.
-func (d *decoder) split(n *yaml.Node, path string) (words []string) {
+func (d *decoder) splitCommand(n *yaml.Node, path string) (words []string) {
 	const useShell = `quote it, or run a shell: [sh, -c, "SCRIPT"]`
 	inWord := false
 	for _, token := range commandToken.FindAllString(strings.TrimSpace(n.Value), -1) {

@@ -22,35 +22,35 @@ import (
 // octal matches the integers whose value a leading zero changes.
 var octal = regexp.MustCompile(`^[-+]?0[0_]*[1-7]_*[0-7][0-7_]*$`)
 
-// scalar decodes a string, number, duration or boolean.
-func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
+// decodeScalar decodes a string, number, duration or boolean.
+func (d *decoder) decodeScalar(n *yaml.Node, path string, v reflect.Value, f field) {
 	if f.typ.Kind() == reflect.String {
-		d.stringValue(n, path, v, f)
+		d.decodeString(n, path, v, f)
 		return
 	}
 	s, ok := d.expand(n, path)
 	switch {
 	case !ok:
-	case !d.expands(path) && reference.MatchString(s):
+	case !d.shouldExpand(path) && reference.MatchString(s):
 		d.incomplete = true
 	case !reference.MatchString(n.Value) && strings.HasPrefix(s, "$"):
 		d.fail(n, path, "write ${env:NAME}", "invalid variable reference")
 	case f.typ == reflect.TypeFor[Duration]():
-		d.duration(n, path, s, v, f)
+		d.decodeDuration(n, path, s, v, f)
 	case f.typ.Kind() == reflect.Bool:
-		v.SetBool(d.boolean(n, path, s, f))
+		v.SetBool(d.decodeBool(n, path, s, f))
 	case n.ShortTag() == "!!int" && octal.MatchString(s):
 		d.fail(n, path, "remove the leading zero", "YAML reads %s as octal", s)
 	case f.typ.Kind() == reflect.Float64:
-		d.float(n, path, s, v, f)
+		d.decodeFloat(n, path, s, v, f)
 	default:
-		d.integer(n, path, s, v, f)
+		d.decodeInt(n, path, s, v, f)
 	}
 }
 
 // The next four methods decode s, the expanded text of n. Their errors quote only n.
 
-func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
+func (d *decoder) decodeBool(n *yaml.Node, path, s string, f field) bool {
 	b, ok := settingvalue.Bool(s)
 	if !ok {
 		d.fail(n, path, "use "+cmp.Or(f.hint, "true or false"), "is %s", kindOf(n))
@@ -58,7 +58,7 @@ func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
 	return b
 }
 
-func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field) {
+func (d *decoder) decodeInt(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	lowest, highest := f.intRange()
 	fix := fmt.Sprintf("use an integer from %d to %d", lowest, highest)
 	got, ok := settingvalue.Int(s)
@@ -79,7 +79,7 @@ func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field
 	v.SetInt(got)
 }
 
-func (d *decoder) float(n *yaml.Node, path, s string, v reflect.Value, f field) {
+func (d *decoder) decodeFloat(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	lowest, _ := settingvalue.Float(f.min)
 	highest, bounded := settingvalue.Float(f.max)
 	fix := "use a number from " + f.min + " to " + f.max
@@ -97,7 +97,7 @@ func (d *decoder) float(n *yaml.Node, path, s string, v reflect.Value, f field) 
 	v.SetFloat(got)
 }
 
-func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f field) {
+func (d *decoder) decodeDuration(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	const fix = "use a duration such as 250ms, 1.5s or 2m"
 	lowest, _ := time.ParseDuration(f.min)
 	switch got, ok := settingvalue.Duration(s); {
@@ -112,8 +112,8 @@ func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f fiel
 	}
 }
 
-// stringValue decodes a string. Numbers and dates are taken as they were typed.
-func (d *decoder) stringValue(n *yaml.Node, path string, v reflect.Value, f field) {
+// decodeString decodes a string. Numbers and dates are taken as they were typed.
+func (d *decoder) decodeString(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.ScalarNode || !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
 		fix := "use a string in quotes"
 		if len(f.enum) > 0 || n.ShortTag() == "!!bool" && f.hint != "" {
@@ -150,20 +150,20 @@ func (d *decoder) stringValue(n *yaml.Node, path string, v reflect.Value, f fiel
 	v.SetString(s)
 }
 
-// freeForm decodes transport settings or options: a mapping of arbitrary JSON values.
-func (d *decoder) freeForm(n *yaml.Node, path string, v reflect.Value) {
+// decodeFreeForm decodes transport settings or options: a mapping of arbitrary JSON values.
+func (d *decoder) decodeFreeForm(n *yaml.Node, path string, v reflect.Value) {
 	if isNull(n) {
 		return
 	}
 	out := map[string]any{}
-	d.pairs(n, path, "use a mapping, or {} for none", func(key, value *yaml.Node, at string) {
-		out[key.Value] = d.any(value, at)
+	d.eachPair(n, path, "use a mapping, or {} for none", func(key, value *yaml.Node, at string) {
+		out[key.Value] = d.decodeAny(value, at)
 	})
 	v.Set(reflect.ValueOf(out))
 }
 
-// any decodes an arbitrary JSON value.
-func (d *decoder) any(n *yaml.Node, path string) any {
+// decodeAny decodes an arbitrary JSON value.
+func (d *decoder) decodeAny(n *yaml.Node, path string) any {
 	n, ok := d.enter(n)
 	if !ok {
 		return nil
@@ -171,7 +171,7 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 	defer d.leave()
 	if n.Kind == yaml.MappingNode {
 		out := map[string]any{}
-		d.pairs(n, path, "", func(key, value *yaml.Node, at string) { out[key.Value] = d.any(value, at) })
+		d.eachPair(n, path, "", func(key, value *yaml.Node, at string) { out[key.Value] = d.decodeAny(value, at) })
 		return out
 	}
 	if n.Kind == yaml.SequenceNode {
@@ -179,7 +179,7 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 		for i, c := range n.Content {
 			at := path + "[" + strconv.Itoa(i) + "]"
 			d.positions[at] = Position{Line: c.Line, Column: c.Column}
-			out[i] = d.any(c, at)
+			out[i] = d.decodeAny(c, at)
 		}
 		return out
 	}
@@ -187,7 +187,7 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 	case "!!null":
 		return nil
 	case "!!bool":
-		return d.boolean(n, path, n.Value, field{})
+		return d.decodeBool(n, path, n.Value, field{})
 	case "!!int":
 		if octal.MatchString(n.Value) { // not an error, because a file mode is written this way
 			d.warn(n, path, "remove the leading zero, or write 0o for octal", "YAML reads this number as octal")

@@ -19,9 +19,9 @@ type RetryTo struct {
 	KeepName bool   `json:"keep_name" doc:"Publish each copy under its message's own name."`
 }
 
-func (c *checker) forward(path string, f *Forward) {
-	c.endpoint(path+".to", f.To)
-	c.literalName(path+".name", f.Name)
+func (c *checker) checkForward(path string, f *Forward) {
+	c.checkEndpointName(path+".to", f.To)
+	c.warnIfTemplate(path+".name", f.Name)
 	// Skip unexpanded references, which remain when the longshore command does not need
 	// this field.
 	if at := path + ".name_template"; c.has(at) && !reference.MatchString(f.NameTemplate) {
@@ -31,16 +31,16 @@ func (c *checker) forward(path string, f *Forward) {
 	}
 }
 
-func (c *checker) retryTo(path string, r *RetryTo) {
-	c.endpoint(path+".to", r.To)
-	c.literalName(path+".name", r.Name)
+func (c *checker) checkRetryTo(path string, r *RetryTo) {
+	c.checkEndpointName(path+".to", r.To)
+	c.warnIfTemplate(path+".name", r.Name)
 	if at := path + ".keep_name"; c.has(at) && !r.KeepName {
 		c.fail(at, "remove it and set name", "is false")
 	}
 }
 
-// literalName warns of a fixed name that looks like a template.
-func (c *checker) literalName(path, name string) {
+// warnIfTemplate warns of a fixed name that looks like a template.
+func (c *checker) warnIfTemplate(path, name string) {
 	if _, err := naming.Parse(name); err == nil {
 		c.file.warnings = append(c.file.warnings, Problem{
 			Position: c.file.At(path), Path: path, Message: "is used as is", Fix: "placeholders work only in forward.name_template",

@@ -37,33 +37,33 @@ type HTTP struct {
 	credential.TLS `env:"true"`
 }
 
-func (c *checker) handler(path string, s *Subscription) {
+func (c *checker) checkHandler(path string, s *Subscription) {
 	switch exec, http := c.has(path+".exec"), c.has(path+".http"); {
 	case exec && http:
 		c.fail(path+".http", "remove one of them", "cannot be combined with exec")
 	case s.Exec != nil:
-		c.exec(path, s)
+		c.checkExec(path, s)
 	case s.HTTP != nil:
-		c.http(path, s)
+		c.checkHTTP(path, s)
 	case !exec && !http && !c.has(path+".forward") && (s.From != "" || s.Name != ""):
 		c.fail(path, "add exec, http or forward", "has no handler")
 	}
 }
 
-func (c *checker) exec(path string, s *Subscription) {
+func (c *checker) checkExec(path string, s *Subscription) {
 	for name, set := range map[string]bool{"trim_newline": s.Exec.TrimNewline, "split_lines": s.Exec.SplitLines} {
 		if set && !c.has(path+".forward") {
 			c.fail(path+".exec."+name, "add forward, or remove it", "has no effect without forward")
 		}
 	}
 	if !s.Exec.Persistent {
-		c.snoozeDelay(path, s)
+		c.checkSnoozeDelay(path, s)
 	} else if len(s.Exec.OnExit) > 0 {
 		c.fail(path+".exec.on_exit", "remove it and set outcome in the reply", "has no effect on a persistent command")
 	}
 }
 
-func (c *checker) http(path string, s *Subscription) {
+func (c *checker) checkHTTP(path string, s *Subscription) {
 	for name, value := range s.HTTP.Headers {
 		switch at := path + ".http.headers." + name; {
 		case strings.ContainsFunc(value, unicode.IsControl):

@@ -24,24 +24,24 @@ func (j *Journal) Migrates() bool { return j.Migrate == nil || *j.Migrate }
 
 var (
 	postgresURL = regexp.MustCompile(`^postgres(ql)?://`)
-	// plainURL has at most one @, before the path and query. Otherwise the end of the password is
+	// unambiguousURL has at most one @, before the path and query. Otherwise the end of the password is
 	// ambiguous, and a part of it would become the host or database name that errors show.
-	plainURL     = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
-	keywordValue = regexp.MustCompile(`^\s*\w+\s*=`)
-	serviceName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // as in pgjournal.Open
+	unambiguousURL = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
+	keywordValue   = regexp.MustCompile(`^\s*\w+\s*=`)
+	serviceName    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // as in pgjournal.Open
 )
 
 // checkJournalValue checks the expanded value s of a field in the journal section. It never quotes s,
 // because a URL with a password can land in any of them.
 func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	switch {
-	case !d.expands(path):
+	case !d.shouldExpand(path):
 		return
 	case path == "journal.path" && (postgresURL.MatchString(s) || keywordValue.MatchString(s) && strings.Contains(s, "password=")):
 		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a PostgreSQL address, not a file")
 	case path == "journal.service" && !serviceName.MatchString(s):
 		d.fail(n, path, "use 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit", "is not a valid name")
-	case path != "journal.postgres", plainURL.MatchString(s), keywordValue.MatchString(s):
+	case path != "journal.postgres", unambiguousURL.MatchString(s), keywordValue.MatchString(s):
 		return
 	case postgresURL.MatchString(s):
 		d.fail(n, path, "in the user name, password and parameters, write @ as %40, / as %2F and ? as %3F", "has an ambiguous @")
@@ -50,7 +50,7 @@ func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	default:
 		d.fail(n, path, "use postgres://USER:PASSWORD@HOST:5432/DATABASE", "is not a PostgreSQL URL")
 	}
-	d.unavailable = d.unavailable || reference.MatchString(n.Value)
+	d.inputUnavailable = d.inputUnavailable || reference.MatchString(n.Value)
 }
 
 // reportSplitURL reports a journal section in which YAML has read part of a URL as a key, for example
@@ -66,8 +66,8 @@ func (d *decoder) reportSplitURL(n *yaml.Node, path string) bool {
 	return false
 }
 
-// journal checks that the fields belong to one kind of journal.
-func (c *checker) journal() {
+// checkJournal checks that the fields belong to one kind of journal.
+func (c *checker) checkJournal() {
 	switch file, postgres := c.has("journal.path"), c.has("journal.postgres"); {
 	case postgres && !file && !c.has("journal.service"):
 		c.fail("journal.service", "add a name that all replicas of this service share, such as service: orders", "is missing")

@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxFile is the file size limit in bytes. It is far larger than any real service file.
-const maxFile = 1 << 20
+// maxFileBytes is the file size limit in bytes. It is far larger than any real service file.
+const maxFileBytes = 1 << 20
 
 // Load reads and validates a service file. If the file is readable but invalid, the
 // error is an *Error. lookup finds environment variables, as os.LookupEnv does.
@@ -66,7 +66,7 @@ func read(path, kind string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
@@ -75,8 +75,8 @@ func read(path, kind string) ([]byte, error) {
 			Position: Position{1, 1}, Message: "this is a journal or another SQLite database", Fix: "pass the " + kind + " instead",
 		}}}
 	}
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("read %s: %s is larger than %d bytes; is it a %s?", kind, path, maxFile, kind)
+	if len(text) > maxFileBytes {
+		return nil, fmt.Errorf("read %s: %s is larger than %d bytes; is it a %s?", kind, path, maxFileBytes, kind)
 	}
 	return text, nil
 }
@@ -123,7 +123,7 @@ func parse(name string, text []byte, env variables) (*File, error) {
 		d.problems = append(d.problems, slices.DeleteFunc(check(file), func(p Problem) bool { return undecoded[p.Path] })...)
 	}
 	if len(d.problems) > 0 {
-		return nil, d.error(name)
+		return nil, d.toError(name)
 	}
 	return file, nil
 }
@@ -146,7 +146,7 @@ func decode(name string, text []byte, env variables, v reflect.Value, emptyFix, 
 	if v.Type() == reflect.TypeFor[File]() {
 		d.findSecrets(doc.Content[0])
 	}
-	d.value(doc.Content[0], "", v, field{typ: v.Type()})
+	d.decodeValue(doc.Content[0], "", v, field{typ: v.Type()})
 	for {
 		switch err := dec.Decode(&more); {
 		case errors.Is(err, io.EOF):
@@ -160,9 +160,9 @@ func decode(name string, text []byte, env variables, v reflect.Value, emptyFix, 
 	}
 }
 
-// error returns the problems as an *Error. If lookalike characters probably caused
+// toError returns the problems as an *Error. If lookalike characters probably caused
 // them, it reports those characters instead.
-func (d *decoder) error(name string) *Error {
+func (d *decoder) toError(name string) *Error {
 	lines := make(map[int]bool, len(d.problems))
 	for _, p := range d.problems {
 		lines[p.Line] = true
@@ -171,5 +171,5 @@ func (d *decoder) error(name string) *Error {
 	if problems == nil {
 		problems = sorted(d.problems)
 	}
-	return &Error{File: name, Problems: problems, Unavailable: d.unavailable}
+	return &Error{File: name, Problems: problems, Unavailable: d.inputUnavailable}
 }

@@ -27,12 +27,12 @@ type Error struct {
 }
 
 // Error returns a line for each of the first problems, and counts the others.
-func (e *Error) Error() string { return strings.Join(describe(e.File, e.Problems), "\n") }
+func (e *Error) Error() string { return strings.Join(formatProblems(e.File, e.Problems), "\n") }
 
 // Warnings describes the values that are valid but probably not what their author meant.
-func (f *File) Warnings() []string { return describe(f.name, sorted(f.warnings)) }
+func (f *File) Warnings() []string { return formatProblems(f.name, sorted(f.warnings)) }
 
-func describe(file string, ps []Problem) []string {
+func formatProblems(file string, ps []Problem) []string {
 	return FormatFirst(file, ps, func(p Problem) string { return p.Format(file) })
 }
 

@@ -32,7 +32,7 @@ func ParseSettings(name string, text []byte, lookup func(string) (string, bool))
 		return nil, err
 	}
 	if len(d.problems) > 0 {
-		return nil, d.error(name)
+		return nil, d.toError(name)
 	}
 	if s.Values == nil { // null
 		s.Values = map[string]any{}

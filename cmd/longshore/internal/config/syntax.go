@@ -14,12 +14,12 @@ import (
 )
 
 var (
-	// braced matches the references and placeholders that YAML can mistake for a mapping.
-	braced = regexp.MustCompile(`\$\{[^{}\n]*\}|\{(name[-/.0-9]*|header:[^\s{}]+)\}`)
-	// starText matches a value that starts like an alias or anchor but is neither.
-	starText = regexp.MustCompile(`[:\[,-]\s*[*&]([^\w-]|$)`)
-	// bareURL matches an unquoted URL with a character that ends a value inside braces.
-	bareURL = regexp.MustCompile(`\{.*:\s+\w+://\S*[?\[]`)
+	// bracedText matches the references and placeholders that YAML can mistake for a mapping.
+	bracedText = regexp.MustCompile(`\$\{[^{}\n]*\}|\{(name[-/.0-9]*|header:[^\s{}]+)\}`)
+	// strayAliasMarker matches a value that starts like an alias or anchor but is neither.
+	strayAliasMarker = regexp.MustCompile(`[:\[,-]\s*[*&]([^\w-]|$)`)
+	// unquotedURL matches an unquoted URL with a character that ends a value inside braces.
+	unquotedURL = regexp.MustCompile(`\{.*:\s+\w+://\S*[?\[]`)
 )
 
 // syntaxError adds a position and a fix to an error of the YAML parser, which has the line only
@@ -30,14 +30,14 @@ func syntaxError(name string, text []byte, err error) *Error {
 		_, p.Message, _ = strings.Cut(p.Message, ": ")
 		p.Fix += " on or before this line"
 	}
-	if at := badEncoding(text); at >= 0 {
+	if at := findBadEncoding(text); at >= 0 {
 		p = Problem{Position: positionOf(text, at), Message: "the file is not UTF-8 text", Fix: "save it as UTF-8"}
-	} else if at := unquotedBrace(text); at >= 0 {
+	} else if at := findUnquotedBrace(text); at >= 0 {
 		p = Problem{Position: positionOf(text, at), Message: "YAML reads this brace as the start of a mapping", Fix: `put the whole value in quotes, as in "${env:NAME}"`}
 	} else if ps := likelyCauses(findLookalikes(text), func(line int) bool { return line >= p.Line-1 && line <= p.Line+1 }); ps != nil {
 		return &Error{File: name, Problems: ps}
 	} else {
-		p.Line, p.Fix = commonMistake(text, p.Line, p.Fix)
+		p.Line, p.Fix = findCommonMistake(text, p.Line, p.Fix)
 	}
 	return &Error{File: name, Problems: []Problem{p}}
 }
@@ -47,9 +47,9 @@ func positionOf(text []byte, offset int) Position {
 	return Position{bytes.Count(before, []byte("\n")) + 1, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]) + 1}
 }
 
-// badEncoding returns the offset of the first byte that is not UTF-8 text, or -1. The parser
+// findBadEncoding returns the offset of the first byte that is not UTF-8 text, or -1. The parser
 // also reads UTF-16 with a byte order mark.
-func badEncoding(text []byte) int {
+func findBadEncoding(text []byte) int {
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
 		return -1
 	}
@@ -59,10 +59,10 @@ func badEncoding(text []byte) int {
 	return bytes.IndexRune(text, utf8.RuneError)
 }
 
-// unquotedBrace returns the offset of the first reference that breaks the syntax, or -1. It lets
+// findUnquotedBrace returns the offset of the first reference that breaks the syntax, or -1. It lets
 // the parser decide, by masking references with letters.
-func unquotedBrace(text []byte) int {
-	matches := braced.FindAllIndex(text, -1)
+func findUnquotedBrace(text []byte) int {
+	matches := bracedText.FindAllIndex(text, -1)
 	failsWith := func(unmasked int) bool {
 		masked := bytes.Clone(text)
 		for _, m := range matches[unmasked:] {
@@ -76,9 +76,9 @@ func unquotedBrace(text []byte) int {
 	return -1
 }
 
-// commonMistake looks for a common YAML mistake near line and returns its line and fix.
+// findCommonMistake looks for a common YAML mistake near line and returns its line and fix.
 // If it finds none, it returns line and fix unchanged.
-func commonMistake(text []byte, line int, fix string) (int, string) {
+func findCommonMistake(text []byte, line int, fix string) (int, string) {
 	lines := bytes.Split(text, []byte("\n"))
 	for i := max(line-2, 0); i < min(line+1, len(lines)); i++ {
 		indent := lines[i][:len(lines[i])-len(bytes.TrimLeft(lines[i], " \t"))]
@@ -89,9 +89,9 @@ func commonMistake(text []byte, line int, fix string) (int, string) {
 			return i + 1, "replace the no-break spaces (U+00A0) on this line with ordinary ones"
 		case bytes.HasPrefix(lines[i], []byte("```")):
 			return i + 1, "remove the Markdown code fence"
-		case starText.Match(lines[i]):
+		case strayAliasMarker.Match(lines[i]):
 			return i + 1, `quote strings that start with * or &, as in "*:5555"`
-		case bareURL.Match(lines[i]):
+		case unquotedURL.Match(lines[i]):
 			return i + 1, "put the URL in quotes"
 		}
 	}

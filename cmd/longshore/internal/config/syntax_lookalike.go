@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	// literal matches a quoted string or a comment, where unusual characters may be
+	// quotedOrComment matches a quoted string or a comment, where unusual characters may be
 	// intentional.
-	literal = regexp.MustCompile(`(?ms)(?:^|[ \t:,\[{])(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')|(?:^|[ \t])#[^\n]*`)
+	quotedOrComment = regexp.MustCompile(`(?ms)(?:^|[ \t:,\[{])(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')|(?:^|[ \t])#[^\n]*`)
 	// blockHeader matches a line that starts a block scalar. Its group is the indentation of the key.
 	blockHeader = regexp.MustCompile(`^( *(?:- +)*?)(?:- +|[^ -].*: +)[|>][-+0-9]*\s*$`)
 	// beforeValue matches the start of a line, up to the colon after its key.
@@ -26,7 +26,7 @@ var (
 // as text. Such characters come from web pages, word processors and input methods.
 type lookalike struct {
 	Problem
-	structural bool // it is not in a value
+	outsideValue bool // it is not in a value
 }
 
 // findLookalikes returns the first lookalike of each line, outside quotes, comments and block scalars.
@@ -34,7 +34,7 @@ func findLookalikes(text []byte) (found []lookalike) {
 	if !utf8.Valid(text) {
 		return nil
 	}
-	masked := literal.ReplaceAllStringFunc(string(bytes.TrimPrefix(text, []byte("\ufeff"))), func(s string) string {
+	masked := quotedOrComment.ReplaceAllStringFunc(string(bytes.TrimPrefix(text, []byte("\ufeff"))), func(s string) string {
 		return strings.Map(func(r rune) rune {
 			if r == '\n' {
 				return r
@@ -66,7 +66,7 @@ func firstLookalike(line string) (l lookalike, ok bool) {
 		l.Column++
 		if name, fix := describeLookalike(r, previous, at == indent); name != "" {
 			l.Message, l.Fix = fmt.Sprintf("YAML reads this %s (%U) as text", name, r), fix
-			if l.structural = beforeValue.MatchString(line[:at]); !l.structural {
+			if l.outsideValue = beforeValue.MatchString(line[:at]); !l.outsideValue {
 				l.Fix += ", or quote the value to keep it"
 			}
 			return l, true
@@ -101,9 +101,9 @@ func describeLookalike(r, previous rune, startsLine bool) (name, fix string) {
 // likelyCauses returns the lookalikes that explain why a file is invalid: those outside
 // values, and those on lines that failed. Reporting the errors that they cause would
 // mislead the user.
-func likelyCauses(found []lookalike, failed func(line int) bool) (problems []Problem) {
+func likelyCauses(found []lookalike, hasProblem func(line int) bool) (problems []Problem) {
 	for _, l := range found {
-		if l.structural || failed(l.Line) {
+		if l.outsideValue || hasProblem(l.Line) {
 			problems = append(problems, l.Problem)
 		}
 	}

@@ -28,15 +28,15 @@ type variables struct {
 	pathPattern *regexp.Regexp // if set, the path must also match
 }
 
-// expands reports whether references are expanded at path. Some longshore commands need
+// shouldExpand reports whether references are expanded at path. Some longshore commands need
 // only part of the file.
-func (d *decoder) expands(path string) bool {
+func (d *decoder) shouldExpand(path string) bool {
 	return strings.HasPrefix(path, d.env.pathPrefix) && (d.env.pathPattern == nil || d.env.pathPattern.MatchString(path))
 }
 
 // expand replaces the references in a scalar. Problems never include their values.
 func (d *decoder) expand(n *yaml.Node, path string) (string, bool) {
-	if !d.expands(path) {
+	if !d.shouldExpand(path) {
 		return n.Value, true
 	}
 	return d.substitute(n, path)
@@ -54,9 +54,9 @@ func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
 		case text[1] == '$':
 			return text[1:]
 		case m[1] == "secret":
-			return d.secret(n, path, m[2])
+			return d.lookupSecret(n, path, m[2])
 		}
-		return d.variable(n, path, m[2])
+		return d.lookupVariable(n, path, m[2])
 	})
 	if strings.HasPrefix(s, "~") && pathField.MatchString(path) {
 		s = d.expandHome(n, path, s)
@@ -64,8 +64,8 @@ func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
 	return s, len(d.problems) == before
 }
 
-// variable returns the value of NAME or NAME:-DEFAULT.
-func (d *decoder) variable(n *yaml.Node, path, text string) string {
+// lookupVariable returns the value of NAME or NAME:-DEFAULT.
+func (d *decoder) lookupVariable(n *yaml.Node, path, text string) string {
 	name, fallback, hasDefault := strings.Cut(text, ":-")
 	value, set := d.env.lookup(name)
 	switch {
@@ -78,7 +78,7 @@ func (d *decoder) variable(n *yaml.Node, path, text string) string {
 	case !set && strings.ContainsAny(name, ":=|, "):
 		d.fail(n, path, "write ${env:NAME} or ${env:NAME:-DEFAULT}", "invalid variable reference")
 	case !set:
-		d.unavailable = true
+		d.inputUnavailable = true
 		d.fail(n, path, "set it, or write $${env:"+name+"} for the literal string", "the environment variable %s is not set", name)
 	}
 	return value
@@ -87,16 +87,16 @@ func (d *decoder) variable(n *yaml.Node, path, text string) string {
 // findSecrets indexes the secrets section, which may follow its uses.
 func (d *decoder) findSecrets(root *yaml.Node) {
 	scratch := &decoder{positions: map[string]Position{}} // the main pass reports problems
-	scratch.pairs(root, "", "", func(_, section *yaml.Node, path string) {
+	scratch.eachPair(root, "", "", func(_, section *yaml.Node, path string) {
 		if path == "secrets" {
 			d.secrets = map[string]*yaml.Node{}
-			scratch.pairs(unalias(section), path, "", func(key, file *yaml.Node, _ string) { d.secrets[key.Value] = unalias(file) })
+			scratch.eachPair(unalias(section), path, "", func(key, file *yaml.Node, _ string) { d.secrets[key.Value] = unalias(file) })
 		}
 	})
 }
 
-// secret returns the content of a file in the secrets section.
-func (d *decoder) secret(n *yaml.Node, path, name string) string {
+// lookupSecret returns the content of a file in the secrets section.
+func (d *decoder) lookupSecret(n *yaml.Node, path, name string) string {
 	source := d.secrets[name]
 	switch {
 	case strings.HasPrefix(path, "secrets."):
@@ -114,7 +114,7 @@ func (d *decoder) secret(n *yaml.Node, path, name string) string {
 	if !ok {
 		var err error
 		if value, err = readSecret(file); err != nil {
-			d.unavailable, d.incomplete = true, true
+			d.inputUnavailable, d.incomplete = true, true
 			d.fail(source, "secrets."+name, "give the path of a UTF-8 file that holds the secret", "%v", err)
 			return ""
 		}
@@ -131,7 +131,7 @@ func (d *decoder) secret(n *yaml.Node, path, name string) string {
 
 // expandHome expands a leading ~/, unless the working directory has an entry named ~.
 func (d *decoder) expandHome(n *yaml.Node, path, s string) string {
-	if !strings.HasPrefix(s, "~/") || !d.expands(path) && !strings.HasPrefix(path, "secrets.") {
+	if !strings.HasPrefix(s, "~/") || !d.shouldExpand(path) && !strings.HasPrefix(path, "secrets.") {
 		return s
 	}
 	if _, err := os.Lstat("~"); err == nil {

@@ -21,9 +21,9 @@ import (
 // broker is an embedded MQTT broker on a free loopback port. A random password
 // keeps other local users out.
 type broker struct {
-	server  *server.Server
-	address string
-	secret  string // the password
+	server   *server.Server
+	address  string
+	password string // the password
 }
 
 func newBroker() (*broker, error) {
@@ -32,11 +32,11 @@ func newBroker() (*broker, error) {
 		return nil, fmt.Errorf("start an MQTT broker: %w", err)
 	}
 	b := &broker{
-		server:  server.New(&server.Options{Logger: slog.New(slog.DiscardHandler)}),
-		address: l.Addr().String(),
-		secret:  rand.Text(),
+		server:   server.New(&server.Options{Logger: slog.New(slog.DiscardHandler)}),
+		address:  l.Addr().String(),
+		password: rand.Text(),
 	}
-	err = b.server.AddHook(&passwordHook{secret: []byte(b.secret)}, nil)
+	err = b.server.AddHook(&passwordHook{secret: []byte(b.password)}, nil)
 	if err == nil {
 		err = b.server.AddListener(listeners.NewNet("demo", l))
 	}
@@ -62,7 +62,7 @@ func (b *broker) close() {
 
 // settings returns the settings of an endpoint that connects to the broker.
 func (b *broker) settings() mqtt.Settings {
-	return mqtt.Settings{URL: mqtt.URL("mqtt://" + b.address), ClientID: "demo", Username: "demo", Password: core.NewSecret(b.secret)}
+	return mqtt.Settings{URL: mqtt.URL("mqtt://" + b.address), ClientID: "demo", Username: "demo", Password: core.NewSecret(b.password)}
 }
 
 // passwordHook grants full access to clients that know the password.

@@ -21,7 +21,7 @@ func TestBrokerRequiresItsPassword(t *testing.T) {
 	for _, tt := range []struct {
 		password string
 		want     packets.Code
-	}{{b.secret, packets.CodeSuccess}, {"guess", packets.ErrBadUsernameOrPassword}, {"", packets.ErrBadUsernameOrPassword}} {
+	}{{b.password, packets.CodeSuccess}, {"guess", packets.ErrBadUsernameOrPassword}, {"", packets.ErrBadUsernameOrPassword}} {
 		c, err := net.Dial("tcp", b.address)
 		if err != nil {
 			t.Fatal(err)

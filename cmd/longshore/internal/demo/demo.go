@@ -58,17 +58,17 @@ func handle(_ context.Context, m *host.Message[uint64]) error {
 
 // transport is one section of the demo.
 type transport struct {
-	name, about string
-	settings    any
-	options     []host.SubscriptionOption
-	local       bool   // it uses local retries
-	killAt      uint64 // the plugin is killed during this order's retry; 0 for none
-	restartAt   uint64 // the host restarts while this order's retry waits; 0 for none
+	name, about  string
+	settings     any
+	options      []host.SubscriptionOption
+	localRetries bool   // it uses local retries
+	killAt       uint64 // the plugin is killed during this order's retry; 0 for none
+	restartAt    uint64 // the host restarts while this order's retry waits; 0 for none
 }
 
 // rules returns the retry policy, with the transport's route.
 func (t transport) rules(policy ...host.Rule) []host.Rule {
-	if t.local {
+	if t.localRetries {
 		return append(policy, host.LocalRetries())
 	}
 	return policy
@@ -82,9 +82,9 @@ func transports(dir string, b *broker) []transport {
 		killAt:   43,
 	}, {
 		name: "mqtt", about: "others may share the topic, so retries are local and publish nothing",
-		settings:  b.settings(),
-		local:     true,
-		restartAt: 63,
+		settings:     b.settings(),
+		localRetries: true,
+		restartAt:    63,
 	}, {
 		name: "zmq", about: "ZeroMQ has no acks, so retries are copies republished to its own queue",
 		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},

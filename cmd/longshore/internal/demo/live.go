@@ -20,8 +20,8 @@ import (
 
 const (
 	liveRetryDelay = 2 * time.Second
-	// outage outlasts all attempts, so an affected order is dead-lettered but can be replayed.
-	outage = maxAttempts * liveRetryDelay
+	// outageDuration outlasts all attempts, so an affected order is dead-lettered but can be replayed.
+	outageDuration = maxAttempts * liveRetryDelay
 )
 
 const liveIntro = `%s
@@ -50,7 +50,7 @@ func (s stage) handle(_ context.Context, m *host.Message[order]) error {
 	switch o := m.Value; {
 	case o.ID%97 == 1 && s.name == "shipments":
 		return fmt.Errorf("unknown address for order %d", o.ID)
-	case o.ID%59 == 2 && time.Since(o.Placed) < outage:
+	case o.ID%59 == 2 && time.Since(o.Placed) < outageDuration:
 		return fmt.Errorf("%s timed out for order %d", s.dependency, o.ID)
 	case o.ID%13 == 3 && m.Attempt() == 1:
 		return fmt.Errorf("%s is busy", s.dependency)

@@ -22,21 +22,21 @@ const orderTimeout = 30 * time.Second
 // service runs the handler on one transport. It sends one order at a time, so
 // every run prints the same totals.
 type service struct {
-	options   Options
-	local     bool
-	killAt    uint64
-	restartAt uint64
-	before    totals // of the previous host
-	host      *host.Host
-	publisher *host.Publisher[uint64]
-	plugin    pluginProcess
+	options        Options
+	localRetries   bool
+	killAt         uint64
+	restartAt      uint64
+	previousTotals totals // of the previous host
+	host           *host.Host
+	publisher      *host.Publisher[uint64]
+	plugin         pluginProcess
 
-	calls atomic.Uint64
-	held  atomic.Bool // the handler has delayed order killAt or restartAt
+	calls         atomic.Uint64
+	targetDelayed atomic.Bool // the handler has delayed order killAt or restartAt
 }
 
 func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
-	s := &service{options: o, local: t.local, killAt: t.killAt, restartAt: t.restartAt, before: before, plugin: pluginProcess{endpoint: t.name}}
+	s := &service{options: o, localRetries: t.localRetries, killAt: t.killAt, restartAt: t.restartAt, previousTotals: before, plugin: pluginProcess{endpoint: t.name}}
 	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
 	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
 		log = slog.NewMultiHandler(log, o.Log.Handler())
@@ -55,19 +55,19 @@ func newService(t transport, dir string, j host.Journal, before totals, o Option
 // Acks are asynchronous, so an earlier kill could also redeliver finished orders.
 func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
 	s.calls.Add(1)
-	if m.Value == s.killAt && m.Attempt() > 1 && !s.held.Swap(true) {
-		if err := poll(ctx, func() bool { return s.source().Restarts > 0 }); err != nil {
+	if m.Value == s.killAt && m.Attempt() > 1 && !s.targetDelayed.Swap(true) {
+		if err := poll(ctx, func() bool { return s.sourceHealth().Restarts > 0 }); err != nil {
 			return err
 		}
 	}
 	if m.Value == s.restartAt && m.Attempt() == 1 {
-		s.held.Store(true)
+		s.targetDelayed.Store(true)
 		return host.RetryAfter(time.Hour, handle(ctx, m)) // outlasts this host
 	}
 	return handle(ctx, m)
 }
 
-func (s *service) source() host.EndpointHealth { return s.host.Health().Endpoints[0] }
+func (s *service) sourceHealth() host.EndpointHealth { return s.host.Health().Endpoints[0] }
 
 // run sends the orders, shuts the host down and returns its totals.
 func (s *service) run(ctx context.Context) (totals, error) {
@@ -95,7 +95,7 @@ func (s *service) run(ctx context.Context) (totals, error) {
 		if err != nil {
 			return totals{}, err
 		}
-		return s.before.plus(s.host.Health(), sent, s.calls.Load(), s.local), nil
+		return s.previousTotals.plus(s.host.Health(), sent, s.calls.Load(), s.localRetries), nil
 	}
 }
 
@@ -103,7 +103,7 @@ func (s *service) run(ctx context.Context) (totals, error) {
 func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64, error) {
 	pause := time.NewTicker(max(s.options.Pace, time.Microsecond))
 	defer pause.Stop()
-	for id := s.before.sent + 1; id <= orders; id++ {
+	for id := s.previousTotals.sent + 1; id <= orders; id++ {
 		if err := s.send(ctx, id); err != nil {
 			return 0, fmt.Errorf("order %d: %w", id, err)
 		}
@@ -132,7 +132,7 @@ func (s *service) send(ctx context.Context, id uint64) error {
 		return err
 	}
 	if id == s.restartAt {
-		return poll(ctx, s.held.Load) // the next host finishes it
+		return poll(ctx, s.targetDelayed.Load) // the next host finishes it
 	}
 	if id == s.killAt {
 		if err := s.crash(ctx); err != nil {
@@ -140,14 +140,14 @@ func (s *service) send(ctx context.Context, id uint64) error {
 		}
 	}
 	return poll(ctx, func() bool {
-		c := s.source().Subscriptions[0].Counters
-		return s.before.finished()+c.Acked+c.Dropped+c.DeadLettered >= id
+		c := s.sourceHealth().Subscriptions[0].Counters
+		return s.previousTotals.finished()+c.Acked+c.Dropped+c.DeadLettered >= id
 	})
 }
 
 // crash kills the plugin once order killAt is in flight and waits for the redelivery.
 func (s *service) crash(ctx context.Context) error {
-	if err := poll(ctx, s.held.Load); err != nil {
+	if err := poll(ctx, s.targetDelayed.Load); err != nil {
 		return err
 	}
 	calls := s.calls.Load()

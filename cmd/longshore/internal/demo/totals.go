@@ -19,17 +19,17 @@ type totals struct {
 }
 
 // plus adds the counters of a host that sent the orders up to last.
-func (t totals) plus(h host.Health, last, calls uint64, local bool) totals {
+func (t totals) plus(h host.Health, lastOrder, calls uint64, local bool) totals {
 	source, dead := h.Endpoints[0], h.Endpoints[1]
 	c := source.Subscriptions[0].Counters
-	copies := source.Published.Confirmed - (last - t.sent) // only orders and copies are published there
+	copies := source.Published.Confirmed - (lastOrder - t.sent) // only orders and copies are published there
 	if local {
 		t.local += c.Retried - copies
 	} else {
 		t.requeued += c.Retried - copies
 	}
 	return totals{
-		sent: last, acked: t.acked + c.Acked, dropped: t.dropped + c.Dropped, dead: t.dead + dead.Published.Confirmed,
+		sent: lastOrder, acked: t.acked + c.Acked, dropped: t.dropped + c.Dropped, dead: t.dead + dead.Published.Confirmed,
 		calls: t.calls + calls, requeued: t.requeued, local: t.local, copies: t.copies + copies, redelivered: t.redelivered + c.Stale,
 	}
 }
@@ -46,11 +46,11 @@ func (t totals) check() error {
 // String formats the two sums that check verifies.
 func (t totals) String() string {
 	return fmt.Sprintf("  %d sent = %d succeeded + %d dropped + %d dead-lettered\n", t.sent, t.acked, t.dropped, t.dead) +
-		fmt.Sprintf("  %d handler calls = %d first", t.calls, t.sent) + addend(t.requeued, "requeued") +
-		addend(t.local, "local retries") + addend(t.copies, "copies") + addend(t.redelivered, "after a crash") + "\n"
+		fmt.Sprintf("  %d handler calls = %d first", t.calls, t.sent) + formatAddend(t.requeued, "requeued") +
+		formatAddend(t.local, "local retries") + formatAddend(t.copies, "copies") + formatAddend(t.redelivered, "after a crash") + "\n"
 }
 
-func addend(n uint64, what string) string {
+func formatAddend(n uint64, what string) string {
 	if n == 0 {
 		return ""
 	}

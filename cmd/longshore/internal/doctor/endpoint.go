@@ -48,14 +48,14 @@ func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (strin
 	fault, ok := errors.AsType[*core.Fault](err)
 	switch {
 	case shell.InUse(err):
-		return "", inUse(err)
+		return "", inUseWarning(err)
 	case e.Optional && ok && fault.Transient:
 		return "", warning{err}
 	}
 	return "connected to " + e.Transport, err
 }
 
-func inUse(err error) error {
+func inUseWarning(err error) error {
 	return warning{fmt.Errorf("%w (expected if the service is running)", err)}
 }
 
@@ -72,7 +72,7 @@ func checkBind(ctx context.Context, bind string) error {
 	l, err := new(net.ListenConfig).Listen(ctx, network, strings.ReplaceAll(address, "*", ""))
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
-		return inUse(err)
+		return inUseWarning(err)
 	case err != nil:
 		return fmt.Errorf("%w; set settings.bind to a local address that this user may listen on", err)
 	}
@@ -87,7 +87,7 @@ func checkSocketFile(ctx context.Context, path string) error {
 	switch conn, err := new(net.Dialer).DialContext(ctx, "unix", path); {
 	case err == nil:
 		_ = conn.Close() // nothing was sent
-		return inUse(fmt.Errorf("another process is listening on %s", path))
+		return inUseWarning(fmt.Errorf("another process is listening on %s", path))
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ECONNREFUSED): // the service replaces a stale file
 		return checkDirectory(filepath.Dir(path))
 	default:

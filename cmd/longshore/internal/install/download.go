@@ -47,19 +47,19 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		case resp.ContentLength > maxSize:
 			return errTooLarge
 		}
-		return unpack(ctx, &transfer{body: resp.Body, stall: stall, progress: progress}, dir, "download", sum)
+		return unpack(ctx, &progressReader{body: resp.Body, stall: stall, progress: progress}, dir, "download", sum)
 	}
 }
 
-// transfer reads a response body and reports its progress.
-type transfer struct {
+// progressReader reads a response body and reports its progress.
+type progressReader struct {
 	body     io.Reader
 	stall    *time.Timer
 	progress io.Writer
 	received int
 }
 
-func (t *transfer) Read(p []byte) (int, error) {
+func (t *progressReader) Read(p []byte) (int, error) {
 	n, err := t.body.Read(p)
 	t.stall.Reset(stallTimeout)
 	if t.received += n; t.received%progressStep < n {

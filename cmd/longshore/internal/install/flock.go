@@ -21,9 +21,9 @@ const (
 // errCannotLock reports a file system without flock.
 var errCannotLock = errors.New("cannot lock")
 
-// acquire waits for an flock on f, which guards dir. Closing f releases the lock, and so
+// acquireFlock waits for an flock on f, which guards dir. Closing f releases the lock, and so
 // does a crash. It polls, because a blocking flock cannot be cancelled.
-func acquire(ctx context.Context, f *os.File, how int, dir string, progress io.Writer) error {
+func acquireFlock(ctx context.Context, f *os.File, how int, dir string, progress io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout, fmt.Errorf(
 		"timed out after %v waiting for another longshore plugin command in %s; let it finish or stop it, then try again", waitTimeout, dir))
 	defer cancel()

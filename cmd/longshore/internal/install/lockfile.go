@@ -40,7 +40,7 @@ func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, ed
 		}
 		defer func() { _ = f.Close() }()
 		// On a file system without flock, one command at a time must still work.
-		if err := acquire(ctx, f, guard.how, guard.dir, progress); err != nil && !errors.Is(err, errCannotLock) {
+		if err := acquireFlock(ctx, f, guard.how, guard.dir, progress); err != nil && !errors.Is(err, errCannotLock) {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func lockEntry(ctx context.Context, o process.Options) (entry lockfile.Plugin, e
 	if err != nil {
 		return entry, err
 	}
-	source, _ := goBuild(o.Path)
+	source, _ := readGoBuildInfo(o.Path)
 	return lockfile.Plugin{
 		Version: d.GetVersion(), Source: source, Protocol: handshake.Version,
 		Checksums: map[string]string{lockfile.Platform: sum}, Capabilities: lockfile.Capabilities(d),
@@ -117,11 +117,11 @@ func AddPlatform(ctx context.Context, lock *lockfile.File, path string) error {
 	added := false
 	for _, name := range slices.Sorted(maps.Keys(lock.Plugins)) {
 		entry := lock.Plugins[name]
-		file, ok := existing(dir, handshake.FilePrefix+name)
+		file, ok := findFile(dir, handshake.FilePrefix+name)
 		if !ok || entry.Checksums == nil {
 			continue
 		}
-		source, platform := goBuild(file)
+		source, platform := readGoBuildInfo(file)
 		switch {
 		case platform == "":
 			return fmt.Errorf("plugin %s is not a Go executable; lock it on its own platform", name)
@@ -143,8 +143,8 @@ func AddPlatform(ctx context.Context, lock *lockfile.File, path string) error {
 	return nil
 }
 
-// goBuild returns a Go executable's PACKAGE@VERSION and platform, or empty strings.
-func goBuild(path string) (source, platform string) {
+// readGoBuildInfo returns a Go executable's PACKAGE@VERSION and platform, or empty strings.
+func readGoBuildInfo(path string) (source, platform string) {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
 		return "", ""

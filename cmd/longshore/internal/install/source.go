@@ -83,10 +83,10 @@ func (r Resolver) Resolve(arg, checksum string) (Source, error) {
 
 // bundled returns the source of a bundled transport at this program's version.
 func (r Resolver) bundled(name, dir string) (Source, error) {
-	if path, ok := existing(r.ExecutableDir, handshake.FilePrefix+name); ok {
+	if path, ok := findFile(r.ExecutableDir, handshake.FilePrefix+name); ok {
 		return Source{name, localFile(path, nil)}, nil
 	}
-	if path, ok := existing(r.Checkout, dir); ok {
+	if path, ok := findFile(r.Checkout, dir); ok {
 		return Source{name, goInstall(path, ".", noCgo)}, nil
 	}
 	if r.Release == "" {
@@ -109,7 +109,7 @@ func (r Resolver) remote(arg string, sum []byte) (Source, error) {
 
 func isURL(arg string) bool { return strings.Contains(arg, "://") }
 
-func existing(dir, name string) (string, bool) {
+func findFile(dir, name string) (string, bool) {
 	path := filepath.Join(dir, name)
 	_, err := os.Stat(path)
 	return path, filepath.IsAbs(dir) && err == nil

@@ -54,7 +54,7 @@ func Open(ctx context.Context, dir string, progress io.Writer) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the plugin directory: %w; make it writable, or set XDG_DATA_HOME", err)
 	}
-	if err := acquire(ctx, lock, unix.LOCK_EX, dir, progress); err != nil {
+	if err := acquireFlock(ctx, lock, unix.LOCK_EX, dir, progress); err != nil {
 		_ = lock.Close()
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (s *Store) path(name string) string { return filepath.Join(s.dir, handshake
 func (s *Store) sourcePath(name string) string { return filepath.Join(s.dir, sourcesDir, name) }
 
 // Install installs the plugins of a source, or just the transport named by only.
-func (s *Store) Install(ctx context.Context, from Source, only string, progress io.Writer) ([]Plugin, error) {
+func (s *Store) Install(ctx context.Context, from Source, onlyTransport string, progress io.Writer) ([]Plugin, error) {
 	staging := filepath.Join(s.dir, stagingDir)
 	// A killed installation leaves its staging directory behind.
 	if err := errors.Join(os.RemoveAll(staging), os.Mkdir(staging, 0o700)); err != nil {
@@ -83,10 +83,10 @@ func (s *Store) Install(ctx context.Context, from Source, only string, progress 
 	if err != nil {
 		return nil, err
 	}
-	if only != "" {
-		plugins = slices.DeleteFunc(plugins, func(p Plugin) bool { return p.Description.GetName() != only })
+	if onlyTransport != "" {
+		plugins = slices.DeleteFunc(plugins, func(p Plugin) bool { return p.Description.GetName() != onlyTransport })
 		if len(plugins) == 0 {
-			return nil, fmt.Errorf("the source does not contain transport %s; install it from another source", only)
+			return nil, fmt.Errorf("the source does not contain transport %s; install it from another source", onlyTransport)
 		}
 	}
 	if err := ctx.Err(); err != nil {

@@ -17,27 +17,27 @@ import (
 // target is how one signal is exported. The exporters read all other variables themselves.
 type target struct {
 	grpc bool
-	// local means that no endpoint is set. The OTLP specification then defaults to
+	// defaultEndpoint means that no endpoint is set. The OTLP specification then defaults to
 	// plain text, but the SDK defaults to TLS.
-	local bool
+	defaultEndpoint bool
 }
 
 // targetOf returns the target of "TRACES" or "METRICS", or nil if the signal is not exported.
 func targetOf(signal string) (*target, error) {
 	exporterVar := "OTEL_" + signal + "_EXPORTER"
 	endpointVar, protocolVar := otlpVar(signal, "ENDPOINT"), otlpVar(signal, "PROTOCOL")
-	exporter, endpoint := keyword(exporterVar), strings.TrimSpace(os.Getenv(endpointVar))
+	exporter, endpoint := lowerEnv(exporterVar), strings.TrimSpace(os.Getenv(endpointVar))
 	switch {
-	case keyword("OTEL_SDK_DISABLED") == "true", exporter == "none", exporter == "" && endpoint == "":
+	case lowerEnv("OTEL_SDK_DISABLED") == "true", exporter == "none", exporter == "" && endpoint == "":
 		return nil, nil
 	case exporter != "" && exporter != "otlp":
 		return nil, fmt.Errorf("%s is %q; use otlp or none, and --admin for Prometheus", exporterVar, exporter)
 	case endpoint != "" && !isHTTP(endpoint): // not quoted, since it may hold a password
 		return nil, fmt.Errorf("%s is not an http or https URL; use one such as http://localhost:4318", endpointVar)
 	}
-	switch protocol := keyword(protocolVar); protocol {
+	switch protocol := lowerEnv(protocolVar); protocol {
 	case "", "http/protobuf", "grpc":
-		return &target{grpc: protocol == "grpc", local: endpoint == ""}, nil
+		return &target{grpc: protocol == "grpc", defaultEndpoint: endpoint == ""}, nil
 	default:
 		return nil, fmt.Errorf("%s is %q; use http/protobuf or grpc", protocolVar, protocol)
 	}
@@ -45,7 +45,7 @@ func targetOf(signal string) (*target, error) {
 
 // otlpVar returns the name of a signal's own variable if that is set, or else the general one.
 func otlpVar(signal, setting string) string {
-	if name := "OTEL_EXPORTER_OTLP_" + signal + "_" + setting; keyword(name) != "" {
+	if name := "OTEL_EXPORTER_OTLP_" + signal + "_" + setting; lowerEnv(name) != "" {
 		return name
 	}
 	return "OTEL_EXPORTER_OTLP_" + setting
@@ -59,7 +59,7 @@ func isHTTP(endpoint string) bool {
 // propagator returns the supported propagators in OTEL_PROPAGATORS, and the names of the others.
 func propagator() (_ propagation.TextMapPropagator, unknown []string) {
 	var all []propagation.TextMapPropagator
-	for name := range strings.SplitSeq(cmp.Or(keyword("OTEL_PROPAGATORS"), "tracecontext,baggage"), ",") {
+	for name := range strings.SplitSeq(cmp.Or(lowerEnv("OTEL_PROPAGATORS"), "tracecontext,baggage"), ",") {
 		switch name = strings.TrimSpace(name); name {
 		case "tracecontext":
 			all = append(all, propagation.TraceContext{})
@@ -73,13 +73,13 @@ func propagator() (_ propagation.TextMapPropagator, unknown []string) {
 	return propagation.NewCompositeTextMapPropagator(all...), unknown
 }
 
-// keyword returns an environment variable's value, trimmed and in lower case.
-func keyword(name string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(name))) }
+// lowerEnv returns an environment variable's value, trimmed and in lower case.
+func lowerEnv(name string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(name))) }
 
 // flushTimeout returns how long an unreachable collector can delay the exit. The default
 // fits into the ten seconds that container runtimes allow for a shutdown.
 func flushTimeout() time.Duration {
-	if ms, err := strconv.ParseInt(keyword("OTEL_EXPORTER_OTLP_TIMEOUT"), 10, 32); err == nil && ms > 0 {
+	if ms, err := strconv.ParseInt(lowerEnv("OTEL_EXPORTER_OTLP_TIMEOUT"), 10, 32); err == nil && ms > 0 {
 		return time.Duration(ms) * time.Millisecond
 	}
 	return 5 * time.Second

@@ -67,9 +67,9 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 	}
 	var exporter trace.SpanExporter
 	if to.grpc {
-		exporter, err = otlptracegrpc.New(ctx, optionIf(to.local, otlptracegrpc.WithInsecure())...)
+		exporter, err = otlptracegrpc.New(ctx, optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())...)
 	} else {
-		exporter, err = otlptracehttp.New(ctx, optionIf(to.local, otlptracehttp.WithInsecure())...)
+		exporter, err = otlptracehttp.New(ctx, optionIf(to.defaultEndpoint, otlptracehttp.WithInsecure())...)
 	}
 	if err != nil {
 		return err
@@ -92,15 +92,15 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	}
 	var exporter metric.Exporter
 	if to.grpc {
-		exporter, err = otlpmetricgrpc.New(ctx, optionIf(to.local, otlpmetricgrpc.WithInsecure())...)
+		exporter, err = otlpmetricgrpc.New(ctx, optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())...)
 	} else {
-		exporter, err = otlpmetrichttp.New(ctx, optionIf(to.local, otlpmetrichttp.WithInsecure())...)
+		exporter, err = otlpmetrichttp.New(ctx, optionIf(to.defaultEndpoint, otlpmetrichttp.WithInsecure())...)
 	}
 	if err != nil {
 		return err
 	}
 	const temporality = "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE"
-	if value := keyword(temporality); value != "" && value != "cumulative" {
+	if value := lowerEnv(temporality); value != "" && value != "cumulative" {
 		e.log.Warn(temporality+" is ignored: metrics are cumulative", "fix", "convert them to deltas in the collector")
 	}
 	e.Metrics = telemetry.NewMetrics()

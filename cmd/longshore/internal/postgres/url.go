@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-const quoting = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
+const quotingAdvice = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
 
 var passwordSetting = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
 
@@ -60,7 +60,7 @@ func parseError(err error) error {
 			reason = strings.TrimSpace(rest[:strings.IndexAny(rest+":", ":(")])
 		}
 	}
-	fix := "check it and any PG* environment variables; " + quoting
+	fix := "check it and any PG* environment variables; " + quotingAdvice
 	if strings.Contains(reason, "TLS") {
 		fix = "use sslmode=disable, prefer, require, verify-ca or verify-full, and check sslrootcert, sslcert and sslkey"
 	}
@@ -76,7 +76,7 @@ func connectError(url string, err error) error {
 	const undefinedObject, invalidName = "42704", "42602"
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	if ok && (e.Code == undefinedObject || e.Code == invalidName) && errors.As(err, new(*pgconn.ConnectError)) && passwordSetting.MatchString(url) {
-		return errors.New("invalid connection string: the server does not know one of its settings; check their names, " + quoting)
+		return errors.New("invalid connection string: the server does not know one of its settings; check their names, " + quotingAdvice)
 	}
 	return err
 }

@@ -74,16 +74,16 @@ func newLetterSummary(l journal.DeadLetter) LetterSummary {
 }
 
 // Letters yields the matching dead letters that follow the ID after, oldest first.
-func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter, after string) iter.Seq2[journal.DeadLetter, error] {
-	return paged(after, func(l journal.DeadLetter) string { return l.ID }, func(after string) ([]journal.DeadLetter, error) {
-		return s.DeadLetters(ctx, f, journal.Page{After: after, Limit: batchSize})
+func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter, afterID string) iter.Seq2[journal.DeadLetter, error] {
+	return paged(afterID, func(l journal.DeadLetter) string { return l.ID }, func(afterID string) ([]journal.DeadLetter, error) {
+		return s.DeadLetters(ctx, f, journal.Page{After: afterID, Limit: batchSize})
 	})
 }
 
 // LetterPage returns up to limit matching dead letters that follow the ID after.
-func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, after string, limit int) (p LetterPage, err error) {
+func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afterID string, limit int) (p LetterPage, err error) {
 	p.Letters = []LetterSummary{}
-	for l, err := range s.Letters(ctx, f, after) {
+	for l, err := range s.Letters(ctx, f, afterID) {
 		if err != nil {
 			return p, err
 		}

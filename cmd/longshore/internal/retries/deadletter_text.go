@@ -52,7 +52,7 @@ func (m Matches) Text() string {
 
 // Text formats the dead letter with one field on each line.
 func (l Letter) Text() string {
-	var b fields
+	var b detailBuilder
 	b.add("ID", l.ID)
 	b.add("Message ID", l.MessageID)
 	b.add("Stored", l.Time.Format(time.RFC3339))
@@ -68,7 +68,7 @@ func (l Letter) Text() string {
 	for line := range strings.Lines(l.Stack) {
 		b.add("Stack", strings.TrimSpace(line))
 	}
-	return b.endWith(l.Content)
+	return b.finishWithContent(l.Content)
 }
 
 // Text formats one line for each replay.

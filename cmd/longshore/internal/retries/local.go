@@ -89,7 +89,7 @@ func heldKeysText(keys []HeldKey, now time.Time) string {
 		if k.DeadLetter != "" {
 			byLetter = "To release a key from its dead letter: longshore dlq replay, or dlq delete.\n"
 		} else {
-			holder = "retry " + k.Retry + ", due " + relative(k.Due, now)
+			holder = "retry " + k.Retry + ", due " + relativeTime(k.Due, now)
 			byRetry = "To release a key from its retry: longshore retries run-now, or retries cancel.\n"
 		}
 		fmt.Fprintf(&b, "%s\t%s\t%d\t%s\n", term.Escape(string(k.Key.raw), patternLimit), sourceCell(k.Endpoint, k.Subscription), k.Held, holder)

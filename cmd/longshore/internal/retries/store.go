@@ -31,9 +31,9 @@ type Store struct {
 	journal.Inspector
 	io.Closer
 	file *config.File
-	// replicated is set if replicas are running on a shared journal. They may have
+	// hasRunningReplicas is set if replicas are running on a shared journal. They may have
 	// endpoints and subscriptions that file lacks, so no entry is reported as orphaned.
-	replicated bool
+	hasRunningReplicas bool
 }
 
 // Open opens the journal that f configures. It never creates or migrates one.
@@ -65,16 +65,16 @@ func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Inspector: j.Admin(), Closer: j, file: f}
-	if s.replicated, err = s.HostRunning(); err != nil {
+	if s.hasRunningReplicas, err = s.HostRunning(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
 // Page returns up to limit matching retries that follow the ID after.
-func (s *Store) Page(ctx context.Context, f journal.Filter, after string, limit int) (Page, error) {
+func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limit int) (Page, error) {
 	p := Page{Retries: []Summary{}, Totals: []Total{}}
-	for e, err := range s.entries(ctx, f, after, min(limit+1, batchSize)) {
+	for e, err := range s.entries(ctx, f, afterID, min(limit+1, batchSize)) {
 		if err != nil {
 			return Page{}, err
 		}
@@ -142,11 +142,11 @@ func (s *Store) orphaned(e journal.Entry) bool {
 }
 
 func (s *Store) lacksEndpoint(name string) bool {
-	return !s.replicated && s.file.Endpoints[name] == nil
+	return !s.hasRunningReplicas && s.file.Endpoints[name] == nil
 }
 
 func (s *Store) lacksSubscription(endpoint, name string) bool {
-	return !s.replicated && !s.file.MayHave(endpoint, name)
+	return !s.hasRunningReplicas && !s.file.MayHave(endpoint, name)
 }
 
 // entries yields the matching entries, and holds at most n in memory.

@@ -73,7 +73,7 @@ func (p Page) Text(now time.Time) string {
 
 // Text formats the retry with one field on each line.
 func (d Detail) Text(now time.Time) string {
-	var b fields
+	var b detailBuilder
 	b.add("ID", d.ID)
 	b.add("State", d.State)
 	b.add("Kind", d.Kind)
@@ -87,10 +87,10 @@ func (d Detail) Text(now time.Time) string {
 	} else {
 		d.addCopy(&b)
 	}
-	return b.endWith(d.Content)
+	return b.finishWithContent(d.Content)
 }
 
-func (d Detail) addLocal(b *fields) {
+func (d Detail) addLocal(b *detailBuilder) {
 	b.add("Subscription", core.Destination{Endpoint: d.From, Name: d.Subscription})
 	if d.Orphaned {
 		b.add("Orphaned", d.Subscription+" is "+orphanedNote("subscription"))
@@ -106,7 +106,7 @@ func (d Detail) addLocal(b *fields) {
 	b.addHistory(d.History)
 }
 
-func (d Detail) addCopy(b *fields) {
+func (d Detail) addCopy(b *detailBuilder) {
 	if d.Subscription != "" {
 		b.add("From", core.Destination{Endpoint: d.From, Name: d.Subscription})
 		b.add("Failed attempt", d.Attempt)
@@ -121,14 +121,14 @@ func (d Detail) addCopy(b *fields) {
 	}
 }
 
-// fields builds a detail view.
-type fields struct{ strings.Builder }
+// detailBuilder builds a detail view.
+type detailBuilder struct{ strings.Builder }
 
-func (b *fields) add(name string, value any) {
+func (b *detailBuilder) add(name string, value any) {
 	_, _ = fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
 }
 
-func (b *fields) addHistory(history []dlq.Attempt) {
+func (b *detailBuilder) addHistory(history []dlq.Attempt) {
 	for _, a := range history {
 		name := fmt.Sprint("Attempt ", a.Number)
 		if a.Replay != "" {
@@ -138,8 +138,8 @@ func (b *fields) addHistory(history []dlq.Attempt) {
 	}
 }
 
-// endWith adds a message and returns the whole view.
-func (b *fields) endWith(c Content) string {
+// finishWithContent adds a message and returns the whole view.
+func (b *detailBuilder) finishWithContent(c Content) string {
 	for _, h := range c.Headers {
 		value := string(h.Value.raw)
 		if redact.Header(h.Name) {
@@ -170,10 +170,10 @@ func (s Summary) dueIn(now time.Time) string {
 	case s.State == journal.StateHeld:
 		return "-"
 	}
-	return relative(s.Due, now)
+	return relativeTime(s.Due, now)
 }
 
-func relative(t, now time.Time) string {
+func relativeTime(t, now time.Time) string {
 	switch wait := t.Sub(now).Round(time.Second); {
 	case wait > 0:
 		return "in " + wait.String()

@@ -27,11 +27,11 @@ const (
 )
 
 type execHandler struct {
-	run      func(context.Context, command.Input) (core.Message, error)
-	config   *config.Exec
-	exits    map[int]string
-	failures failurePolicy
-	tracer   host.PropagatingTracer
+	run          func(context.Context, command.Input) (core.Message, error)
+	config       *config.Exec
+	exitOutcomes map[int]string
+	failures     failurePolicy
+	tracer       host.PropagatingTracer
 }
 
 func newExecHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
@@ -49,7 +49,7 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 	if err := c.CheckLineEndings(); err != nil {
 		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
 	}
-	e := &execHandler{run: c.Run, config: s.Exec, exits: exitOutcomes(f, s), failures: failures, tracer: o.Tracer}
+	e := &execHandler{run: c.Run, config: s.Exec, exitOutcomes: exitOutcomes(f, s), failures: failures, tracer: o.Tracer}
 	if s.Exec.Persistent {
 		pool := &command.Pool{Command: c}
 		o.Resources.add(pool.Close)
@@ -67,7 +67,7 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error
 	m.ReplaceHeaders(out.Headers...)
 	switch {
 	case err != nil:
-		return e.outcome(m, began, err)
+		return e.handleFailure(m, began, err)
 	case e.config.Persistent && out.Payload == nil:
 		m.ReplaceAll()
 	case e.config.SplitLines:
@@ -80,8 +80,8 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error
 	return nil
 }
 
-// outcome maps a command's failure to the handler's result.
-func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err error) error {
+// handleFailure maps a command's failure to the handler's result.
+func (e *execHandler) handleFailure(m *host.Message[[]byte], began time.Time, err error) error {
 	switch {
 	case errors.Is(err, command.ErrStart):
 		return err
@@ -92,16 +92,16 @@ func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err erro
 		if reply.Outcome == config.OutcomeDrop {
 			return host.Drop(err)
 		}
-		return e.failures.outcome(reply.Outcome, reply.Delay, err)
+		return e.failures.applyOutcome(reply.Outcome, reply.Delay, err)
 	}
 	if exit, ok := errors.AsType[*command.ExitError](err); ok && exit.Timeout == 0 {
 		var interrupted error
 		if command.Interrupted(err) {
-			interrupted = e.failures.interrupted(m, began, commandSignalLag, err)
+			interrupted = e.failures.snoozeIfShuttingDown(m, began, commandSignalLag, err)
 		} else if e.config.Persistent { // it may trap the signal
-			interrupted = e.failures.interrupted(m, began, serverSignalLag, err)
+			interrupted = e.failures.snoozeIfShuttingDown(m, began, serverSignalLag, err)
 		}
-		return cmp.Or(interrupted, e.failures.outcome(e.exits[exit.Status], 0, err))
+		return cmp.Or(interrupted, e.failures.applyOutcome(e.exitOutcomes[exit.Status], 0, err))
 	}
 	return host.Retry(err)
 }

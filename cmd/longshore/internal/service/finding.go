@@ -24,8 +24,8 @@ const (
 	optionsPrefix  = "options."
 )
 
-// handlerResult matches the host's name for a rule of handlerRules.
-var handlerResult = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
+// errorRuleName matches the host's name for a rule of handlerRules.
+var errorRuleName = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
 
 // fieldForOption maps a Finding.Option from the Go API to a field of the service file.
 // Paths such as settings.loopback are returned unchanged.
@@ -124,7 +124,7 @@ var yamlTokens = func() *regexp.Regexp {
 // toYAMLNames applies yamlNames to whole words. Quoted strings come from the user and
 // stay unchanged.
 func toYAMLNames(text string) string {
-	text = handlerResult.ReplaceAllString(text, "$1")
+	text = errorRuleName.ReplaceAllString(text, "$1")
 	return yamlTokens.ReplaceAllStringFunc(text, func(token string) string { return cmp.Or(yamlNames[token], token) })
 }
 
@@ -150,7 +150,7 @@ func RewordTables(tables []core.Table) []core.Table {
 			p := &out[i].Profiles[k]
 			p.Rows = slices.Clone(p.Rows)
 			for r := range p.Rows {
-				p.Rows[r].Outcome = handlerResult.ReplaceAllString(p.Rows[r].Outcome, "$1")
+				p.Rows[r].Outcome = errorRuleName.ReplaceAllString(p.Rows[r].Outcome, "$1")
 			}
 		}
 		out[i].Findings = slices.Clone(out[i].Findings)

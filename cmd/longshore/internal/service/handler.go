@@ -34,11 +34,11 @@ func (r *Resources) add(closer func()) {
 	}
 }
 
-// handler returns a subscription's handler, which is nil if it only forwards.
-func handler(h *host.Host, f *config.File, s *config.Subscription, o Options) (host.Handler[[]byte], []host.Finding) {
-	failures := failurePolicy{host: h, snooze: defaultSnoozeDelay}
+// newHandler returns a subscription's handler, which is nil if it only forwards.
+func newHandler(h *host.Host, f *config.File, s *config.Subscription, o Options) (host.Handler[[]byte], []host.Finding) {
+	failures := failurePolicy{host: h, snoozeDelay: defaultSnoozeDelay}
 	if snooze := f.SnoozeOf(s); snooze != nil {
-		failures.snooze = time.Duration(snooze.Delay)
+		failures.snoozeDelay = time.Duration(snooze.Delay)
 	}
 	var (
 		handle host.Handler[[]byte]
@@ -108,16 +108,16 @@ const (
 
 // failurePolicy is the error handling that commands and HTTP handlers share.
 type failurePolicy struct {
-	host   *host.Host
-	snooze time.Duration
+	host        *host.Host
+	snoozeDelay time.Duration
 }
 
-// outcome applies retry and snooze, with the handler's delay unless that is 0. Other
+// applyOutcome applies retry and snooze, with the handler's delay unless that is 0. Other
 // outcomes are left to handlerRules, so that explain can show them.
-func (p failurePolicy) outcome(name string, delay time.Duration, err error) error {
+func (p failurePolicy) applyOutcome(name string, delay time.Duration, err error) error {
 	switch {
 	case name == config.OutcomeSnooze:
-		return host.Snooze(cmp.Or(delay, p.snooze), err)
+		return host.Snooze(cmp.Or(delay, p.snoozeDelay), err)
 	case name != "" && name != config.OutcomeRetry:
 		return err
 	case delay > 0:
@@ -126,11 +126,11 @@ func (p failurePolicy) outcome(name string, delay time.Duration, err error) erro
 	return host.Retry(err)
 }
 
-// interrupted handles a handler that may have been stopped together with this process.
+// snoozeIfShuttingDown handles a handler that may have been stopped together with this process.
 // It snoozes the message if a shutdown begins within wait, and otherwise returns nil.
 // During shutdown, a snoozed message stays unacked if the transport can redeliver it,
 // and otherwise runs again.
-func (p failurePolicy) interrupted(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
+func (p failurePolicy) snoozeIfShuttingDown(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
 	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
 		if time.Now().After(deadline) {
 			return nil

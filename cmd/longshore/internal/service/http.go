@@ -94,9 +94,9 @@ func newHTTPHandler(f *config.File, s *config.Subscription, o Options, failures 
 		out, err := client.Post(ctx, webhook.Input{Message: message(m), Attempt: m.Attempt(), Trace: traceContext(ctx, o.Tracer, m)})
 		switch status, ok := errors.AsType[*webhook.StatusError](err); {
 		case ok:
-			return failures.outcome(table.outcome(status.Code), status.RetryAfter, err)
+			return failures.applyOutcome(table.outcome(status.Code), status.RetryAfter, err)
 		case errors.Is(err, webhook.ErrConnection):
-			return cmp.Or(failures.interrupted(m, began, serverSignalLag, err), host.Retry(err))
+			return cmp.Or(failures.snoozeIfShuttingDown(m, began, serverSignalLag, err), host.Retry(err))
 		case err != nil:
 			return host.Retry(err)
 		case out.Payload == nil:

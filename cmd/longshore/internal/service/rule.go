@@ -82,7 +82,7 @@ func policyRules(p *config.Policy) []host.Rule {
 	if s := p.Snooze; s != nil { // set both limits, so that neither is inherited from the defaults
 		rs = append(rs, host.SnoozeLimit(orElse(int(s.Limit), defaultSnoozeLimit), orElse(time.Duration(s.Total), defaultSnoozeTotal)))
 	}
-	if r, ok := reactions[p.OnUndecodable]; ok {
+	if r, ok := undecodableReactions[p.OnUndecodable]; ok {
 		rs = append(rs, host.OnUndecodable(r))
 	}
 	return append(rs, dispatchRules(p)...)
@@ -153,8 +153,8 @@ func schedule(b *config.Backoff) host.Schedule {
 	return s
 }
 
-// reactions are the values of on_undecodable.
-var reactions = map[string]host.Reaction{
+// undecodableReactions are the values of on_undecodable.
+var undecodableReactions = map[string]host.Reaction{
 	"drop":        host.AsDrop,
 	"retry":       host.AsRetry,
 	"dead_letter": host.AsDeadLetter,

@@ -79,7 +79,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		if subs[s] = sub; s.Collect != nil {
 			continue
 		}
-		handle, problems := handler(h, f, s, o)
+		handle, problems := newHandler(h, f, s, o)
 		findings = append(findings, problems...)
 		host.Handle(sub, handle, append(subscriptionRules(f, s), handlerRules(f, s, o)...)...)
 	}

@@ -87,13 +87,13 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 }
 
 // Request sends m count times and calls each with every reply.
-func (c *Client) Request(ctx context.Context, m core.Message, count int, each func(core.Message) error) error {
+func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply func(core.Message) error) error {
 	h, e := c.newHost()
 	return c.whileRunning(ctx, h, func(ctx context.Context) error {
 		for range count {
 			reply, err := host.Request[core.Message, core.Message](ctx, h, e.To(c.target.Name), m, c.sendOptions()...)
 			if err == nil {
-				err = each(reply)
+				err = onReply(reply)
 			}
 			if err != nil {
 				return err
@@ -106,24 +106,24 @@ func (c *Client) Request(ctx context.Context, m core.Message, count int, each fu
 // Subscribe calls each for every message until ctx ends, the subscription ends, or
 // count messages have arrived. A count of zero means no limit. A message is acked only
 // if each returns nil.
-func (c *Client) Subscribe(ctx context.Context, count int, ready func(), each func(core.Message) error) error {
-	err := c.subscribe(ctx, count, ready, each)
+func (c *Client) Subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error) error {
+	err := c.subscribe(ctx, count, ready, onMessage)
 	// Nothing is retried here, but the host requires a retry destination for some
 	// subscriptions and refuses one for others. It decides before connecting.
 	refused, ok := errors.AsType[*host.StartError](err)
 	if ok && slices.ContainsFunc(refused.Findings, func(f host.Finding) bool { return f.Option == "RetryTo" }) {
 		nowhere := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, errors.ErrUnsupported }
-		return c.subscribe(ctx, count, ready, each, host.RetryToFunc(nowhere))
+		return c.subscribe(ctx, count, ready, onMessage, host.RetryToFunc(nowhere))
 	}
 	return err
 }
 
-func (c *Client) subscribe(ctx context.Context, count int, ready func(), each func(core.Message) error, rules ...host.Rule) error {
+func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error, rules ...host.Rule) error {
 	var opts []host.SubscriptionOption
 	if c.options != nil {
 		opts = append(opts, host.Options(c.options))
 	}
-	if c.target.Mode == Consume || c.target.namesGroup() {
+	if c.target.Mode == Consume || c.target.hasExplicitGroup() {
 		// These messages belong to others too: prefetch none and drop none.
 		opts = append(opts, host.Window(1, 0))
 		rules = append(rules, host.OnUndecodable(host.FailFast))
@@ -136,7 +136,7 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), each fu
 		if running.Err() != nil {
 			return host.Leave()
 		}
-		if err := each(m.Value); err != nil {
+		if err := onMessage(m.Value); err != nil {
 			failed <- err
 			stop()
 			return host.Leave()

@@ -76,7 +76,7 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 	case "pulsar":
 		delete(settings, "producer_name")
 		settings["connect_timeout"] = t.Timeout.String()
-		if t.subscribes() && !t.namesGroup() {
+		if t.subscribes() && !t.hasExplicitGroup() {
 			options["subscription"], options["temporary"] = "longshore-sub-"+rand.Text(), true
 			options["type"], options["receiver_queue"] = "exclusive", 100 // a temporary queue never shrinks
 		}
@@ -97,8 +97,8 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 
 func (t Target) subscribes() bool { return t.Mode == Watch || t.Mode == Consume }
 
-// namesGroup reports whether the user chose a consumer group or a Pulsar subscription.
-func (t Target) namesGroup() bool {
+// hasExplicitGroup reports whether the user chose a consumer group or a Pulsar subscription.
+func (t Target) hasExplicitGroup() bool {
 	return t.Options["group"] != nil || t.Options["subscription"] != nil || t.Settings["default_subscription"] != nil
 }
 

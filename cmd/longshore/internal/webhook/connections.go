@@ -22,8 +22,8 @@ const (
 // connections sends requests with one TLS configuration. Unlike an http.Client, it follows
 // no redirects.
 type connections struct {
-	pool  *http.Transport
-	fresh *http.Transport // opens a connection for each request
+	pool     *http.Transport
+	unpooled *http.Transport // opens a connection for each request
 }
 
 func newConnections(config *tls.Config, c Config) *connections {
@@ -36,7 +36,7 @@ func newConnections(config *tls.Config, c Config) *connections {
 	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: ping, PingTimeout: ping}
 	fresh := t.Clone()
 	fresh.DisableKeepAlives = true
-	return &connections{pool: t, fresh: fresh}
+	return &connections{pool: t, unpooled: fresh}
 }
 
 // send makes a request with newRequest and sends it. If a reused connection turns out to be
@@ -62,7 +62,7 @@ func (c *connections) send(ctx context.Context, newRequest func(context.Context)
 		}
 		return nil, err
 	}
-	return c.fresh.RoundTrip(newRequest(ctx))
+	return c.unpooled.RoundTrip(newRequest(ctx))
 }
 
 func (c *connections) close() { c.pool.CloseIdleConnections() }

@@ -19,9 +19,9 @@ const (
 	maxContentType = 256
 )
 
-// requestType returns the message's own type if it is valid. Otherwise it labels JSON,
+// requestContentType returns the message's own type if it is valid. Otherwise it labels JSON,
 // because web frameworks parse a body only with that label.
-func requestType(m core.Message) string {
+func requestContentType(m core.Message) string {
 	switch t := m.Headers.Value(contentType); {
 	case mediaType(t) != "":
 		return t
@@ -31,8 +31,8 @@ func requestType(m core.Message) string {
 	return typeBytes
 }
 
-// responseType returns the type to forward, or "" if the response names no valid one.
-func responseType(t string, body []byte) string {
+// responseContentType returns the type to forward, or "" if the response names no valid one.
+func responseContentType(t string, body []byte) string {
 	switch mediaType(t) {
 	case "":
 		return ""

@@ -39,7 +39,7 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 		"Longshore-Attempt": {strconv.FormatUint(in.Attempt, 10)},
 	}
 	if configured["Content-Type"] == nil {
-		h["Content-Type"] = []string{requestType(in.Message)}
+		h["Content-Type"] = []string{requestContentType(in.Message)}
 	}
 	count, size := 0, 0
 	var query []string
@@ -91,7 +91,7 @@ func responseHeaders(h http.Header, body []byte) (hs core.Headers) {
 			named[strings.ToLower(unescape(url.QueryUnescape, name))] = decoded
 		}
 	}
-	if t := responseType(h.Get("Content-Type"), body); t != "" && named[contentType] == nil {
+	if t := responseContentType(h.Get("Content-Type"), body); t != "" && named[contentType] == nil {
 		named[contentType] = []string{t}
 	}
 	for _, t := range tracecontext.From(h.Get) {

@@ -15,16 +15,16 @@ type reloader[T any] struct {
 	load  func() (T, error)
 	log   *slog.Logger
 
-	mu      sync.Mutex
-	value   T
-	loaded  []os.FileInfo // the state of the files when value was loaded
-	lastErr string        // so that each failure is logged once
+	mu          sync.Mutex
+	value       T
+	loadedFiles []os.FileInfo // the state of the files when value was loaded
+	lastErr     string        // so that each failure is logged once
 }
 
 // newReloader loads the value for the first time. It ignores empty paths.
 func newReloader[T any](log *slog.Logger, load func() (T, error), paths ...string) (*reloader[T], error) {
 	r := &reloader[T]{paths: slices.DeleteFunc(paths, func(p string) bool { return p == "" }), load: load, log: log}
-	r.loaded = r.stat()
+	r.loadedFiles = r.stat()
 	var err error
 	r.value, err = load()
 	return r, err
@@ -36,12 +36,12 @@ func (r *reloader[T]) get() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.stat() // before the load, so that a change during it is seen next time
-	if slices.EqualFunc(now, r.loaded, unchanged) {
+	if slices.EqualFunc(now, r.loadedFiles, unchanged) {
 		return r.value
 	}
 	switch value, err := r.load(); {
 	case err == nil:
-		r.value, r.loaded, r.lastErr = value, now, ""
+		r.value, r.loadedFiles, r.lastErr = value, now, ""
 		r.log.Info("reloaded credentials", "files", r.paths)
 	case err.Error() != r.lastErr:
 		r.lastErr = err.Error()

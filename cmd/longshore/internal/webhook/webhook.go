@@ -86,15 +86,15 @@ func New(c Config) (*Client, error) {
 			return nil, err
 		}
 	}
-	if client.conns, err = newReloader(c.Logger, client.connect, c.TLS.CA, c.TLS.Cert, c.TLS.Key); err != nil {
+	if client.conns, err = newReloader(c.Logger, client.reloadConnections, c.TLS.CA, c.TLS.Cert, c.TLS.Key); err != nil {
 		return nil, err
 	}
 	return client, nil
 }
 
-// connect replaces the connections, so that the next request uses the current TLS files.
+// reloadConnections replaces the connections, so that the next request uses the current TLS files.
 // Requests in flight finish on the old ones.
-func (c *Client) connect() (*connections, error) {
+func (c *Client) reloadConnections() (*connections, error) {
 	config, err := c.config.TLS.Load()
 	if err != nil {
 		return nil, err
@@ -124,9 +124,9 @@ func (c *Client) Close() { c.conns.value.close() }
 func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	resp, err := c.conns.get().send(ctx, func(ctx context.Context) *http.Request { return c.request(ctx, in) })
+	resp, err := c.conns.get().send(ctx, func(ctx context.Context) *http.Request { return c.newRequest(ctx, in) })
 	if err != nil {
-		return core.Message{}, c.failure(ctx, err)
+		return core.Message{}, c.requestError(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if !c.config.Success(resp.StatusCode) {
@@ -139,7 +139,7 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPayload+1))
 	switch {
 	case err != nil:
-		return core.Message{}, c.failure(ctx, err)
+		return core.Message{}, c.requestError(ctx, err)
 	case len(body) > maxPayload:
 		return core.Message{}, fmt.Errorf("post to %s: the response exceeds the payload limit of %d bytes", c.template.URL.Host, maxPayload)
 	case len(body) == 0:
@@ -148,7 +148,7 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	return core.Message{Headers: responseHeaders(resp.Header, body), Payload: body}, nil
 }
 
-func (c *Client) request(ctx context.Context, in Input) *http.Request {
+func (c *Client) newRequest(ctx context.Context, in Input) *http.Request {
 	r := c.template.WithContext(ctx)
 	r.Header = requestHeaders(c.template.Header, in)
 	if c.token != nil {
@@ -162,7 +162,7 @@ func (c *Client) request(ctx context.Context, in Input) *http.Request {
 	return r
 }
 
-func (c *Client) failure(ctx context.Context, err error) error {
+func (c *Client) requestError(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("post to %s: timed out after %v; check the server or raise http.timeout", c.template.URL.Host, c.config.Timeout)
 	}
