@@ -10,9 +10,9 @@ import (
 
 // Sequence yields the delays of one retry loop. It is not safe for concurrent use.
 type Sequence struct {
-	First, Limit time.Duration // see [Delay]
-	Jitter       float64       // see [Jitter]
-	Stable       time.Duration // see [Sequence.ResetIfStable]
+	First, Limit time.Duration // the first and the longest delay
+	Jitter       float64       // largest fraction of a delay that is randomly subtracted
+	Stable       time.Duration // uptime after which [Sequence.ResetIfStable] resets
 
 	attempts int
 }
@@ -27,8 +27,9 @@ func (s *Sequence) Next() time.Duration {
 // Reset restarts the sequence at First.
 func (s *Sequence) Reset() { s.attempts = 0 }
 
-// ResetIfStable resets the sequence if a connection stayed up for at least
-// Stable. Delays keep growing while a server accepts connections and drops them.
+// ResetIfStable resets the sequence if a connection stayed up for at least Stable. A
+// shorter connection does not reset it, so delays keep growing while a server accepts
+// connections and then drops them.
 func (s *Sequence) ResetIfStable(uptime time.Duration) {
 	if uptime >= s.Stable {
 		s.Reset()
@@ -45,8 +46,9 @@ func Delay(first, limit time.Duration, n int) time.Duration {
 	return first << n
 }
 
-// Jitter shortens d by a random part of at most share (0 to 1), so that clients
-// that failed together do not retry together. A positive d stays positive.
+// Jitter shortens d by a random amount of at most fraction*d, so that clients that
+// failed together do not retry together. fraction is between 0 and 1. A positive d
+// stays positive.
 func Jitter(d time.Duration, fraction float64) time.Duration {
 	if d <= 0 || fraction <= 0 {
 		return d

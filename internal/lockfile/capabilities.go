@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Capabilities returns the sorted names of a plugin's capabilities. A stronger mode
-// also lists the weaker ones, so a plugin that improves loses no name. The names are
-// part of the file format.
+// Capabilities returns the sorted names of a plugin's capabilities. The list includes
+// every weaker mode that a capability implies, so an upgraded plugin does not appear to
+// lose one. The names are part of the file format.
 func Capabilities(d *transportpb.DescribeResponse) []string {
 	names := []string{}
 	add := func(name string, has bool) {

@@ -18,14 +18,14 @@ const (
 	Name = "longshore.lock"
 	// Platform is this system's key in [Plugin.Checksums].
 	Platform = runtime.GOOS + "/" + runtime.GOARCH
-	// Target is the placeholder for the argument of [Command]. Callers that know the
-	// argument replace it.
+	// Target is the placeholder for the service file or directory in [Command]. Callers
+	// that know the real path substitute it in error messages.
 	Target = "SERVICE_FILE|DIR"
-	// Command updates a lock file.
+	// Command is the shell command that errors suggest for updating a lock file.
 	Command = "longshore plugin lock " + Target
 
-	// format must be incremented with any new capability name, which older hosts would
-	// report as lost.
+	// format is the version of the file format. Increment it when adding a capability
+	// name, because an older host would report the unknown name as a lost capability.
 	format  = 1
 	maxSize = 1 << 20
 )

@@ -43,23 +43,23 @@ type Broker struct {
 	watchers   []chan<- struct{}
 
 	// Options that the test has set.
-	syncWithHost    bool                                  // SyncWithHost
-	catchUpAll      bool                                  // CatchUpAll
-	keepVerdicts    bool                                  // KeepVerdicts
-	match           func(subscription, queue string) bool // nil = Matches
-	totalLimit      uint64                                // Limit; 0 means unlimited
-	redeliveryLimit uint64                                // LimitRedeliveries; 0 means unlimited
+	syncWithHost    bool                                  // set by SyncWithHost
+	catchUpAll      bool                                  // set by CatchUpAll
+	keepVerdicts    bool                                  // set by KeepVerdicts
+	match           func(subscription, queue string) bool // set by Match; nil means Matches
+	totalLimit      uint64                                // set by Limit; 0 means unlimited
+	redeliveryLimit uint64                                // set by LimitRedeliveries; 0 means unlimited
 	limitReached    bool                                  // either limit has been reached
 	loopingRecord   *record                               // the message that reached redeliveryLimit
-	reorderPending  bool                                  // some queue has faults.reorder set
+	reorderPending  bool                                  // some queue is waiting to reorder messages
 
 	messageCount     uint64
 	lastSortKey      int64
 	deliveryCount    uint64
 	sessionCount     uint64
 	lastRequestID    uint64
-	inboxesCreated   uint64 // requests routed to subscriptions
-	activeResponders int    // running Respond callbacks
+	inboxesCreated   uint64 // used to number the reply inboxes
+	activeResponders int    // number of running Respond callbacks
 	verdictCount     uint64
 	duplicateCount   uint64
 

@@ -28,18 +28,21 @@ type consumer struct {
 	profiles      []core.Capabilities
 	wantsIdentity bool
 
-	// Cumulative totals: delivered so far, and allowed by the plugin's credit.
+	// The messages and bytes delivered so far, and the limits that the plugin's credit
+	// puts on those totals.
 	sentCount, sentBytes uint64
 	maxCount, maxBytes   uint64
-	unsettled            map[uint64]*record // unsettled, by delivery id
-	awaitingHandoff      []sentDelivery     // handoff not yet reported
+	unsettled            map[uint64]*record // by delivery ID
+	awaitingHandoff      []sentDelivery     // deliveries without acks that may still be in the plugin
 	batch                []wire.Item
 	batchSize            int
 	caughtUp, ended      bool
-	unreleased           map[uint64]*record // deliveries without acks that the host has not released, by id
-	handedOff            uint64             // deliveries that the plugin has reported as handed off
-	intakeStopped        bool               // the plugin hands off no more deliveries
-	deferredReceipts     []deferredReceipt
+	// unreleased holds deliveries from a source without acks, by ID, until the host
+	// releases them.
+	unreleased       map[uint64]*record
+	handedOff        uint64 // number of deliveries that the plugin has passed to the host
+	intakeStopped    bool   // the plugin will pass no more deliveries to the host
+	deferredReceipts []deferredReceipt
 }
 
 // The limits of one Deliver frame.
@@ -57,8 +60,8 @@ func (b *Broker) matches(subscription, queue string) bool {
 	return subscription == queue || b.match(subscription, queue)
 }
 
-// setCredit sets the cumulative delivery limits and forgets the sent deliveries that
-// were handed off.
+// setCredit sets the limits on the total messages and bytes to deliver. It stops
+// tracking the first handedOff deliveries, which the plugin has passed to the host.
 func (c *consumer) setCredit(handedOff, count, bytes uint64) {
 	c.maxCount, c.maxBytes = count, bytes
 	c.awaitingHandoff = slices.DeleteFunc(c.awaitingHandoff, func(s sentDelivery) bool { return s.seq <= handedOff })
@@ -119,8 +122,8 @@ func (b *Broker) subscribe(p *peer, f *wire.Frame) *core.Fault {
 	return nil
 }
 
-// unsubscribe closes a subscription cleanly. Deliveries that the plugin never handed
-// off are requeued and do not count as attempts.
+// unsubscribe closes a subscription cleanly. Deliveries that the plugin never passed to
+// the host are requeued and do not count as attempts.
 func (b *Broker) unsubscribe(p *peer, f *wire.Frame) {
 	c := b.consumer(p, f.Sub)
 	if c == nil {
@@ -307,10 +310,14 @@ func (c *consumer) flush() {
 // messages, if the test asked for that.
 func (b *Broker) reportIfDrained(c *consumer) {
 	if b.syncWithHost && c.maxCount == 0 {
-		return // without credit, a new message would not be delivered immediately
+		// Without credit the subscription could not receive a new message, so it is not
+		// caught up.
+		return
 	}
 	if b.syncWithHost && len(c.unreleased) > 0 {
-		return // the host may still republish a copy, for which there may be no credit
+		// The host may still publish a retry copy of an unreleased delivery, and the
+		// subscription may lack the credit to receive it.
+		return
 	}
 	end, catchUp := true, true
 	qs := b.queuesOf(c)

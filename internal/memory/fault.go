@@ -22,10 +22,10 @@ const (
 type SettleFault struct {
 	Kind    core.VerdictKind   // verdicts to match; unspecified matches all
 	Only    func(Message) bool // messages to match; nil matches all
-	Times   int                // how often; 0 = always
+	Times   int                // number of verdicts to affect; 0 means all
 	Status  SettleStatus       // the response
 	Applied bool               // apply the verdict anyway
-	Fault   *core.Fault        // for SettleFailed; defaults to a transient fault
+	Fault   *core.Fault        // error for SettleFailed; defaults to a transient fault
 }
 
 // PublishStatus is the response to a publish that a fault is injected into.
@@ -40,10 +40,10 @@ const (
 // PublishFault overrides the broker's response to publishes.
 type PublishFault struct {
 	Only    func(Message) bool // messages to match; nil matches all
-	Times   int                // how often; 0 = always
+	Times   int                // number of publishes to affect; 0 means all
 	Status  PublishStatus      // the response
 	Applied bool               // store the message anyway
-	Fault   *core.Fault        // defaults to a transient fault
+	Fault   *core.Fault        // error to report; defaults to a transient fault
 }
 
 type faults struct {
@@ -53,7 +53,7 @@ type faults struct {
 	dropsLeft      int // number of upcoming deliveries to drop
 	duplicatesLeft int
 	delays         []deliveryDelay
-	reorderCount   int // messages to wait for, which are then delivered in reverse
+	reorderCount   int // number of messages to collect and then deliver in reverse
 }
 
 // FailSettles injects a fault into the next verdicts for a queue's messages. Multiple
@@ -192,7 +192,7 @@ func (b *Broker) Resume(queue string) {
 
 // Void expires the leases of a queue's unacked deliveries now, as if their MaxHold had
 // run out, and returns how many it expired. The messages are delivered again if
-// redeliver is set, and lost otherwise. If only is not nil, it selects the messages.
+// redeliver is set, and lost otherwise. A non-nil filter selects the messages.
 func (b *Broker) Void(queue string, redeliver bool, filter func(Message) bool) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

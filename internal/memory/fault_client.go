@@ -34,7 +34,7 @@ const (
 	PanicPublish   = "publish"   // in the next Publish
 )
 
-// Client controls a connected plugin. It represents one connection of one generation.
+// Client lets a test control one plugin process through its current connection.
 type Client struct {
 	p          *peer
 	pid        int
@@ -117,8 +117,8 @@ func (c *Client) Exit(ctx context.Context, status int) error {
 }
 
 // ExitAfterAcks makes the process exit at its nth ack from now. It exits after the
-// broker has applied that ack but before the host gets the result. If before is set, it
-// exits without sending the ack.
+// broker has applied that ack but before the host gets the result. If beforeAck is set,
+// it exits without sending the ack.
 func (c *Client) ExitAfterAcks(ctx context.Context, n int, beforeAck bool) error {
 	f := &wire.Frame{Text: CommandExitAfter, Num: int64(n)}
 	if beforeAck {
@@ -127,7 +127,7 @@ func (c *Client) ExitAfterAcks(ctx context.Context, n int, beforeAck bool) error
 	return c.sendAndWait(ctx, f)
 }
 
-// Panic makes the plugin panic. where is one of the Panic constants.
+// Panic makes the plugin panic at place, which is one of the Panic constants.
 func (c *Client) Panic(ctx context.Context, place string) error {
 	f := &wire.Frame{Text: CommandPanic, Name: place}
 	if place == PanicGoroutine {

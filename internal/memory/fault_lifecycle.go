@@ -12,17 +12,21 @@ import (
 // Point is a step in a plugin's lifecycle at which a test can pause it or make it fail.
 type Point string
 
-// The points. AtExec and AtDescribe require [EnvAddress] in the plugin's environment.
-// AtConfigure and AtInspect require either that variable or the control setting.
+// The lifecycle points. [Broker.Deny] has no effect at AtDescribe. At AtEnd, the plugin
+// returns the injected error but still closes the subscription.
+//
+// A plugin can report a point only if it is connected to the broker. For AtExec and
+// AtDescribe, set [EnvAddress] in its environment. For AtConfigure and AtInspect, set
+// that variable or the control setting.
 const (
-	AtExec      Point = "exec"     // main has begun, no handshake yet
-	AtDescribe  Point = "describe" // cannot be denied
+	AtExec      Point = "exec" // in main, before the handshake
+	AtDescribe  Point = "describe"
 	AtConfigure Point = "configure"
 	AtInspect   Point = "inspect"
 	AtConnect   Point = "connect"
 	AtSubscribe Point = "subscribe"
 	AtClose     Point = "close"
-	AtEnd       Point = "end" // a subscription is being closed; cannot be denied
+	AtEnd       Point = "end" // when a subscription is being closed
 )
 
 // EnvAddress names the environment variable that gives a plugin the broker's
@@ -85,7 +89,7 @@ func (p *Pause) release() {
 type denial struct {
 	endpoint string
 	at       Point
-	times    int // 0 = always
+	times    int // number of failures left; 0 means unlimited
 	fault    *core.Fault
 }
 
@@ -104,8 +108,8 @@ func (b *Broker) Deny(endpoint string, at Point, times int, f *core.Fault) (canc
 	}
 }
 
-// handlePoint replies to a plugin that has reached a point. A matching pause delays the
-// reply until its release.
+// handlePoint replies to a plugin that has reached a point. If a test has paused
+// plugins at that point, the reply waits for Pause.Release.
 func (b *Broker) handlePoint(p *peer, f *wire.Frame) {
 	answer := func() { p.send(reply(f.Req, b.takeDenial(p, Point(f.Text)))) }
 	for _, pause := range b.pauses {

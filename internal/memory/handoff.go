@@ -8,21 +8,20 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// deferredReceipt is the receipt of a message that was delivered to a plugin but not
-// yet handed off to the host. The receipt waits for the handoff, because a host that
-// has all its receipts and whose subscriptions have caught up would stop.
+// deferredReceipt is a publish receipt that the broker holds back until the plugin has
+// passed the published message to the host. Otherwise the host could have all its
+// receipts, see no pending deliveries, and stop before the message arrives.
 //
-// A receipt does not wait for a subscription without credit. Such a subscription hands
-// off nothing until the host grants more, and a host does not stop while it withholds
-// credit.
+// A receipt is not held back if the subscription has no credit. That is safe, because a
+// host does not stop while it withholds credit.
 type deferredReceipt struct {
 	peer *peer
 	item wire.Item
 	seq  uint64 // position among the subscription's deliveries
 }
 
-// sendOrDeferReceipts sends the receipts in f, but defers those whose messages await a
-// handoff. It is used with SyncWithHost, where plugins report their handoffs.
+// sendOrDeferReceipts sends the receipts in f, except those whose messages a plugin has
+// yet to pass to the host. It is used with SyncWithHost.
 func (b *Broker) sendOrDeferReceipts(p *peer, f *wire.Frame, stored []*record) {
 	immediate := f.Items[:0]
 	for i, r := range stored {
@@ -37,8 +36,8 @@ func (b *Broker) sendOrDeferReceipts(p *peer, f *wire.Frame, stored []*record) {
 	}
 }
 
-// awaitsHandoff reports whether the plugin has yet to hand off delivery seq and is
-// still able to.
+// awaitsHandoff reports whether the plugin has yet to pass delivery number seq to the
+// host, and can still do so.
 func (c *consumer) awaitsHandoff(seq uint64) bool {
 	return !c.intakeStopped && seq > c.handedOff && seq <= c.maxCount
 }

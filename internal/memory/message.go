@@ -24,7 +24,7 @@ type Message struct {
 	// Publisher is the endpoint that published the message, or "" for the test. The
 	// fields below come from that publish.
 	Publisher    string
-	Purpose      uint8 // pluginapi.Purpose
+	Purpose      uint8 // a pluginapi.Purpose value
 	Carry        []byte
 	DedupID      string
 	DeliverAfter time.Duration
@@ -69,9 +69,9 @@ func (s State) String() string {
 type Settlement struct {
 	Message
 	State         State
-	Deliveries    uint32 // including redeliveries
+	Deliveries    uint32 // number of deliveries, including redeliveries
 	LostInTransit bool   // outstanding, but Broker.Lose dropped the delivery
-	Released      bool   // outstanding, but no verdict will arrive
+	Released      bool   // outstanding, but the host will send no verdict for it
 	Delayed       bool   // queued, but not yet due
 	Reason        string // why it was rejected or lost
 }

@@ -21,7 +21,7 @@ type peer struct {
 	b    *Broker
 	conn net.Conn
 	wake chan struct{} // signals that unsent has frames
-	gone chan struct{} // the connection has ended
+	gone chan struct{} // closed when the connection has ended
 
 	// Guarded by b.mu.
 	pid             int
@@ -31,7 +31,7 @@ type peer struct {
 	sessionOpen     bool // the plugin has called Connect
 	disconnected    bool
 	unsent          []*wire.Frame
-	writeDelay      time.Duration // applied before each frame
+	writeDelay      time.Duration // pause before writing each frame; set by Client.Slow
 	pendingCommands map[uint64]chan *core.Fault
 }
 

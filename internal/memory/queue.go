@@ -6,22 +6,23 @@ import "container/heap"
 
 // record is a stored message and its delivery state. Broker.mu guards its fields.
 type record struct {
-	msg           Message
-	queue         *queue
-	state         State
-	sortKey       int64 // orders the ready heap
-	heapIndex     int   // in the ready heap, or -1
-	deliveries    uint32
-	reason        string
-	owner         *peer // with RetainProcess, the only connection that may read it
-	deliveryID    uint64
-	consumer      *consumer // set while outstanding on a live connection
-	profile       uint32    // profile index of the last delivery
-	session       string    // set while outstanding in a disconnected session
-	ackDeadline   *alarm    // voids the delivery
-	delayAlarm    *alarm    // makes the record ready
-	released      bool      // outstanding, but released or lost in transit, so no verdict will arrive
-	lastConsumer  *consumer // received the last delivery; seq is its position there
+	msg          Message
+	queue        *queue
+	state        State
+	sortKey      int64 // orders the ready heap
+	heapIndex    int   // index in the ready heap, or -1
+	deliveries   uint32
+	reason       string
+	owner        *peer // with RetainProcess, the only connection that may read it
+	deliveryID   uint64
+	consumer     *consumer // the subscription that holds the unsettled delivery, while it is connected
+	profile      uint32    // profile index of the last delivery
+	session      string    // the disconnected session that holds the unsettled delivery, if any
+	ackDeadline  *alarm    // voids the delivery when it fires
+	delayAlarm   *alarm    // makes the record ready when it fires
+	released     bool      // no verdict will arrive, because the delivery was released or lost in transit
+	lastConsumer *consumer // the subscription that received the latest delivery
+	// lastSeq is the number of that delivery within lastConsumer, counted from 1.
 	lastSeq       uint64
 	lostInTransit bool // Broker.Lose dropped the last delivery
 }
@@ -38,18 +39,20 @@ func (r *record) stopAlarms() {
 // queue holds the messages published to one name. Records are never removed, because
 // Seek and View need the full log.
 type queue struct {
-	name              string
-	records           []*record
-	ready             readyHeap
-	totals            Totals
-	dedupIDs          map[string]bool
-	fingerprintCounts map[string]int // counts by payload and retry count header, to detect duplicates
+	name     string
+	records  []*record
+	ready    readyHeap
+	totals   Totals
+	dedupIDs map[string]bool
+	// fingerprintCounts detects duplicates. A fingerprint is a payload plus its retry
+	// count header.
+	fingerprintCounts map[string]int
 	paused            bool
 	endWhenDrained    bool // set by Broker.End
 	reportsCaughtUp   bool // set by Broker.CatchUp
 	faults            faults
 
-	verdicts []Verdict // with KeepVerdicts
+	verdicts []Verdict // recorded only after Broker.KeepVerdicts
 }
 
 // pending counts the undelivered and unsettled messages. A released delivery counts

@@ -17,7 +17,7 @@ type Verdict struct {
 	Number  uint64 // increases across all queues
 	Message Message
 	Kind    core.VerdictKind
-	Attempt uint32        // deliveries of the message so far
+	Attempt uint32        // number of times the message has been delivered
 	Delay   time.Duration // for a requeue
 	Reason  string        // for a reject
 	Status  SettleStatus  // the broker's response
@@ -109,10 +109,13 @@ func (b *Broker) CatchUpAll() {
 	b.dispatch()
 }
 
-// SyncWithHost keeps a host from appearing idle while work remains. CatchUp and End
-// wait until a queue has no undelivered or unsettled messages. The receipt of a message
-// that is delivered immediately waits until the host has that delivery. The transports
-// must use transport.ReportHandoffs.
+// SyncWithHost keeps a host from appearing idle while work remains. It has two effects:
+//
+//   - CatchUp and End wait until a queue has no undelivered or unsettled messages.
+//   - If a published message is delivered immediately, its receipt waits until the host
+//     has that delivery.
+//
+// The transports must use transport.ReportHandoffs.
 func (b *Broker) SyncWithHost() { b.syncWithHost = true }
 
 func (b *Broker) recordVerdict(r *record, kind core.VerdictKind, it *wire.Item, status SettleStatus) {

@@ -11,11 +11,11 @@ import (
 
 // Totals counts the messages of one or more queues by state.
 type Totals struct {
-	Published int // accepted, from tests and from plugins
+	Published int // messages accepted from tests and plugins
 	Queued, Outstanding, Acked, Rejected,
 	DeadLettered, Sent, Lost int
 	Deliveries int // including redeliveries
-	Duplicates int // same payload and retry count header as an earlier message
+	Duplicates int // messages with the same payload and retry count header as an earlier one
 }
 
 // Settled returns the number of acked, rejected and dead-lettered messages.
@@ -181,7 +181,7 @@ func (b *Broker) All(queue string) []Settlement {
 
 // Wait blocks until done returns true. It calls done immediately and after every
 // change. The broker is locked during the call, so done must not call its methods. If
-// ctx ends first, the error includes the description what and the broker's totals.
+// ctx ends first, the error includes description and the broker's totals.
 func (b *Broker) Wait(ctx context.Context, description string, done func(v View) bool) error {
 	for {
 		b.mu.Lock()

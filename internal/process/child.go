@@ -19,7 +19,7 @@ type child struct {
 
 	mu     sync.Mutex
 	killed bool // kill was called before the child was reaped
-	reaped bool // the PID may have been reused
+	reaped bool // the child was reaped, so its PID may have been reused
 	exit   Exit
 
 	done chan struct{} // closed when it is reaped
@@ -40,9 +40,9 @@ func (p *pipes) close() {
 	}
 }
 
-// spawn executes a program. If stdio is set, the child receives it as descriptors 3 and
-// 4 and stays in the host's process group. In its own group it would be a background
-// job, and reading the host's terminal would suspend it.
+// spawn executes a program. If stdio is set, the child receives those files as
+// descriptors 3 and 4, and stays in the host's process group. In a group of its own it
+// would be a background job, which is suspended when it reads from the terminal.
 func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 	files, hostEnds, childEnds, err := makePipes(stdio)
 	defer childEnds.close()
@@ -74,8 +74,9 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 	return c, hostEnds, nil
 }
 
-// forkExec starts a process, retrying briefly on "text file busy". That error occurs if
-// another fork inherited a write descriptor for a newly installed file.
+// forkExec starts a process, retrying briefly on "text file busy". That error occurs
+// just after an executable was written, if a concurrent fork inherited the descriptor
+// and still has it open.
 func forkExec(path, name string, attr *syscall.ProcAttr) (int, error) {
 	const tries, pause = 10, 20 * time.Millisecond
 	for try := 1; ; try++ {
@@ -155,8 +156,9 @@ func dupFD(f *os.File) (int, error) {
 	return fd, errors.Join(err, dupErr)
 }
 
-// reap waits for the child to exit and collects its status. It kills the rest of the
-// process group first, while the PID cannot be reused yet.
+// reap waits for the child to exit and collects its status. Before collecting it, reap
+// kills the rest of the process group. Until then the child's PID, which is also the
+// group ID, cannot be reused.
 func (c *child) reap() {
 	defer close(c.done)
 	if !waitWithoutReaping(c.pid) {

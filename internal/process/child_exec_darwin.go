@@ -13,20 +13,21 @@ import (
 // badArchitecture is the error for a binary of another architecture.
 const badArchitecture = unix.EBADARCH
 
-// procAttr returns a plugin's process attributes. macOS has no parent-death signal,
-// so the host's death wakes a stopped plugin only if it orphans the plugin's group.
+// procAttr returns a plugin's process attributes. macOS has no parent-death signal.
+// When the host dies, a suspended plugin is resumed only if its process group becomes
+// orphaned.
 func procAttr(ownGroup bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: ownGroup}
 }
 
-func noexec(path string) bool {
+func isNoexecMount(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Flags&unix.MNT_NOEXEC != 0
 }
 
-// target returns the path to execute. macOS cannot execute a descriptor, so target
+// execPath returns the path to execute. macOS cannot execute a descriptor, so execPath
 // checks that the path still refers to the verified file.
-func (p *program) target() (path string, err error) {
+func (p *program) execPath() (path string, err error) {
 	if p.file == nil {
 		return p.path, nil
 	}

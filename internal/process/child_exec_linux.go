@@ -9,19 +9,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// badArchitecture is the error for a binary of another architecture. Linux has no
-// specific one.
+// badArchitecture is the error for a binary of another architecture. Linux reports it
+// as a generic format error.
 const badArchitecture = unix.ENOEXEC
 
-// procAttr has the kernel send the plugin SIGCONT when the host dies, so that a
-// stopped plugin wakes, sees the end of its stdin, flushes and exits.
+// procAttr makes the kernel send the plugin SIGCONT when the host dies. A suspended
+// plugin then resumes, reads EOF on stdin, flushes and exits.
 //
-// The SIGCONT that an orphaned process group gets is not enough. The kernel skips
-// it if one of the plugin's threads has yet to stop, and the group is not orphaned
-// if the plugin shares the host's or a subreaper in the same session adopts it.
+// The kernel also sends SIGCONT to an orphaned process group, but that is unreliable.
+// It skips the signal if one of the plugin's threads has yet to stop. The group is also
+// not orphaned if the plugin is in the host's group, or if a subreaper in the same
+// session adopts it.
 //
-// The signal also fires when the forking thread exits. That is harmless and leaves
-// it armed, so the thread need not be pinned.
+// The parent-death signal is also sent when the forking thread exits. An early SIGCONT
+// is harmless and is sent again when the host dies, so the thread need not be pinned.
 func procAttr(ownGroup bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: ownGroup, Pdeathsig: syscall.SIGCONT}
 }

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waitDead waits for a child to exit without reaping it, so that its PID cannot be
+// waitWithoutReaping waits for a child to exit without reaping it, so that its PID cannot be
 // reused yet. It returns false if the wait fails.
-func waitDead(pid int) bool {
+func waitWithoutReaping(pid int) bool {
 	queue, err := unix.Kqueue()
 	if err != nil {
 		return false

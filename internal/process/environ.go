@@ -44,8 +44,8 @@ func environ(extraNames, startupEnv []string, runDir string, stdio bool) []strin
 		env = append(env, handshake.EnvStdio+"=1")
 	}
 
-	// Remove duplicates, because C libraries use the first value and other programs may
-	// use the last.
+	// Remove duplicate names, because programs disagree on which value wins: C
+	// libraries use the first, and others may use the last.
 	seen := map[string]bool{}
 	var unique []string
 	for _, entry := range slices.Backward(env) {

@@ -86,7 +86,7 @@ type ExitError struct {
 	Generation uint64
 	PID        int // 0 unless this host started the process
 	Exit       Exit
-	KillReason error // the supervision stream's error, if the host killed the process for it
+	KillReason error // set if the host killed the process because its Supervise stream failed
 }
 
 // Error describes how the process ended, or why the host killed it.
@@ -107,11 +107,11 @@ func (e *ExitError) Unwrap() error { return e.KillReason }
 // CrashError reports that a plugin crashed too often, or crashed and may not be
 // restarted.
 type CrashError struct {
-	Crashes int       // counted from Since
+	Crashes int       // number of crashes since the time in Since
 	Since   time.Time // time of the first counted crash
 	Never   bool      // the policy forbids a restart
 	Cause   error     // cause of the last crash
-	Stderr  []string  // last lines of the last generation, newest last
+	Stderr  []string  // last stderr lines of the last generation, newest last
 }
 
 // Error includes the crash count, the last cause and the last line of stderr.

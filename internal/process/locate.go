@@ -40,7 +40,7 @@ type Candidate struct {
 type LocateError struct {
 	Name             string
 	Candidates       []Candidate // in search order
-	Installed        []string    // the transports that were found instead
+	Installed        []string    // names of the other transports that are installed
 	builtByGoCommand bool        // go run or go test built this program
 }
 
@@ -104,7 +104,8 @@ func (e *LocateError) Fix() string {
 	}
 	install := "longshore plugin install " + source
 	if e.builtByGoCommand {
-		// Unlike go get -tool, this keeps the required version and works with an unpublished clone.
+		// Unlike go get -tool, this command keeps the version that go.mod already
+		// requires, and works with an unpublished clone.
 		install = "go mod edit -tool " + pkg + " && go mod tidy"
 	}
 	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, install)
@@ -125,7 +126,8 @@ func Bundled(name string) (dir string, ok bool) {
 	return "plugins/" + name + "/" + handshake.FilePrefix + name, slices.Contains(strings.Split(BundledNames, ", "), name)
 }
 
-// DataDir returns the directory of the user's installed plugins, or "" without a home.
+// DataDir returns the directory of the user's installed plugins, or "" if neither
+// XDG_DATA_HOME nor HOME is set.
 func DataDir() string {
 	if data := os.Getenv("XDG_DATA_HOME"); data != "" {
 		return filepath.Join(data, "longshore", "plugins")
@@ -260,8 +262,8 @@ type Installed struct {
 // nothing.
 func List() []Installed {
 	var found []Installed
-	seen := map[string]bool{}    // names
-	visited := map[string]bool{} // two origins may name the same directory
+	seen := map[string]bool{}    // transport names found so far
+	visited := map[string]bool{} // directories already read; one can be listed twice
 	for _, f := range SearchDirs() {
 		if f.Path == "" || visited[f.Path] {
 			continue

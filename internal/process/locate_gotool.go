@@ -21,17 +21,19 @@ const buildTimeout = 15 * time.Minute
 // goBuildPath matches executables in the go command's work directory or build cache.
 var goBuildPath = regexp.MustCompile(`/(go-build\d+/b\d+(/exe)?|[0-9a-f]{64}-d)/[^/]+$`)
 
-// builtByGoCommand reports whether go run, go test or go tool built this program. A deployed
-// program must never build code from its working directory.
+// builtByGoCommand reports whether go run, go test or go tool built this program. Only
+// such a program builds plugins from go.mod, because a deployed one must never build
+// code from its working directory.
 func builtByGoCommand() bool {
 	path, err := os.Executable()
 	return err == nil && goBuildPath.MatchString(path)
 }
 
-// findGoTool returns the package of a transport that the nearest go.mod lists as a tool, or "".
+// findGoTool returns the package of a transport that the nearest go.mod lists as a
+// tool, or "".
 func findGoTool(name string) string {
-	// Only a tool directive has a path without a version. Matching it here keeps a
-	// go.mod parser out of every service.
+	// In go.mod, only a tool directive has a package path without a version. Matching
+	// that with a regexp avoids linking a go.mod parser into every service.
 	directive := regexp.MustCompile(`(?m)^\s*(?:tool\s+)?(\w\S*/` + handshake.FilePrefix + name + `(?:/v\d+)?)\s*(?://.*)?$`)
 	dir, err := os.Getwd()
 	if err != nil {

@@ -93,7 +93,7 @@ type record struct {
 	at      time.Time
 	level   slog.Level
 	message string
-	attrs   []slog.Attr // in the plugin's order
+	attrs   []slog.Attr // in the order that the plugin wrote them
 }
 
 const levelTrace = slog.LevelDebug - 4

@@ -81,7 +81,8 @@ func (p *pipeReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	var readErr error
-	err = conn.Control(func(fd uintptr) { n, readErr = unix.Read(int(fd), b) }) // os.Pipe descriptors are non-blocking
+	// This read cannot block, because os.Pipe descriptors are non-blocking.
+	err = conn.Control(func(fd uintptr) { n, readErr = unix.Read(int(fd), b) })
 	if err = errors.Join(err, readErr); err != nil || n == 0 || p.drained >= maxPipeBytes {
 		return 0, io.EOF
 	}

@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	tailLines = 20  // limit for the last lines, and separately for the first lines of a panic
-	tailBytes = 500 // per line
+	// tailLines is how many of the last stderr lines are kept. The same number is kept
+	// from the start of a panic.
+	tailLines = 20
+	// tailBytes is the length at which a kept line is truncated.
+	tailBytes = 500
 )
 
 // tail keeps the last lines of a plugin's stderr. It also keeps the first lines of a

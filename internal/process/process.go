@@ -36,9 +36,9 @@ type Options struct {
 	Path     string   // if empty, the plugin is located by name
 	Checksum string   // "sha256:hex" of the file; optional
 	Env      []string // host environment variables to pass on, in addition to the allow-list
-	Stdio    *Stdio   // descriptors 3 and 4 of the plugin
-	Endpoint string   // for logs and errors
-	Host     string   // name and version, for the plugin's log
+	Stdio    *Stdio   // if set, passed to the plugin as descriptors 3 and 4
+	Endpoint string   // the endpoint's name, for logs and errors
+	Host     string   // the host's name and version, for the plugin's log
 
 	Lock    *lockfile.File // if set, the plugin must match it
 	anyName bool           // accept any transport name; see Identify
@@ -52,7 +52,7 @@ type Options struct {
 	OnStdout func(line []byte)
 
 	StartTimeout time.Duration // covers the handshake, connecting and Describe; default 10 s
-	EndTimeout   time.Duration // from closing stdin to the kill; default 1.5 s
+	EndTimeout   time.Duration // time to exit after stdin closes, before the kill; default 1.5 s
 	Heartbeat    time.Duration // interval; default 1 s; negative disables heartbeats
 	MaxMissed    int           // missed heartbeats after which the plugin is killed; default 5
 }

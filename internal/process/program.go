@@ -84,7 +84,7 @@ func Checksum(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // a close error cannot affect data already read
 	return checksumOf(file)
 }
 
@@ -96,8 +96,8 @@ func checksumOf(r io.Reader) (string, error) {
 	return checksumPrefix + hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// minSpareFD is safely above the descriptors that a plugin receives, which are at most
-// 0 to 4.
+// minSpareFD is the lowest descriptor number used for temporary duplicates. It is well
+// above descriptors 0 to 4, which a plugin receives.
 const minSpareFD = 16
 
 // dupToSpareFD duplicates f to a high descriptor, so that setting up the child's
@@ -116,8 +116,7 @@ func (p *program) close() {
 	p.fd = -1
 }
 
-// isScript reports whether the file starts with #!. The interpreter of a script reopens
-// the path that was executed.
+// isScript reports whether the file starts with #!.
 func (p *program) isScript() bool {
 	head := make([]byte, 2)
 	n, _ := p.file.ReadAt(head, 0)

@@ -44,8 +44,9 @@ func (o Options) openLocked(path string) (*program, *startProblem) {
 	return p, problem
 }
 
-// checkDescription compares a running plugin with the expected name and the lock. The
-// checksum does not cover capabilities, because a script can load other files.
+// checkDescription compares a running plugin's name and capabilities with the expected
+// name and the lock file. A matching checksum does not guarantee the capabilities,
+// because a script can load other files.
 func (o Options) checkDescription(d *transportpb.DescribeResponse) *startProblem {
 	switch {
 	case o.anyName && !ValidName(d.GetName()):

@@ -21,8 +21,9 @@ const (
 	// a socket path can have 104 bytes on macOS and 108 on Linux.
 	maxRunDirLength = 60
 
-	// staleAfter is the age at which an unlocked run directory is removed. A host locks
-	// its directory much sooner after creating it.
+	// staleAfter is the age at which an unlocked run directory is removed. A new
+	// directory is unlocked for a moment after its creation, so young ones must be
+	// kept.
 	staleAfter = time.Minute
 
 	// randomDigits is the longest suffix that os.MkdirTemp adds.
@@ -33,7 +34,7 @@ const (
 // it, and removes it once the plugin is connected.
 type runDir struct {
 	path string
-	lock *os.File // the directory itself
+	lock *os.File // the open directory, which holds the flock
 }
 
 // runDirRoots returns the possible parents of a run directory, in order of preference.
@@ -179,7 +180,7 @@ func removeIfStale(path string, now time.Time) {
 		return
 	}
 	if err := unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return // its host is still running
+		return // the host that owns it is still running
 	}
 	_ = os.RemoveAll(path)
 }

@@ -61,7 +61,8 @@ func (o Options) logger(generation uint64, pid int) *slog.Logger {
 	return log.With("generation", generation, "pid", pid)
 }
 
-// locate is Locate with a fallback to the module's tools under go run.
+// locate calls Locate. If that finds nothing and the go command built this program, it
+// builds the plugin from a tool directive in go.mod.
 func (o Options) locate(ctx context.Context) (string, error) {
 	if o.anyName {
 		return o.Path, nil
@@ -139,7 +140,9 @@ func (s *spawnedBackend) start(ctx context.Context) (link.Link, *transportpb.Des
 // abort cleans up after a failed startup and returns its *StartError.
 func (s *spawnedBackend) abort(startCtx context.Context, err error) error {
 	r := s.runner
-	_ = r.Kill(context.Background()) // kill before closing stdin, so that an exit caused by us shows as SIGKILL
+	// Kill the plugin before closing its stdin. Otherwise it would exit cleanly, and
+	// diagnose would report that it exited on its own.
+	_ = r.Kill(context.Background())
 	cleanupErr := s.shutdown(context.Background(), 0)
 
 	var startErr *StartError
@@ -151,8 +154,8 @@ func (s *spawnedBackend) abort(startCtx context.Context, err error) error {
 	return startErr
 }
 
-// diagnose explains a failed startup. It prefers the runner's observations to
-// go-plugin's error.
+// diagnose explains a failed startup. It uses go-plugin's error only if the runner has
+// recorded no better cause.
 func (s *spawnedBackend) diagnose(startCtx context.Context, err error) *startProblem {
 	r := s.runner
 	if problem := r.currentFailure(); problem != nil {

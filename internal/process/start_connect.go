@@ -37,7 +37,8 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 		RunnerFunc:       r.runnerFunc,
 		SkipHostEnv:      true,
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: r.dir.path},
-		// spawned.start enforces the real timeout, so this one must expire later.
+		// spawnedBackend.start enforces the real timeout, so this one must expire
+		// later.
 		StartTimeout: 2 * startTimeout,
 		Logger:       hclog.NewNullLogger(),
 		// A plugin that uses go-plugin without our SDK sends its os.Stdout and
@@ -54,8 +55,10 @@ const minConnectTimeout = 24 * time.Hour
 
 func dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithIdleTimeout(0), // the socket file is removed, so gRPC could not reconnect
-		// The startup timeout ends a connection attempt by killing the plugin.
+		// Never close an idle connection. The socket file is removed after startup, so
+		// gRPC could not reconnect.
+		grpc.WithIdleTimeout(0),
+		// gRPC needs no connect timeout, because the startup timeout kills the plugin.
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: minConnectTimeout}),
 		grpc.WithChainStreamInterceptor(tolerateStdioFailure),
 	}

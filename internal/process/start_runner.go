@@ -22,8 +22,8 @@ import (
 const pipeGrace = 200 * time.Millisecond
 
 // procRunner runs one plugin process for go-plugin. It replaces the default runner,
-// which passes the host's stdin and environment to the plugin, and notices an exit only
-// after every holder has closed the plugin's pipes.
+// which has two problems. That runner passes the host's stdin and environment to the
+// plugin, and it misses an exit while a grandchild holds the plugin's pipes open.
 type procRunner struct {
 	program *program
 	dir     *runDir
@@ -33,13 +33,13 @@ type procRunner struct {
 
 	handshake  *handshakePipe
 	pipes      *pipes
-	outputDone sync.WaitGroup // readers of stdout and stderr
+	outputDone sync.WaitGroup // waits for the goroutines that read stdout and stderr
 	logs       *logBridge     // set once the child runs
 
 	mu           sync.Mutex
 	child        *child
 	stopped      bool          // Kill was called, so Start must not spawn a child
-	failure      *startProblem // why startup failed; go-plugin's errors are only strings
+	failure      *startProblem // why startup failed; recorded because go-plugin reduces errors to strings
 	stdoutClosed bool
 	stage        Stage
 	earlyStdout  strings.Builder // stdout before the handshake, for error messages
@@ -238,5 +238,5 @@ func (r *procRunner) ID() string {
 	return "not started"
 }
 
-// Diagnose returns "", because spawned.diagnose explains startup failures.
+// Diagnose returns "", because spawnedBackend.diagnose explains startup failures.
 func (r *procRunner) Diagnose(context.Context) string { return "" }

@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Generation is one run of an endpoint's plugin, as a child process or in process.
+// Generation is one run of an endpoint's plugin, either as a child process or inside
+// the host.
 type Generation interface {
 	Link() link.Link
 	Description() *transportpb.DescribeResponse
@@ -36,8 +37,8 @@ type heartbeater interface {
 type Hooks struct {
 	// Up is called for each started generation, with a context that ends if the
 	// generation is lost. An error ends the generation. A permanent *core.Fault also
-	// stops the supervisor, unless it indicates a broker outage and an earlier
-	// generation was up.
+	// stops the supervisor. The exception is a fault that indicates a broker outage
+	// after an earlier generation was up, which is retried.
 	Up func(ctx context.Context, g Generation) error
 	// Down is called when a generation is lost after Up succeeded. The process has
 	// exited, and cause is a *link.LostError.
@@ -82,7 +83,7 @@ func (s *Supervisor) First() <-chan struct{} { return s.firstUp }
 //   - the startup error if the first generation did not start, unless the policy is
 //     Optional.
 func (s *Supervisor) Run(ctx context.Context) error {
-	outages := 0 // in a row
+	outages := 0 // consecutive generations that ended in a broker outage
 	for n := uint64(1); ; n++ {
 		began := time.Now()
 		fail := s.runGeneration(ctx, n)
@@ -146,7 +147,7 @@ func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 	for {
 		select {
 		case <-ctx.Done():
-			_ = g.End(s.EndContext) // logged by the generation
+			_ = g.End(s.EndContext) // End logs how the process ended
 			return nil
 		case <-m.updated:
 			s.forwardReports(g, m)
@@ -206,13 +207,14 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor
 	return &failure{cause: err, stderr: g.Stderr()}
 }
 
-// isOutage reports whether a fault may be temporary, given that the same settings
-// worked before.
+// isOutage reports whether a connect fault probably means a temporary broker outage. It
+// assumes that the same settings worked for an earlier generation.
 func isOutage(f *core.Fault) bool {
 	switch f.Code {
 	case core.FaultDenied, core.FaultUnavailable, core.FaultTimeout:
 		return true
-	case core.FaultInvalid, core.FaultUnsupported: // a half-written credential file, or a load balancer's answer
+	// A half-written credential file or a load balancer's error page can cause these.
+	case core.FaultInvalid, core.FaultUnsupported:
 		return len(f.Diagnostics) > 0
 	default:
 		return false
@@ -226,7 +228,7 @@ func (s *Supervisor) handleCrash(g Generation, m *monitor) *failure {
 	var killReason error
 	if !isClosed(g.Done()) {
 		killReason = m.err
-		g.Kill() // still running, but unreachable
+		g.Kill() // the process is still running, but the host cannot reach it
 		waitClosed(s.EndContext, g.Done(), reapTimeout)
 	}
 	s.forwardReports(g, m)
@@ -277,7 +279,9 @@ func exitError(g Generation, killReason error) error {
 		e.Exit = g.Exit()
 	}
 	if e.Exit.Code >= 0 || e.Exit.Signal != nil && e.Exit.Signal != syscall.SIGKILL {
-		e.KillReason = nil // the process exited before the kill, and that broke the stream
+		// The process did not die from the host's SIGKILL. It had already exited, which
+		// is why the stream failed.
+		e.KillReason = nil
 	}
 	return e
 }

@@ -108,7 +108,7 @@ func (m *monitor) sendHeartbeats(ctx context.Context, stream link.SuperviseStrea
 	interval, maxMissed, level := h.Heartbeats()
 	err := stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_LogLevel{LogLevel: level}})
 	if err != nil || interval <= 0 {
-		return // receive sees any stream error
+		return // receive reports a failed stream
 	}
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

@@ -10,13 +10,15 @@ import (
 
 // RestartPolicy controls how a crashed plugin is restarted.
 type RestartPolicy struct {
-	Never    bool
-	First    time.Duration // first delay, doubled after each crash, with jitter; default 250 ms
-	Max      time.Duration // longest delay; default 30 s
-	Crashes  int           // number of crashes that opens the breaker; default 5
-	Within   time.Duration // window for counting crashes; default 2 min
-	Optional bool          // keep trying while the breaker is open, unless Never is set and the plugin was up
-	Retry    time.Duration // delay between those tries; default 1 min
+	Never   bool
+	First   time.Duration // first delay, doubled after each crash, with jitter; default 250 ms
+	Max     time.Duration // longest delay; default 30 s
+	Crashes int           // number of crashes that opens the breaker; default 5
+	Within  time.Duration // window for counting crashes; default 2 min
+	// Optional keeps restarting the plugin while the breaker is open. If Never is also
+	// set, the restarts end once a generation has been up.
+	Optional bool
+	Retry    time.Duration // delay between restarts while the breaker is open; default 1 min
 }
 
 // The defaults of RestartPolicy.
@@ -47,18 +49,17 @@ func (p RestartPolicy) withDefaults() RestartPolicy {
 // breaker is a circuit breaker that counts crashes and decides whether to restart.
 type breaker struct {
 	policy       RestartPolicy
-	crashes      []time.Time // within policy.Within, oldest first
-	since        time.Time   // first of the crashes that opened the breaker
-	totalCrashes int         // crashes since then
+	crashes      []time.Time // times of the crashes within policy.Within, oldest first
+	since        time.Time   // time of the first crash that counted toward opening the breaker
+	totalCrashes int         // number of crashes from that time on
 	open         bool
 	onTrial      bool // the current generation was started while the breaker was open
 }
 
 func newBreaker(p RestartPolicy) breaker { return breaker{policy: p.withDefaults()} }
 
-// recordCrash records the crash of a generation that started at began. It returns the
-// delay before the next start, and an error if the breaker is open or restarts are
-// disabled.
+// recordCrash records the crash of a generation. It returns the delay before the next
+// start, and an error if the breaker is open or restarts are disabled.
 func (b *breaker) recordCrash(startedAt, now time.Time, f *failure) (time.Duration, *CrashError) {
 	expired := 0
 	for expired < len(b.crashes) && now.Sub(b.crashes[expired]) > b.policy.Within {
@@ -67,7 +68,8 @@ func (b *breaker) recordCrash(startedAt, now time.Time, f *failure) (time.Durati
 	b.crashes = append(b.crashes[expired:], now)
 	b.totalCrashes++
 
-	// If a trial generation crashes quickly, the breaker reopens immediately.
+	// A trial generation is one started while the breaker was open. If it crashes
+	// quickly, the breaker reopens immediately.
 	trialFailed := b.onTrial && now.Sub(startedAt) < b.policy.Within
 	if !trialFailed && !b.policy.Never && len(b.crashes) < b.policy.Crashes {
 		b.onTrial = false

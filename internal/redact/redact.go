@@ -9,7 +9,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// core.EncodedHeader can contain any other header.
+// secretHeader matches the names of headers that may hold credentials. It includes
+// core.EncodedHeader, whose value can wrap any other header.
 var secretHeader = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|credential|jwt|(api|access|private)[-_.]?key|` + core.EncodedHeader)
 
 // Header reports whether a header of this name may carry credentials.

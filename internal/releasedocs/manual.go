@@ -14,10 +14,12 @@ import (
 
 const repository = "https://github.com/longshore-go/longshore"
 
-// linkOrCode matches the target of a Markdown link, and code, which may look like one.
+// linkOrCode matches the target of a Markdown link. It also matches code spans and
+// blocks, so that link-like text inside them is skipped.
 var linkOrCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`|\\]\\([^)\\s]+\\)")
 
-// copyManual copies the manual to dir. Links to other files lead to the repository at revision.
+// copyManual copies the manual to dir. Links to files outside the manual are rewritten
+// to point to the repository at the given revision.
 func copyManual(source fs.FS, dir, revision string) error {
 	files := []string{"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md"}
 	err := fs.WalkDir(source, "docs", func(name string, entry fs.DirEntry, err error) error {
@@ -48,7 +50,8 @@ func copyManual(source fs.FS, dir, revision string) error {
 	return nil
 }
 
-// relink rewrites the relative links of a page in dir whose targets are not shipped.
+// relink rewrites a page's links to files that the archive does not ship, so that they
+// point to the repository. dir is the page's directory.
 func relink(page, dir string, shipped []string, revision string) string {
 	return linkOrCode.ReplaceAllStringFunc(page, func(match string) string {
 		link, isLink := strings.CutPrefix(match, "](")

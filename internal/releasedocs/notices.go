@@ -24,7 +24,8 @@ The source code of Go is at https://go.dev/dl/.
 
 var (
 	licenseFile = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying)([-_.].*)?$`)
-	// noticeFile also matches the names under which Eclipse projects keep their license texts.
+	// noticeFile matches notice files, and the names that Eclipse projects give their
+	// license texts.
 	noticeFile = regexp.MustCompile(`(?i)^(notice|copyright|patents|e[dp]l-v\d+)([-_.].*)?$`)
 )
 
@@ -41,7 +42,9 @@ type listedPackage struct {
 // component is a module, or Go itself.
 type component struct {
 	root string
-	dirs map[string]bool // directories of the linked packages and their parents, since copied code may have its own license
+	// dirs are searched for licenses. They are the directories of the linked packages
+	// and their parents, because copied code may have its own license.
+	dirs map[string]bool
 }
 
 // notices returns the license and notice texts for the packages that go list printed.
@@ -51,7 +54,7 @@ func notices(list io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	out := bytes.NewBufferString(preamble)
-	printed := map[string]string{} // titles by text
+	printed := map[string]string{} // maps each printed text to its title
 	for _, name := range slices.Sorted(maps.Keys(components)) {
 		files, err := components[name].legalFiles()
 		if err != nil {
@@ -93,7 +96,7 @@ func readComponents(list io.Reader) (map[string]component, error) {
 		}
 		if _, ok := components[name]; !ok {
 			components[name] = component{root, map[string]bool{".": true}}
-			if p.Standard && filepath.Base(root) == "libexec" { // Homebrew moves Go's license up
+			if p.Standard && filepath.Base(root) == "libexec" { // Homebrew keeps Go's license in the parent directory
 				components[name].dirs[".."] = true
 			}
 		}
@@ -104,7 +107,8 @@ func readComponents(list io.Reader) (map[string]component, error) {
 	return components, nil
 }
 
-// legalFiles returns paths relative to the root. It fails if no license covers the whole component.
+// legalFiles returns the component's license and notice files, relative to its root. It
+// fails if no license covers the whole component.
 func (c component) legalFiles() (files []string, err error) {
 	licensed := false
 	for _, dir := range slices.Sorted(maps.Keys(c.dirs)) {

@@ -81,7 +81,9 @@ func (s *Schema) Check(object []byte) ([]core.Diagnostic, error) {
 func collectDiagnostics(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) {
 	if len(e.Causes) > 0 {
 		switch e.ErrorKind.(type) {
-		case *kind.AnyOf, *kind.OneOf, *kind.Not: // the branches' causes contradict each other
+		// Report these as one error, because the causes from alternative branches
+		// contradict each other.
+		case *kind.AnyOf, *kind.OneOf, *kind.Not:
 		default:
 			for _, c := range e.Causes {
 				collectDiagnostics(c, schema, out)
@@ -122,7 +124,7 @@ func collectDiagnostics(e *jsonschema.ValidationError, schema any, out *[]core.D
 	}
 }
 
-// maxListedFields is the most known fields that an error lists.
+// maxListedFields is the largest number of valid field names that an error suggests.
 const maxListedFields = 12
 
 // unknownFieldFix suggests a fix for a field name that is not in known.

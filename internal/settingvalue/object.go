@@ -11,11 +11,12 @@ import (
 // is a boolean or a password, so the host calls Convert once it has the transport's schema.
 type Object map[string]any
 
-// Convert returns a copy of o in which strings that the JSON Schema would refuse are converted
-// to the type that it asks for, where possible.
+// Convert returns a copy of o with strings converted to the types that the JSON Schema
+// requires. For example, "yes" becomes true for a boolean field. Strings that cannot be
+// converted stay unchanged.
 func (o Object) Convert(schema []byte) map[string]any {
 	var s map[string]any
-	_ = json.Unmarshal(schema, &s) // validation reports a broken schema
+	_ = json.Unmarshal(schema, &s) // an invalid schema is reported later, during validation
 	return convertObject(o, s)
 }
 
@@ -60,7 +61,8 @@ func convertString(v string, schema map[string]any) (any, bool) {
 	case "number":
 		return Float(v)
 	}
-	// A duration is a string with a pattern.
+	// A schema describes a duration as a string with a pattern. Rewrite a value such as
+	// 1d only if the pattern rejects it and accepts the rewritten form.
 	d, ok := Duration(v)
 	if !ok {
 		return nil, false

@@ -40,8 +40,8 @@ func Float(s string) (float64, bool) {
 	return x, err == nil && !math.IsInf(x, 0) && !math.IsNaN(x)
 }
 
-// Size parses a whole number of bytes. 1KB is 1000 and 1KiB is 1024. A bare prefix, as in 10m,
-// is refused because it also reads as a duration.
+// Size parses a whole number of bytes. 1KB is 1000 and 1KiB is 1024. A unit without B
+// or i, as in 10m, is refused because it could be a duration.
 func Size(s string) (int64, bool) {
 	m := sizePattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(s)))
 	if m == nil {
@@ -65,7 +65,9 @@ func Size(s string) (int64, bool) {
 func Duration(s string) (time.Duration, bool) {
 	s = strings.TrimSpace(s)
 	if m := daysPattern.FindStringSubmatch(s); m != nil {
-		s = strings.Repeat(m[1]+"h", 24) + m[2] // leaves fractions and overflow to the parser
+		// Turn 1.5d into 1.5h repeated 24 times, so that ParseDuration handles
+		// fractions and overflow.
+		s = strings.Repeat(m[1]+"h", 24) + m[2]
 	}
 	d, err := time.ParseDuration(s)
 	return d, err == nil

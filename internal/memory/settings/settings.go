@@ -59,7 +59,7 @@ type Source struct {
 	Warn   string `json:"warn,omitempty" doc:"Warning that Inspect reports."`
 }
 
-// Destination configures publishing to one name.
+// Destination configures publishing to one queue.
 type Destination struct {
 	Confirms   string        `json:"confirms,omitempty" enum:"nothing,queued,handed-over,stored" doc:"What a publish receipt guarantees, stored by default."`
 	Retains    string        `json:"retains,omitempty" enum:"nothing,process,transport" doc:"Who keeps a message, transport by default."`

@@ -18,7 +18,7 @@ const exitStatus = 7
 // commands holds the faults that the broker's commands have enabled.
 type commands struct {
 	receive, settle gate
-	acksUntilExit   int64 // 0 disables the exit
+	acksUntilExit   int64 // acks left before the process exits; 0 disables the exit
 	exitBeforeAck   bool
 	panicAt         map[string]bool
 }
@@ -71,8 +71,8 @@ func (l *link) panicIfRequested(place string) {
 	}
 }
 
-// countAck counts down to Client.ExitAfterAcks. It reports whether the process must
-// exit at this ack, and whether to exit before sending it.
+// countAck counts one ack toward the limit set by Client.ExitAfterAcks. It reports
+// whether the process must exit at this ack, and whether to exit before sending it.
 func (l *link) countAck() (last, before bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,7 +19,7 @@ type endpoint struct {
 	name       string
 	generation uint64
 	log        *slog.Logger
-	link       *link // nil before Connect, unless Configure already has a connection
+	link       *link // set by Connect, or by Configure if it connects early
 }
 
 func (e *endpoint) logger() *slog.Logger {

@@ -27,7 +27,7 @@ const (
 
 var errDown = errors.New("no connection to the memory broker")
 
-// link is the connection to the broker. After attach, it reconnects automatically.
+// link is the connection to the broker. After openSession, it reconnects automatically.
 type link struct {
 	transport *Transport
 	address   string
@@ -70,7 +70,7 @@ func newLink(t *Transport, address string, log *slog.Logger) *link {
 	return l
 }
 
-// open dials for the first time.
+// open makes the first connection to the broker and starts the read loop.
 func (l *link) open(ctx context.Context, endpoint string, generation uint64) error {
 	conn, err := l.transport.dial(ctx, l.address)
 	if err != nil {

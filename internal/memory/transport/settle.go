@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// voidTimeout bounds waitForVoids.
+// voidTimeout is the longest time that waitForVoids waits.
 const voidTimeout = time.Second
 
 // Settle sends verdicts to the broker.
@@ -132,7 +132,7 @@ func (s *subscription) Release(handles []any) {
 	s.mu.Unlock()
 	for items := range slices.Chunk(f.Items, wire.MaxItems) {
 		f.Items = items
-		_ = s.link.send(f) // irrelevant after a disconnect
+		_ = s.link.send(f) // fails only after a disconnect, which voids the deliveries anyway
 	}
 }
 

@@ -77,8 +77,8 @@ func (s *subscription) subscribeFrame() *wire.Frame {
 // Profiles returns the profiles from the settings.
 func (s *subscription) Profiles() []core.Capabilities { return s.profiles }
 
-// Receive returns the queued deliveries. If it has to wait, it grants the broker credit
-// for room.
+// Receive returns the queued deliveries. If it has none, it grants the broker as much
+// credit as room allows and waits.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	s.reportHandoff(false) // the host now has the previous batch
 	for {
@@ -100,7 +100,8 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 		credit := s.creditFrame(room)
 		s.mu.Unlock()
 		if credit != nil {
-			// After a disconnect, reopen makes Receive send the credit again.
+			// A failed send needs no handling: after reconnecting, Receive sends the
+			// credit again.
 			_ = s.link.send(credit)
 		}
 		select {
@@ -157,8 +158,8 @@ func (s *subscription) takeBatch(room pluginapi.Room) (b pluginapi.Batch, ok boo
 	return b, len(b.Voids)+len(b.Reports)+len(b.Deliveries) > 0 || b.CaughtUp
 }
 
-// creditFrame returns a Credit frame for room, or nil if the limits have not changed.
-// The caller holds s.mu.
+// creditFrame returns a Credit frame that lets the broker fill the host's free room. It
+// returns nil if the limits have not changed. The caller holds s.mu.
 func (s *subscription) creditFrame(room pluginapi.Room) *wire.Frame {
 	limits := [2]int64{s.handedOff + int64(room.Messages), s.handedOffBytes + room.Bytes}
 	if limits == s.sentCredit {
@@ -226,7 +227,8 @@ func (s *subscription) void(f *wire.Frame) {
 			kept = append(kept, d)
 			continue
 		}
-		// The broker charged this delivery against the credit, so count it here too.
+		// The broker counted this delivery against the credit. Count it here too, so
+		// that both sides' totals stay equal.
 		s.handedOff++
 		s.handedOffBytes += d.bytes
 	}
@@ -247,9 +249,9 @@ func (s *subscription) void(f *wire.Frame) {
 	s.voids = append(s.voids, v)
 }
 
-// hasCumulativeAcks reports whether acks are cumulative. When all deliveries of such a source
-// will be redelivered, it reports a Void with All set. That restarts ack tracking, so
-// redeliveries do not wait behind the voided deliveries.
+// hasCumulativeAcks reports whether acks are cumulative. Such a subscription reports a
+// Void with All set when all its deliveries will be redelivered. That resets ack
+// tracking, so acks for the redeliveries do not wait behind the voided deliveries.
 func (s *subscription) hasCumulativeAcks() bool { return s.profiles[0].Ack == core.AckCumulative }
 
 func voidAll() pluginapi.Void { return pluginapi.Void{All: true, Returns: true} }
@@ -327,7 +329,7 @@ func (s *subscription) Close(ctx context.Context) error {
 	return err
 }
 
-// Seek moves the broker's position.
+// Seek moves the subscription to another position in its queues.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	f := &wire.Frame{Kind: wire.Seek, Sub: s.id, Num: int64(to.Kind), Data: to.Value}
 	if to.Kind == pluginapi.PositionTime {

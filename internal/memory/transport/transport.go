@@ -106,8 +106,8 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// ceilings returns the strongest capability set for each combination of mutually
-// exclusive modes.
+// ceilings returns the strongest capability sets that the transport can offer. Some
+// modes exclude each other, so it returns one set for each valid combination.
 func ceilings() []core.Capabilities {
 	const unlimited = 1 << 62
 	var cs []core.Capabilities

@@ -32,7 +32,7 @@ const (
 	Released          // Sub; Items: released deliveries; not answered
 )
 
-// The frames that a broker sends.
+// The frames that a broker sends. The comments list the fields that each one uses.
 const (
 	Welcome  Kind = iota + 64 // Data: session; Flag: the session was resumed
 	Deliver                   // Sub, Items
@@ -74,8 +74,8 @@ type Frame struct {
 // Item is one delivery, verdict, result, message or receipt.
 type Item struct {
 	ID       uint64
-	Kind     uint8  // verdict, purpose, or status
-	Attempt  uint32 // for a delivery
+	Kind     uint8  // a verdict kind, a publish purpose or a status, depending on the frame
+	Attempt  uint32 // delivery count, for a delivery
 	Profile  uint32
 	Flag     bool // marks an unrouted receipt or a late ack
 	Retain   uint8

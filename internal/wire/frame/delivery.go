@@ -114,8 +114,8 @@ func (s *storage) readHeader(m *reader, in *interner) error {
 	return m.header(&s.headers[len(s.headers)-1], in)
 }
 
-// headersFrom returns the headers from index first on. If append has reallocated
-// s.headers, earlier items keep the old array.
+// headersFrom returns s.headers[first:], or nil if that is empty. The result stays
+// valid if a later append reallocates s.headers.
 func (s *storage) headersFrom(first int) core.Headers {
 	if first == len(s.headers) {
 		return nil

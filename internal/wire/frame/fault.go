@@ -23,7 +23,7 @@ func sizeDiagnostic(d *core.Diagnostic) int {
 	return sizeBytes(len(d.Path)) + sizeBytes(len(d.Message)) + sizeBytes(len(d.Fix))
 }
 
-// sizeFaultField is the size of a field that holds a fault, absent when nil.
+// sizeFaultField returns the encoded size of a fault field, which is 0 for a nil fault.
 func sizeFaultField(f *core.Fault) int {
 	if f == nil {
 		return 0
@@ -31,7 +31,7 @@ func sizeFaultField(f *core.Fault) int {
 	return sizeMessage(sizeFault(f))
 }
 
-// appendFault appends a field that holds a fault, absent when nil.
+// appendFault appends a fault field. It appends nothing for a nil fault.
 func appendFault(b []byte, field byte, f *core.Fault) []byte {
 	if f == nil {
 		return b

@@ -76,7 +76,7 @@ type Delivery struct {
 	Undecodable *core.Fault
 }
 
-// SettleResult is the result of Count verdicts.
+// SettleResult is the result of the verdicts for Count deliveries with consecutive IDs.
 type SettleResult struct {
 	First  uint64
 	Count  uint64 // 0 is read as 1
@@ -100,14 +100,14 @@ const (
 type Outgoing struct {
 	ID           uint64
 	Message      core.Message
-	Purpose      uint8 // transportpb.Purpose
+	Purpose      uint8 // a transportpb.Purpose value
 	Carry        []byte
 	DeliverAfter time.Duration
 	DedupID      string
 	Options      []byte // one JSON object, nil = none
 }
 
-// Receipt answers one Outgoing.
+// Receipt is the result of publishing one Outgoing message.
 type Receipt struct {
 	ID       uint64
 	Status   ReceiptStatus

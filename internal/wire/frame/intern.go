@@ -13,7 +13,8 @@ const (
 	internSlots = 256
 	// maxInternLength is the longest string that is cached. It keeps each table small.
 	maxInternLength = 128
-	// recentSlots is how many strings of each message are also cached by position.
+	// recentSlots is the size of a second, faster cache. It compares the nth string of
+	// a message with the nth string of the previous message.
 	recentSlots = 16
 )
 
@@ -22,8 +23,8 @@ const (
 // allocating.
 type interner struct {
 	slots  [internSlots]string
-	recent [recentSlots]string // the strings of recent messages, by position in the message
-	pos    int                 // position of the next string
+	recent [recentSlots]string // the previous message's strings, in the order they were read
+	pos    int                 // index in recent of the next string
 }
 
 // interners holds the idle interners. Any decoder can use any of them; the choice

@@ -14,10 +14,12 @@ const (
 	MaxItems    = 256       // messages per frame
 	MaxBytes    = 128 << 10 // bytes per frame; a larger message gets its own frame
 	MaxPayload  = 64 << 20  // payload and headers of one message
-	MaxWireSize = 65 << 20  // gRPC's limit on both sides
-	MaxControl  = 2 << 20   // plugin responses other than messages, results and receipts; decoding can expand them 70-fold
-	MaxHeaders  = 64 << 10  // headers per frame; as many as fit in MaxBytes
-	MaxEntries  = 4096      // verdict runs, results or receipts per frame
+	MaxWireSize = 65 << 20  // bytes per gRPC message, in both directions
+	// MaxControl limits the bytes of a plugin response that carries no messages,
+	// results or receipts. It is low because decoding can expand a response 70-fold.
+	MaxControl = 2 << 20
+	MaxHeaders = 64 << 10 // headers per frame; MaxBytes cannot hold more
+	MaxEntries = 4096     // verdict runs, results or receipts per frame
 )
 
 // Weight returns the size of a message for windows and limits. It is the total length

@@ -47,7 +47,7 @@ func (r *reader) longVarint() (uint64, error) {
 
 // tag reads a field's number and wire type as one number: number << 3 | type.
 func (r *reader) tag() (uint64, error) {
-	if i := r.i; i < len(r.b) && r.b[i]-1<<3 < 0x80-1<<3 { // one byte, and not field 0
+	if i := r.i; i < len(r.b) && r.b[i]-1<<3 < 0x80-1<<3 { // fast path: a one-byte tag with a valid field number
 		r.i = i + 1
 		return uint64(r.b[i]), nil
 	}

@@ -14,7 +14,7 @@ import (
 // and Append each time Next returns true.
 type PublishEncoder struct {
 	splitter    splitter[Outgoing]
-	items       []Outgoing // in the current wire message
+	items       []Outgoing // the messages of the current PublishRequest
 	contentSize int
 }
 

@@ -13,7 +13,7 @@ import (
 // Size and Append each time Next returns true.
 type ReceiptEncoder struct {
 	splitter    splitter[Receipt]
-	receipts    []Receipt // in the current wire message
+	receipts    []Receipt // the receipts of the current PublishResponse
 	contentSize int
 }
 

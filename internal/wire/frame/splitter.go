@@ -2,8 +2,8 @@
 
 package frame
 
-// splitter divides a list into frames of at most max entries and MaxBytes bytes. A
-// larger entry gets a frame of its own.
+// splitter divides a list into frames of at most maxEntries entries and MaxBytes bytes.
+// A larger entry gets a frame of its own.
 type splitter[T any] struct {
 	remaining  []T
 	maxEntries int

@@ -16,14 +16,14 @@ import (
 // Reset, then Size and Append each time Next returns true.
 type SubscribeRequestEncoder struct {
 	settle              splitter[VerdictRun]
-	runs                []VerdictRun // in the current wire message
+	runs                []VerdictRun // the verdicts of the current wire message
 	contentSize         int          // encoded size of runs
-	controlMessage      []byte       // the encoded request, if it is not Settle
-	controlMessagesLeft int          // 1 until Next has yielded part
+	controlMessage      []byte       // the whole encoded request, if it carries no verdicts
+	controlMessagesLeft int          // 1 while controlMessage has yet to be sent
 }
 
 // Reset starts encoding r, which must not change until the last Append. It returns a
-// fault if any of r is invalid or too large.
+// fault if any part of r is invalid or too large.
 func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Fault) {
 	*e = SubscribeRequestEncoder{controlMessage: e.controlMessage[:0], controlMessagesLeft: 1}
 	switch {

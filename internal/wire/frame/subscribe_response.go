@@ -16,15 +16,15 @@ import (
 type SubscribeResponseEncoder struct {
 	deliveries          splitter[Delivery]
 	settled             splitter[SettleResult]
-	items               []Delivery     // in the current wire message
-	results             []SettleResult // in the current wire message
+	items               []Delivery     // the deliveries of the current wire message
+	results             []SettleResult // the results of the current wire message
 	contentSize         int            // encoded size of items or results
-	controlMessage      []byte         // the encoded response, if it has neither
-	controlMessagesLeft int            // 1 until Next has yielded part
+	controlMessage      []byte         // the whole encoded response, if it carries no deliveries or results
+	controlMessagesLeft int            // 1 while controlMessage has yet to be sent
 }
 
 // Reset starts encoding r, which must not change until the last Append. It returns a
-// fault if any of r is invalid or too large.
+// fault if any part of r is invalid or too large.
 func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fault) {
 	*e = SubscribeResponseEncoder{controlMessage: e.controlMessage[:0]}
 	switch {
@@ -54,8 +54,8 @@ func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fa
 	return refused
 }
 
-// generatedField returns the field number and value of r's generated message, or nil if
-// it has none.
+// generatedField returns the number and value of the field that is set in r, if that
+// field uses a generated protobuf type. Otherwise the value is nil.
 func (r *SubscribeResponse) generatedField() (byte, proto.Message) {
 	switch {
 	case r.Started != nil:
@@ -170,7 +170,9 @@ func decodeSubscribeResponse(b []byte, r *SubscribeResponse) error {
 			return err
 		}
 		if field := tag >> 3; field != 2 && field != 3 && len(b) > MaxControl {
-			return errControlTooLarge // repeated fields are merged, so limit the whole message
+			// The limit applies to the whole message, because a field can occur many
+			// times and its values are merged.
+			return errControlTooLarge
 		}
 		if err := r.decodeOneofField(tag>>3, v); err != nil {
 			return err

@@ -97,7 +97,9 @@ func (c *client) Supervise(ctx context.Context) (SuperviseStream, error) {
 
 // clientSubscribe is the host's side of a subscription over gRPC.
 type clientSubscribe struct {
-	ctx    context.Context // the caller's context; the stream's own is canceled on any stream error
+	// ctx is the caller's context. The stream's own context cannot show whether the
+	// caller canceled, because gRPC cancels it on any stream error.
+	ctx    context.Context
 	stream grpc.ClientStream
 	out    frame.SubscribeRequestEncoder
 	in     responseReader
@@ -127,7 +129,7 @@ type responseReader struct{ dst *frame.SubscribeResponse }
 func (r *responseReader) read(slab *[]byte) error { return frame.DecodeSubscribeResponse(slab, r.dst) }
 
 type clientPublish struct {
-	ctx    context.Context // as in clientSubscribe
+	ctx    context.Context // the caller's context; see clientSubscribe.ctx
 	stream grpc.ClientStream
 	out    frame.PublishEncoder
 	in     receiptReader
@@ -165,7 +167,7 @@ func (r *receiptReader) read(slab *[]byte) error {
 }
 
 type clientSupervise struct {
-	ctx    context.Context // as in clientSubscribe
+	ctx    context.Context // the caller's context; see clientSubscribe.ctx
 	stream grpc.ClientStream
 }
 

@@ -16,8 +16,8 @@ import (
 )
 
 // Link is the host's client for a plugin. Its methods return a *core.Fault if the
-// plugin reported an error, a *LostError if the generation is lost, and the context's
-// error if that ended first.
+// plugin reported an error, a *LostError if the plugin's process or connection ended,
+// and ctx's error if ctx ended first.
 type Link interface {
 	Describe(ctx context.Context, r *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error)
 	Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error)
@@ -85,8 +85,8 @@ type ServerSubscribeStream interface {
 }
 
 // CopiesDeliveries reports whether s.Send copies deliveries, so that their memory can
-// be reused once it returns. That is true over gRPC. In process, the host receives the
-// same memory.
+// be reused once it returns. That is true over gRPC. A local link passes the same
+// memory to the host.
 func CopiesDeliveries(s ServerSubscribeStream) bool {
 	_, ok := s.(*serverSubscribe)
 	return ok

@@ -17,7 +17,7 @@ import (
 // it. Errors, limits, contexts and stream shutdown behave as they do over gRPC.
 type LocalLink struct {
 	server Server
-	cancel context.CancelCauseFunc // with a *LostError
+	cancel context.CancelCauseFunc // cancels ctx with a *LostError as the cause
 	ctx    context.Context
 	mu     sync.Mutex // held while a call starts, so that none starts after Break
 	calls  sync.WaitGroup

@@ -26,7 +26,7 @@ type localStream[Up, Down any] struct {
 
 	closeOnce  sync.Once
 	halfClosed chan struct{} // closed by CloseSend
-	returned   chan struct{} // the server has returned
+	returned   chan struct{} // closed when the server's handler has returned
 	err        error         // the server's error; set before returned is closed
 }
 
@@ -98,7 +98,7 @@ func (s *localStream[Up, Down]) hostRecv() (v Down, err error) {
 		return v, s.link.endError(s.hostCtx)
 	}
 	select {
-	case v = <-s.toHost: // sent before the server returned
+	case v = <-s.toHost: // deliver messages sent before the server returned
 		return v, nil
 	default:
 	}
@@ -132,7 +132,7 @@ func (s *localStream[Up, Down]) serverRecv() (v Up, err error) {
 		return v, s.serverCtx.Err()
 	}
 	select {
-	case v = <-s.toServer: // sent before the half-close
+	case v = <-s.toServer: // deliver messages sent before the half-close
 		return v, nil
 	default:
 		return v, io.EOF

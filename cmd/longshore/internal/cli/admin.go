@@ -29,12 +29,12 @@ const tokenVariable = "LONGSHORE_ADMIN_TOKEN"
 // adminServer is the HTTP server that --admin starts.
 type adminServer struct {
 	app     *App
-	command string // for usage errors
+	command string // the command's name, for usage errors
 	address string // empty if the server is disabled
 	options admin.Options
 	metrics *telemetry.Metrics // the host's meter; required if address is set
 
-	journalPath string // a SQLite journal, which serve opens
+	journalPath string // path of the SQLite journal that serve opens for the console, if any
 }
 
 func (a *App) addAdminFlags(cmd *cobra.Command) *adminServer {
@@ -44,7 +44,8 @@ func (a *App) addAdminFlags(cmd *cobra.Command) *adminServer {
 	return s
 }
 
-// meter returns the metrics that the host must record. exported is nil unless OTLP needs them too.
+// meter returns the metrics that the host must record, or nil if nothing reads them. If
+// otlpMetrics is not nil, the admin server shares it with the OTLP exporter.
 func (s *adminServer) meter(otlpMetrics *telemetry.Metrics) *telemetry.Metrics {
 	if s.metrics = otlpMetrics; s.metrics == nil && s.address != "" {
 		s.metrics = telemetry.NewMetrics()
@@ -87,7 +88,8 @@ func (s *adminServer) serve(h *host.Host, log *slog.Logger, run func() error) (e
 	}
 	defer serveHTTP(l, handler, log)()
 
-	// The link is the only way to learn a generated token, so it ignores --log-level.
+	// Print the link regardless of --log-level, because it is the only way to learn a
+	// generated token.
 	switch {
 	case o.Token == "":
 		log.Info("serving health checks and metrics; set "+tokenVariable+" to enable the console", "url", link)

@@ -32,7 +32,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	return errors.New(text)
 }
 
-// exactlyOne requires one argument, which errors refer to as name.
+// exactlyOne requires exactly one argument. name describes the argument in errors.
 func exactlyOne(name string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch len(args) {

@@ -95,7 +95,7 @@ func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq
 			return fmt.Errorf("%s not replayed successfully and still stored: see longshore dlq list", retries.CountLetters(left))
 		}
 		if text := r.Text(); text != shown && !time.Now().Before(next) {
-			_, _ = io.WriteString(a.Err, text) // progress is optional
+			_, _ = io.WriteString(a.Err, text) // a failure to print progress does not fail the replay
 			shown, next = text, time.Now().Add(replayPrintInterval)
 		}
 	}

@@ -75,13 +75,15 @@ type statusError struct {
 
 func (e *statusError) Unwrap() error { return e.error }
 
-// needsServiceFileEdit reports whether a service will keep failing until its file is edited. If
-// unsure it returns false, because a needless restart does less harm than an outage.
+// needsServiceFileEdit reports whether a service will keep failing until its file is
+// edited. Supervisors use the resulting exit status to stop restarting it. If unsure it
+// returns false, because a needless restart does less harm than an outage.
 func needsServiceFileEdit(err error) bool {
 	if file, ok := errors.AsType[*config.Error](err); ok {
 		return !file.Unavailable
 	}
-	// A finding that depends on a file, process or connection has an underlying error.
+	// A finding with an underlying error depends on a file, process or connection, so
+	// it may go away without an edit.
 	refused, ok := errors.AsType[*host.StartError](err)
 	return ok && len(refused.Findings) > 0 && len(refused.Unwrap()) == 0
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// openJournal opens the journal of a service that is about to run, and points server at it.
+// openJournal opens the journal of a service that is about to run, and gives the admin
+// server access to it.
 func openJournal(ctx context.Context, c *config.Journal, server *adminServer, log *slog.Logger) (_ host.Journal, closeJournal func() error, _ error) {
 	if c.Postgres == "" {
 		j, err := journal.Open(c.Path)
@@ -29,20 +30,22 @@ func openJournal(ctx context.Context, c *config.Journal, server *adminServer, lo
 	}
 	server.options.Inspector = j.Admin()
 	return j.Journal, func() error {
-		if err := j.Close(); err != nil { // nothing is lost, so the shutdown has not failed
+		// A failed Close loses no messages, so it does not fail the shutdown.
+		if err := j.Close(); err != nil {
 			log.Warn("cannot release this replica's claims; another replica will take them over", "code", core.LogJournal.String(), "error", err)
 		}
 		return nil
 	}, nil
 }
 
-// explainOptions returns the options under which Host.Explain makes the same plans as run.
+// explainOptions returns host options that make Host.Explain plan as longshore run
+// would, without opening the journal.
 func explainOptions(f *config.File) []host.Option {
 	switch {
 	case f.Journal == nil:
 		return nil
 	case f.Journal.Postgres != "":
-		return []host.Option{host.WithJournal((*pgjournal.Journal)(nil))} // only its type is checked
+		return []host.Option{host.WithJournal((*pgjournal.Journal)(nil))} // Explain checks only the journal's type
 	}
 	return []host.Option{host.WithJournal(unopenedJournal{})}
 }
@@ -54,7 +57,8 @@ type unopenedJournal struct {
 	unopenedLocalStore
 }
 
-// The aliases avoid fields named Store, which would hide the journal's method.
+// These aliases rename the embedded fields. A field named Store would hide the
+// journal's Store method.
 type (
 	unopenedStore      = dlq.Store
 	unopenedLocalStore = localretry.Store

@@ -21,7 +21,7 @@ import (
 
 const (
 	defaultListLimit = 50
-	maxListLimit     = 10_000 // a page is built in memory
+	maxListLimit     = 10_000 // limited because a page is built in memory
 )
 
 const journalAccessHelp = `These commands use only the journal, so they need no plugins, brokers or broker
@@ -53,9 +53,9 @@ func fileAndID(id *string) cobra.PositionalArgs {
 	}
 }
 
-// requireSelection makes cmd take a service file and exactly one of IDs, filters and
-// --all. example is the filter to suggest if nothing is selected. If example is empty,
-// the default is --all.
+// requireSelection makes cmd take a service file and one kind of selection: IDs,
+// filters or --all. If the user selects nothing, the error suggests exampleFilter. If
+// exampleFilter is empty, selecting nothing means --all.
 func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]string, filtered func() bool) {
 	all := cmd.Flags().Bool("all", false, "select all "+items+" in the journal")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
@@ -85,7 +85,8 @@ func checkID(cmd *cobra.Command, id string) error {
 	return nil
 }
 
-// setFilter refuses an empty value, so that an unset shell variable cannot widen a filter.
+// setFilter returns a flag setter for a filter. It refuses an empty value, so that an
+// unset shell variable cannot select more entries than intended.
 func setFilter[T ~string](into *T) func(string) error {
 	return func(value string) error {
 		switch {
@@ -106,8 +107,8 @@ func (a *App) requireTerminal(cmd *cobra.Command, action string) error {
 	return &usageError{cmd.CommandPath(), errors.New("cannot ask for confirmation without a terminal: add --yes to " + action)}
 }
 
-// confirm asks a yes-or-no question. Unless the user agrees, it returns declined as an
-// error.
+// confirm asks a yes-or-no question. Unless the user agrees, it returns an error with
+// the text declinedMessage.
 func (a *App) confirm(question, declinedMessage string) error {
 	if _, err := fmt.Fprintf(a.Err, "%s? [y/N] ", question); err != nil {
 		return fmt.Errorf("ask for confirmation: %w", err)

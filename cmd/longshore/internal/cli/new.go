@@ -103,7 +103,8 @@ func shellQuote(word string) string {
 
 var (
 	releaseVersion = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
-	pseudoVersion  = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}$`) // names a commit, which may be unpublished
+	// pseudoVersion matches a version that names a commit, which may be unpublished.
+	pseudoVersion = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}$`)
 )
 
 // releaseVersionOf returns this program's version for use in a go.mod, or "" for a development

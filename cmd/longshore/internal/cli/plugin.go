@@ -34,7 +34,8 @@ type pluginError struct{ error }
 
 func (e *pluginError) Unwrap() error { return e.error }
 
-// pluginAction adapts a command that starts plugins. A signal cancels it, so that it can clean up.
+// pluginAction wraps the body of a command that starts plugins. A signal cancels its
+// context instead of ending the process, so that it can clean up.
 func (a *App) pluginAction(run func(context.Context, []string, *slog.Logger) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		log, err := a.quietLogger(cmd)

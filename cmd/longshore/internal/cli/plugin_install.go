@@ -22,7 +22,8 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 )
 
-// pluginTextLimit shortens text from plugins and lock files.
+// pluginTextLimit is the number of characters at which printed text from plugins and
+// lock files is truncated.
 const pluginTextLimit = 400
 
 func (a *App) pluginInstallCommand() *cobra.Command {
@@ -44,7 +45,8 @@ once to check it, so install only plugins that you trust.`,
 		Args:    exactlyOne("SOURCE"),
 	}
 	cmd.RunE = a.storeAction(func(ctx context.Context, store *install.Store, arg string) error {
-		if checksum == "" && cmd.Flags().Changed("sha256") { // such as an unset shell variable
+		// An empty --sha256, as from an unset shell variable, must not skip the check.
+		if checksum == "" && cmd.Flags().Changed("sha256") {
 			return &usageError{cmd.CommandPath(), errors.New("--sha256 is empty")}
 		}
 		from, err := pluginResolver().Resolve(arg, checksum)
@@ -96,7 +98,8 @@ func (a *App) pluginRemoveCommand() *cobra.Command {
 	}
 }
 
-// storeAction adapts a command that changes the user's plugin directory.
+// storeAction wraps the body of a command that changes the user's plugin directory. It
+// holds the directory's lock while the command runs.
 func (a *App) storeAction(run func(context.Context, *install.Store, string) error) func(*cobra.Command, []string) error {
 	return a.pluginAction(func(ctx context.Context, args []string, _ *slog.Logger) error {
 		store, err := install.Open(ctx, process.DataDir(), a.Err)
@@ -132,14 +135,15 @@ func sameContent(a, b string) bool {
 	return errA == nil && errB == nil && sumA == sumB
 }
 
-// pluginResolver finds out where this program came from, to install matching transports.
+// pluginResolver returns a resolver that knows this program's directory, checkout and
+// version, so that it installs bundled transports of the same version.
 func pluginResolver() install.Resolver {
 	info, ok := debug.ReadBuildInfo()
 	r := install.Resolver{Client: http.DefaultClient, Release: releaseVersionOf(info, ok)}
 	if path, err := os.Executable(); err == nil {
 		r.ExecutableDir = filepath.Dir(path)
 	}
-	// Only a downloaded module has a checksum.
+	// A main module without a checksum was built from a local checkout, not downloaded.
 	if _, file, _, known := runtime.Caller(0); known && ok && info.Main.Sum == "" {
 		r.Checkout = filepath.Join(filepath.Dir(file), "../../../..")
 	}

@@ -157,7 +157,8 @@ func (t lockTarget) wrapError(err error) error {
 	return &pluginError{errors.New(strings.ReplaceAll(err.Error(), lockfile.Target, shellQuote(t.arg)))}
 }
 
-// lockSummary lists the locked plugins, with the capabilities and platforms that they lost.
+// lockSummary lists the locked plugins. It warns about capabilities and platforms that
+// an update removed from the lock file.
 func lockSummary(before, after map[string]lockfile.Plugin) string {
 	var b strings.Builder
 	line := func(format string, args ...any) {

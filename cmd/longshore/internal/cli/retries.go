@@ -80,7 +80,8 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	return cmd
 }
 
-// withJournalStore runs a command on the journal of the service file in its first argument.
+// withJournalStore wraps a command's body. It opens the journal of the service file
+// named by the first argument, and closes it afterwards.
 func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		f, err := config.LoadForJournal(args[0], a.Lookup)

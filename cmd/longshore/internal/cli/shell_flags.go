@@ -152,7 +152,7 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 		if in, err = os.Open(f.file); err != nil {
 			return m, fmt.Errorf("read payload: %w", err)
 		}
-		defer func() { _ = in.Close() }() // it was only read
+		defer func() { _ = in.Close() }() // a close error cannot affect data already read
 	case term.IsTerminal(in):
 		_, _ = fmt.Fprintln(a.Err, "Type the payload, then press Ctrl-D.")
 	}

@@ -14,7 +14,7 @@ import (
 // cancels the context, and the second closes abort.
 type signalCatcher struct {
 	abort      chan struct{} // closed by the second signal
-	lastSignal os.Signal     // valid after the context is canceled or abort is closed
+	lastSignal os.Signal     // the latest signal; valid after the context is canceled or abort is closed
 
 	ch   chan os.Signal
 	done chan struct{}
@@ -30,7 +30,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 	pipe := make(chan os.Signal, 1) // never read; registering it disables the default action
 	signal.Notify(pipe, syscall.SIGPIPE)
 	signal.Notify(s.ch, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, keep ignoring SIGHUP
 		signal.Notify(s.ch, syscall.SIGHUP)
 	}
 	stopped := make(chan struct{})
@@ -40,7 +40,9 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 		for {
 			select {
 			case sig := <-s.ch:
-				if !first && sig == syscall.SIGHUP { // a closing terminal can send several
+				// A closing terminal can send several SIGHUPs, which must not abort the
+				// shutdown.
+				if !first && sig == syscall.SIGHUP {
 					continue
 				}
 				s.lastSignal = sig

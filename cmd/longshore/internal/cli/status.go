@@ -24,8 +24,8 @@ import (
 
 const (
 	maxStatusBytes = 16 << 20
-	maxStatusText  = 500    // characters of one name or reason
-	outboxLimit    = 10_000 // where Health.Outbox stops counting
+	maxStatusText  = 500    // most characters printed for one name or reason
+	outboxLimit    = 10_000 // Health.Outbox stops counting at this value
 )
 
 func (a *App) statusCommand() *cobra.Command {
@@ -95,7 +95,8 @@ for a health check that restarts the service.`,
 	return cmd
 }
 
-// parseAdminAddress does not quote a bad address, which may hold the token.
+// parseAdminAddress splits a host:port or a console link into a base URL and a token.
+// Its error does not quote the address, which may hold the token.
 func parseAdminAddress(address string) (base *url.URL, token string, err error) {
 	address, token, _ = strings.Cut(address, "#token=")
 	if !strings.Contains(address, "://") && strings.Contains(address, ":") {
@@ -108,7 +109,8 @@ func parseAdminAddress(address string) (base *url.URL, token string, err error) 
 	return base, token, nil
 }
 
-// fetchStatus also reads /readyz and /livez, whose fields are a subset of the status.
+// fetchStatus requests route and decodes the response. It works for the status API and
+// for /readyz and /livez, which return a subset of the same fields.
 func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Status, json.RawMessage, error) {
 	header := http.Header{}
 	if token != "" {
@@ -119,7 +121,7 @@ func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Statu
 		return admin.Status{}, nil, err
 	}
 	request.Header, request.Close = header, true
-	// A redirect could pass the token on to another port.
+	// Do not follow redirects, which could send the token to another port.
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(request)
 	if err != nil {

@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// maxPipeBuffer is the most that an unprivileged process can leave in a pipe.
+// maxPipeBuffer is the largest number of bytes that an unprivileged process can leave
+// in a pipe.
 const maxPipeBuffer = 1 << 20
 
-// capture reads a command's output through a pipe. os/exec would discard unread bytes
-// after WaitDelay, so a stalled host could forward a truncated payload.
+// capture reads a command's output through its own pipe. The pipes of os/exec discard
+// unread bytes after WaitDelay, so a slow host could forward a truncated payload.
 type capture struct {
 	r, w   *os.File
 	to     io.Writer
@@ -37,7 +38,7 @@ func newCapture(to io.Writer) (*capture, error) {
 // reads any bytes left in the pipe.
 func (c *capture) finish(deadline time.Time) {
 	closeAll(c.w)
-	_ = c.r.SetReadDeadline(deadline) // pipes support deadlines
+	_ = c.r.SetReadDeadline(deadline) // cannot fail, because pipes support deadlines
 	if <-c.copied == nil {
 		return
 	}

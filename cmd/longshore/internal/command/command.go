@@ -64,7 +64,7 @@ type Input struct {
 	Endpoint, Subscription string
 	Message                core.Message
 	Attempt                uint64
-	Trace                  core.Headers // traceparent, tracestate and baggage, each if known
+	Trace                  core.Headers // the traceparent, tracestate and baggage headers that are available
 }
 
 // newCmd returns a command whose process group is terminated when ctx ends.
@@ -113,7 +113,7 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, pipe.w)
 	}
 	terminate := cmd.Cancel
-	var terminated atomic.Bool // by the timeout or by ctx
+	var terminated atomic.Bool // set when the timeout or ctx stops the command
 	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(killGrace) })
 	cmd.Cancel = func() error {
 		terminated.Store(true)
@@ -128,7 +128,9 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		pipe.finish(graceEnd())
 	}
 	for _, pipe := range pipes[2:] {
-		pipe.finish(time.Now()) // do not wait: background processes inherit this pipe by accident
+		// Do not wait for the headers pipe to close. Background processes often inherit
+		// it without using it.
+		pipe.finish(time.Now())
 	}
 	// Kill any processes left in the group. Usually there are none, so ignore the
 	// error.

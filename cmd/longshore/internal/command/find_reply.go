@@ -16,18 +16,20 @@ import (
 // better one.
 const defaultAdvice = "reply with one line of JSON that has the request's id, and flush it"
 
-// maxCandidates bounds the search in a line that is full of braces.
+// maxCandidates is the number of opening braces at which findReply tries to parse a
+// reply in one line.
 const maxCandidates = 16
 
-// progressSuffix matches the end of output that lacks its newline, such as "...", "50% " or "done".
-// Any other text before JSON may be a log message that quotes it, such as "job=" or "INFO - ".
+// progressSuffix matches the end of progress output that has no newline, such as "...",
+// "50% " or "done". JSON after such output can be a reply. JSON after other text, such
+// as "job=" or "INFO - ", is probably quoted in a log message.
 var progressSuffix = regexp.MustCompile(`(^[.\s]*|\d% ?|[\pL\d.#*{}\r])$`)
 
 // findReply splits a line of output into the reply to request id and any other output
 // before it. If the line has no reply, advice may explain why it was rejected.
 //
-// A worker's log can mention the id before the work is done, and must never ack the
-// message.
+// A worker may log the ID before its work is done. Such a line must never count as a
+// reply, because that would ack the message.
 func findReply(id string, line []byte) (other, reply []byte, advice string) {
 	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
 	last := bytes.LastIndex(line, []byte(`"`+id+`"`))
@@ -52,7 +54,7 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 				return line, nil, advice
 			}
 			at += max(int(syntax.Offset)-1, 1)
-		case head.ID != id || head.Attempt != nil: // with an attempt, it is the request
+		case head.ID != id || head.Attempt != nil: // another message's ID, or an echo of the request
 			at = end
 		case len(bytes.TrimSpace(before)) == 0:
 			return nil, line[at:end], ""
@@ -67,7 +69,8 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 
 func tail(b []byte) []byte { return b[max(0, len(b)-maxLineBytes):] }
 
-// isNestingLimitError reports whether err is encoding/json's nesting limit, which has no type of its own.
+// isNestingLimitError reports whether err is encoding/json's nesting limit, which has
+// no type of its own.
 func isNestingLimitError(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "exceeded max depth")
 }

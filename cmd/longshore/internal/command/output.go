@@ -13,8 +13,8 @@ type limitedBuffer struct {
 	tail      []byte // the last of the discarded bytes
 }
 
-// maxLineBytes limits the length of a last line, so that it fits in a log record or a
-// header.
+// maxLineBytes limits a line of output that an error quotes, so that the error fits in
+// a log record or a header.
 const maxLineBytes = 256
 
 // Write implements io.Writer. It never fails.
@@ -29,7 +29,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastLine returns at most the last maxLine bytes of the last non-blank line.
+// lastLine returns at most the last maxLineBytes bytes of the last non-blank line.
 func (b *limitedBuffer) lastLine() string {
 	end := b.kept
 	if b.discarded > 0 {
@@ -46,7 +46,7 @@ func (b *limitedBuffer) lastLine() string {
 type lineLogger struct {
 	command *Command
 	line    limitedBuffer
-	recent  limitedBuffer // keeps only the last line
+	recent  limitedBuffer // remembers the last line for error messages
 }
 
 func (l *lineLogger) Write(p []byte) (int, error) {

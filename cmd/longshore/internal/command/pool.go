@@ -20,10 +20,12 @@ type Pool struct {
 	closed bool
 }
 
-// Run sends a message to a process and returns the reply's headers and payload, which is nil
-// if it has none. Its errors are those of [Command.Run], and [*ReplyError].
+// Run sends a message to a process and returns the reply's headers and payload. The
+// payload is nil if the reply has none. Run returns the same errors as [Command.Run],
+// or a [*ReplyError].
 func (p *Pool) Run(ctx context.Context, in Input) (core.Message, error) {
-	for { // terminates, because a new worker never returns errExitedIdle
+	// The loop ends, because a newly started worker never returns errExitedIdle.
+	for {
 		w, err := p.get(in)
 		if err != nil {
 			return core.Message{}, err

@@ -87,11 +87,13 @@ type Outcome string
 
 func (o Outcome) Error() string { return "reply " + string(o) }
 
-// decodeReply returns a reply's headers and payload, which is nil if it has none.
+// decodeReply returns a reply's headers and payload. The payload is nil if the reply
+// has none.
 func decodeReply(text []byte) (core.Message, error) {
 	var r reply
 	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields() // a misspelt outcome field must not ack
+	// A reply without an outcome acks, so a misspelled field name must be an error.
+	d.DisallowUnknownFields()
 	switch err := d.Decode(&r); {
 	case isNestingLimitError(err):
 		return core.Message{}, errors.New("invalid reply: it exceeds the nesting limit of 10000 levels; send the payload as a string")

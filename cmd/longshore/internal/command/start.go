@@ -43,8 +43,8 @@ func Find(name string) (string, error) {
 	return path, nil
 }
 
-// checkShebang explains what the kernel would report only as "no such file" or
-// "exec format error".
+// checkShebang checks a script's #! line. It explains problems that the kernel would
+// report only as "no such file" or "exec format error".
 func checkShebang(path string) error {
 	line := firstLine(path)
 	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
@@ -86,7 +86,8 @@ var (
 	shellPattern       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
 	interpreterPattern = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
 	scriptPattern      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
-	// ignoresCR matches the #! lines that work with a CR after their options.
+	// ignoresCR matches the #! lines whose interpreter tolerates a trailing carriage
+	// return after its options.
 	ignoresCR = regexp.MustCompile(`/(perl|ruby)|/env\s+-S`)
 )
 
@@ -136,7 +137,8 @@ func (c *Command) FindScript() error {
 	return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
 }
 
-// checkScript returns an ErrStart if the command exited with status because of its script file.
+// checkScript returns an error wrapping ErrStart if the exit status was caused by a
+// missing script or by CRLF line endings.
 func (c *Command) checkScript(status int) error {
 	shellError := status == 2 || status == 126 || status == 127
 	if c.script() == "" || shellPattern.MatchString(c.Path) && !shellError {
@@ -152,7 +154,7 @@ func (c *Command) checkScript(status int) error {
 func (c *Command) startError(err error) error {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	switch errno {
-	case 0, syscall.E2BIG: // cancelled, or caused by this message
+	case 0, syscall.E2BIG: // the context ended, or this message's headers are too large
 		return fmt.Errorf("start command %s: %w", c.Path, err)
 	case syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE, syscall.ETXTBSY:
 		return fmt.Errorf("%w: %w", ErrBusy, err)

@@ -83,9 +83,9 @@ func (w *worker) supervise(started chan<- error) {
 		return
 	}
 	w.waitErr = w.cmd.Wait()
-	_ = syscall.Kill(-w.cmd.Process.Pid, syscall.SIGKILL) // its children, if any
+	_ = syscall.Kill(-w.cmd.Process.Pid, syscall.SIGKILL) // kill any children left in the group
 	w.stderr.flush()
-	closeAll(w.stdin) // unblocks a write
+	closeAll(w.stdin) // unblock a pending write of a request
 }
 
 // exchange sends a request and waits for its reply. It stops the worker if none comes.
@@ -114,7 +114,8 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 	return core.Message{}, w.fail(ctx, sent, err, advice)
 }
 
-// readLine reads a line in linear time, which a bufio.Scanner on a pipe does not.
+// readLine reads one line. It avoids bufio.Scanner, which takes quadratic time on a
+// long line that arrives in small reads.
 func (w *worker) readLine() (line []byte, err error) {
 	for err = bufio.ErrBufferFull; errors.Is(err, bufio.ErrBufferFull); {
 		var part []byte

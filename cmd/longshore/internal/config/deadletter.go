@@ -56,7 +56,8 @@ func (c *checker) checkCollect(path string, s *Subscription) {
 	if policy != (Policy{}) || s.Forward != nil || s.Exec != nil || s.HTTP != nil || s.RetryTo != nil {
 		c.fail(at, "keep only from, name, options, window and paused beside it", "cannot be combined with a handler or a policy")
 	}
-	// LoadForJournal does not expand names, so it cannot compare them.
+	// Skip the comparison if a name still contains a reference, as it can after
+	// LoadForJournal.
 	unexpanded := func(other *Subscription) bool {
 		return other != nil && strings.Contains(other.Name+s.Collect.Name, "${")
 	}

@@ -21,8 +21,8 @@ const (
 	maxDepth = 64
 )
 
-// maxSuggestions is the number of problems after which spelling suggestions stop. Such
-// late problems are counted but not shown.
+// maxSuggestions is the number of problems after which the decoder stops computing
+// spelling suggestions. The error shows only the first few problems anyway.
 const maxSuggestions = 100
 
 // extensionPrefix marks fields that are ignored, so that they can hold anchors.
@@ -42,7 +42,7 @@ type decoder struct {
 	lookalikes       []lookalike
 	inputUnavailable bool // see Error.Unavailable
 
-	secrets      map[string]*yaml.Node // file paths by name; nil without a secrets section
+	secrets      map[string]*yaml.Node // the secrets section, from name to file path; nil if the file has none
 	secretValues map[string]string
 }
 
@@ -103,7 +103,8 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value, f fiel
 		d.fail(n, path, "set a value or remove the field", "has no value")
 		return
 	}
-	if f.typ == reflect.TypeFor[*Exec]() && n.Kind != yaml.MappingNode { // short for {command: ...}
+	// exec: VALUE is short for exec: {command: VALUE}.
+	if f.typ == reflect.TypeFor[*Exec]() && n.Kind != yaml.MappingNode {
 		key := &yaml.Node{Kind: yaml.ScalarNode, Value: "command", Line: n.Line, Column: n.Column}
 		n = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{key, n}}
 	}
@@ -138,8 +139,9 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value, f fiel
 	}
 }
 
-// eachPair calls each for the entries of a mapping, then for those that a merge key adds.
-// If n is not a mapping, it reports a problem with the given fix.
+// eachPair calls the callback for every entry of a mapping, and then for the entries
+// that a merge key (<<) adds. If n is not a mapping, it reports a problem with the
+// given fix.
 func (d *decoder) eachPair(n *yaml.Node, path, fix string, each func(key, value *yaml.Node, path string)) {
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, path, fix, "is %s", kindOf(n))
@@ -157,7 +159,8 @@ func (d *decoder) eachPair(n *yaml.Node, path, fix string, each func(key, value 
 	})
 }
 
-// eachEntry yields the entries of a mapping and of those merged into it, in order of precedence.
+// eachEntry yields the entries of a mapping and of those merged into it, in order of
+// precedence.
 func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *yaml.Node)) {
 	var merged []*yaml.Node
 	lines := map[string]int{}
@@ -304,7 +307,8 @@ func kindOf(n *yaml.Node) string {
 	case "!!bool":
 		return "the boolean " + n.Value
 	}
-	if reference.MatchString(n.Value) && !strings.ContainsAny(n.Value, "@=") { // a URL may hold a password
+	// Do not quote a value with @ or =, which may be a URL with a password.
+	if reference.MatchString(n.Value) && !strings.ContainsAny(n.Value, "@=") {
 		return "the value of " + n.Value
 	}
 	return "a string"

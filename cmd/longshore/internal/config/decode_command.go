@@ -54,8 +54,8 @@ func (d *decoder) decodeCommand(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
-// splitCommand splits a string into words with POSIX quoting. Unlike a plain word splitter, it refuses
-// unquoted shell syntax, which would silently become an argument.
+// splitCommand splits a string into words with POSIX quoting. It refuses unquoted shell
+// syntax such as | or >, which the program would otherwise receive as an argument.
 func (d *decoder) splitCommand(n *yaml.Node, path string) (words []string) {
 	const useShell = `quote it, or run a shell: [sh, -c, "SCRIPT"]`
 	inWord := false

@@ -19,7 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/suggest"
 )
 
-// octal matches the integers whose value a leading zero changes.
+// octal matches integers with a leading zero, such as 010, that YAML reads as a
+// different number than their decimal digits suggest.
 var octal = regexp.MustCompile(`^[-+]?0[0_]*[1-7]_*[0-7][0-7_]*$`)
 
 // decodeScalar decodes a string, number, duration or boolean.
@@ -48,7 +49,8 @@ func (d *decoder) decodeScalar(n *yaml.Node, path string, v reflect.Value, f fie
 	}
 }
 
-// The next four methods decode s, the expanded text of n. Their errors quote only n.
+// The next four methods decode s, which is the text of n with references expanded.
+// Their errors quote n instead, because s may contain a secret.
 
 func (d *decoder) decodeBool(n *yaml.Node, path, s string, f field) bool {
 	b, ok := settingvalue.Bool(s)
@@ -189,7 +191,7 @@ func (d *decoder) decodeAny(n *yaml.Node, path string) any {
 	case "!!bool":
 		return d.decodeBool(n, path, n.Value, field{})
 	case "!!int":
-		if octal.MatchString(n.Value) { // not an error, because a file mode is written this way
+		if octal.MatchString(n.Value) { // only a warning, because file modes are written in octal
 			d.warn(n, path, "remove the leading zero, or write 0o for octal", "YAML reads this number as octal")
 		}
 		var i int64

@@ -22,8 +22,8 @@ type RetryTo struct {
 func (c *checker) checkForward(path string, f *Forward) {
 	c.checkEndpointName(path+".to", f.To)
 	c.warnIfTemplate(path+".name", f.Name)
-	// Skip unexpanded references, which remain when the longshore command does not need
-	// this field.
+	// Skip a template that still has a reference. Commands that do not use this field
+	// leave it unexpanded.
 	if at := path + ".name_template"; c.has(at) && !reference.MatchString(f.NameTemplate) {
 		if _, err := naming.Parse(f.NameTemplate); err != nil {
 			c.fail(at, "for a fixed destination, use name", "%v", err)

@@ -24,15 +24,17 @@ func (j *Journal) Migrates() bool { return j.Migrate == nil || *j.Migrate }
 
 var (
 	postgresURL = regexp.MustCompile(`^postgres(ql)?://`)
-	// unambiguousURL has at most one @, before the path and query. Otherwise the end of the password is
-	// ambiguous, and a part of it would become the host or database name that errors show.
+	// unambiguousURL matches a URL with at most one @, placed before the path and
+	// query. In other URLs the end of the password is unclear, so part of it could be
+	// read as the host or database name and appear in errors.
 	unambiguousURL = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
 	keywordValue   = regexp.MustCompile(`^\s*\w+\s*=`)
-	serviceName    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // as in pgjournal.Open
+	serviceName    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // the same rule as in pgjournal.Open
 )
 
-// checkJournalValue checks the expanded value s of a field in the journal section. It never quotes s,
-// because a URL with a password can land in any of them.
+// checkJournalValue checks the expanded value s of a field in the journal section. It
+// never quotes s, because a user may put a URL with a password in any of these fields
+// by mistake.
 func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	switch {
 	case !d.shouldExpand(path):

@@ -30,8 +30,9 @@ func Load(path string, lookup func(string) (string, bool)) (*File, error) {
 	return Parse(path, text, lookup)
 }
 
-// LoadForJournal is like Load, for commands that only open the journal. It requires one.
-// It expands no environment variables outside that section, so secrets need not be set.
+// LoadForJournal is like Load, for commands that only open the journal. The file must
+// have a journal section. Environment variables are expanded only in that section, so
+// other secrets need not be set.
 func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, error) {
 	text, err := read(path, "service file")
 	if err != nil {
@@ -47,7 +48,8 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 	return f, err
 }
 
-// LoadForPostgres is like [LoadForJournal], but refuses a SQLite journal with the given fix.
+// LoadForPostgres is like [LoadForJournal], but returns an error for a SQLite journal.
+// fix is the advice in that error.
 func LoadForPostgres(path string, lookup func(string) (string, bool), fix string) (*File, error) {
 	f, err := LoadForJournal(path, lookup)
 	if err == nil && f.Journal.Postgres == "" {
@@ -58,14 +60,14 @@ func LoadForPostgres(path string, lookup func(string) (string, bool), fix string
 	return f, err
 }
 
-// read reads a file of at most maxFile bytes. kind describes it in errors, as in
+// read reads a file of at most maxFileBytes bytes. kind describes it in errors, as in
 // "service file".
 func read(path, kind string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // a close error cannot affect data already read
 	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
@@ -81,8 +83,9 @@ func read(path, kind string) ([]byte, error) {
 	return text, nil
 }
 
-// readSecret returns a file's text without a byte order mark or final line endings. Its errors
-// omit the path, which may be the secret itself by mistake.
+// readSecret returns a file's text without a byte order mark or final line endings. Its
+// errors omit the path, because a user may have written the secret itself in place of
+// the path.
 func readSecret(path string) (string, error) {
 	text, err := read(path, "secret file")
 	if e, ok := errors.AsType[*fs.PathError](err); ok {

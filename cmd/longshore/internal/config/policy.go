@@ -64,7 +64,7 @@ const RetryLocal = "local"
 
 // KeepOrder keeps the order of each key through failures. It is a mapping or a boolean.
 type KeepOrder struct {
-	Off bool // keep_order: false, which overrides a default
+	Off bool // set by keep_order: false, which overrides a default
 
 	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. Needs dead_letter: {store: true}."`
 }

@@ -34,7 +34,7 @@ func ParseSettings(name string, text []byte, lookup func(string) (string, bool))
 	if len(d.problems) > 0 {
 		return nil, d.toError(name)
 	}
-	if s.Values == nil { // null
+	if s.Values == nil { // the document is null
 		s.Values = map[string]any{}
 	}
 	s.positions = d.positions

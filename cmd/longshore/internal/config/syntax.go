@@ -16,14 +16,17 @@ import (
 var (
 	// bracedText matches the references and placeholders that YAML can mistake for a mapping.
 	bracedText = regexp.MustCompile(`\$\{[^{}\n]*\}|\{(name[-/.0-9]*|header:[^\s{}]+)\}`)
-	// strayAliasMarker matches a value that starts like an alias or anchor but is neither.
+	// strayAliasMarker matches a value that starts with * or & but is not a YAML alias
+	// or anchor.
 	strayAliasMarker = regexp.MustCompile(`[:\[,-]\s*[*&]([^\w-]|$)`)
-	// unquotedURL matches an unquoted URL with a character that ends a value inside braces.
+	// unquotedURL matches an unquoted URL inside {...} that contains ? or [. YAML ends
+	// the value at those characters.
 	unquotedURL = regexp.MustCompile(`\{.*:\s+\w+://\S*[?\[]`)
 )
 
-// syntaxError adds a position and a fix to an error of the YAML parser, which has the line only
-// in its text, and often names the start of the enclosing block.
+// syntaxError adds a position and a fix to an error of the YAML parser. The parser
+// gives the line number only in its error text. That line is often the start of the
+// enclosing block rather than the mistake.
 func syntaxError(name string, text []byte, err error) *Error {
 	p := Problem{Position: Position{1, 1}, Message: strings.TrimPrefix(err.Error(), "yaml: "), Fix: "fix the YAML"}
 	if n, _ := fmt.Sscanf(p.Message, "line %d:", &p.Line); n == 1 {
@@ -47,8 +50,8 @@ func positionOf(text []byte, offset int) Position {
 	return Position{bytes.Count(before, []byte("\n")) + 1, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]) + 1}
 }
 
-// findBadEncoding returns the offset of the first byte that is not UTF-8 text, or -1. The parser
-// also reads UTF-16 with a byte order mark.
+// findBadEncoding returns the offset of the first byte that is not UTF-8 text, or -1.
+// It accepts UTF-16 with a byte order mark, because the parser does.
 func findBadEncoding(text []byte) int {
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
 		return -1
@@ -59,8 +62,9 @@ func findBadEncoding(text []byte) int {
 	return bytes.IndexRune(text, utf8.RuneError)
 }
 
-// findUnquotedBrace returns the offset of the first reference that breaks the syntax, or -1. It lets
-// the parser decide, by masking references with letters.
+// findUnquotedBrace returns the offset of the first reference that breaks the YAML
+// syntax, or -1. It replaces the references with letters, and searches for the first
+// one that makes parsing fail when restored.
 func findUnquotedBrace(text []byte) int {
 	matches := bracedText.FindAllIndex(text, -1)
 	failsWith := func(unmasked int) bool {
@@ -85,7 +89,8 @@ func findCommonMistake(text []byte, line int, fix string) (int, string) {
 		switch {
 		case bytes.ContainsRune(indent, '\t'):
 			return i + 1, "indent with spaces, not tabs"
-		case bytes.ContainsRune(lines[i], '\u00a0'): // findLookalikes skips block scalars
+		// This catches no-break spaces in block scalars, which findLookalikes skips.
+		case bytes.ContainsRune(lines[i], '\u00a0'):
 			return i + 1, "replace the no-break spaces (U+00A0) on this line with ordinary ones"
 		case bytes.HasPrefix(lines[i], []byte("```")):
 			return i + 1, "remove the Markdown code fence"

@@ -16,7 +16,8 @@ var (
 	// quotedOrComment matches a quoted string or a comment, where unusual characters may be
 	// intentional.
 	quotedOrComment = regexp.MustCompile(`(?ms)(?:^|[ \t:,\[{])(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')|(?:^|[ \t])#[^\n]*`)
-	// blockHeader matches a line that starts a block scalar. Its group is the indentation of the key.
+	// blockHeader matches a line that starts a block scalar. Its capture group is the
+	// indentation of the key.
 	blockHeader = regexp.MustCompile(`^( *(?:- +)*?)(?:- +|[^ -].*: +)[|>][-+0-9]*\s*$`)
 	// beforeValue matches the start of a line, up to the colon after its key.
 	beforeValue = regexp.MustCompile(`^[ \t-]*([\w.-]+:?)?$`)
@@ -26,7 +27,7 @@ var (
 // as text. Such characters come from web pages, word processors and input methods.
 type lookalike struct {
 	Problem
-	outsideValue bool // it is not in a value
+	outsideValue bool // the character is in the indentation or the key, or just after the colon
 }
 
 // findLookalikes returns the first lookalike of each line, outside quotes, comments and block scalars.
@@ -76,8 +77,9 @@ func firstLookalike(line string) (l lookalike, ok bool) {
 	return l, false
 }
 
-// describeLookalike returns an empty name for ordinary characters, and for those that are
-// normal after non-ASCII text, such as the joiners in emoji and Chinese punctuation.
+// describeLookalike returns the name of a lookalike character and how to fix it. The
+// name is empty for ordinary characters. It is also empty for characters that are
+// normal after non-ASCII text, such as emoji joiners and Chinese punctuation.
 func describeLookalike(r, previous rune, startsLine bool) (name, fix string) {
 	switch {
 	case r < utf8.RuneSelf:
@@ -98,9 +100,9 @@ func describeLookalike(r, previous rune, startsLine bool) (name, fix string) {
 	return "", ""
 }
 
-// likelyCauses returns the lookalikes that explain why a file is invalid: those outside
-// values, and those on lines that failed. Reporting the errors that they cause would
-// mislead the user.
+// likelyCauses returns the lookalikes that probably make a file invalid: those outside
+// values, and those on lines with a problem. Callers report these instead of the
+// confusing errors that they cause.
 func likelyCauses(found []lookalike, hasProblem func(line int) bool) (problems []Problem) {
 	for _, l := range found {
 		if l.outsideValue || hasProblem(l.Line) {

@@ -17,7 +17,7 @@ const (
 
 // field holds the parsed tags of a struct field. The package comment lists them.
 type field struct {
-	index       []int // through embedded structs
+	index       []int // index path for reflect.Value.FieldByIndex
 	name        string
 	required    bool
 	alternative string // a field that can replace this required one

@@ -34,7 +34,8 @@ func (d *decoder) shouldExpand(path string) bool {
 	return strings.HasPrefix(path, d.env.pathPrefix) && (d.env.pathPattern == nil || d.env.pathPattern.MatchString(path))
 }
 
-// expand replaces the references in a scalar. Problems never include their values.
+// expand replaces the references in a scalar. The problems that it reports never
+// include the expanded values, which may be secrets.
 func (d *decoder) expand(n *yaml.Node, path string) (string, bool) {
 	if !d.shouldExpand(path) {
 		return n.Value, true
@@ -84,9 +85,10 @@ func (d *decoder) lookupVariable(n *yaml.Node, path, text string) string {
 	return value
 }
 
-// findSecrets indexes the secrets section, which may follow its uses.
+// findSecrets indexes the secrets section in advance, because references to a secret
+// may come earlier in the file.
 func (d *decoder) findSecrets(root *yaml.Node) {
-	scratch := &decoder{positions: map[string]Position{}} // the main pass reports problems
+	scratch := &decoder{positions: map[string]Position{}} // its problems are discarded; the main pass reports them
 	scratch.eachPair(root, "", "", func(_, section *yaml.Node, path string) {
 		if path == "secrets" {
 			d.secrets = map[string]*yaml.Node{}
@@ -110,7 +112,8 @@ func (d *decoder) lookupSecret(n *yaml.Node, path, name string) string {
 	if !ok {
 		return ""
 	}
-	value, ok := d.secretValues[name] // a pipe can be read only once
+	// Cache the value, because the file may be a pipe, which can be read only once.
+	value, ok := d.secretValues[name]
 	if !ok {
 		var err error
 		if value, err = readSecret(file); err != nil {
@@ -121,7 +124,9 @@ func (d *decoder) lookupSecret(n *yaml.Node, path, name string) string {
 		d.secretValues[name] = value
 	}
 	if credentialField.MatchString(path) {
-		if _, err := os.Stat(value); err != nil { // a later error about the path would print the secret
+		// This field takes a path. If the secret is not one, fail now, because a later
+		// "file not found" error would print it.
+		if _, err := os.Stat(value); err != nil {
 			d.fail(n, path, "give the secret file's own path", "takes a path, but gets the content of secret %q", name)
 			return ""
 		}

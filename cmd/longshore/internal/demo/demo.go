@@ -66,7 +66,7 @@ type transport struct {
 	restartAt    uint64 // the host restarts while this order's retry waits; 0 for none
 }
 
-// rules returns the retry policy, with the transport's route.
+// rules returns the given policy, plus LocalRetries if this transport uses them.
 func (t transport) rules(policy ...host.Rule) []host.Rule {
 	if t.localRetries {
 		return append(policy, host.LocalRetries())

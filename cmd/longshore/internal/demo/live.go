@@ -20,7 +20,8 @@ import (
 
 const (
 	liveRetryDelay = 2 * time.Second
-	// outageDuration outlasts all attempts, so an affected order is dead-lettered but can be replayed.
+	// outageDuration is how long a simulated outage lasts for an order. It covers all
+	// attempts, so the order is dead-lettered, and a later replay succeeds.
 	outageDuration = maxAttempts * liveRetryDelay
 )
 
@@ -42,7 +43,7 @@ type order struct {
 // stage is the subscription that runs on one transport.
 type stage struct {
 	name       string
-	dependency string  // the service that it pretends to call
+	dependency string  // the downstream service that the handler pretends to call
 	maxPause   float64 // longest pause between orders, as a multiple of the pace
 }
 

@@ -26,7 +26,7 @@ type service struct {
 	localRetries   bool
 	killAt         uint64
 	restartAt      uint64
-	previousTotals totals // of the previous host
+	previousTotals totals // totals from before the host restart
 	host           *host.Host
 	publisher      *host.Publisher[uint64]
 	plugin         pluginProcess
@@ -50,9 +50,10 @@ func newService(t transport, dir string, j host.Journal, before totals, o Option
 	return s
 }
 
-// observe counts handler calls and keeps order killAt in flight until its plugin dies.
-// It waits for the retry, which proves that the plugin has stored all earlier acks.
-// Acks are asynchronous, so an earlier kill could also redeliver finished orders.
+// observe wraps the handler and counts its calls. It blocks the retry of order killAt
+// until the plugin has been killed. By the time a retry arrives, the plugin has stored
+// all earlier acks. Acks are asynchronous, so a kill during the first attempt could
+// also redeliver finished orders.
 func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
 	s.calls.Add(1)
 	if m.Value == s.killAt && m.Attempt() > 1 && !s.targetDelayed.Swap(true) {
@@ -62,7 +63,7 @@ func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
 	}
 	if m.Value == s.restartAt && m.Attempt() == 1 {
 		s.targetDelayed.Store(true)
-		return host.RetryAfter(time.Hour, handle(ctx, m)) // outlasts this host
+		return host.RetryAfter(time.Hour, handle(ctx, m)) // the delay keeps the retry in the journal until the restart
 	}
 	return handle(ctx, m)
 }
@@ -99,7 +100,8 @@ func (s *service) run(ctx context.Context) (totals, error) {
 	}
 }
 
-// feed sends orders until the end, a restart or an interrupt, and returns the last one.
+// feed sends orders until all are sent, the host must restart or the user interrupts.
+// It returns the number of the last order sent.
 func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64, error) {
 	pause := time.NewTicker(max(s.options.Pace, time.Microsecond))
 	defer pause.Stop()
@@ -132,7 +134,7 @@ func (s *service) send(ctx context.Context, id uint64) error {
 		return err
 	}
 	if id == s.restartAt {
-		return poll(ctx, s.targetDelayed.Load) // the next host finishes it
+		return poll(ctx, s.targetDelayed.Load) // the restarted host finishes this order
 	}
 	if id == s.killAt {
 		if err := s.crash(ctx); err != nil {

@@ -18,11 +18,13 @@ type totals struct {
 	calls, requeued, local, copies, redelivered uint64
 }
 
-// plus adds the counters of a host that sent the orders up to last.
+// plus returns t with one host's counters added. That host sent the orders after
+// t.sent, up to lastOrder.
 func (t totals) plus(h host.Health, lastOrder, calls uint64, local bool) totals {
 	source, dead := h.Endpoints[0], h.Endpoints[1]
 	c := source.Subscriptions[0].Counters
-	copies := source.Published.Confirmed - (lastOrder - t.sent) // only orders and copies are published there
+	// Every publish to the source endpoint is either an order or a retry copy.
+	copies := source.Published.Confirmed - (lastOrder - t.sent)
 	if local {
 		t.local += c.Retried - copies
 	} else {

@@ -18,7 +18,7 @@ import (
 type Plugin struct {
 	Name       string      `json:"name"`
 	Version    string      `json:"version"`
-	Restarts   bool        `json:"restarts"`    // after a crash
+	Restarts   bool        `json:"restarts"`    // the plugin can be restarted after a crash
 	WantsStdio bool        `json:"wants_stdio"` // it needs the standard input and output of its host
 	Requests   bool        `json:"requests"`
 	Seeks      bool        `json:"seeks"`

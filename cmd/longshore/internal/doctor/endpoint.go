@@ -59,8 +59,9 @@ func inUseWarning(err error) error {
 	return warning{fmt.Errorf("%w (expected if the service is running)", err)}
 }
 
-// checkBind does not speak ZeroMQ, because libzmq never reconnects after a handshake
-// with the wrong socket type.
+// checkBind checks that a ZeroMQ bind address is available. It uses a plain socket,
+// because a libzmq peer never reconnects after a handshake with the wrong ZeroMQ socket
+// type.
 func checkBind(ctx context.Context, bind string) error {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
@@ -79,7 +80,9 @@ func checkBind(ctx context.Context, bind string) error {
 	return l.Close()
 }
 
-// checkSocketFile neither creates nor removes the file, which a starting service may claim.
+// checkSocketFile checks that the service could listen on a Unix socket at path. It
+// neither creates nor removes the file, because the service may be starting at the same
+// time.
 func checkSocketFile(ctx context.Context, path string) error {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return fmt.Errorf("%s exists and is not a socket; move it away, or correct settings.bind", path)
@@ -95,7 +98,8 @@ func checkSocketFile(ctx context.Context, path string) error {
 	}
 }
 
-// checkPeers dials directly, because a ZeroMQ endpoint starts even without a peer.
+// checkPeers checks that each ZeroMQ peer accepts connections. It dials them directly,
+// because the plugin would start successfully even without a peer.
 func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
 	var errs []error
 	for _, peer := range peers {
@@ -113,7 +117,8 @@ func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
 	return errors.Join(errs...)
 }
 
-// checkStreamFile neither creates the file nor takes its lock.
+// checkStreamFile checks that the file transport can read and write its file. It
+// neither creates the file nor takes its lock.
 func checkStreamFile(ctx context.Context, t shell.Target, settings map[string]any, log *slog.Logger) (string, error) {
 	path := fmt.Sprint(settings["path"])
 	mustExist, _ := settingvalue.Bool(fmt.Sprint(settings["existing_only"]))

@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// checkPostgres neither migrates the schema nor joins the replicas.
+// checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
+// replicas. It neither migrates the schema nor registers as a replica.
 func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -37,7 +38,8 @@ func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout t
 	}
 	var names []string
 	for _, replica := range replicas {
-		names = append(names, strings.ReplaceAll(replica.Name, "\n", " ")) // Text escapes all but line breaks
+		// Report.Text escapes other control characters, but keeps line breaks.
+		names = append(names, strings.ReplaceAll(replica.Name, "\n", " "))
 	}
 	r.Add("replicas", cmp.Or(strings.Join(names, ", "), "none is running"), nil)
 }

@@ -29,7 +29,8 @@ type Check struct {
 // warning is a problem that does not prevent startup.
 type warning struct{ error }
 
-// Add records err, or success with the given detail.
+// Add records the result of a check. It records err as a warning or failure, or detail
+// as a success if err is nil.
 func (r *Report) Add(name, detail string, err error) {
 	c := Check{name, "ok", detail}
 	if errors.As(err, new(warning)) {

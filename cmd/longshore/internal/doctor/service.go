@@ -66,15 +66,16 @@ func (r *Report) checkConfiguration(ctx context.Context, f *config.File, o servi
 			r.Add(name, "", warning{errors.New(service.FormatFinding(f, fd))})
 		}
 		if len(t.Profiles) > 0 && t.Profiles[0].Overview.Copies != "" {
-			// This is not a warning, because the service may be the topic's only
-			// reader.
+			// Other readers of the topic would also receive the copies. This is only a
+			// note, because the service may be the only reader.
 			r.Add("retries", fmt.Sprintf("%s on %s republishes copies. %s", t.Subscription, t.Endpoint, t.Profiles[0].Overview.Copies), nil)
 		}
 	}
 	return broken
 }
 
-// checkJournal neither creates the journal nor takes its lock.
+// checkJournal checks that a SQLite journal can be opened or created. It neither
+// creates the file nor takes its lock.
 func checkJournal(path string) (string, error) {
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {

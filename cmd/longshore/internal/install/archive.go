@@ -19,12 +19,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// maxSize limits a file, and an archive's unpacked content. It is several times a full release.
+// maxSize limits the size of a file and of an archive's unpacked content. It is several
+// times the size of a full longshore release.
 const maxSize = 512 << 20
 
 var errTooLarge = fmt.Errorf("the file or its unpacked content is larger than %d MiB; check that it is a plugin release", maxSize>>20)
 
-// localFile copies an executable or unpacks an archive.
+// localFile returns a fetcher that copies an executable or unpacks an archive.
 func localFile(path string, sum []byte) fetcher {
 	return func(ctx context.Context, dir string, _ io.Writer) error {
 		file, err := os.Open(path)
@@ -36,8 +37,9 @@ func localFile(path string, sum []byte) fetcher {
 	}
 }
 
-// unpack saves r in dir and checks its SHA-256, unless sum is empty. Only then is an
-// archive parsed and replaced by its plugins.
+// unpack saves r in dir and checks its SHA-256, unless sum is empty. If the file is an
+// archive, unpack then replaces it with the plugins that it contains. No archive is
+// parsed before the check.
 func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) error {
 	path, hash := filepath.Join(dir, name), sha256.New()
 	if err := saveExecutable(path, io.TeeReader(&boundedReader{ctx: ctx, r: r}, hash)); err != nil {
@@ -52,7 +54,9 @@ func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) erro
 	}
 	defer func() { _ = file.Close() }()
 	var magic [2]byte
-	_, _ = file.ReadAt(magic[:], 0) // the handshake check reports a file this short
+	// Ignore a short read. Such a file is treated as an executable, and fails later
+	// when it is started.
+	_, _ = file.ReadAt(magic[:], 0)
 	switch string(magic[:]) {
 	case "PK":
 		return errors.New("zip archives are not supported; unpack it and install the executable")
@@ -70,11 +74,13 @@ func extract(ctx context.Context, r io.Reader, dir string) error {
 	}
 	content := &boundedReader{ctx: ctx, r: unzipped}
 	archive := tar.NewReader(content)
-	remaining := int64(maxSize) // sparse entries are larger than the bytes read
+	// Count the declared sizes too, because a sparse entry unpacks to more bytes than
+	// are read.
+	remaining := int64(maxSize)
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			_, err = io.Copy(io.Discard, content) // gzip checks its CRC at the end
+			_, err = io.Copy(io.Discard, content) // read to the end, so that gzip verifies its checksum
 			return archiveError(err)
 		}
 		if err != nil {

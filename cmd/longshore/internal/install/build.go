@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// noCgo builds the bundled transports as a release does. Others may need cgo.
+// noCgo disables cgo for the bundled transports, as in a release build. Third-party
+// transports may need cgo, so it is not set for them.
 const noCgo = "CGO_ENABLED=0"
 
 // goInstall builds pkg in workDir with the user's proxy, checksum and build settings.

@@ -37,7 +37,8 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		req.Header.Set("Accept-Encoding", "identity")
 		resp, err := client.Do(req)
 		if err != nil {
-			// The outer error repeats the URL, whose query may hold a token.
+			// Unwrap the error, because the outer one quotes the URL, whose query may
+			// hold a token.
 			return fmt.Errorf("download failed: %w; check the URL and the network", errors.Unwrap(err))
 		}
 		defer func() { _ = resp.Body.Close() }()

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	waitTimeout = 10 * time.Minute // long, because each earlier command may build a plugin
+	waitTimeout = 10 * time.Minute // long, because the command that holds the lock may be building a plugin
 	waitPoll    = 50 * time.Millisecond
 )
 
 // errCannotLock reports a file system without flock.
 var errCannotLock = errors.New("cannot lock")
 
-// acquireFlock waits for an flock on f, which guards dir. Closing f releases the lock, and so
-// does a crash. It polls, because a blocking flock cannot be cancelled.
+// acquireFlock waits for an flock on f, which guards dir. Closing f releases the lock,
+// and so does a crash. It polls, because a blocking flock cannot be cancelled.
 func acquireFlock(ctx context.Context, f *os.File, how int, dir string, progress io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout, fmt.Errorf(
 		"timed out after %v waiting for another longshore plugin command in %s; let it finish or stop it, then try again", waitTimeout, dir))

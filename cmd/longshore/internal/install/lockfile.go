@@ -25,8 +25,9 @@ import (
 // EditLock reads or creates the lock file at path, calls edit and writes the result. Until
 // it returns, other edits of that file wait, and so do changes to the plugins in storeDir.
 func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, edit func(*lockfile.File) error) error {
-	// Locking the directory leaves no extra file in the project. The lock file itself
-	// cannot be locked, because it may not exist yet and each write replaces it.
+	// Take the flock on the directory that contains longshore.lock. The file itself may
+	// not exist yet, and each write replaces it. A separate flock file would clutter
+	// the user's project.
 	for _, guard := range []struct {
 		dir, file string
 		how       int
@@ -36,10 +37,12 @@ func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, ed
 		}
 		f, err := os.Open(filepath.Join(guard.dir, guard.file))
 		if err != nil {
-			continue // there is no store yet, or the write below reports the directory
+			// Either no plugin store exists yet, or the directory is unusable and the
+			// write below will report that.
+			continue
 		}
 		defer func() { _ = f.Close() }()
-		// On a file system without flock, one command at a time must still work.
+		// If the file system does not support flock, continue without the lock.
 		if err := acquireFlock(ctx, f, guard.how, guard.dir, progress); err != nil && !errors.Is(err, errCannotLock) {
 			return err
 		}

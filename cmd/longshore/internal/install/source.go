@@ -32,10 +32,10 @@ type fetcher func(ctx context.Context, dir string, progress io.Writer) error
 type Resolver struct {
 	Client *http.Client
 
-	// Bundled transports are looked up in these places, in order.
+	// The remaining fields say where to look for bundled transports, in order.
 	ExecutableDir string
 	Checkout      string // the clone that this program was built in
-	Release       string // its published version
+	Release       string // this program's published version, or "" for a development build
 }
 
 // Resolve interprets a short name, Go package, path or URL. checksum is the SHA-256 of
@@ -52,7 +52,7 @@ func (r Resolver) Resolve(arg, checksum string) (Source, error) {
 	dir, bundled := process.Bundled(name)
 	domain, _, nested := strings.Cut(name, "/")
 	info, statErr := os.Stat(arg)
-	local := statErr == nil && !bundled // a stray ./mqtt must not replace the real one
+	local := statErr == nil && !bundled // a file named mqtt must not shadow the bundled transport
 	path, err := filepath.Abs(arg)
 	switch {
 	case err != nil:

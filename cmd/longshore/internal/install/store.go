@@ -25,7 +25,7 @@ import (
 
 const (
 	stagingDir = ".staging" // inside the store, because a rename is atomic only within a file system
-	sourcesDir = ".sources" // a file per plugin, with the install argument that upgrades it
+	sourcesDir = ".sources" // holds one file per plugin, which records where it was installed from
 	storeLock  = ".lock"
 )
 
@@ -68,7 +68,8 @@ func (s *Store) path(name string) string { return filepath.Join(s.dir, handshake
 
 func (s *Store) sourcePath(name string) string { return filepath.Join(s.dir, sourcesDir, name) }
 
-// Install installs the plugins of a source, or just the transport named by only.
+// Install installs the plugins of a source. If onlyTransport is not empty, it installs
+// just that one.
 func (s *Store) Install(ctx context.Context, from Source, onlyTransport string, progress io.Writer) ([]Plugin, error) {
 	staging := filepath.Join(s.dir, stagingDir)
 	// A killed installation leaves its staging directory behind.
@@ -117,7 +118,8 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 		path := filepath.Join(dir, e.Name())
 		d, err := process.Identify(ctx, path)
 		if start, ok := errors.AsType[*process.StartError](err); ok {
-			start.Name, start.Path = fmt.Sprintf("%q", e.Name()), "" // the staged path is about to be deleted
+			// Name the file without its staging path, which is about to be deleted.
+			start.Name, start.Path = fmt.Sprintf("%q", e.Name()), ""
 		}
 		if err != nil {
 			return nil, err

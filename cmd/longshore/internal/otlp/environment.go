@@ -14,11 +14,13 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 )
 
-// target is how one signal is exported. The exporters read all other variables themselves.
+// target describes how one OpenTelemetry signal (traces or metrics) is exported. The
+// SDK's exporters read their other settings from the environment.
 type target struct {
 	grpc bool
-	// defaultEndpoint means that no endpoint is set. The OTLP specification then defaults to
-	// plain text, but the SDK defaults to TLS.
+	// defaultEndpoint is set if no endpoint is configured. TLS must then be turned off
+	// explicitly: the OTLP specification defaults to plain text, but the SDK defaults
+	// to TLS.
 	defaultEndpoint bool
 }
 
@@ -32,7 +34,8 @@ func targetOf(signal string) (*target, error) {
 		return nil, nil
 	case exporter != "" && exporter != "otlp":
 		return nil, fmt.Errorf("%s is %q; use otlp or none, and --admin for Prometheus", exporterVar, exporter)
-	case endpoint != "" && !isHTTP(endpoint): // not quoted, since it may hold a password
+	// The error omits the endpoint, which may hold a password.
+	case endpoint != "" && !isHTTP(endpoint):
 		return nil, fmt.Errorf("%s is not an http or https URL; use one such as http://localhost:4318", endpointVar)
 	}
 	switch protocol := lowerEnv(protocolVar); protocol {
@@ -43,7 +46,8 @@ func targetOf(signal string) (*target, error) {
 	}
 }
 
-// otlpVar returns the name of a signal's own variable if that is set, or else the general one.
+// otlpVar returns the name of the environment variable for a setting. It prefers the
+// signal-specific variable, such as OTEL_EXPORTER_OTLP_TRACES_ENDPOINT, if that is set.
 func otlpVar(signal, setting string) string {
 	if name := "OTEL_EXPORTER_OTLP_" + signal + "_" + setting; lowerEnv(name) != "" {
 		return name

@@ -135,7 +135,8 @@ func redirectLogs(log *slog.Logger) {
 		})
 	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { warn(err) }))
-	// The arguments can quote OTEL_EXPORTER_OTLP_HEADERS, which holds credentials.
+	// Drop the log arguments, which can quote the credentials in
+	// OTEL_EXPORTER_OTLP_HEADERS.
 	otel.SetLogger(funcr.New(func(_, text string) { warn(text) }, funcr.Options{RenderArgsHook: func([]any) []any { return nil }}))
 }
 

@@ -19,7 +19,7 @@ import (
 // openTimeout ends the wait for a server that accepts connections but does not answer.
 const openTimeout = time.Minute
 
-// Journal is a journal that owns its pool.
+// Journal is a PostgreSQL journal that owns its connection pool.
 type Journal struct {
 	*pgjournal.Journal
 	pool *pgxpool.Pool

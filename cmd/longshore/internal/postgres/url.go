@@ -35,7 +35,8 @@ func parse(url string) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, parseError(err)
 	}
-	// Errors show these values, and a wrong separator or an empty value puts the password in one.
+	// Connection errors quote these settings. A wrong separator or an empty value can
+	// make the password part of one, so refuse such a string.
 	conn := c.ConnConfig
 	shown := slices.AppendSeq([]string{conn.Host, conn.User, conn.Database}, maps.Values(conn.RuntimeParams))
 	for _, f := range conn.Fallbacks {
@@ -45,12 +46,13 @@ func parse(url string) (*pgxpool.Config, error) {
 		return nil, errors.New("invalid connection string: the password is part of another setting; " +
 			"separate settings with ? and & in a URL, or else with spaces, and leave none empty")
 	}
-	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // works through PgBouncer
+	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // this mode also works through PgBouncer
 	return c, nil
 }
 
-// parseError keeps only the fixed start of pgx's reason. The rest quotes the connection string,
-// in which pgx cannot find the password if it is malformed.
+// parseError rewrites pgx's error for an invalid connection string so that it cannot
+// leak the password. pgx quotes the string, and may fail to redact the password if the
+// string is malformed. Only the generic first part of pgx's message is kept.
 func parseError(err error) error {
 	reason := "cannot parse it"
 	if e, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
@@ -70,8 +72,9 @@ func parseError(err error) error {
 	return fmt.Errorf("invalid connection string: %s; %s", reason, fix)
 }
 
-// connectError hides the name of a setting that the server refuses, if url has password=.
-// The name may be the rest of a password with an unquoted space or ampersand.
+// connectError replaces the server's "unknown setting" error if url contains password=.
+// An unquoted space or ampersand splits a password, and the server would then quote its
+// second half as the name of a setting.
 func connectError(url string, err error) error {
 	const undefinedObject, invalidName = "42704", "42602"
 	e, ok := errors.AsType[*pgconn.PgError](err)

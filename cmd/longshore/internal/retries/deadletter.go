@@ -16,7 +16,7 @@ import (
 // LetterPage is the output of dlq list.
 type LetterPage struct {
 	Letters   []LetterSummary `json:"dead_letters"`
-	NextAfter string          `json:"next_after,omitempty"` // set if more letters match
+	NextAfter string          `json:"next_after,omitempty"` // the --after value for the next page, if there is one
 	Matches
 }
 
@@ -37,7 +37,7 @@ type LetterSummary struct {
 	Name         string    `json:"name"`
 	Error        string    `json:"error"`
 	Size         int       `json:"payload_bytes"`
-	Replay       string    `json:"replay,omitempty"` // the running replay that it is in
+	Replay       string    `json:"replay,omitempty"` // ID of the running replay that includes it, if any
 	Damaged      bool      `json:"damaged,omitempty"`
 	dlq.Details
 
@@ -73,14 +73,14 @@ func newLetterSummary(l journal.DeadLetter) LetterSummary {
 	return s
 }
 
-// Letters yields the matching dead letters that follow the ID after, oldest first.
+// Letters yields the matching dead letters after afterID, oldest first.
 func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter, afterID string) iter.Seq2[journal.DeadLetter, error] {
 	return paged(afterID, func(l journal.DeadLetter) string { return l.ID }, func(afterID string) ([]journal.DeadLetter, error) {
 		return s.DeadLetters(ctx, f, journal.Page{After: afterID, Limit: batchSize})
 	})
 }
 
-// LetterPage returns up to limit matching dead letters that follow the ID after.
+// LetterPage returns up to limit matching dead letters after afterID.
 func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afterID string, limit int) (p LetterPage, err error) {
 	p.Letters = []LetterSummary{}
 	for l, err := range s.Letters(ctx, f, afterID) {
@@ -110,7 +110,9 @@ func (s *Store) Matches(ctx context.Context, f journal.DeadLetterFilter) (Matche
 // Progress returns the current state of the given replays.
 func (s *Store) Progress(ctx context.Context, replays []dlq.Replay) (r Replays, err error) {
 	r.Replays = make([]dlq.Replay, len(replays))
-	r.Running, err = s.HostRunning() // first, so that a service that has exited shows its final counts
+	// Check this before reading the counts. If the service has exited, the counts are
+	// then final.
+	r.Running, err = s.HostRunning()
 	for i := 0; i < len(replays) && err == nil; i++ {
 		r.Replays[i], err = s.Replay(ctx, replays[i].ID)
 	}

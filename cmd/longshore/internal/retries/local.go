@@ -18,7 +18,7 @@ const shownKeys = 10
 type LocalTotal struct {
 	Endpoint     string `json:"endpoint"`
 	Subscription string `json:"subscription"`
-	Waiting      int    `json:"waiting"` // without the held messages
+	Waiting      int    `json:"waiting"` // excludes held messages
 	HeldKeys     int    `json:"held_keys"`
 	Held         int    `json:"held"`
 	Orphaned     bool   `json:"orphaned"`
@@ -31,7 +31,7 @@ type HeldKey struct {
 	Key          Bytes     `json:"key"`
 	Held         int       `json:"held"`
 	Retry        string    `json:"retry,omitempty"`
-	Due          time.Time `json:"due,omitzero"` // of Retry
+	Due          time.Time `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string    `json:"dead_letter,omitempty"`
 }
 

@@ -19,11 +19,11 @@ import (
 // Page is the output of retries list.
 type Page struct {
 	Retries   []Summary `json:"retries"`
-	NextAfter string    `json:"next_after,omitempty"` // set if more retries match
-	Totals    []Total   `json:"totals"`               // of the whole journal
+	NextAfter string    `json:"next_after,omitempty"` // the --after value for the next page, if there is one
+	Totals    []Total   `json:"totals"`               // counts for the whole journal, ignoring the filter
 
-	LocalTotals []LocalTotal `json:"local_totals"` // of the whole journal
-	HeldKeys    []HeldKey    `json:"held_keys"`    // those with the most held messages first
+	LocalTotals []LocalTotal `json:"local_totals"` // counts for the whole journal, ignoring the filter
+	HeldKeys    []HeldKey    `json:"held_keys"`    // sorted by number of held messages, largest first
 }
 
 // Total counts the copies for one destination endpoint.
@@ -40,7 +40,7 @@ type Summary struct {
 	State        journal.State `json:"state"`
 	Kind         string        `json:"kind"`
 	Due          time.Time     `json:"due"`
-	Endpoint     string        `json:"endpoint"` // of the destination, or of a local retry's subscription
+	Endpoint     string        `json:"endpoint"` // the destination's endpoint, or the subscription's for a local retry
 	Name         string        `json:"name"`
 	From         string        `json:"from"`
 	Subscription string        `json:"subscription"`
@@ -48,8 +48,8 @@ type Summary struct {
 	Failures     int           `json:"publish_failures"`
 	Error        string        `json:"error,omitempty"`
 	Size         int           `json:"payload_bytes"`
-	Orphaned     bool          `json:"orphaned"`      // Endpoint, or a local retry's subscription, is not in the service file
-	Key          *Bytes        `json:"key,omitempty"` // of a local retry that keeps its order
+	Orphaned     bool          `json:"orphaned"`      // the service file no longer has its endpoint or subscription
+	Key          *Bytes        `json:"key,omitempty"` // the ordering key, for a local retry with keep_order
 
 	preview string
 	local   bool
@@ -58,7 +58,7 @@ type Summary struct {
 // Detail is the output of retries show.
 type Detail struct {
 	Summary
-	History []dlq.Attempt `json:"history,omitempty"` // of a local retry
+	History []dlq.Attempt `json:"history,omitempty"` // earlier attempts; local retries only
 	Content
 }
 
@@ -85,7 +85,7 @@ type Bytes struct {
 // Change is the output of retries run-now and retries cancel.
 type Change struct {
 	Changed    int `json:"changed"`
-	Publishing int `json:"publishing"` // skipped, because the service is publishing or handling them
+	Publishing int `json:"publishing"` // retries skipped because the service is publishing or handling them
 }
 
 const kindDamaged = "damaged"

@@ -31,8 +31,9 @@ type Store struct {
 	journal.Inspector
 	io.Closer
 	file *config.File
-	// hasRunningReplicas is set if replicas are running on a shared journal. They may have
-	// endpoints and subscriptions that file lacks, so no entry is reported as orphaned.
+	// hasRunningReplicas is set if replicas are running on a shared journal. They may
+	// use a service file with other endpoints and subscriptions, so no entry is
+	// reported as orphaned.
 	hasRunningReplicas bool
 }
 
@@ -71,7 +72,7 @@ func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
 	return s, nil
 }
 
-// Page returns up to limit matching retries that follow the ID after.
+// Page returns up to limit matching retries after afterID.
 func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limit int) (Page, error) {
 	p := Page{Retries: []Summary{}, Totals: []Total{}}
 	for e, err := range s.entries(ctx, f, afterID, min(limit+1, batchSize)) {
@@ -118,7 +119,8 @@ func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
 	return ids, nil
 }
 
-// CancelIDs cancels exactly the given retries, which are in stored order and may be none or millions.
+// CancelIDs cancels the given retries in batches. ids must be in the order in which
+// they were stored. An empty list cancels nothing.
 func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
 	var total journal.Result
 	// Cancel the newest first. Otherwise one batch would release held messages that a

@@ -43,7 +43,9 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), ReturnOutput: s.Forward != nil,
 		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 	}
-	if err := c.FindScript(); err != nil && o.Resources != nil { // explain may run in another directory
+	// Resources is nil for longshore explain, which may run in a directory without the
+	// script.
+	if err := c.FindScript(); err != nil && o.Resources != nil {
 		return nil, err
 	}
 	if err := c.CheckLineEndings(); err != nil {
@@ -98,7 +100,7 @@ func (e *execHandler) handleFailure(m *host.Message[[]byte], began time.Time, er
 		var interrupted error
 		if command.Interrupted(err) {
 			interrupted = e.failures.snoozeIfShuttingDown(m, began, commandSignalLag, err)
-		} else if e.config.Persistent { // it may trap the signal
+		} else if e.config.Persistent { // a worker may catch the signal and exit normally
 			interrupted = e.failures.snoozeIfShuttingDown(m, began, serverSignalLag, err)
 		}
 		return cmp.Or(interrupted, e.failures.applyOutcome(e.exitOutcomes[exit.Status], 0, err))

@@ -24,7 +24,8 @@ const (
 	optionsPrefix  = "options."
 )
 
-// errorRuleName matches the host's name for a rule of handlerRules.
+// errorRuleName matches the names that the host gives to the rules from handlerRules,
+// such as "error Is(exit status 65)".
 var errorRuleName = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
 
 // fieldForOption maps a Finding.Option from the Go API to a field of the service file.

@@ -57,7 +57,7 @@ func newHandler(h *host.Host, f *config.File, s *config.Subscription, o Options)
 		return handle, nil
 	}
 	finding := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}
-	if fault, ok := errors.AsType[*core.Fault](err); ok { // about a credential file
+	if fault, ok := errors.AsType[*core.Fault](err); ok { // a fault reports an unusable credential file
 		d := fault.Diagnostics[0]
 		finding.Option, finding.Message, finding.Fix = "http."+d.Path, d.Message, d.Fix
 	}
@@ -72,7 +72,9 @@ func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule
 		if s.Exec.Persistent {
 			rs = append(rs, host.OnError(host.Is(command.Outcome(config.OutcomeDeadLetter)), host.AsDeadLetter))
 		}
-		if o.Resources != nil { // a startup error is not a message outcome, so explain omits it
+		// Omit this rule for longshore explain, because a command that cannot start is
+		// not an outcome of a message.
+		if o.Resources != nil {
 			rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
 		}
 		return rs
@@ -102,7 +104,8 @@ func traceContext(ctx context.Context, tracer host.PropagatingTracer, m *host.Me
 const (
 	defaultSnoozeDelay = time.Second
 	shutdownPoll       = 10 * time.Millisecond
-	// rerunDelay lets a shutdown that has just begun reach the subscription.
+	// rerunDelay is the snooze delay after a shutdown interrupts a handler. It gives
+	// the shutdown time to reach the subscription before the message runs again.
 	rerunDelay = 100 * time.Millisecond
 )
 
@@ -112,8 +115,10 @@ type failurePolicy struct {
 	snoozeDelay time.Duration
 }
 
-// applyOutcome applies retry and snooze, with the handler's delay unless that is 0. Other
-// outcomes are left to handlerRules, so that explain can show them.
+// applyOutcome converts err to a retry or a snooze if the named outcome is one of
+// those. A nonzero delay overrides the default. For other outcomes it returns err
+// unchanged. The rules from handlerRules map those, so that longshore explain can show
+// them.
 func (p failurePolicy) applyOutcome(name string, delay time.Duration, err error) error {
 	switch {
 	case name == config.OutcomeSnooze:
@@ -126,19 +131,19 @@ func (p failurePolicy) applyOutcome(name string, delay time.Duration, err error)
 	return host.Retry(err)
 }
 
-// snoozeIfShuttingDown handles a handler that may have been stopped together with this process.
-// It snoozes the message if a shutdown begins within wait, and otherwise returns nil.
-// During shutdown, a snoozed message stays unacked if the transport can redeliver it,
-// and otherwise runs again.
+// snoozeIfShuttingDown handles a failure that may have been caused by the signal that
+// is also stopping this process. It snoozes the message if a shutdown begins within
+// wait, and otherwise returns nil. During shutdown, a snoozed message stays unacked if
+// the transport can redeliver it, and otherwise runs again.
 func (p failurePolicy) snoozeIfShuttingDown(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
 	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
 		if time.Now().After(deadline) {
 			return nil
 		}
 	}
-	// A rerun starts this late in a shutdown only if the message cannot be redelivered.
-	// It has now failed again, so leave it to the retry policy. That keeps the shutdown
-	// bounded.
+	// This call began well into the shutdown, so it was already the rerun of a snoozed
+	// message. Leave its failure to the retry policy, because snoozing again could
+	// prolong the shutdown indefinitely.
 	if m.Snoozes() > 0 && began.Sub(p.host.Health().Since) >= rerunDelay {
 		return nil
 	}

@@ -33,16 +33,21 @@ type statusTable []statusOutcome
 func statusOutcomes(f *config.File, s *config.Subscription) statusTable {
 	outcomes := map[string]string{"2xx": outcomeAck, "408": config.OutcomeRetry, "429": config.OutcomeRetry, "4xx": config.OutcomeDeadLetter}
 	// Authentication and routing errors are not the message's fault, so they are
-	// retried. A 4xx override applies to them only if it keeps the message.
+	// retried. An on_status entry for 4xx overrides that only if it is snooze or
+	// fail_fast, which do not discard the message.
 	if class := s.HTTP.OnStatus["4xx"]; class != config.OutcomeSnooze && class != config.OutcomeFailFast {
 		outcomes["401"], outcomes["403"], outcomes["407"] = config.OutcomeRetry, config.OutcomeRetry, config.OutcomeRetry
-		if f.HasRetryLimit(s) { // needs a limit, because a 404 may also be permanent for this message
+		// A 404 may be permanent for this message, so retry it only if retries are
+		// limited.
+		if f.HasRetryLimit(s) {
 			outcomes["404"] = config.OutcomeRetry
 		}
 	}
 	maps.Copy(outcomes, s.HTTP.OnStatus)
 	var t statusTable
-	for _, status := range slices.Sorted(maps.Keys(outcomes)) { // a status sorts before its class
+	// Sorting puts a specific status such as 404 before its class 4xx, so it matches
+	// first.
+	for _, status := range slices.Sorted(maps.Keys(outcomes)) {
 		t = append(t, statusOutcome{webhook.Status(status), outcomes[status]})
 	}
 	return t

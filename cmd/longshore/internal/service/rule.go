@@ -22,7 +22,8 @@ func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
 	if s.RetryTo != nil {
 		rs = append(rs, retryTo(s.RetryTo))
 	}
-	// No rule turns a default KeepOrder off, so the defaults are resolved here.
+	// The host has no rule that turns off an inherited KeepOrder. So keep_order is
+	// never passed as a default, and is resolved for each subscription here.
 	if o := f.KeepOrderOf(s); o != nil && o.HoldOnDeadLetter {
 		rs = append(rs, host.KeepOrder(host.HoldOnDeadLetter()))
 	} else if o != nil {

@@ -31,7 +31,8 @@ type Options struct {
 	Environ []string      // the environment for exec handlers
 	// Tracer, if set, traces the host, and passes each attempt's span to its handler.
 	Tracer host.PropagatingTracer
-	// Resources receives what handlers keep open. It is nil if the host is only explained.
+	// Resources collects the processes and connections that handlers keep open. It is
+	// nil if the host will not be run, as in longshore explain.
 	Resources *Resources
 }
 
@@ -84,7 +85,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		host.Handle(sub, handle, append(subscriptionRules(f, s), handlerRules(f, s, o)...)...)
 	}
 	for _, s := range f.Subscriptions {
-		if s.Collect != nil { // it may name a later subscription
+		// Collectors come last, because one may refer to a subscription later in the
+		// file.
+		if s.Collect != nil {
 			host.CollectDeadLetters(subs[s], subs[f.CollectedFor(s)])
 		}
 	}

@@ -19,15 +19,18 @@ import (
 )
 
 const (
-	// connectGrace lets a plugin report its own connect timeout, which names the cause.
+	// connectGrace is added to the host's connect timeout, so that the plugin's own
+	// timeout expires first. The plugin's error names the cause.
 	connectGrace = 10 * time.Second
 	// drainLimit bounds shutdown when nobody reads the output.
 	drainLimit = 5 * time.Second
-	// subscriberPoll is short enough not to delay Ctrl-C noticeably.
+	// subscriberPoll is the pause between publishes while waiting for a ZeroMQ
+	// subscriber. It is short enough not to delay Ctrl-C noticeably.
 	subscriberPoll = 50 * time.Millisecond
 )
 
-// Client runs a host with one endpoint and no journal for each call.
+// Client publishes and subscribes on a Target. Each call runs a temporary host with one
+// endpoint and no journal.
 type Client struct {
 	target   Target
 	endpoint config.Endpoint
@@ -35,7 +38,7 @@ type Client struct {
 	log      *slog.Logger
 }
 
-// New returns a client, or the reason why t cannot be used beside a running service.
+// New returns a client. It fails if using t could disturb a running service.
 func New(t Target, log *slog.Logger) (*Client, error) {
 	e, options, err := t.resolve()
 	if err != nil {
@@ -86,7 +89,7 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 	return sent, err
 }
 
-// Request sends m count times and calls each with every reply.
+// Request sends m count times and calls onReply with every reply.
 func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply func(core.Message) error) error {
 	h, e := c.newHost()
 	return c.whileRunning(ctx, h, func(ctx context.Context) error {
@@ -103,13 +106,14 @@ func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply
 	})
 }
 
-// Subscribe calls each for every message until ctx ends, the subscription ends, or
+// Subscribe calls onMessage for every message until ctx ends, the subscription ends, or
 // count messages have arrived. A count of zero means no limit. A message is acked only
-// if each returns nil.
+// if onMessage returns nil.
 func (c *Client) Subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error) error {
 	err := c.subscribe(ctx, count, ready, onMessage)
-	// Nothing is retried here, but the host requires a retry destination for some
-	// subscriptions and refuses one for others. It decides before connecting.
+	// This client never retries, but the host requires a retry destination for some
+	// subscriptions and refuses one for others. If it asked for one, try again with a
+	// dummy. The first try had no effect, because the host checks before connecting.
 	refused, ok := errors.AsType[*host.StartError](err)
 	if ok && slices.ContainsFunc(refused.Findings, func(f host.Finding) bool { return f.Option == "RetryTo" }) {
 		nowhere := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, errors.ErrUnsupported }
@@ -124,7 +128,8 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessa
 		opts = append(opts, host.Options(c.options))
 	}
 	if c.target.Mode == Consume || c.target.hasExplicitGroup() {
-		// These messages belong to others too: prefetch none and drop none.
+		// Other consumers share these messages, so do not prefetch any, and do not drop
+		// undecodable ones.
 		opts = append(opts, host.Window(1, 0))
 		rules = append(rules, host.OnUndecodable(host.FailFast))
 	}

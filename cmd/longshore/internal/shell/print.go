@@ -15,12 +15,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Printer writes messages. Only raw output to a file or a pipe is unescaped.
+// Printer writes messages. It escapes control characters, except in raw output to a
+// file or a pipe.
 type Printer struct {
 	To       io.Writer
 	Terminal bool   // To is a terminal
 	Format   string // text, json or raw
-	Headers  bool   // text includes headers
+	Headers  bool   // include headers in the text format
 }
 
 // Print writes one message with a single write.
@@ -54,7 +55,8 @@ func escape[T string | []byte](text T) string { return term.Escape(string(text),
 
 func jsonLine(out *bytes.Buffer, m core.Message) error {
 	line, err := json.Marshal(retries.NewMessage(m))
-	// JSON allows C1 controls and direction overrides, which terminals obey.
+	// json.Marshal leaves C1 control characters and text direction overrides unescaped.
+	// Terminals act on them, so escape them here.
 	for _, r := range string(line) {
 		if unicode.IsPrint(r) {
 			out.WriteRune(r)

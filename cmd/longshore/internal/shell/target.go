@@ -32,21 +32,22 @@ const (
 	Consume             // subscribe, even if that takes messages from other consumers
 )
 
-// Target is a name on an endpoint.
+// Target is the topic, key or queue that a client uses, with its endpoint and settings.
 type Target struct {
 	File     *config.File   // nil without a service file
 	Endpoint string         // an endpoint in File, or a transport name if File is nil
 	Name     string         // the topic, key or queue
-	Settings map[string]any // override the endpoint's
-	Options  map[string]any // of the subscription or of each message
+	Settings map[string]any // overrides for the endpoint's settings
+	Options  map[string]any // subscription options or publish options, depending on Mode
 	Mode     Mode
 	Timeout  time.Duration // for connecting, and for each publish or request
 }
 
 var errWouldConsume = errors.New("add --consume to read anyway")
 
-// resolve returns the endpoint without the service's identity, and the options to use.
-// Explicit settings and options always win.
+// resolve returns the endpoint and the options to use. It removes the settings that
+// identify the service, such as its MQTT client ID. Settings and options from the
+// command line always take precedence.
 func (t Target) resolve() (e config.Endpoint, options map[string]any, err error) {
 	e.Transport = t.Endpoint
 	if t.File != nil {
@@ -64,7 +65,7 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 	maps.Copy(settings, e.Settings)
 	switch e.Transport {
 	case "file":
-		delete(settings, "end_with_eos") // the marker would end the service's subscriptions
+		delete(settings, "end_with_eos") // an end-of-stream marker would end the service's subscriptions
 	case "mqtt":
 		for _, name := range []string{"client_id", "clean_start", "session_expiry", "will"} {
 			delete(settings, name)
@@ -78,7 +79,9 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 		settings["connect_timeout"] = t.Timeout.String()
 		if t.subscribes() && !t.hasExplicitGroup() {
 			options["subscription"], options["temporary"] = "longshore-sub-"+rand.Text(), true
-			options["type"], options["receiver_queue"] = "exclusive", 100 // a temporary queue never shrinks
+			// Keep the receiver queue small, because the plugin never shrinks it for a
+			// temporary subscription.
+			options["type"], options["receiver_queue"] = "exclusive", 100
 		}
 	case "zmq":
 		e.Settings = settings

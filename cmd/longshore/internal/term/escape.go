@@ -17,5 +17,5 @@ func Escape(text string, limit int) string {
 		}
 	}
 	quoted := strconv.Quote(text)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`) // keeps JSON readable
+	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`) // leave quotes unescaped, so that JSON stays readable
 }

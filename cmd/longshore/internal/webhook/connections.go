@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// The range of the HTTP/2 ping interval. A shorter one would drop busy connections.
+// The limits of the HTTP/2 ping interval, which is also the ping timeout. A shorter
+// timeout would close healthy connections that are busy.
 const (
 	minPing = time.Second
 	maxPing = 10 * time.Second
@@ -29,9 +30,11 @@ type connections struct {
 func newConnections(config *tls.Config, c Config) *connections {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.TLSClientConfig = config
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, math.MaxInt // bounded by the number of workers
+	// No limit is needed, because the number of workers bounds the connections.
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, math.MaxInt
 	t.DisableCompression = !c.Body
-	// A silent connection is closed in time to resend its requests.
+	// Ping often enough to detect a dead connection and resend its requests before they
+	// time out.
 	ping := min(max(c.Timeout/3, minPing), maxPing)
 	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: ping, PingTimeout: ping}
 	fresh := t.Clone()
@@ -39,9 +42,10 @@ func newConnections(config *tls.Config, c Config) *connections {
 	return &connections{pool: t, unpooled: fresh}
 }
 
-// send makes a request with newRequest and sends it. If a reused connection turns out to be
-// closed, it does so once more on a new one. net/http would resend a POST only if nothing
-// was written, or else on every idle connection in turn.
+// send builds a request with newRequest and sends it. If a reused connection turns out
+// to be closed, send tries once more on a new connection. The retries of net/http do
+// not fit: by default it resends a POST only if nothing was written, and with an
+// idempotency key it tries every idle connection in turn.
 func (c *connections) send(ctx context.Context, newRequest func(context.Context) *http.Request) (*http.Response, error) {
 	var reused, answered atomic.Bool
 	resp, err := c.pool.RoundTrip(newRequest(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -52,13 +56,16 @@ func (c *connections) send(ctx context.Context, newRequest func(context.Context)
 	switch {
 	case !reused.Load():
 		return resp, err
-	case err == nil && resp.StatusCode == http.StatusRequestTimeout && resp.Close: // some proxies close this way
+	// Some proxies send a 408 when they close an idle connection.
+	case err == nil && resp.StatusCode == http.StatusRequestTimeout && resp.Close:
 		_ = resp.Body.Close()
 	case err == nil || answered.Load():
 		return resp, err
 	case ctx.Err() != nil:
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			c.close() // after a failover, each idle connection would cost another attempt
+			// The other idle connections may be dead too, as after a failover. Close
+			// them, or each one would cost the message an attempt.
+			c.close()
 		}
 		return nil, err
 	}

@@ -19,8 +19,9 @@ const (
 	maxContentType = 256
 )
 
-// requestContentType returns the message's own type if it is valid. Otherwise it labels JSON,
-// because web frameworks parse a body only with that label.
+// requestContentType returns the message's content-type header if it is valid.
+// Otherwise it detects JSON payloads, because web frameworks parse a body only if it is
+// declared as application/json.
 func requestContentType(m core.Message) string {
 	switch t := m.Headers.Value(contentType); {
 	case mediaType(t) != "":
@@ -37,7 +38,8 @@ func responseContentType(t string, body []byte) string {
 	case "":
 		return ""
 	case "text/plain", "text/html", typeBytes:
-		// Frameworks use these for any body, and typed consumers would drop it as undecodable.
+		// Web frameworks use these types by default, even for JSON. Correct the type,
+		// or consumers that expect JSON would drop the message as undecodable.
 		if isJSON(body) {
 			return typeJSON
 		}

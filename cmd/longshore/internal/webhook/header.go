@@ -18,9 +18,10 @@ import (
 const (
 	// headerPrefix keeps message headers apart from those of a request or response.
 	headerPrefix = "Longshore-Header-"
-	// queryHeader repeats, as a query string, the headers that some servers drop
-	// because of their names. A hyphenated alias would not work, because some servers
-	// merge it with the original.
+	// queryHeader carries a second copy, as a query string, of the message headers
+	// whose names contain characters such as "_". Some servers drop such headers.
+	// Sending the copy with "-" in place of "_" would not work, because other servers
+	// merge the two.
 	queryHeader = "Longshore-Headers"
 )
 
@@ -29,7 +30,7 @@ const (
 const (
 	maxHeaders     = 64
 	maxHeaderBytes = 6 << 10
-	maxTotalBytes  = 7 << 10 // with the trace context and queryHeader
+	maxTotalBytes  = 7 << 10 // also counts the trace context and queryHeader
 )
 
 // requestHeaders returns a request's headers. The configured ones take precedence.
@@ -77,7 +78,7 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 
 // responseHeaders returns the message headers that a response sets, with lower-case names.
 func responseHeaders(h http.Header, body []byte) (hs core.Headers) {
-	values, _ := url.ParseQuery(strings.Join(h[queryHeader], "&")) // keeps the valid pairs
+	values, _ := url.ParseQuery(strings.Join(h[queryHeader], "&")) // on error, ParseQuery still returns the valid pairs
 	named := map[string][]string{}
 	for name, vs := range values {
 		named[strings.ToLower(name)] = vs
@@ -120,7 +121,7 @@ func escape(s string) string {
 	return string(out) + s[done:]
 }
 
-// unescape returns s unchanged if it is not encoded, as in "50%".
+// unescape decodes s. It returns s unchanged if it is not validly encoded, as in "50%".
 func unescape(decode func(string) (string, error), s string) string {
 	if decoded, err := decode(s); err == nil {
 		return decoded

@@ -18,7 +18,7 @@ type reloader[T any] struct {
 	mu          sync.Mutex
 	value       T
 	loadedFiles []os.FileInfo // the state of the files when value was loaded
-	lastErr     string        // so that each failure is logged once
+	lastErr     string        // the last load error, kept so that it is logged only once
 }
 
 // newReloader loads the value for the first time. It ignores empty paths.
@@ -30,12 +30,13 @@ func newReloader[T any](log *slog.Logger, load func() (T, error), paths ...strin
 	return r, err
 }
 
-// get returns the current value. While the files are unusable, as in the middle of a
-// rotation, that is the last good one.
+// get returns the current value. If the files cannot be loaded, as in the middle of a
+// rotation, it returns the last good value.
 func (r *reloader[T]) get() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := r.stat() // before the load, so that a change during it is seen next time
+	// Stat before loading, so that the next call notices a change made during the load.
+	now := r.stat()
 	if slices.EqualFunc(now, r.loadedFiles, unchanged) {
 		return r.value
 	}
@@ -50,7 +51,7 @@ func (r *reloader[T]) get() T {
 	return r.value
 }
 
-// stat returns nil for each file that is missing.
+// stat returns the FileInfo of each path, with nil for a missing file.
 func (r *reloader[T]) stat() []os.FileInfo {
 	infos := make([]os.FileInfo, len(r.paths))
 	for i, path := range r.paths {

@@ -16,7 +16,8 @@ import (
 const (
 	// maxRetryAfter keeps a wrong header or clock from delaying a message for years.
 	maxRetryAfter = 24 * time.Hour
-	// maxReason is how much of a response fits a log line and a header.
+	// maxReason is how many characters of a response body an error quotes. The error
+	// must fit in a log line and a header.
 	maxReason = 256
 )
 

@@ -25,11 +25,13 @@ import (
 const (
 	// maxPayload is the largest payload that the plugin protocol carries.
 	maxPayload = 64 << 20
-	// maxDrainBytes is how much of an unused response body is read to keep the connection.
+	// maxDrainBytes is how much of an unused response body is read, so that the
+	// connection can be reused.
 	maxDrainBytes = 256 << 10
 )
 
-// ErrConnection marks a request that failed without a complete response or a timeout.
+// ErrConnection marks a request that failed before its response was complete, for a
+// reason other than a timeout.
 var ErrConnection = errors.New("connection failed")
 
 // Config describes the requests of a Client.
@@ -51,7 +53,7 @@ type Config struct {
 type Input struct {
 	core.Message
 	Attempt uint64
-	Trace   core.Headers // traceparent, tracestate and baggage, each if known
+	Trace   core.Headers // the traceparent, tracestate and baggage headers that are available
 }
 
 // Client posts messages over reused connections. It is safe for concurrent use.
@@ -63,7 +65,8 @@ type Client struct {
 }
 
 // New returns a client. Its errors, like those of Post, omit the URL's credentials,
-// path and query, which may be secret. An unusable file is a *core.Fault.
+// path and query, which may be secret. It returns a *core.Fault if a token or TLS file
+// is unusable.
 func New(c Config) (*Client, error) {
 	r, err := http.NewRequest(http.MethodPost, c.URL, nil)
 	if err != nil || r.URL.Scheme != "http" && r.URL.Scheme != "https" || r.URL.Hostname() == "" {
@@ -92,8 +95,8 @@ func New(c Config) (*Client, error) {
 	return client, nil
 }
 
-// reloadConnections replaces the connections, so that the next request uses the current TLS files.
-// Requests in flight finish on the old ones.
+// reloadConnections replaces the connections, so that the next request uses the current
+// TLS files. Requests in flight finish on the old ones.
 func (c *Client) reloadConnections() (*connections, error) {
 	config, err := c.config.TLS.Load()
 	if err != nil {
@@ -133,7 +136,8 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 		return core.Message{}, newStatusError(resp)
 	}
 	if !c.config.Body {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // the status already means success
+		// Ignore a read error, because the status has already reported success.
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes)
 		return core.Message{}, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPayload+1))
