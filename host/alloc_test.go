@@ -63,7 +63,7 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 	ctx := t.Context()
 	got := testing.AllocsPerRun(1000, func() {
 		for _, d := range ds {
-			if _, ok := b.open(ctx, d); !ok {
+			if _, ok := b.decodeOne(ctx, d); !ok {
 				t.Fatal("it is not open")
 			}
 		}

@@ -44,7 +44,9 @@ func jsonFields(t reflect.Type) []jsonField {
 				level = append(level, e)
 			}
 		}
-		for _, e := range level { // marked afterwards, so a type embedded twice at one depth conflicts with itself
+		// Mark the types only now. If a type is embedded twice at one depth, both
+		// copies must be visited, so that their fields conflict.
+		for _, e := range level {
 			visited[e.typ] = true
 		}
 	}
@@ -58,9 +60,9 @@ type embeddingLevel struct {
 	inner  []embeddedStruct
 }
 
-func (d *embeddingLevel) addStruct(e embeddedStruct) {
-	if d.fields == nil {
-		d.fields = make(map[string][]jsonField)
+func (level *embeddingLevel) addStruct(e embeddedStruct) {
+	if level.fields == nil {
+		level.fields = make(map[string][]jsonField)
 	}
 	for i := range e.typ.NumField() {
 		f := e.typ.Field(i)
@@ -75,17 +77,17 @@ func (d *embeddingLevel) addStruct(e embeddedStruct) {
 			continue
 		}
 		if isEmbedded && name == "" {
-			d.inner = append(d.inner, embeddedStruct{inner, e.path + f.Name + "."})
+			level.inner = append(level.inner, embeddedStruct{inner, e.path + f.Name + "."})
 			continue
 		}
 		jsonName := name
 		if jsonName == "" {
 			jsonName = f.Name
 		}
-		if d.fields[jsonName] == nil {
-			d.names = append(d.names, jsonName)
+		if level.fields[jsonName] == nil {
+			level.names = append(level.names, jsonName)
 		}
-		d.fields[jsonName] = append(d.fields[jsonName], jsonField{e.path + f.Name, f.Type, name != ""})
+		level.fields[jsonName] = append(level.fields[jsonName], jsonField{e.path + f.Name, f.Type, name != ""})
 	}
 }
 

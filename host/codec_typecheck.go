@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// checkEncodable rejects a T that JSON can never represent. Types that fail only for
-// some values are left to the codec, as are all types if custom codecs exist.
+// checkEncodable rejects a T that JSON can never represent. It accepts a type that
+// fails only for some values. It accepts every type if the host has custom codecs.
 func checkEncodable[T any](cs *codecs) *problem {
 	var zero T
 	if _, ok := any(zero).(proto.Message); ok || isRaw[T]() || !cs.empty() {

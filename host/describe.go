@@ -11,9 +11,9 @@ import (
 // settings.
 type EndpointDescription struct {
 	Name    string
-	Version string // of the plugin
-	// Capabilities and Publishing are the most that the plugin offers to any subscription
-	// and destination.
+	Version string // the plugin's version
+	// Capabilities and Publishing are upper bounds. Depending on its settings, a
+	// subscription or destination may support less.
 	Capabilities []core.Capabilities
 	Publishing   core.Publishing
 	Requests     bool // the plugin supports request and reply

@@ -71,19 +71,19 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	h.beginRegistration("Endpoint")
 	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, location: caller()}
 	if name == "" {
-		h.report(Finding{
+		h.addFinding(Finding{
 			Option: "Endpoint", Message: "an endpoint has no name", Fix: "give it one", Places: locationStrings(e.location),
 		})
 		return e
 	}
 	if p.Name == "" && p.InProcess == nil {
-		h.report(Finding{
+		h.addFinding(Finding{
 			Endpoint: name, Option: "Plugin.Name", Message: "names no transport", Fix: "set Plugin.Name", Places: locationStrings(e.location),
 		})
 		return e
 	}
 	if former, ok := h.byName[name]; ok {
-		h.report(Finding{
+		h.addFinding(Finding{
 			Endpoint: name, Option: "Endpoint", Message: "attached twice", Fix: "use a different name for each endpoint",
 			Places: locationStrings(former.location, e.location),
 		})
@@ -179,13 +179,13 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 		}
 	}
 	if s.window.messages < 0 || s.window.bytes < 0 {
-		e.host.report(Finding{
+		e.host.addFinding(Finding{
 			Endpoint: e.name, Subscription: name, Option: "Window",
 			Message: "is negative", Fix: "use a positive value, or 0 for the default", Places: locationStrings(s.location),
 		})
 	}
 	if name == "" {
-		e.host.report(Finding{
+		e.host.addFinding(Finding{
 			Endpoint: e.name, Option: "Subscription", Message: "a subscription has no name", Fix: "pass the topic, key or queue to read",
 			Places: locationStrings(s.location),
 		})
@@ -193,7 +193,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 	}
 	for _, former := range e.subs {
 		if former.name == name {
-			e.host.report(Finding{
+			e.host.addFinding(Finding{
 				Endpoint: e.name, Subscription: name, Option: "Subscription", Message: "declared twice on its endpoint",
 				Fix: "keep one, or attach a second endpoint", Places: locationStrings(former.location, s.location),
 			})

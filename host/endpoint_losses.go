@@ -4,23 +4,24 @@ package host
 
 import "github.com/longshore-go/longshore/internal/process"
 
-// pluginLosses sums the loss counters of an endpoint's plugin, which restart from zero
-// with each generation.
+// pluginLosses counts the messages that an endpoint's plugin has discarded, across
+// restarts. Each plugin process counts from zero.
 type pluginLosses struct {
-	generation       uint64
-	earlier, current uint64
+	generation                 uint64
+	earlierTotal, currentTotal uint64
 }
 
-func (l *pluginLosses) total() uint64 { return l.earlier + l.current }
+func (l *pluginLosses) total() uint64 { return l.earlierTotal + l.currentTotal }
 
-// countLost records a generation's total. The reply to Close can overtake an earlier report.
+// countLost records how many messages a generation has discarded so far. It keeps the
+// highest total, because the reply to Close can arrive before an older report.
 func (a *attachedEndpoint) countLost(g process.Generation, total uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch l, n := &a.status.losses, g.Generation(); {
 	case n > l.generation:
-		*l = pluginLosses{generation: n, earlier: l.total(), current: total}
+		*l = pluginLosses{generation: n, earlierTotal: l.total(), currentTotal: total}
 	case n == l.generation:
-		l.current = max(l.current, total)
+		l.currentTotal = max(l.currentTotal, total)
 	}
 }

@@ -60,7 +60,7 @@ func (a *attachedEndpoint) open(ctx context.Context, p process.Generation) error
 	}
 	g.cancel()
 	if a.killReason != nil {
-		return fmt.Errorf("open streams: %w", a.killReason) // the root cause of err
+		return fmt.Errorf("open streams: %w", a.killReason) // the kill caused err, so report its reason
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func (a *attachedEndpoint) connect(ctx context.Context, g *generation) error {
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.connectLimit)
 	defer cancel()
 	a.mu.Lock()
-	resume := a.resume
+	resume := a.resumeState
 	a.mu.Unlock()
 	r, err := g.Link().Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
 	if err != nil {
@@ -136,7 +136,7 @@ func (a *attachedEndpoint) setAddresses(g *generation, all []string) {
 func (a *attachedEndpoint) setResume(resume []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.resume = append([]byte(nil), resume...)
+	a.resumeState = append([]byte(nil), resume...)
 }
 
 // subscribe opens all subscriptions that have not ended, and attaches their
@@ -174,8 +174,9 @@ func (a *attachedEndpoint) subscribe(ctx context.Context, g *generation) error {
 	return nil
 }
 
-// reachedEnd reports whether the subscription has ended without an error. It is then
-// not reopened after a plugin restart, which would read everything again.
+// reachedEnd reports whether the subscription has ended without an error. Such a
+// subscription is not reopened after a plugin restart, because it would read everything
+// again.
 func (s *servedSubscription) reachedEnd() bool {
 	state := s.consumer.State()
 	return state.Ended && state.Fault == nil
@@ -234,7 +235,7 @@ func (s *servedSubscription) startStream(ctx context.Context, g *generation) (*s
 	if len(profiles) == 0 {
 		profiles = s.profiles
 	}
-	found := s.checkNarrower(profiles)
+	found := s.checkWithinDeclared(profiles)
 	if found = append(found, errorsOnly(s.checkPolicy(profiles, nil))...); len(found) > 0 {
 		return nil, &refusedError{found}
 	}
@@ -263,7 +264,7 @@ func callCancelable[T any](ctx context.Context, cancel context.CancelFunc, f fun
 func (s *servedSubscription) reopen(ctx context.Context) error {
 	g := s.endpoint.current()
 	if g == nil {
-		return ErrEndpointDown // the next generation opens it
+		return ErrEndpointDown // the subscription is opened when the plugin restarts
 	}
 	at, err := s.open(ctx, g)
 	if err != nil {

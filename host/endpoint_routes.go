@@ -16,9 +16,9 @@ import (
 // retry and reply queues in typical services, and the cache is cleared when full.
 const maxCachedRoutes = 1024
 
-// maxCachedName is the longest name that is cached. Names taken from messages can be
-// arbitrarily long.
-const maxCachedName = 1 << 10
+// maxCachedNameBytes is the length of the longest destination name that is cached.
+// Names taken from messages can be arbitrarily long.
+const maxCachedNameBytes = 1 << 10
 
 // routeResolver resolves and caches destinations that were unknown at startup.
 type routeResolver struct {
@@ -48,17 +48,17 @@ func (r *routeResolver) resolve(d core.Destination) (core.Route, error) {
 	return r.cache.get(routeKey{d, r.purpose}, func() (core.Route, bool, error) { return r.inspect(d) })
 }
 
-// get returns a cached route. On a miss it calls ask, and stores the result if that is
+// get returns a cached route. On a miss it calls lookUp, and stores the result if it is
 // cacheable.
-func (c *routeCache) get(d routeKey, ask func() (route core.Route, cacheable bool, err error)) (core.Route, error) {
+func (c *routeCache) get(d routeKey, lookUp func() (route core.Route, cacheable bool, err error)) (core.Route, error) {
 	c.mu.Lock()
 	known, ok := c.known[d]
 	c.mu.Unlock()
 	if ok {
 		return known.route, known.err
 	}
-	route, cacheable, err := ask()
-	if cacheable && len(d.Name) <= maxCachedName {
+	route, cacheable, err := lookUp()
+	if cacheable && len(d.Name) <= maxCachedNameBytes {
 		c.mu.Lock()
 		if c.known == nil || len(c.known) >= maxCachedRoutes {
 			c.known = make(map[routeKey]cachedRoute)
@@ -84,9 +84,10 @@ func (r *routeResolver) inspect(to core.Destination) (route core.Route, cacheabl
 	return route, cacheable, err
 }
 
-// inspectRoute inspects a destination that was unknown at startup, bounded by ctx and
-// the start timeout. If the plugin does not answer, it assumes the endpoint's widest
-// capabilities, so the publish itself may fail. Such a guess is not cacheable.
+// inspectRoute asks the plugin about a destination that was unknown at startup. It
+// waits until ctx is done or the start timeout expires. If the plugin does not answer,
+// the route gets the endpoint's widest capabilities, and is not cacheable. A publish on
+// such a route may still fail.
 func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb.Target) (route core.Route, cacheable bool, err error) {
 	route = core.Route{
 		To:    core.Destination{Endpoint: a.config.name, Name: target.GetName()},

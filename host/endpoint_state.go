@@ -31,29 +31,29 @@ type attachedEndpoint struct {
 	// These fields are set during startup, before other goroutines read them.
 	settings              []byte
 	spec                  *transportpb.DescribeResponse
-	initial               process.Generation // configured but not connected; nil once the supervisor owns it
+	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it
 	configured, inspected bool
 	usage                 usage
-	targets               []*transportpb.TargetReport // one for each destination in usage
+	targetReports         []*transportpb.TargetReport // the plugin's report on each destination in usage
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          optioncache.Cache           // message options that passed publishSchema
 
-	outbox         *outbox.Outbox
-	requests       requestLimiter
-	dynamicRoutes  routeCache         // destinations of requests and of WithName
-	opened         chan error         // result of the first attempt to open
-	stopSupervisor context.CancelFunc // cancels the supervisor's context
-	stopWaiting    context.CancelFunc // ends the supervisor's wait for the plugin to exit
-	supervisorDone chan struct{}      // closed when the supervisor has returned
+	outbox          *outbox.Outbox
+	requests        requestLimiter
+	dynamicRoutes   routeCache         // routes to destinations that are first named at run time
+	firstOpenResult chan error         // receives the result of the first attempt to open the endpoint
+	stopSupervisor  context.CancelFunc // cancels the supervisor's context
+	cancelExitWait  context.CancelFunc // ends the supervisor's wait for the plugin to exit
+	supervisorDone  chan struct{}      // closed when the supervisor has returned
 
-	mu         sync.Mutex
-	live       *generation // nil while the endpoint is down
-	opening    *generation // connected, but still opening its streams
-	resume     []byte
-	linkDown   bool
-	gone       bool  // an optional endpoint that failed permanently
-	killReason error // why the host killed the last generation, if it did
-	status     endpointStatus
+	mu              sync.Mutex
+	live            *generation // nil while the endpoint is down
+	opening         *generation // the generation that is connected but still opening its streams
+	resumeState     []byte
+	linkDown        bool
+	permanentlyLost bool  // the endpoint is optional and has failed permanently
+	killReason      error // why the host killed the last generation, if it did
+	status          endpointStatus
 }
 
 // generation is one connected instance of a plugin.
@@ -68,10 +68,10 @@ type generation struct {
 type servedSubscription struct {
 	config   *Subscription
 	endpoint *attachedEndpoint
-	id       uint32 // index in the endpoint's usage
+	id       uint32 // the subscription's index in the endpoint's Inspect request
 
 	options         []byte
-	refused         bool // has a startup error, so profiles may be missing
+	hasStartupError bool // if set, profiles may be empty
 	profiles        []core.Capabilities
 	policy          core.Policy
 	declared        core.Declared
@@ -81,12 +81,12 @@ type servedSubscription struct {
 
 	forwardOptions []byte
 
-	consumer    *engine.Consumer
-	hooks       *hooks // nil without hook rules
-	reopening   atomic.Bool
-	ended       atomic.Bool   // had already ended when shutdown began
-	fatalErr    error         // why it failed permanently; guarded by the endpoint's mu
-	staleBefore atomic.Uint64 // the Stale counter when the current generation came up
+	consumer            *engine.Consumer
+	hooks               *hooks // nil without AfterSettle and OnFinalFailure
+	reopening           atomic.Bool
+	endedBeforeShutdown atomic.Bool   // the subscription had reached its end when shutdown began
+	fatalErr            error         // why it failed permanently; guarded by the endpoint's mu
+	staleBefore         atomic.Uint64 // the value of Counters.Stale when the current generation came up
 }
 
 func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }
@@ -132,7 +132,7 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 	}
 	g, err := process.Start(ctx, number, o)
 	if err != nil {
-		return nil, err // a nil *Process in g would be a non-nil Generation
+		return nil, err // returning g would wrap a nil *Process in a non-nil interface
 	}
 	return g, nil
 }
@@ -156,7 +156,7 @@ func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, er
 		a.run.goroutines.Go(func() {
 			select {
 			case <-g.Done():
-			case <-a.run.ended.Done(): // the transport is stuck
+			case <-a.run.lifetime.Done(): // the transport did not stop, but the host has
 			}
 			closeStdio(o.Stdio)
 		})
@@ -205,7 +205,7 @@ func (a *attachedEndpoint) configure(ctx context.Context, g process.Generation) 
 	at := a.newFinding()
 	at.Places, at.Err = locationStrings(a.config.location), f
 	if len(f.Diagnostics) == 0 {
-		at.Option, at.Message = "settings", shorten(f.Message)
+		at.Option, at.Message = "settings", truncateText(f.Message)
 		return []Finding{at}, nil
 	}
 	return settingFindings(at, "settings", f.Diagnostics), nil
@@ -218,16 +218,16 @@ func (a *attachedEndpoint) current() *generation {
 	return a.live
 }
 
-// isGone reports whether an optional endpoint has failed permanently.
-func (a *attachedEndpoint) isGone() bool {
+// isPermanentlyLost reports whether an optional endpoint has failed permanently.
+func (a *attachedEndpoint) isPermanentlyLost() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.gone
+	return a.permanentlyLost
 }
 
 // ready reports whether the plugin is running and connected.
 func (a *attachedEndpoint) ready() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.live != nil && !a.linkDown && !a.gone
+	return a.live != nil && !a.linkDown && !a.permanentlyLost
 }

@@ -29,12 +29,13 @@ const (
 const brokenStreamGrace = 2 * time.Second
 
 // supervise runs and restarts the plugin until ctx is done. It sends the result of the
-// first open to a.opened. exitWait bounds the wait for the plugin to exit.
+// first attempt to open the endpoint to a.firstOpenResult. The final wait for the
+// plugin to exit ends when exitWait is done.
 func (a *attachedEndpoint) supervise(ctx, exitWait context.Context) {
 	o := a.run.opts
 	policy := process.RestartPolicy{
 		Never: !a.restarts(), First: o.backoffFirst, Max: o.backoffMax,
-		Crashes: o.crashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
+		Crashes: o.maxCrashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
 	}
 	supervisor := process.NewSupervisor(a.startGeneration, policy, process.Hooks{
 		Up: a.onUp, Down: a.onDown, State: a.onBreaker, Link: a.onLink, Lost: a.countLost,
@@ -52,8 +53,8 @@ func (a *attachedEndpoint) supervise(ctx, exitWait context.Context) {
 // startGeneration gives the supervisor a plugin: first the one that startup configured,
 // then a new one for each restart.
 func (a *attachedEndpoint) startGeneration(ctx context.Context, number uint64) (process.Generation, error) {
-	if g := a.initial; g != nil {
-		a.initial = nil
+	if g := a.initialPlugin; g != nil {
+		a.initialPlugin = nil
 		return g, nil
 	}
 	g, err := a.spawn(ctx, number)
@@ -64,7 +65,7 @@ func (a *attachedEndpoint) startGeneration(ctx context.Context, number uint64) (
 	return g, err
 }
 
-// onUp opens a generation that has started.
+// onUp connects a plugin that has started, opens its streams and records the result.
 func (a *attachedEndpoint) onUp(ctx context.Context, g process.Generation) error {
 	err := a.open(ctx, g)
 	if err == nil {
@@ -86,10 +87,11 @@ func (a *attachedEndpoint) onUp(ctx context.Context, g process.Generation) error
 	return err
 }
 
-// reportOpened sends the result of an open to startup, which reads only the first.
+// reportOpened passes the result of opening the endpoint to startup. Startup reads only
+// the first result.
 func (a *attachedEndpoint) reportOpened(err error) {
 	select {
-	case a.opened <- err:
+	case a.firstOpenResult <- err:
 	default:
 	}
 }
@@ -137,7 +139,7 @@ func (a *attachedEndpoint) onLink(g process.Generation, up bool, reason string) 
 		a.linkDown = !up
 		if changed && up {
 			a.status.set(EndpointUp, "")
-		} else if !up { // a failed reconnect may know a better reason
+		} else if !up { // even if already down: a failed reconnect may give a better reason
 			a.status.set(EndpointDisconnected, cmp.Or(reason, "the connection is lost"))
 		}
 	})
@@ -179,7 +181,7 @@ func (a *attachedEndpoint) onStreamBroken(number uint64, cause error) {
 		select {
 		case <-g.Done():
 		case <-g.ctx.Done():
-		case <-a.run.ended.Done():
+		case <-a.run.lifetime.Done():
 		case <-timer.C:
 			a.log.Error("killing plugin after a stream failure", "generation", number, "error", cause)
 			a.mu.Lock()
@@ -200,10 +202,10 @@ func (a *attachedEndpoint) recordStaleCounts() {
 
 func (a *attachedEndpoint) endpointError(cause error) *EndpointError {
 	a.mu.Lock()
-	breach := a.killReason
+	killReason := a.killReason
 	a.mu.Unlock()
-	if breach != nil {
-		cause = fmt.Errorf("%w; the host killed it: %w", cause, breach)
+	if killReason != nil {
+		cause = fmt.Errorf("%w; the host killed it: %w", cause, killReason)
 	}
 	e := &EndpointError{Endpoint: a.config.name, Err: cause}
 	for _, s := range a.subs {
@@ -235,7 +237,7 @@ func (a *attachedEndpoint) failPermanently(e *EndpointError) {
 	if a.config.plugin.Optional {
 		a.log.Error("optional endpoint is lost", "error", e)
 		a.mu.Lock()
-		a.gone = true
+		a.permanentlyLost = true
 		a.mu.Unlock()
 		a.run.notifyChanged()
 		return
@@ -258,10 +260,10 @@ func (s *servedSubscription) failPermanently(cause error) {
 	a.run.notifyChanged()
 }
 
-// isGone reports whether the endpoint is optional and it or the subscription has failed
+// isPermanentlyLost reports whether the endpoint is optional and it or the subscription has failed
 // permanently.
-func (s *servedSubscription) isGone() bool {
-	return s.endpoint.config.plugin.Optional && (s.endpoint.isGone() || s.fatalError() != nil)
+func (s *servedSubscription) isPermanentlyLost() bool {
+	return s.endpoint.config.plugin.Optional && (s.endpoint.isPermanentlyLost() || s.fatalError() != nil)
 }
 
 // fatalError returns the error that failed the subscription permanently, or nil.
@@ -285,13 +287,13 @@ func (s *servedSubscription) keepReopening() {
 	for failures := 1; ; failures++ {
 		select {
 		case <-timer.C:
-		case <-s.endpoint.run.ended.Done():
+		case <-s.endpoint.run.lifetime.Done():
 			return
 		}
 		if s.endpoint.run.stopping() || !s.consumer.State().Ended {
-			return // a new generation opened it
+			return // a plugin restart has already reopened the subscription
 		}
-		err := s.reopen(s.endpoint.run.ended)
+		err := s.reopen(s.endpoint.run.lifetime)
 		if err == nil || errors.Is(err, ErrEndpointDown) {
 			return
 		}

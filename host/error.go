@@ -104,11 +104,11 @@ type AbandonedError struct {
 // Abandoned counts the work that shutdown left unfinished on one subscription.
 type Abandoned struct {
 	Endpoint     string
-	Subscription string   // empty in the entry for the endpoint and its publishers
+	Subscription string   // empty in the entry that counts the endpoint's own publishes
 	Handlers     int      // handlers that did not return; their deliveries are unsettled
 	Cancelled    int      // handlers that returned an error after cancellation; also unsettled
 	Unhandled    int      // deliveries that reached no handler and will not be redelivered
-	Messages     []string // names and positions of up to 16 of those deliveries
+	Messages     []string // names and positions of up to 16 unfinished deliveries
 	Settlements  int      // settlements that were interrupted
 	Lost         int      // interrupted settlements whose message will not be redelivered
 	Copies       int      // delayed retries that were still waiting and are lost

@@ -15,8 +15,8 @@ func (e *unprintableError) Error() string { return e.text }
 // Unwrap returns the error itself, for errors.Is and errors.As.
 func (e *unprintableError) Unwrap() error { return e.error }
 
-// printable returns err, wrapped if its Error method panics, as that of a typed nil
-// pointer may. The engine and loggers call Error without recovering.
+// printable returns err, or a safe wrapper if its Error method panics, for example on a
+// nil pointer. The engine and loggers call Error without recovering from panics.
 func printable(err error) (out error) {
 	if err == nil {
 		return nil

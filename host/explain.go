@@ -43,12 +43,13 @@ func (s *servedSubscription) explain(found []Finding) core.Table {
 	}
 	t.Transport, t.Window = s.endpoint.plugin(), s.describeWindow()
 	nameProfiles(&t, s.profiles)
-	t.Findings = s.warnings(found, t.Findings)
+	t.Findings = s.appendWarnings(found, t.Findings)
 	return t
 }
 
-// describeComputedRetries keeps the step tables' placeholder for a RetryToFunc
-// out of the overviews, where it would read as a real destination.
+// describeComputedRetries rebuilds the overviews of a subscription that uses
+// RetryToFunc. It leaves out retryFuncPlaceholder, which would look like a real
+// destination there.
 func (s *servedSubscription) describeComputedRetries(t *core.Table) {
 	unnamed := s.retryRoute
 	unnamed.To.Name = ""
@@ -71,8 +72,9 @@ func nameProfiles(t *core.Table, profiles []core.Capabilities) {
 	}
 }
 
-// warnings adds the host's findings about the subscription to known.
-func (s *servedSubscription) warnings(found []Finding, known []core.Finding) []core.Finding {
+// appendWarnings appends to known the findings that concern this subscription, without
+// duplicates.
+func (s *servedSubscription) appendWarnings(found []Finding, known []core.Finding) []core.Finding {
 	for _, f := range found {
 		w := core.Finding{Warning: f.Warning, Option: f.Option, Message: f.Message, Fix: f.Fix}
 		if f.Endpoint == s.endpoint.config.name && f.Subscription == s.config.name && !slices.Contains(known, w) {

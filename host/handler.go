@@ -47,7 +47,7 @@ type registration struct {
 	funcName   string // Handle, HandleReply or HandleBatch
 	ownRules   []Rule // the handler's rules, without defaults
 	rules      ruleSet
-	nilHandler bool // valid only with the Forward rule
+	nilHandler bool // the handler is nil, which is valid only with the Forward rule
 	decoded    bool
 	batchSize  int // 0 unless registered with HandleBatch
 	runner     handlerRunner
@@ -81,7 +81,7 @@ func register(s *Subscription, funcName string, at location, rules []Rule) *regi
 	}
 	s.endpoint.host.beginRegistration(funcName)
 	if s.handler != nil {
-		s.endpoint.host.report(Finding{
+		s.endpoint.host.addFinding(Finding{
 			Endpoint: s.endpoint.name, Subscription: s.name, Option: funcName,
 			Message: "has two handlers", Fix: "keep one of them", Places: locationStrings(s.handler.location, at),
 		})
@@ -105,7 +105,7 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 	}
 	reg.rules, _ = resolveRules(reg.ownRules, func(r Rule) bool {
 		c := reg.checkApplies(r.name)
-		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // skipping these silently could break the handler
+		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // report these two, because the handler may depend on them
 			add(Finding{
 				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
 				Places: locationStrings(r.location, reg.location), Warning: r.name != "Inbox",
@@ -146,7 +146,7 @@ func (reg *registration) checkApplies(rule string) *problem {
 func (reg *registration) report(s *Subscription, found ...Finding) {
 	for _, f := range found {
 		f.Endpoint, f.Subscription = s.endpoint.name, s.name
-		s.endpoint.host.report(f)
+		s.endpoint.host.addFinding(f)
 	}
 }
 

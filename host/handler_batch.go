@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// maxBatch bounds the batch size, because the window it requires is held in
-// memory.
+// maxBatch is the largest batch size. It is limited because the host holds a whole
+// batch in memory.
 const maxBatch = 100_000
 
 // HandleBatch registers a handler that receives up to max messages at a time. f is
@@ -65,17 +65,17 @@ type batcher[T any] struct {
 	max       int
 	wait      time.Duration
 	handler   func(ctx context.Context, ms []*Message[T]) []error
-	lists     sync.Pool // of *[]*Message[T]
+	slicePool sync.Pool // of *[]*Message[T]
 }
 
 func (b *batcher[T]) prepare() []Finding { return b.checkContentType(supportsFormat[T]) }
 
 func (b *batcher[T]) batch() *dispatch.Batch {
-	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.exitedAll}
+	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.decodeOne, Handle: b.handleAll, Exited: b.exitedAll}
 }
 
-// open decodes one delivery. It implements dispatch.Batch.Open.
-func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult, ok bool) {
+// decodeOne decodes one delivery. It implements dispatch.Batch.Open.
+func (b *batcher[T]) decodeOne(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult, ok bool) {
 	if failedEarly(d) {
 		return b.earlyFailure(ctx, d), false
 	}
@@ -94,7 +94,7 @@ func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result s
 
 // handleAll implements dispatch.Batch.Handle.
 func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) (outcomes int) {
-	list, _ := b.lists.Get().(*[]*Message[T])
+	list, _ := b.slicePool.Get().(*[]*Message[T])
 	if list == nil {
 		list = new(make([]*Message[T], 0, len(ds)))
 	}
@@ -107,13 +107,13 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, r
 	if !b.call(ctx, ds, ms[:len(ms):len(ms)], result, &outcomes) {
 		return outcomes // after a panic, user code may still refer to the messages
 	}
-	for _, d := range ds { // the handler may have changed ms
+	for _, d := range ds { // iterate over ds, because the handler may have changed ms
 		b.release(d.Value.(*Message[T]))
 	}
-	if b.rules.reuse {
+	if b.rules.reuseBuffers {
 		clear(ms)
 		*list = ms
-		b.lists.Put(list)
+		b.slicePool.Put(list)
 	}
 	return outcomes
 }

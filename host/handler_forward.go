@@ -18,7 +18,8 @@ const (
 	purposeReply       = uint8(transportpb.Purpose_PURPOSE_REPLY)
 )
 
-// forward appends the publishes of the Forward rule. A retry cannot fix its errors.
+// forward appends the messages that the Forward rule publishes for e. Its errors are
+// permanent, so the delivery must not be retried.
 func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]settlement.Publish, error) {
 	payloads := [][]byte{e.payload()}
 	if e.hasReplaced {
@@ -65,7 +66,8 @@ func withNumberedID(hs core.Headers, n int) core.Headers {
 	return append(hs.Without(core.IDHeader), core.Header{Name: core.IDHeader, Value: fmt.Appendf(nil, "%s/%d", id, n)})
 }
 
-// replaceHeaders applies [Message.ReplaceHeaders]. It returns optional headers separately.
+// replaceHeaders applies [Message.ReplaceHeaders]. Newly added headers for which
+// isOptionalHeader is true are returned in optional, so that the caller can omit them.
 func replaceHeaders(received, changes core.Headers) (headers, optional core.Headers) {
 	names := make([]string, len(changes))
 	for i, h := range changes {
@@ -84,12 +86,14 @@ func replaceHeaders(received, changes core.Headers) (headers, optional core.Head
 	return headers, optional
 }
 
-// isOptionalHeader reports whether a header is one that web servers add without being asked.
+// isOptionalHeader reports whether a header may be omitted if the destination cannot
+// carry it. HTTP handlers often return these headers only because their web server adds
+// them.
 func isOptionalHeader(name string) bool {
 	return strings.EqualFold(name, headerContentType) || strings.EqualFold(name, headerTraceParent) || strings.EqualFold(name, headerTraceState)
 }
 
-// Runtime headers, which Forward removes.
+// The headers that the host itself adds to messages. Forward removes them.
 const (
 	headerRetryCount = "x-ruststream-retry-count"
 	prefixLongshore  = "x-longshore-"

@@ -16,29 +16,29 @@ import (
 // bursts while bounding the memory of copied messages.
 const maxQueuedHooks = 1024
 
-const hooksPoll = 5 * time.Millisecond
+const hookQueuePoll = 5 * time.Millisecond
 
 // hooks runs a subscription's AfterSettle and OnFinalFailure callbacks on a separate
 // goroutine, which exits whenever the queue is empty.
 type hooks struct {
-	log          *slog.Logger
-	settled      func(context.Context, Settled)
-	failed       func(context.Context, Failure)
-	base         Settled          // the fields that all calls share
-	deadLetterTo core.Destination // the dead-letter destination
-	ctx          context.Context  //nolint:containedctx // passed to the hooks; cancelled by shutdown
-	cancel       context.CancelFunc
+	log            *slog.Logger
+	afterSettle    func(context.Context, Settled)
+	onFinalFailure func(context.Context, Failure)
+	base           Settled          // the endpoint and subscription names, copied into each call
+	deadLetterTo   core.Destination // the dead-letter destination
+	ctx            context.Context  //nolint:containedctx // passed to the hooks; cancelled by shutdown
+	cancel         context.CancelFunc
 
 	mu      sync.Mutex
-	queue   []settledCall // pending calls start at head
+	queue   []hookCall // pending calls start at head
 	head    int
 	running bool          // the worker goroutine is running
 	idle    chan struct{} // closed when the queue is empty; nil unless drain is waiting
-	closed  bool          // set by drain
+	closed  bool          // drain has finished, so no more calls run
 	missed  int           // calls that arrived after drain
 }
 
-type settledCall struct {
+type hookCall struct {
 	settled Settled
 	lost    bool
 	final   bool
@@ -47,11 +47,11 @@ type settledCall struct {
 // newHooks returns the hooks of a subscription, nil if it has none.
 func newHooks(s *servedSubscription) *hooks {
 	rules := s.rules()
-	if rules.afterSettle == nil && rules.finalFailure == nil {
+	if rules.afterSettle == nil && rules.onFinalFailure == nil {
 		return nil
 	}
 	h := &hooks{
-		log: s.endpoint.log.With("subscription", s.config.name), settled: rules.afterSettle, failed: rules.finalFailure,
+		log: s.endpoint.log.With("subscription", s.config.name), afterSettle: rules.afterSettle, onFinalFailure: rules.onFinalFailure,
 		base: Settled{Endpoint: s.endpoint.config.name, Subscription: s.config.name}, deadLetterTo: s.deadLetterRoute.To,
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -63,7 +63,7 @@ func (h *hooks) backpressure() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.queue)-h.head >= maxQueuedHooks {
-		return hooksPoll
+		return hookQueuePoll
 	}
 	return 0
 }
@@ -74,7 +74,7 @@ func (h *hooks) needsMessage(result *settlement.HandlerResult, p *core.Plan) boo
 	case core.OutcomeLeave, core.OutcomeFailFast:
 		return p.Notes&core.NoteOverCap != 0
 	case core.OutcomeAck:
-		return h.settled != nil
+		return h.afterSettle != nil
 	}
 	return true
 }
@@ -84,12 +84,12 @@ func (h *hooks) needsMessage(result *settlement.HandlerResult, p *core.Plan) boo
 func (h *hooks) finished(f *settlement.Finished) {
 	switch f.Handler.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
-		if !f.Over { // over the attempt limit, no handler ran and Outcome is meaningless
+		if !f.Over { // a message over the attempt limit ran no handler, so ignore its Outcome
 			return
 		}
 	}
-	c := settledCall{settled: h.base, lost: f.Lost, final: isFinalFailure(f)}
-	if h.settled == nil && !c.final {
+	c := hookCall{settled: h.base, lost: f.Lost, final: isFinalFailure(f)}
+	if h.afterSettle == nil && !c.final {
 		return
 	}
 	c.settled.Message, c.settled.Attempt = f.Delivery.Message, f.Delivery.Number
@@ -119,7 +119,7 @@ func isFinalFailure(f *settlement.Finished) bool {
 }
 
 // next dequeues a call. It returns false if the queue is empty or closed.
-func (h *hooks) next() (settledCall, bool) {
+func (h *hooks) next() (hookCall, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed || h.head == len(h.queue) {
@@ -128,10 +128,10 @@ func (h *hooks) next() (settledCall, bool) {
 			close(h.idle)
 			h.idle = nil
 		}
-		return settledCall{}, false
+		return hookCall{}, false
 	}
 	c := h.queue[h.head]
-	h.queue[h.head] = settledCall{}
+	h.queue[h.head] = hookCall{}
 	h.head++
 	if h.head == maxQueuedHooks { // compact the queue
 		h.queue = append(h.queue[:0], h.queue[h.head:]...)
@@ -155,15 +155,15 @@ func (h *hooks) work() {
 		if !ok {
 			break
 		}
-		if h.settled != nil {
-			h.call("AfterSettle", func() { h.settled(h.ctx, c.settled) })
+		if h.afterSettle != nil {
+			h.call("AfterSettle", func() { h.afterSettle(h.ctx, c.settled) })
 		}
-		if h.failed != nil && c.final {
+		if h.onFinalFailure != nil && c.final {
 			failure := Failure{Settled: c.settled, Lost: c.lost}
 			if c.settled.Result == ResultDeadLettered {
 				failure.DeadLetter = h.deadLetterTo
 			}
-			h.call("OnFinalFailure", func() { h.failed(h.ctx, failure) })
+			h.call("OnFinalFailure", func() { h.onFinalFailure(h.ctx, failure) })
 		}
 	}
 	returned = true

@@ -15,8 +15,10 @@ import (
 )
 
 const (
-	// inboxTimeout bounds the wait for the database, a connection or a concurrent duplicate. The
-	// message is then snoozed, so the default SnoozeLimit covers an outage of about 50 minutes.
+	// inboxTimeout limits the wait for an inbox transaction, which may be blocked by an
+	// outage, a full pool or a duplicate that is being handled. After the timeout the
+	// message is snoozed. The default of 100 snoozes then covers an outage of about 50
+	// minutes.
 	inboxTimeout = 30 * time.Second
 	inboxPause   = 250 * time.Millisecond
 )
@@ -27,7 +29,7 @@ var errNoInboxID = errors.New("the inbox cannot identify the message; have its p
 func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
 	tx, err := om.beginInbox(ctx, e)
 	if tx != nil {
-		defer tx.Rollback() // also after a panic
+		defer tx.Rollback() // runs after a panic too
 		err = om.callAndCommit(ctx, tx, e, result, handler)
 	} else if err == nil {
 		result.Outcome.Kind = core.OutcomeAck
@@ -40,7 +42,8 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 	}
 }
 
-// beginInbox returns neither a transaction nor an error for a duplicate.
+// beginInbox starts the inbox transaction for a message. It returns nil, nil if the
+// message is a duplicate.
 func (om *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.InboxTx, error) {
 	mark, r := om.inboxMark(e), om.served.endpoint.run
 	if mark == nil {
@@ -68,20 +71,23 @@ func (om *outcomeMapper) inboxMark(e *envelope) []byte {
 	switch identity := e.delivery.FirstIdentity; {
 	case id != "":
 		return append(append(mark, "id "...), id...)
-	case f == nil && len(identity) > 0: // with the payload, because a replaced stream can reuse identities
+	// Without an ID header, use the transport's identity. Include the payload, because
+	// a recreated stream can reuse identities.
+	case f == nil && len(identity) > 0:
 		return append(fmt.Appendf(mark, "transport %x ", identity), e.payload()...)
 	}
 	return nil
 }
 
-// callAndCommit calls the handler, and commits its publishes with its work if it succeeds.
+// callAndCommit calls the handler. If it succeeds, its database changes and its
+// outgoing messages are committed together.
 func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
 	if e.guard != nil {
 		e.guard.inbox = tx
 	}
 	if err := handler(tx.Context(ctx)); err != nil {
-		// A timeout also closes the connection, but counts as a handler failure rather
-		// than an outage.
+		// If the connection was lost, report an outage. A handler timeout also closes
+		// the connection, but it counts as a handler failure.
 		if explicit, _ := outcomeIn(err); tx.Rollback() && explicit == nil && !errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("%w: %w", shared.ErrUnavailable, err)
 		}

@@ -31,8 +31,8 @@ func (om *outcomeMapper) bind(s *servedSubscription) {
 	}
 }
 
-// classify returns the outcome of a handler error. ctx is the shutdown context,
-// without the Timeout rule's deadline.
+// classify returns the outcome of a handler error. ctx must be the context that only
+// shutdown cancels, without the Timeout rule's deadline.
 func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
 	if ctx.Err() != nil {
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
@@ -54,29 +54,29 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
 	result.Err = printable(result.Err)
-	if explicit == nil && om.awaitsRestart(err) {
+	if explicit == nil && om.isRestartError(err) {
 		result.Snooze, result.SnoozeFor = true, restartSnooze
 	}
 	return om.applyBackoff(d, result)
 }
 
-// restartSnooze is the snooze for a handler that failed because an endpoint or the
-// database was down.
+// restartSnooze is how long a message is snoozed after its handler failed because an
+// endpoint or the database was down.
 const restartSnooze = time.Second
 
-// awaitsRestart reports whether err comes from a publish to an endpoint whose plugin is
+// isRestartError reports whether err comes from a publish to an endpoint whose plugin is
 // restarting.
-func (om *outcomeMapper) awaitsRestart(err error) bool {
+func (om *outcomeMapper) isRestartError(err error) bool {
 	e, ok := errors.AsType[*PublishError](err)
 	if !ok || om.served == nil || !errors.Is(e, ErrEndpointDown) {
 		return false
 	}
 	a := om.served.endpoint.run.byName[e.To.Endpoint]
-	return a != nil && !a.isGone()
+	return a != nil && !a.isPermanentlyLost()
 }
 
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
-	result := om.rules.panics.handlerResult(core.CausePanic, printable(e))
+	result := om.rules.onPanic.handlerResult(core.CausePanic, printable(e))
 	result.Thrown, result.Stack = fmt.Sprint(e.Value), e.Stack
 	if ctx.Err() != nil {
 		result.Outcome.Kind = core.OutcomeLeave
@@ -85,7 +85,7 @@ func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e
 }
 
 func (om *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
-	return om.applyBackoff(d, om.rules.undecodable.handlerResult(core.CauseUndecodable, printable(err)))
+	return om.applyBackoff(d, om.rules.onUndecodable.handlerResult(core.CauseUndecodable, printable(err)))
 }
 
 // exited returns the outcome of runtime.Goexit in a handler.
@@ -118,7 +118,8 @@ func (om *outcomeMapper) applyBackoff(d *settlement.Delivery, result settlement.
 	return result
 }
 
-// fillAck sets an empty result to an ack, with the publishes that must precede it.
+// fillAck sets an empty result to an ack, and adds the messages to publish before the
+// ack. If a forward or reply cannot be built, it sets a failure instead.
 func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) {
 	result.Outcome.Kind = core.OutcomeAck
 	if e.buffer.Load() != nil {
@@ -147,8 +148,8 @@ func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) 
 	}
 }
 
-// publishFailureFunc returns the callback for a failed publish before an ack. The callback
-// also runs undo.
+// publishFailureFunc returns the function that the engine calls if a publish fails
+// before the ack. That function also runs the OnNotAcked callbacks in undo.
 func (om *outcomeMapper) publishFailureFunc(undo []func(error)) func(d *settlement.Delivery, err error) settlement.HandlerResult {
 	if len(undo) == 0 {
 		return om.publishFailed

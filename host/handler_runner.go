@@ -15,11 +15,12 @@ import (
 type handlerRunner interface {
 	// prepare validates the final rules and builds the middleware chain.
 	prepare() []Finding
-	// bind attaches the runner to its subscription for one run.
+	// bind attaches the runner to the subscription's runtime state.
 	bind(s *servedSubscription)
 	handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 	exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
-	// batch returns nil except for HandleBatch.
+	// batch returns the batch configuration, or nil unless HandleBatch registered the
+	// handler.
 	batch() *dispatch.Batch
 }
 
@@ -27,7 +28,7 @@ type handlerRunner interface {
 type runner[T any] struct {
 	outcomeMapper
 	handler      Handler[T]
-	formatChecks []func(format) bool // supportsFormat for other types, such as the reply's
+	formatChecks []func(format) bool // format checks for types other than T, such as the reply type
 	next         Next                // the chain around the handler; nil without middleware or a tracer
 	pool         sync.Pool           // of *Message[T]
 }
@@ -49,7 +50,7 @@ func (r *runner[T]) prepare() []Finding {
 // chainEnd is the innermost step of the middleware chain. It calls the handler.
 func (r *runner[T]) chainEnd(ctx context.Context, in Incoming) error {
 	m, ok := in.(*Message[T])
-	if !ok { // middleware passed its own type that embeds the message
+	if !ok { // middleware wrapped the message in a type of its own
 		if e := envelopeOf(in); e != nil {
 			m, _ = e.self.(*Message[T])
 		}
@@ -101,7 +102,7 @@ func (r *runner[T]) callHandler(ctx context.Context, m *Message[T]) error {
 // newMessage returns a Message for d, from the pool under ReuseBuffers.
 func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
 	var m *Message[T]
-	if r.rules.reuse {
+	if r.rules.reuseBuffers {
 		m, _ = r.pool.Get().(*Message[T])
 	}
 	if m == nil {
@@ -112,8 +113,8 @@ func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
 		m.e.guard = &nextGuard{exclusive: true}
 	}
 	m.e.delivery = d
-	m.e.set(d)
-	if !r.rules.reuse {
+	m.e.borrowFrom(d)
+	if !r.rules.reuseBuffers {
 		m.e.copyBytes()
 		d.Message = m.e.message
 	}
@@ -137,7 +138,7 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result 
 // release ends the handling of m. Under ReuseBuffers it returns m to the pool, unless
 // middleware or PublishWith may still refer to it.
 func (r *runner[T]) release(m *Message[T]) {
-	if !r.rules.reuse || m.e.guard != nil || m.e.buffer.Load() != nil {
+	if !r.rules.reuseBuffers || m.e.guard != nil || m.e.buffer.Load() != nil {
 		m.e.closeBuffer()
 		m.e.delivery = nil
 		return

@@ -19,9 +19,9 @@ type Health struct {
 	Ready bool `json:"ready"`
 	// Since is when State last changed.
 	Since time.Time `json:"since"`
-	// Reason is the error that prevented startup or caused or accompanied shutdown,
-	// if any. While the host serves, it reports a failing journal, or waiting retries that
-	// have filled the memory or a window.
+	// Reason is the error that prevented startup, caused shutdown or occurred during
+	// shutdown, if any. While the host is serving, Reason reports a failing journal, or
+	// waiting retries that have filled the memory limit or a window.
 	Reason string `json:"reason,omitempty"`
 	// Waiting is the number of delayed retries and delayed publishes that the host holds.
 	Waiting int `json:"waiting"`
@@ -31,8 +31,9 @@ type Health struct {
 	// Orphaned is the number of messages in a [BatchJournal] for endpoints or subscriptions that
 	// are not configured or are permanently lost.
 	Orphaned int `json:"orphaned,omitempty"`
-	// Outbox is the number of messages that transactions have committed and that are not yet
-	// published, up to 10,000. With a shared journal, this and the three counts above cover all replicas.
+	// Outbox is the number of messages that transactions have committed and that are
+	// not yet published, up to 10,000. With a shared journal, Waiting, Parked, Orphaned
+	// and Outbox cover all replicas.
 	Outbox int `json:"outbox,omitempty"`
 	// Replicas lists the live hosts that share the journal, oldest first. It is empty unless the
 	// journal is shared.
@@ -46,7 +47,7 @@ type Health struct {
 type Replica struct {
 	Name    string    `json:"name"` // the machine's name and the process ID
 	Started time.Time `json:"started"`
-	Seen    time.Time `json:"seen"`           // its latest heartbeat
+	Seen    time.Time `json:"seen"`           // the time of the latest heartbeat
 	Self    bool      `json:"self,omitempty"` // true for the host that reports this snapshot
 }
 
@@ -116,7 +117,7 @@ const (
 // dead letters. All fields except Missing only increase.
 type Published struct {
 	Confirmed uint64 `json:"confirmed"`
-	Refused   uint64 `json:"refused"` // by the transport, or because the endpoint was down
+	Refused   uint64 `json:"refused"` // refused by the transport, or not sent because the endpoint was down
 	Unknown   uint64 `json:"unknown"` // may or may not have been sent
 	Missing   uint64 `json:"missing"` // gauge: awaiting a receipt or space in the publish window
 }
@@ -126,8 +127,8 @@ type SubscriptionHealth struct {
 	Name  string            `json:"name"`
 	State SubscriptionState `json:"state"`
 	Since time.Time         `json:"since"` // when State last changed
-	// Reason explains an unintended interruption of deliveries, or a risk of one. It is empty
-	// otherwise.
+	// Reason explains why deliveries have stopped unexpectedly, or are at risk of
+	// stopping. It is empty otherwise.
 	Reason   string   `json:"reason,omitempty"`
 	Counters Counters `json:"counters"`
 	// Hooks counts queued and running AfterSettle and OnFinalFailure calls.
@@ -136,8 +137,8 @@ type SubscriptionHealth struct {
 	Paused bool `json:"paused,omitempty"`
 	// LocalRetries counts the messages that wait for a local retry, in the journal or in memory.
 	LocalRetries int `json:"local_retries,omitempty"`
-	// HeldKeys counts the keys that wait for a retry or a dead letter under [KeepOrder], and
-	// Held the later messages of those keys.
+	// HeldKeys counts the keys that are blocked by a retry or a dead letter under
+	// [KeepOrder]. Held counts the messages that wait behind them.
 	HeldKeys int `json:"held_keys,omitempty"`
 	Held     int `json:"held,omitempty"`
 }
@@ -179,7 +180,7 @@ type Counters struct {
 	Retried      uint64 `json:"retried"`       // requeued, republished, retried locally, or stored in a BatchJournal
 	Dropped      uint64 `json:"dropped"`       // discarded without a dead letter, including lost messages
 	DeadLettered uint64 `json:"dead_lettered"` // published as a dead letter
-	Parked       uint64 `json:"parked"`        // kept by the journal
+	Parked       uint64 `json:"parked"`        // saved in the journal after a failed publish
 	Released     uint64 `json:"released"`      // left unsettled with the transport
 	Stale        uint64 `json:"stale"`         // reclaimed by the transport, or invalidated by a plugin crash
 

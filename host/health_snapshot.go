@@ -20,7 +20,7 @@ func (h *Host) Health() Health {
 	h.mustExist("Health")
 	h.mu.Lock()
 	now := Health{State: h.state, Since: h.since, Reason: h.reason, Endpoints: []EndpointHealth{}}
-	r, ran := h.builtRun, h.ran
+	r, ran := h.builtRun, h.runCalled
 	h.mu.Unlock()
 	switch {
 	case r != nil:
@@ -45,7 +45,7 @@ func (h *Host) Health() Health {
 // retryProblem returns why retries cannot be scheduled, or "".
 func (r *run) retryProblem(status retry.Status) string {
 	if status.Err != nil {
-		return shorten("journal failed: " + status.Err.Error())
+		return truncateText("journal failed: " + status.Err.Error())
 	}
 	for _, s := range r.subs {
 		if r.retries.Full(r.retries.Origin(s.endpoint.config.name, s.config.name)) {
@@ -117,12 +117,12 @@ func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 type endpointStatus struct {
 	state        EndpointState
 	since        time.Time
-	downSince    time.Time // valid while the endpoint is not up
+	downSince    time.Time // when the endpoint went down; valid while it is not up
 	reason       string
 	generation   uint64             // the last generation that was up
 	starts       uint64             // attempts to start the plugin
 	last         process.Generation // the last plugin started, kept for its stderr
-	earlierPanic string             // the panic of a previous plugin process
+	earlierPanic string             // the first line of an earlier plugin process's panic
 	losses       pluginLosses
 }
 
@@ -131,7 +131,7 @@ func (st *endpointStatus) lastPanic() string {
 	if st.last != nil && st.state != EndpointUp {
 		// Stderr puts a panic before all other lines.
 		if lines := st.last.Stderr(); len(lines) > 0 && (strings.HasPrefix(lines[0], "panic: ") || strings.HasPrefix(lines[0], "fatal error: ")) {
-			return shorten(lines[0])
+			return truncateText(lines[0])
 		}
 	}
 	return st.earlierPanic
@@ -146,7 +146,7 @@ func (st *endpointStatus) set(s EndpointState, cause string) {
 		}
 		st.state, st.since = s, now
 	}
-	st.reason = shorten(cause)
+	st.reason = truncateText(cause)
 }
 
 // setState sets the endpoint's state. EndpointLost is final.
@@ -230,17 +230,17 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 		LocalRetries: waiting.Retries, HeldKeys: waiting.HeldKeys, Held: waiting.Held,
 	}
 	if s.hooks != nil {
-		if s.consumer.State().Reporting { // read after the counters, so that a hook call about to be queued is counted
+		if s.consumer.State().Reporting { // read this after the counters, or a hook call that is about to be queued could be missed
 			out.Hooks = 1
 		}
 		out.Hooks = max(out.Hooks, int(s.hooks.pending())) //nolint:gosec // the length of an in-memory queue fits in an int
 	}
 	down := func(since time.Time, reason string) {
-		out.State, out.Since, out.Reason = SubscriptionDown, since, shorten(reason)
+		out.State, out.Since, out.Reason = SubscriptionDown, since, truncateText(reason)
 	}
 	stopping := host.State == StateStopping || host.State == StateStopped
 	switch {
-	case consumer.Ended && consumer.Fault == nil && (!stopping || s.ended.Load()):
+	case consumer.Ended && consumer.Fault == nil && (!stopping || s.endedBeforeShutdown.Load()):
 		out.State, out.Since = SubscriptionEnded, consumer.Since
 	case lost != nil:
 		down(consumer.Since, lost.Error())

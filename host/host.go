@@ -25,11 +25,11 @@ type Host struct {
 	mergeFindings []Finding   // cached result of mergeDefaults
 	requestChain  PublishNext // middleware and tracing for requests; nil without either
 
-	mu       sync.Mutex
-	ran      bool
-	abortCtx context.Context // cancelled by Abort
-	abort    context.CancelFunc
-	run      atomic.Pointer[run] // set after startup, and cleared when Run returns
+	mu        sync.Mutex
+	runCalled bool
+	abortCtx  context.Context // cancelled by Abort
+	abort     context.CancelFunc
+	run       atomic.Pointer[run] // set after startup, and cleared when Run returns
 
 	state      State // reported by Health
 	since      time.Time
@@ -38,7 +38,7 @@ type Host struct {
 	shutdownAt time.Time
 	builtRun   *run // read by Health; nil until startup has built the engine
 
-	changed broadcast // readiness may have changed
+	changed broadcast // notified when readiness may have changed
 }
 
 // New returns a host without endpoints.
@@ -58,7 +58,7 @@ func (h *Host) beginRegistration(method string) {
 	h.mustExist(method)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.ran {
+	if h.runCalled {
 		panic("longshore: " + method + " after Run; register everything before Run is called")
 	}
 	h.registrations++
@@ -70,7 +70,7 @@ func (h *Host) mustExist(method string) {
 	}
 }
 
-func (h *Host) report(f Finding) { h.findings = append(h.findings, f) }
+func (h *Host) addFinding(f Finding) { h.findings = append(h.findings, f) }
 
 // Abort stops the host immediately, without waiting for or settling in-flight
 // messages. Run returns once all plugins have exited. Further calls have no effect.

@@ -42,10 +42,10 @@ type Copy struct {
 	To           core.Destination
 	Message      core.Message
 	Purpose      pluginapi.Purpose
-	Carry        []byte // opaque data, to be returned unchanged
-	Endpoint     string // where the original delivery was received
-	Subscription string // empty for a delayed publish
-	DedupID      string // for a destination that discards duplicates
+	Carry        []byte // opaque transport data, to be returned unchanged
+	Endpoint     string // the endpoint that received the original delivery
+	Subscription string // the subscription that received it; empty for a delayed publish
+	DedupID      string // the ID by which the destination discards duplicates, if any
 	Options      []byte // the transport's publish options, as JSON
 }
 

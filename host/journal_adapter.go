@@ -23,7 +23,9 @@ func (r *run) newStore() retry.Store {
 	case BatchJournal:
 		o := retry.DurableOptions{
 			Journal: batchAdapter{j}, Logger: r.log, PublishTimeout: r.opts.publishLimit,
-			Configured: func(endpoint string) bool { return r.byName[endpoint] != nil && !r.byName[endpoint].isGone() },
+			Configured: func(endpoint string) bool {
+				return r.byName[endpoint] != nil && !r.byName[endpoint].isPermanentlyLost()
+			},
 		}
 		if r.shared != nil {
 			o.NewKey = shared.NewKeys()

@@ -20,9 +20,10 @@ type BatchJournal interface {
 	// Write applies a batch atomically and durably, and returns the ID of each added
 	// entry. IDs are never empty and never reused.
 	Write(ctx context.Context, b JournalBatch) (ids []string, err error)
-	// Claim leases and returns due entries, earliest first. An entry is not returned again
-	// until its lease expires or it is rescheduled. Leases need not be durable. The host
-	// keeps the returned memory.
+	// Claim leases and returns due entries, earliest first. An entry is not returned
+	// again until its lease expires or it is rescheduled. Leases need not be durable.
+	// The host retains the returned entries, so the journal must not reuse their
+	// memory.
 	Claim(ctx context.Context, c JournalClaim) ([]JournalEntry, error)
 	// Stats describes each destination endpoint that has entries. The host calls it after
 	// every batch and once a second, so it must not scan the entries.
@@ -61,11 +62,11 @@ type JournalBatch struct {
 
 // JournalClaim selects the entries for [BatchJournal.Claim].
 type JournalClaim struct {
-	Endpoint string // of the destination
+	Endpoint string // the destination's endpoint
 	Now      time.Time
 	Lease    time.Duration
-	// Messages is the maximum number of entries to return. The claim also ends once
-	// their messages total at least Bytes.
+	// Messages is the maximum number of entries to return. Claim also stops adding
+	// entries once their messages total at least Bytes.
 	Messages int
 	Bytes    int64
 }

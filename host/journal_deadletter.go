@@ -21,27 +21,29 @@ import (
 // journal.Open.
 func StoreDeadLetters() Rule {
 	return Rule{"StoreDeadLetters", caller(), func(s *ruleSet) *problem {
-		s.store = true
+		s.storeDeadLetters = true
 		return nil
 	}}
 }
 
 // CollectDeadLetters makes s move every message from an existing dead-letter topic into
-// the store; see [StoreDeadLetters]. Call it instead of [Handle]. Default rules do not apply.
+// the store; see [StoreDeadLetters]. Call it instead of [Handle]. Default rules do not
+// apply.
 //
-// Replays go to the subscription failedIn. If that is nil, they go to the one named by each
-// message's x-longshore-endpoint and x-longshore-subscription headers; see [WithCauses].
+// failedIn is the subscription where the messages failed, and replays go there. If it
+// is nil, replays go to the subscription named by each message's x-longshore-endpoint
+// and x-longshore-subscription headers; see [WithCauses].
 func CollectDeadLetters(s, failedIn *Subscription) {
 	at := caller()
 	collect := Rule{"StoreDeadLetters", at, func(set *ruleSet) *problem {
-		set.store, set.undecodable, set.collect = true, AsDeadLetter, new(core.Destination)
+		set.storeDeadLetters, set.onUndecodable, set.collectFor = true, AsDeadLetter, new(core.Destination)
 		if failedIn == nil {
 			return nil
 		}
 		if failedIn == s || failedIn.endpoint == nil || failedIn.endpoint.host != s.endpoint.host {
 			return &problem{"cannot collect dead letters for that subscription", "pass another subscription of this host, or nil"}
 		}
-		*set.collect = core.Destination{Endpoint: failedIn.endpoint.name, Name: failedIn.name}
+		*set.collectFor = core.Destination{Endpoint: failedIn.endpoint.name, Name: failedIn.name}
 		return nil
 	}}
 	if reg := register(s, "CollectDeadLetters", at, []Rule{collect, NoDefaults()}); reg != nil {
@@ -65,11 +67,12 @@ type deadLetterJournal interface {
 	dlq.Store
 }
 
-// checkStore reports the subscriptions that need a dead-letter store if there is none.
+// checkStore returns an error for each subscription that uses StoreDeadLetters, if the
+// journal has no dead-letter store.
 func (r *run) checkStore() (found []Finding) {
 	_, ok := r.opts.journal.(deadLetterJournal)
 	for _, s := range r.subs {
-		if !ok && s.rules().store {
+		if !ok && s.rules().storeDeadLetters {
 			f := s.newFinding()
 			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", locationStrings(s.locationOf("StoreDeadLetters"))
 			f.Fix = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
@@ -81,16 +84,19 @@ func (r *run) checkStore() (found []Finding) {
 	return found
 }
 
-// deadLetterName is the dead-letter destination reported to the plugin. To a plugin,
-// the store is another endpoint, and a collector is a handler that always succeeds.
+// deadLetterName returns the dead-letter destination that is reported to the plugin.
+// Plugins do not know about the store, so it is described as a destination on another
+// endpoint. A CollectDeadLetters subscription reports none, because it acks every
+// message.
 func (s *servedSubscription) deadLetterName() string {
-	if rules := s.rules(); !rules.store || rules.collect != nil {
+	if rules := s.rules(); !rules.storeDeadLetters || rules.collectFor != nil {
 		return s.formatDestination(rules.deadLetter)
 	}
 	return settlement.StoreRoute().To.String()
 }
 
-// startReplays returns nil without a dead-letter store.
+// startReplays starts the component that replays stored dead letters. It returns nil
+// without a dead-letter store.
 func (r *run) startReplays() *replay.Replayer {
 	store, ok := r.opts.journal.(deadLetterJournal)
 	if !ok {
@@ -98,7 +104,7 @@ func (r *run) startReplays() *replay.Replayer {
 	}
 	targets := make(map[core.Destination]replay.Target)
 	for _, s := range r.subs {
-		if s.rules().collect == nil {
+		if s.rules().collectFor == nil {
 			targets[s.endpoint.config.To(s.config.name)] = replay.Target{Injector: s.consumer.NewInjector(), Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
 		}
 	}

@@ -24,7 +24,7 @@ func (r *run) localStore() localretry.Store {
 
 // retryStatus adds up the waiting copies and local retries.
 func (r *run) retryStatus() retry.Status {
-	status, local := r.retries.Status(), r.local.Status()
+	status, local := r.retries.Status(), r.localRetries.Status()
 	status.Waiting += local.Waiting
 	status.Orphaned += local.Orphaned
 	status.Err = cmp.Or(r.relay.Err(), status.Err, local.Err)

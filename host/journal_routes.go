@@ -13,15 +13,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// storedRouteTimeout limits how long a plugin may take to inspect a stored destination,
-// during which journal writes wait. After a timeout, the plugin is not asked again for
-// as long.
+// storedRouteTimeout limits how long a plugin may take to inspect the destination of a
+// journal row. Journal writes wait meanwhile. After a timeout, the host waits the same
+// time before it asks that plugin again.
 const storedRouteTimeout = 5 * time.Second
 
 // storedRoutes caches the destinations of journal rows that were unknown at startup.
 type storedRoutes struct {
 	cache        routeCache
-	unansweredAt map[string]time.Time // by endpoint; used only by the journal's loader
+	unansweredAt map[string]time.Time // when each endpoint last failed to answer; used only by the journal's loader
 }
 
 // routeOf implements retry.Options.Route.
@@ -31,11 +31,11 @@ func (r *run) routeOf(record *retry.Record) core.Route {
 	if a == nil {
 		return core.Route{State: core.RouteRefused}
 	}
-	if t := r.target(key.Destination, key.purpose); t != nil {
-		return r.classify(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
+	if t := r.targetReport(key.Destination, key.purpose); t != nil {
+		return r.annotateRoute(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
 	}
-	route, _ := r.storedRoutes.cache.get(key, func() (core.Route, bool, error) { return r.storedRoutes.inspect(a, key) }) // an error means a refused route
-	return r.classify(route, key.purpose)
+	route, _ := r.storedRoutes.cache.get(key, func() (core.Route, bool, error) { return r.storedRoutes.inspect(a, key) }) // on error, the route is marked as refused
+	return r.annotateRoute(route, key.purpose)
 }
 
 // readerOf implements retry.Options.Reader. If several subscriptions read the copy, it
@@ -50,30 +50,31 @@ func (r *run) readerOf(record *retry.Record) retry.Reader {
 type copyReader struct {
 	sub                      *servedSubscription
 	polled                   bool
-	ownReceived, allReceived uint64 // messages received at the last poll, by s and by its endpoint
+	ownReceived, allReceived uint64 // deliveries counted at the last poll, for sub and for its whole endpoint
 }
 
 func (c *copyReader) Name() string { return c.sub.config.name }
 
 func (c *copyReader) RedeemQueued() { c.sub.consumer.RedeemQueued() }
 
-// Poll looks at the whole endpoint, because its subscriptions can share one queue at the broker.
+// Poll implements retry.Reader. It checks all subscriptions of the endpoint, because
+// they can share one queue at the broker.
 func (c *copyReader) Poll() (idle bool, passed uint64) {
-	before, starved := *c, false
+	before, readerWaiting := *c, false
 	idle, c.polled, c.allReceived = c.sub.endpoint.ready(), true, 0
 	for _, s := range c.sub.endpoint.subs {
 		state, received := s.consumer.State(), s.consumer.Counters().Received
-		waits := state.InWork == 0 && !state.Withheld()
-		idle = idle && waits
+		waiting := state.InWork == 0 && !state.Withheld()
+		idle = idle && waiting
 		c.allReceived += received
 		if s == c.sub {
-			c.ownReceived, starved = received, waits && state.Attached && !state.Ended
+			c.ownReceived, readerWaiting = received, waiting && state.Attached && !state.Ended
 		}
 	}
 	switch {
 	case !before.polled:
 		return false, 0
-	case starved:
+	case readerWaiting:
 		return idle, c.allReceived - before.allReceived
 	default:
 		return false, c.ownReceived - before.ownReceived
@@ -84,10 +85,11 @@ func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Ro
 	if time.Since(s.unansweredAt[key.Endpoint]) < storedRouteTimeout {
 		return core.Route{}, false, nil
 	}
-	ctx, cancel := context.WithTimeout(a.run.ended, storedRouteTimeout)
+	ctx, cancel := context.WithTimeout(a.run.lifetime, storedRouteTimeout)
 	defer cancel()
 	route, cacheable, err = a.inspectRoute(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
-	// A plain Journal never retries a parked row, so guessed capabilities are its best chance.
+	// With a plain Journal, return the route even if its capabilities are a guess.
+	// Otherwise the row would be parked, and a plain Journal never retries parked rows.
 	if cacheable || !a.run.retries.Offloads() {
 		return route, cacheable, err
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
 
-// sharedStore returns nil unless replicas share the journal.
+// sharedStore returns the journal's interface for replicas, or nil if the journal is
+// not shared.
 func (o *options) sharedStore() shared.Store {
 	if j, ok := o.journal.(shared.Journal); ok {
 		return j.Shared()
@@ -22,7 +23,8 @@ func (o *options) sharedStore() shared.Store {
 	return nil
 }
 
-// newRelay returns nil unless the journal is shared.
+// newRelay returns the relay, which publishes the messages in the transactional outbox.
+// It returns nil if the journal is not shared.
 func (r *run) newRelay() *relay.Relay {
 	if r.shared == nil {
 		return nil
@@ -48,7 +50,7 @@ func (r *run) join(ctx context.Context) error {
 		m.Endpoints = append(m.Endpoints, a.config.name)
 	}
 	for _, s := range r.subs {
-		if s.rules().collect == nil {
+		if s.rules().collectFor == nil {
 			m.Subscriptions = append(m.Subscriptions, s.endpoint.config.To(s.config.name))
 		}
 	}
@@ -57,31 +59,33 @@ func (r *run) join(ctx context.Context) error {
 	return err
 }
 
-// applyView applies the pauses and logs the replica changes since the last heartbeat.
-func (r *run) applyView(last, now *shared.View) {
-	first := last.Lease.Owner == 0
+// applyView handles the changes between two heartbeats. It applies PauseAll and
+// ResumeAll requests, and logs the replicas that have left or been taken over.
+func (r *run) applyView(previous, current *shared.View) {
+	first := previous.Lease.Owner == 0
 	for _, s := range r.subs {
-		// An old request to resume must not undo a pause that this host starts with.
+		// On the first heartbeat, ignore a stored resume request. It is old, and must
+		// not undo a Pause call made before Run.
 		at := s.endpoint.config.To(s.config.name)
-		if p := now.Pauses[at]; p.Version > last.Pauses[at].Version && (p.Paused || !first) {
+		if p := current.Pauses[at]; p.Version > previous.Pauses[at].Version && (p.Paused || !first) {
 			s.config.pause(p.Paused)
 			s.endpoint.log.Info("subscription was paused or resumed for all replicas", "subscription", s.config.name, "paused", p.Paused)
 		}
 	}
-	if !first && now.Lease.Owner != last.Lease.Owner {
+	if !first && current.Lease.Owner != previous.Lease.Owner {
 		lograte.Log(r.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
 			"fix", "check for long pauses of the process or the network")
 	}
-	for _, gone := range last.Replicas {
-		if now.Err == nil && !slices.ContainsFunc(now.Replicas, func(r shared.Replica) bool { return r.ID == gone.ID }) && gone.ID != last.Lease.Owner {
+	for _, gone := range previous.Replicas {
+		if current.Err == nil && !slices.ContainsFunc(current.Replicas, func(r shared.Replica) bool { return r.ID == gone.ID }) && gone.ID != previous.Lease.Owner {
 			r.log.Info("replica has left or is silent", "replica", gone.Name)
 		}
 	}
 	r.notifyChanged()
 }
 
-// leave hands this host's journal claims to the other replicas. If that fails, they
-// take them over a little later.
+// leave releases this host's journal claims for the other replicas. If that fails, they
+// take over the claims once this host's lease has expired.
 func (r *run) leave(drain context.Context) {
 	if r.joined {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, minCloseTimeout))

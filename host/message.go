@@ -83,11 +83,12 @@ func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.hasReplaced = payloads, true }
 
 // ReplaceHeaders sets headers of the messages that [Forward] publishes, in place of the
-// received ones with the same names. A nil value removes the header. A later call undoes an
-// earlier one. Retries and dead letters keep the original headers.
+// received ones with the same names. A nil value removes the header. A later call
+// undoes an earlier one. Retries and dead letters keep the original headers.
 //
-// A content type or trace context that the received message lacked is omitted if the
-// destination would refuse it, or if it would put a bare payload into an envelope.
+// A newly added content-type or trace header is optional. It is omitted if the
+// destination would refuse it, or if adding it would make the transport wrap the
+// payload in an envelope.
 func (m *Message[T]) ReplaceHeaders(headers ...core.Header) {
 	m.e.newHeaders = new(core.Headers(headers))
 }
@@ -112,7 +113,7 @@ func (m *Message[T]) OnNotAcked(undo func(error)) {
 func (m *Message[T]) Clone() *Message[T] {
 	c := &Message[T]{Value: m.Value}
 	c.e.self, c.e.subscription, c.e.cloned = c, m.e.subscription, true
-	c.e.received = m.e.received
+	c.e.receivedMessage = m.e.receivedMessage
 	c.e.copyBytes()
 	switch v := any(m.Value).(type) {
 	case []byte:

@@ -33,14 +33,15 @@ type Incoming interface {
 
 // envelope is the untyped part of a Message.
 type envelope struct {
-	received
+	receivedMessage
 	self         any                  // the enclosing *Message
 	delivery     *settlement.Delivery // nil once the handler has returned
 	subscription *Subscription
 	ctx          context.Context //nolint:containedctx // the handler's context, for PublishWith
 
+	// replaced holds the payloads from Replace or ReplaceAll.
 	replaced    [][]byte
-	newHeaders  *core.Headers // from ReplaceHeaders; a pointer keeps each message in a smaller size class
+	newHeaders  *core.Headers // set by ReplaceHeaders; a pointer is smaller than a slice
 	reply       any           // what the handler of HandleReply returned
 	undo        []func(error)
 	buffer      atomic.Pointer[publishBuffer] // nil until PublishWith is called
@@ -61,13 +62,14 @@ func envelopeOf(m Incoming) (e *envelope) {
 	return m.envelope()
 }
 
-// reset resets the envelope for reuse. Rarely used fields are cleared only if set.
+// reset clears the envelope for reuse. For speed, it clears the rarely used fields only
+// if one is set.
 func (e *envelope) reset() {
 	if e.hasReplaced || e.hasReply || e.undo != nil || e.newHeaders != nil {
 		*e = envelope{self: e.self, subscription: e.subscription}
 		return
 	}
-	e.received, e.delivery, e.ctx = received{}, nil, nil
+	e.receivedMessage, e.delivery, e.ctx = receivedMessage{}, nil, nil
 }
 
 func (e *envelope) name() string          { return e.message.Name }

@@ -10,20 +10,20 @@ import (
 )
 
 // ReuseBuffers lets the host reuse a [Message] and its bytes once the handler has
-// returned, and likewise the slice of a batch. That saves a copy and the allocations
-// for each message. The handler and its middleware must then call [Message.Clone] to
-// keep one, or its contents change without notice. Strings and decoded values may
-// always be kept.
+// returned. It also reuses the slice of a batch. This avoids copying and allocating for
+// each message. To keep a message, the handler or middleware must then call
+// [Message.Clone]. Otherwise its contents change without notice. Strings and decoded
+// values may always be kept.
 func ReuseBuffers() Rule {
 	return Rule{"ReuseBuffers", caller(), func(s *ruleSet) *problem {
-		s.reuse = true
+		s.reuseBuffers = true
 		return nil
 	}}
 }
 
-// received is the part of a delivery that a Message still shows after its handler
-// has returned. It is small, because one is allocated for each message.
-type received struct {
+// receivedMessage holds the delivery data that stays readable after the handler has
+// returned. Keep it small, because one is allocated for each message.
+type receivedMessage struct {
 	message   core.Message
 	position  []byte
 	published int64 // Unix nanoseconds; 0 if unknown
@@ -32,18 +32,18 @@ type received struct {
 	last      bool
 }
 
-// set makes r describe d, whose bytes it borrows.
-func (r *received) set(d *settlement.Delivery) {
+// borrowFrom fills r from d without copying the bytes.
+func (r *receivedMessage) borrowFrom(d *settlement.Delivery) {
 	r.message, r.position, r.attempt, r.snoozes, r.last = d.Message, d.Position, d.Number, uint32(d.Snoozes), d.Last
 	if r.published = 0; !d.Published.IsZero() {
 		r.published = d.Published.UnixNano()
 	}
 }
 
-// copyBytes replaces the borrowed bytes with copies. Retaining the wire frame instead
-// would let one small message keep hundreds of others in memory. Strings never point
-// into a frame.
-func (r *received) copyBytes() {
+// copyBytes replaces the borrowed bytes with copies. Borrowed bytes point into a wire
+// frame, so one retained message could keep hundreds of others in memory. Strings need
+// no copy, because they never point into a frame.
+func (r *receivedMessage) copyBytes() {
 	m := &r.message
 	m.Payload, m.Headers = slices.Clone(m.Payload), slices.Clone(m.Headers)
 	size := len(r.position)

@@ -38,7 +38,7 @@ func TestKeptMessagesDoNotChange(t *testing.T) {
 		if i%2 == 0 {
 			single.handle(t.Context(), d)
 		} else {
-			batch.open(t.Context(), d)
+			batch.decodeOne(t.Context(), d)
 			batch.handleAll(t.Context(), []*settlement.Delivery{d}, make([]settlement.HandlerResult, 1))
 		}
 		frame[0], headers[0], *d = 0, core.Header{}, settlement.Delivery{}

@@ -39,8 +39,9 @@ type PollingMeter interface {
 	Meter
 	// Bind is called once, by [New], with the host's Health method.
 	Bind(health func() Health)
-	// HandledFunc is called at startup for each subscription. The function that it
-	// returns replaces Handled, so that no event needs a lookup by name.
+	// HandledFunc is called at startup for each subscription. The host calls the
+	// returned function instead of Handled, so the meter need not look up the
+	// subscription for each event.
 	HandledFunc(endpoint, subscription string) func(HandledEvent)
 }
 
@@ -70,7 +71,7 @@ type SettledEvent struct {
 	Result       Result        // what happened to the delivery
 	Lost         bool          // the message was lost, contrary to the policy
 	OverCap      bool          // it arrived over the attempt limit; no handler ran and Outcome is meaningless
-	Took         time.Duration // from its arrival at the host to the end of its settlement
+	Took         time.Duration // time from arrival at the host to the end of settlement
 }
 
 // PublishedEvent describes a completed publish.
@@ -88,7 +89,7 @@ type Purpose string
 
 // The purposes.
 const (
-	PurposeApplication Purpose = "application" // publishers, Forward
+	PurposeApplication Purpose = "application" // sent by a publisher or by Forward
 	PurposeRetry       Purpose = "retry"       // a copy in place of a requeue
 	PurposeDeadLetter  Purpose = "dead letter"
 	PurposeReply       Purpose = "reply"
@@ -100,7 +101,7 @@ type ReceiptStatus string
 // The statuses of receipts.
 const (
 	ReceiptConfirmed ReceiptStatus = "confirmed"
-	ReceiptRefused   ReceiptStatus = "refused" // by the transport, or because the endpoint was down
+	ReceiptRefused   ReceiptStatus = "refused" // refused by the transport, or not sent because the endpoint was down
 	ReceiptUnknown   ReceiptStatus = "unknown" // it may have been sent
 )
 

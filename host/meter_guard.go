@@ -21,10 +21,10 @@ type guardedMeter struct {
 
 	mu       sync.Mutex
 	loggedAt time.Time
-	panics   int // since loggedAt
+	panics   int // the number of panics since loggedAt
 }
 
-// handled calls Meter.Handled, or the function that replaces it.
+// handled calls f, which is Meter.Handled or the result of PollingMeter.HandledFunc.
 func (g *guardedMeter) handled(f func(HandledEvent), e *HandledEvent) {
 	returned := false
 	defer g.recoverPanic("Handled", &returned)
@@ -56,8 +56,9 @@ func (g *guardedMeter) EndpointChanged(e EndpointEvent) {
 	returned = true
 }
 
-// recoverPanic must be deferred. It logs a panic. runtime.Goexit cannot be stopped and
-// would hang the engine, so it crashes the process with an explanation.
+// recoverPanic recovers from a meter's panic and logs it. It must be deferred. If the
+// meter called runtime.Goexit, the engine would hang, so recoverPanic crashes the
+// process with an explanation.
 func (g *guardedMeter) recoverPanic(method string, returned *bool) {
 	recovered := recover()
 	switch {

@@ -11,8 +11,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// handlerMeter times the handler of one subscription. It measures from the delivery's
-// arrival with time.Since, which reads one clock where time.Now reads two.
+// handlerMeter times the handler of one subscription. For speed, it calls time.Since on
+// the delivery's arrival time. That reads only the monotonic clock, whereas time.Now
+// also reads the wall clock.
 type handlerMeter struct {
 	guard                  *guardedMeter
 	endpoint, subscription string

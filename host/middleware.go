@@ -54,10 +54,10 @@ type middlewareEntry struct {
 	number   int      // argument number, starting at 1
 }
 
-// buildChain wraps last in ms, the first outermost. If one of them fails during setup,
-// it returns nil and a finding.
-func buildChain(ms []middlewareEntry, last Next) (next Next, found []Finding) {
-	next = last
+// buildChain wraps handler in the middleware, the first outermost. If a middleware
+// fails during setup, buildChain returns nil and a finding.
+func buildChain(ms []middlewareEntry, handler Next) (next Next, found []Finding) {
+	next = handler
 	for _, m := range slices.Backward(ms) {
 		if m.wrap == nil {
 			continue // already reported by the rule
@@ -70,8 +70,9 @@ func buildChain(ms []middlewareEntry, last Next) (next Next, found []Finding) {
 	return next, nil
 }
 
-// apply wraps last in m. A panic or a nil result is returned as a problem.
-func (m *middlewareEntry) apply(last Next) (next Next, c *problem) {
+// apply wraps inner in the middleware. A panic or a nil result is returned as a
+// problem.
+func (m *middlewareEntry) apply(inner Next) (next Next, c *problem) {
 	defer func() {
 		if recovered := recover(); recovered != nil {
 			next, c = nil, &problem{
@@ -80,7 +81,7 @@ func (m *middlewareEntry) apply(last Next) (next Next, c *problem) {
 			}
 		}
 	}()
-	if next = m.wrap(last); next == nil {
+	if next = m.wrap(inner); next == nil {
 		return nil, &problem{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
 	}
 	return next, nil

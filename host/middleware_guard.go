@@ -27,7 +27,7 @@ type nextGuard struct {
 	running int
 	closed  bool
 	idle    chan struct{}        // closed when no call is running; nil unless close is waiting
-	cancels []context.CancelFunc // cancel the running calls
+	cancels []context.CancelFunc // one cancel function for each running call
 }
 
 // begin registers a call of next, or returns why it is not allowed.

@@ -21,34 +21,34 @@ type Option struct {
 // options holds the applied options. Zero values select the defaults of the components
 // that read them.
 type options struct {
-	logger           *slog.Logger
-	journal          Journal
-	retention        time.Duration // how long stored dead letters are kept
-	lock             *lockfile.File
-	lockErr          error // the error from reading the lock file
-	drainLimit       time.Duration
-	publishLimit     time.Duration
-	waitMessages     int
-	waitBytes        int64
-	windowCount      int
-	windowBytes      int64
-	stayUp           bool
-	defaults         []Rule
-	backoffFirst     time.Duration
-	backoffMax       time.Duration
-	crashes          int
-	crashesWithin    time.Duration
-	heartbeat        time.Duration
-	missedHeartbeats int
-	startLimit       time.Duration
-	connectLimit     time.Duration
-	meter            *guardedMeter // nil without WithMeter
-	tracer           Tracer
-	plugins          func(endpoint string, p Plugin, settings any) (Plugin, any)
-	codecs           codecs
-	middleware       []func(PublishNext) PublishNext
+	logger                *slog.Logger
+	journal               Journal
+	retention             time.Duration // how long stored dead letters are kept
+	lock                  *lockfile.File
+	lockErr               error // the error from reading the lock file
+	drainLimit            time.Duration
+	publishLimit          time.Duration
+	maxWaitingMessages    int
+	maxWaitingBytes       int64
+	publishWindowMessages int
+	publishWindowBytes    int64
+	stayUp                bool
+	defaults              []Rule
+	backoffFirst          time.Duration
+	backoffMax            time.Duration
+	maxCrashes            int
+	crashesWithin         time.Duration
+	heartbeat             time.Duration
+	missedHeartbeats      int
+	startLimit            time.Duration
+	connectLimit          time.Duration
+	meter                 *guardedMeter // nil without WithMeter
+	tracer                Tracer
+	plugins               func(endpoint string, p Plugin, settings any) (Plugin, any)
+	codecs                codecs
+	middleware            []func(PublishNext) PublishNext
 
-	findings []Finding // findings in addition to the problems that Option.set returns
+	findings []Finding // findings that an option adds directly, such as duplicate codecs
 }
 
 // defaultConnectLimit allows for DNS, TLS and a slow broker, while still reporting
@@ -123,7 +123,7 @@ func WithPublishLimit(d time.Duration) Option {
 // it is being published. The garbage collector may need as much memory again.
 func WithWaitingLimits(messages int, bytes int64) Option {
 	return Option{name: "WithWaitingLimits", location: caller(), set: func(o *options) *problem {
-		o.waitMessages, o.waitBytes = messages, bytes
+		o.maxWaitingMessages, o.maxWaitingBytes = messages, bytes
 		return joinProblems(argAtLeast("messages", messages, 1), argAtLeast("bytes", bytes, 1))
 	}}
 }
@@ -133,7 +133,7 @@ func WithWaitingLimits(messages int, bytes int64) Option {
 // must be at least 4. The defaults are 1024 messages and 8 MiB.
 func WithPublishWindow(messages int, bytes int64) Option {
 	return Option{name: "WithPublishWindow", location: caller(), set: func(o *options) *problem {
-		o.windowCount, o.windowBytes = messages, bytes
+		o.publishWindowMessages, o.publishWindowBytes = messages, bytes
 		return joinProblems(argAtLeast("messages", messages, 4), argAtLeast("bytes", bytes, 4))
 	}}
 }
@@ -163,7 +163,7 @@ func WithRestartBackoff(first, longest time.Duration) Option {
 // broker, or whose credentials are refused, has not crashed: it is tried until it connects.
 func WithBreaker(crashes int, within time.Duration) Option {
 	return Option{name: "WithBreaker", location: caller(), set: func(o *options) *problem {
-		o.crashes, o.crashesWithin = crashes, within
+		o.maxCrashes, o.crashesWithin = crashes, within
 		return joinProblems(argAtLeast("crashes", crashes, 1), argAtLeast("within", within, 1))
 	}}
 }

@@ -36,7 +36,7 @@ func To[T any](h *Host, d core.Destination, opts ...PublisherOption) *Publisher[
 	h.beginRegistration("To")
 	at := caller()
 	if c := checkEncodable[T](&h.options.codecs); c != nil {
-		h.report(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: locationStrings(at)})
+		h.addFinding(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: locationStrings(at)})
 	}
 	return &Publisher[T]{newPublisher(h, d, at, opts)}
 }

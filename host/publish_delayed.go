@@ -20,8 +20,9 @@ func (a *attachedEndpoint) newDelayer() outbox.Delayer {
 	return &retry.Delayer{Scheduler: r.retries, Endpoint: a.config.name}
 }
 
-// packedOptions is stored in the otherwise unused Copy.Carry of a delayed publish,
-// because a plain Journal may predate Copy.DedupID and Copy.Options.
+// packedOptions is stored in Copy.Carry, which a delayed publish does not otherwise
+// use. An older Journal implementation may not save Copy.DedupID and Copy.Options, but
+// it does save Carry.
 type packedOptions struct {
 	DedupID string `json:"dedup_id,omitempty"`
 	Options []byte `json:"options,omitempty"`

@@ -21,8 +21,8 @@ type boundDestination struct {
 	endpoint     *attachedEndpoint
 	to           core.Destination
 	caps         core.Publishing
-	inProcess    bool // the transport reads the caller's bytes until the receipt
-	forPublisher bool // false for requests, which a journal cannot delay
+	inProcess    bool // the transport runs in this process and reads the caller's bytes until the receipt
+	forPublisher bool // false for requests, because the journal cannot delay a request
 	capsAssumed  bool // the transport has not confirmed caps for this name
 }
 
@@ -30,11 +30,11 @@ func bindDestination(a *attachedEndpoint, to core.Destination, caps core.Publish
 	return &boundDestination{endpoint: a, to: to, caps: caps, inProcess: a.config.plugin.InProcess != nil}
 }
 
-// lookUp binds a destination that may not have been declared, or returns why the transport
-// refuses it.
-func (a *attachedEndpoint) lookUp(ctx context.Context, to core.Destination) (*boundDestination, error) {
+// lookUpDestination binds a destination that may not have been declared at startup. It
+// returns an error if the transport refuses the destination.
+func (a *attachedEndpoint) lookUpDestination(ctx context.Context, to core.Destination) (*boundDestination, error) {
 	const purpose = transportpb.Purpose_PURPOSE_APPLICATION
-	if t := a.run.target(to, purpose); t != nil {
+	if t := a.run.targetReport(to, purpose); t != nil {
 		return bindDestination(a, to, convert.ToPublishing(t.GetPublishing())), nil
 	}
 	answered := true
@@ -58,15 +58,16 @@ func (dest *boundDestination) renamed(name string) *boundDestination {
 	return &other
 }
 
-// admit validates a publisher's message and returns its destination's capabilities. Only a
-// delayed message needs a look-up, because the journal may confirm it before the transport has
-// seen its name. A positive timeout bounds that look-up.
-func (dest *boundDestination) admit(ctx context.Context, out *frame.Outgoing, timeout time.Duration) (*core.Publishing, error) {
+// validateAndGetCaps validates a publisher's message and returns its destination's
+// capabilities. If the message is delayed and the transport has not checked its
+// destination name, the transport is asked first. Otherwise the journal could confirm a
+// message that can never be published. A positive timeout limits that request.
+func (dest *boundDestination) validateAndGetCaps(ctx context.Context, out *frame.Outgoing, timeout time.Duration) (*core.Publishing, error) {
 	if dest.capsAssumed && out.DeliverAfter > 0 {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, dest.endpoint.run.opts.startLimit))
 		defer cancel()
 		var err error
-		if dest, err = dest.endpoint.lookUp(ctx, dest.to); err != nil {
+		if dest, err = dest.endpoint.lookUpDestination(ctx, dest.to); err != nil {
 			return nil, err
 		}
 		if dest.capsAssumed {
@@ -83,7 +84,7 @@ func (dest *boundDestination) admit(ctx context.Context, out *frame.Outgoing, ti
 // bindPublishers binds each publisher to its endpoint, which enables publishing.
 func (r *run) bindPublishers() {
 	for _, p := range r.host.publishers {
-		t := r.target(p.to, transportpb.Purpose_PURPOSE_APPLICATION)
+		t := r.targetReport(p.to, transportpb.Purpose_PURPOSE_APPLICATION)
 		dest := bindDestination(r.byName[p.to.Endpoint], p.to, convert.ToPublishing(t.GetPublishing()))
 		dest.forPublisher = true
 		p.bound.Store(dest)
@@ -102,7 +103,7 @@ func (r *run) unbindPublishers() {
 func (dest *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 	headers := out.Message.Headers
 	switch size := int64(frame.Weight(&out.Message)); {
-	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= dest.caps.MaxDelay && !dest.journaled():
+	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= dest.caps.MaxDelay && !dest.canDelayInJournal():
 		return dest.delayFault(out)
 	case dest.caps.MaxBytes > 0 && size > dest.caps.MaxBytes:
 		return newFault(core.FaultTooLarge, "%d bytes of payload and headers exceed the destination's limit of %d; send less, or a reference to the data", size, dest.caps.MaxBytes)
@@ -121,9 +122,9 @@ func (dest *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 	return nil
 }
 
-// journaled reports whether a journal can provide delays that the destination does not
+// canDelayInJournal reports whether a journal can provide delays that the destination does not
 // support.
-func (dest *boundDestination) journaled() bool {
+func (dest *boundDestination) canDelayInJournal() bool {
 	return dest.forPublisher && dest.endpoint.run.opts.journal != nil
 }
 
@@ -146,8 +147,9 @@ func negativeDelay(d time.Duration) *core.Fault {
 	return newFault(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", d)
 }
 
-// validateHeaders looks for a header that the destination cannot carry. It leaves a binary
-// correlation ID to the transport, because MQTT has a property for it.
+// validateHeaders returns a fault for the first header that the destination cannot
+// carry. It allows a binary correlation ID even if headers must be text, because MQTT
+// has a binary property for it.
 func (dest *boundDestination) validateHeaders(hs core.Headers) *core.Fault {
 	for i, h := range hs {
 		if dest.caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) && !strings.EqualFold(h.Name, headerCorrelationID) {

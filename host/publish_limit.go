@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// inFlight is a FIFO semaphore over messages and bytes. The byte limit can be
+// inFlightLimiter is a FIFO semaphore over messages and bytes. The byte limit can be
 // exceeded by at most one message.
-type inFlight struct {
+type inFlightLimiter struct {
 	maxMessages int
 	maxBytes    int64
 
@@ -29,11 +29,13 @@ type capacityWaiter struct {
 }
 
 // hasRoom reports whether another message fits. l.mu must be held.
-func (l *inFlight) hasRoom() bool { return l.usedMessages < l.maxMessages && l.usedBytes < l.maxBytes }
+func (l *inFlightLimiter) hasRoom() bool {
+	return l.usedMessages < l.maxMessages && l.usedBytes < l.maxBytes
+}
 
 // tryAcquire reserves capacity for one message without blocking, and reports whether it
 // succeeded.
-func (l *inFlight) tryAcquire(size int64) bool {
+func (l *inFlightLimiter) tryAcquire(size int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.waiting.Len() > 0 || !l.hasRoom() {
@@ -46,11 +48,11 @@ func (l *inFlight) tryAcquire(size int64) bool {
 
 // acquire waits for capacity for one message. It returns false if ctx is done or
 // timeout fires first. timeout may be nil.
-func (l *inFlight) acquire(ctx context.Context, size int64, timeout <-chan time.Time) bool {
+func (l *inFlightLimiter) acquire(ctx context.Context, size int64, timeout <-chan time.Time) bool {
 	w := &capacityWaiter{size: size, acquired: make(chan struct{})}
 	l.mu.Lock()
 	at := l.waiting.PushBack(w)
-	l.admit()
+	l.admitWaiters()
 	l.mu.Unlock()
 	select {
 	case <-w.acquired:
@@ -61,7 +63,7 @@ func (l *inFlight) acquire(ctx context.Context, size int64, timeout <-chan time.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	select {
-	case <-w.acquired: // admitted concurrently
+	case <-w.acquired: // capacity was granted just as the wait ended
 		return true
 	default:
 	}
@@ -69,20 +71,20 @@ func (l *inFlight) acquire(ctx context.Context, size int64, timeout <-chan time.
 	return false
 }
 
-func (l *inFlight) release(size int64) {
+func (l *inFlightLimiter) release(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.usedMessages--
 	l.usedBytes -= size
-	l.admit()
+	l.admitWaiters()
 	if l.usedMessages == 0 && l.idle != nil {
 		close(l.idle)
 		l.idle = nil
 	}
 }
 
-// admit reserves capacity for waiters, in order. l.mu must be held.
-func (l *inFlight) admit() {
+// admitWaiters reserves capacity for waiters, in order. l.mu must be held.
+func (l *inFlightLimiter) admitWaiters() {
 	for l.waiting.Len() > 0 && l.hasRoom() {
 		w, _ := l.waiting.Remove(l.waiting.Front()).(*capacityWaiter)
 		l.usedMessages++
@@ -93,7 +95,7 @@ func (l *inFlight) admit() {
 
 // drain waits until all capacity is released or ctx is done. It returns the number of
 // messages still in flight.
-func (l *inFlight) drain(ctx context.Context) int {
+func (l *inFlightLimiter) drain(ctx context.Context) int {
 	l.mu.Lock()
 	if l.usedMessages > 0 && l.idle == nil {
 		l.idle = make(chan struct{})

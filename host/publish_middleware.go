@@ -98,11 +98,12 @@ func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *prob
 // chainEnd sends one message at the end of its publish middleware chain.
 type chainEnd struct {
 	to core.Destination
-	// send validates and sends the message. maybeSent applies if it fails.
-	send       func(ctx context.Context, o *Outgoing) (receipt Receipt, maybeSent bool, err error)
-	repeatable bool        // middleware may send more than once
-	claimed    atomic.Bool // a send is running, or has sent or may have sent the message
-	maybeSent  atomic.Bool // the message was or may have been sent
+	// send validates and sends the message. After an error, maybeSent reports whether
+	// the message may have been sent.
+	send        func(ctx context.Context, o *Outgoing) (receipt Receipt, maybeSent bool, err error)
+	repeatable  bool        // middleware may send more than once
+	sendStarted atomic.Bool // a send is running, or has sent or may have sent the message
+	maybeSent   atomic.Bool // the message was or may have been sent
 
 	guard nextGuard
 }
@@ -126,7 +127,7 @@ func sendOutgoing(ctx context.Context, o *Outgoing) (Receipt, error) {
 		return Receipt{}, err
 	}
 	defer end.guard.end()
-	if end.claimed.Swap(true) && !end.repeatable {
+	if end.sendStarted.Swap(true) && !end.repeatable {
 		return Receipt{}, errAlreadySent
 	}
 	ctx, cancel := end.guard.cancelOnClose(ctx)
@@ -135,7 +136,7 @@ func sendOutgoing(ctx context.Context, o *Outgoing) (Receipt, error) {
 	if err == nil || maybeSent {
 		end.maybeSent.Store(true)
 	} else {
-		end.claimed.Store(false)
+		end.sendStarted.Store(false)
 	}
 	return receipt, err
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // publishOp tracks a submitted publish. It completes once: on its receipt, on timeout,
-// or when the caller gives up. If it was sent, only the receipt releases its
-// in-flight capacity.
+// or when the caller gives up. A message that was sent counts against the in-flight
+// limit until its receipt arrives, even if the publish has already completed.
 type publishOp struct {
 	entry     outbox.Publish
 	publisher *publisher

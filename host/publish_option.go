@@ -74,7 +74,7 @@ func PublishMiddleware(ms ...func(PublishNext) PublishNext) PublisherOption {
 func (p *publisher) apply(opts []PublisherOption) {
 	given := make(map[string]location, len(opts))
 	report := func(option string, c *problem, ps ...location) {
-		p.host.report(Finding{Endpoint: p.to.Endpoint, Option: option, Message: c.message, Fix: c.fix, Places: locationStrings(ps...)})
+		p.host.addFinding(Finding{Endpoint: p.to.Endpoint, Option: option, Message: c.message, Fix: c.fix, Places: locationStrings(ps...)})
 	}
 	for _, o := range opts {
 		if o.set == nil {

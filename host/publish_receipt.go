@@ -74,7 +74,7 @@ func (notRunError) Unwrap() error { return ErrEndpointDown }
 func (h *Host) notServingError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.ran {
+	if !h.runCalled {
 		return notRunError{}
 	}
 	return ErrEndpointDown

@@ -24,10 +24,12 @@ type publisher struct {
 	contentType string
 	middleware  []func(PublishNext) PublishNext // from PublishMiddleware
 	chain       PublishNext                     // all middleware and tracing; nil without either
-	capacity    inFlight
+	capacity    inFlightLimiter
 	ordered     *receiptQueue // nil if receipts are reported as they arrive
 	bound       atomic.Pointer[boundDestination]
-	calls       sync.Pool // of *publishCall; not global, because a channel belongs to one testing/synctest bubble
+	// calls is a pool of *publishCall. It is not global, because each call holds a
+	// channel, which must not be shared between testing/synctest bubbles.
+	calls sync.Pool
 }
 
 func newPublisher(h *Host, to core.Destination, at location, opts []PublisherOption) *publisher {
@@ -159,13 +161,13 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
-// submit reserves capacity and submits out to the outbox. If it returns false without
-// an error, op holds the reason.
+// submit reserves capacity and passes the message to the outbox. If sent is false and
+// err is nil, the outbox refused the message and op.err is the reason.
 func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, notSentError(dest.to, err)
 	}
-	caps, err := dest.admit(ctx, out, op.timeout)
+	caps, err := dest.validateAndGetCaps(ctx, out, op.timeout)
 	if err != nil {
 		return false, notSentError(dest.to, err)
 	}

@@ -21,16 +21,16 @@ type Tx interface {
 	Enqueue(ctx context.Context, c Copy, delay time.Duration) error
 }
 
-// PublishTx encodes v and stores it in the outbox, as part of tx. A replica of the journal's
-// service publishes it at least once after the commit, and never after a rollback. The endpoint
-// need not be connected.
+// PublishTx encodes v and stores it in the outbox, as part of tx. A replica of the
+// journal's service publishes it at least once after the commit, and never after a
+// rollback. The endpoint need not be connected.
 //
-// A message without a [core.IDHeader] gets a random one, so that consumers can recognise
-// duplicates. For each destination, a message that is stored after another has committed is
-// published after it, unless that one is delayed or parked. A message that the transport refuses
-// is parked; see [WithJournal].
+// A message without a [core.IDHeader] gets a random one, so that consumers can
+// recognise duplicates. Messages to one destination keep their order if the first is
+// committed before the second is stored. Delayed and parked messages can be overtaken.
+// A message that the transport refuses is parked; see [WithJournal].
 //
-// Errors have type [*PublishError]. Roll back after one.
+// Errors have type [*PublishError]. Roll back the transaction after an error.
 func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {
 	c := p.untyped().newCall()
 	defer p.p.free(c)
@@ -107,8 +107,8 @@ func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoin
 	return nil
 }
 
-// ensureID gives m a random ID if it has none, or only the one it inherited from a
-// delivery.
+// ensureID gives m a random ID if it has none. It also replaces an ID equal to
+// inherited, the ID of the delivery that caused the publish.
 func ensureID(m *core.Message, inherited string) {
 	if id := m.Headers.Value(core.IDHeader); id == "" || id == inherited {
 		m.Headers = append(slices.Clip(m.Headers.Without(core.IDHeader)), core.Header{Name: core.IDHeader, Value: []byte(rand.Text())})

@@ -157,7 +157,7 @@ func (s *ruleSet) declaresPublish(endpoint string, d core.Destination) bool {
 
 // add validates a message and buffers it.
 func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *frame.Outgoing) error {
-	caps, err := dest.admit(ctx, out, 0)
+	caps, err := dest.validateAndGetCaps(ctx, out, 0)
 	if err != nil {
 		return err
 	}

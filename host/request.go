@@ -135,7 +135,7 @@ func (req *request) bind(ctx context.Context) (err error) {
 	case !a.spec.GetRequests():
 		return ErrNoRequests
 	}
-	if req.bound, err = a.lookUp(ctx, req.to); ctx.Err() != nil {
+	if req.bound, err = a.lookUpDestination(ctx, req.to); ctx.Err() != nil {
 		return contextError(ctx)
 	}
 	return err
@@ -221,7 +221,7 @@ func (req *request) send(ctx context.Context, o *Outgoing) (reply core.Message, 
 // request may have been sent.
 func classifyRequestError(ctx context.Context, err error) (maybeSent bool, _ error) {
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		<-ctx.Done() // the plugin hit the same deadline just before ctx did
+		<-ctx.Done() // the deadline has passed, so ctx is about to expire too
 	}
 	if ctxErr := contextError(ctx); ctxErr != nil {
 		return true, ctxErr
@@ -255,4 +255,4 @@ func contextError(ctx context.Context) error {
 	return ctx.Err()
 }
 
-type requestLimiter struct{ capacity inFlight }
+type requestLimiter struct{ capacity inFlightLimiter }

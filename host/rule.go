@@ -26,37 +26,37 @@ type problem struct{ message, fix string }
 
 // ruleSet holds the applied rules of one subscription.
 type ruleSet struct {
-	maxAttempts   uint32
-	deadLetter    core.Destination
-	causeHeaders  bool
-	store         bool              // StoreDeadLetters
-	collect       *core.Destination // see settlement.Options.Collect
-	retryTo       core.Destination
-	retryFunc     func(core.Message, uint64) (core.Destination, error)
-	backoff       Schedule
-	maxElapsed    time.Duration
-	maxSnoozes    int // from SnoozeLimit
-	maxSnoozeTime time.Duration
-	errors        []errorClass // in matching order
-	floor         time.Duration
-	noFloor       bool
-	timeout       time.Duration
-	panics        Reaction
-	undecodable   Reaction
-	replyTo       core.Destination
-	replyOn       *Endpoint // nil for the subscription's endpoint
-	publishes     []core.Destination
+	maxAttempts      uint32
+	deadLetter       core.Destination
+	causeHeaders     bool
+	storeDeadLetters bool              // set by StoreDeadLetters
+	collectFor       *core.Destination // set by CollectDeadLetters; see settlement.Options.Collect
+	retryTo          core.Destination
+	retryFunc        func(core.Message, uint64) (core.Destination, error)
+	backoff          Schedule
+	maxElapsed       time.Duration
+	maxSnoozes       int // from SnoozeLimit
+	maxSnoozeTime    time.Duration
+	errorRules       []errorClass // the OnError rules, in the order they are tried
+	floor            time.Duration
+	noFloor          bool
+	timeout          time.Duration
+	onPanic          Reaction
+	onUndecodable    Reaction
+	replyTo          core.Destination
+	replyOn          *Endpoint // nil for the subscription's endpoint
+	publishes        []core.Destination
 	forwardRules
 	dispatchRules
 	localRules
-	inbox        *inboxRules // nil without Inbox
-	afterSettle  func(context.Context, Settled)
-	finalFailure func(context.Context, Failure)
-	contentType  string // from DefaultContentType
-	middleware   []middlewareEntry
+	inbox          *inboxRules // nil without Inbox
+	afterSettle    func(context.Context, Settled)
+	onFinalFailure func(context.Context, Failure)
+	contentType    string // from DefaultContentType
+	middleware     []middlewareEntry
 
-	given     map[string]location // the rules that were given, by name
-	defaulted map[string]bool     // the rules in given that come from defaults
+	given     map[string]location // the source location of each rule that is set, by rule name
+	defaulted map[string]bool     // the names of the rules that come from defaults
 }
 
 // MaxAttempts limits a message to n attempts, including the first. When the last
@@ -123,12 +123,12 @@ func RetryToFunc(f func(m core.Message, attempt uint64) (core.Destination, error
 	}}
 }
 
-// Floor configures the minimum retry delay, which keeps a failing message from
-// being natively requeued in a tight loop. The delay starts at 50 ms for a
-// message's second redelivery and grows to longest. It applies only without
-// [MaxAttempts], [Backoff] or a [DeadLetterTo] that takes every failure. The
-// default is 1 s. Zero disables it, so messages are redelivered as fast as the
-// transport allows.
+// Floor configures the minimum retry delay, which keeps the transport from redelivering
+// a failing message in a tight loop. The delay starts at 50 ms for a message's second
+// redelivery and grows to longest. It does not apply with [MaxAttempts] or [Backoff],
+// or if [DeadLetterTo] dead-letters messages on their first failure. The default is 1
+// s. Zero disables the delay, so messages are redelivered as fast as the transport
+// allows.
 func Floor(longest time.Duration) Rule {
 	return Rule{"Floor", caller(), func(s *ruleSet) *problem {
 		if longest < 0 {
@@ -156,7 +156,7 @@ func Timeout(d time.Duration) Rule {
 // is always logged with its stack. For returned errors, see [OnError].
 func OnPanic(r Reaction) Rule {
 	return Rule{"OnPanic", caller(), func(s *ruleSet) *problem {
-		s.panics = r
+		s.onPanic = r
 		return checkReaction(r)
 	}}
 }
@@ -165,7 +165,7 @@ func OnPanic(r Reaction) Rule {
 // is [AsDrop]. The failure is always logged, and the handler is not called.
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
-		s.undecodable = r
+		s.onUndecodable = r
 		return checkReaction(r)
 	}}
 }

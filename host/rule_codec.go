@@ -22,14 +22,14 @@ func DefaultContentType(t string) Rule {
 	}}
 }
 
-// checkContentType reports a DefaultContentType that has no codec. Each function in oks
+// checkContentType reports a DefaultContentType that has no codec. Each of formatChecks
 // reports whether one of the handler's types supports a built-in format.
-func (om *outcomeMapper) checkContentType(oks ...func(format) bool) []Finding {
+func (om *outcomeMapper) checkContentType(formatChecks ...func(format) bool) []Finding {
 	t := om.rules.contentType
 	if t == "" || om.codecs.find(t) != nil {
 		return nil
 	}
-	for _, ok := range oks {
+	for _, ok := range formatChecks {
 		if !ok(formatOf(t)) {
 			return []Finding{{
 				Option: "DefaultContentType", Message: fmt.Sprintf("there is no codec for %q and the handler's type", t),

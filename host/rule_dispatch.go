@@ -20,16 +20,16 @@ const headerPartitionKey = "partition-key"
 
 // dispatchRules holds the rules that control concurrency and flow.
 type dispatchRules struct {
-	workers int // 0 means one worker
-	key     func(m *core.Message) (string, error)
-	header  string     // the header that holds the key
-	limit   rate.Limit // 0 for no rate limit
-	burst   int
-	circuit *dispatch.Circuit
-	reuse   bool // ReuseBuffers
+	workers      int // 0 means one worker
+	keyFunc      func(m *core.Message) (string, error)
+	keyHeader    string     // the header that holds the ordering key
+	rateLimit    rate.Limit // 0 for no rate limit
+	burst        int
+	circuit      *dispatch.Circuit
+	reuseBuffers bool // set by ReuseBuffers
 }
 
-func (d *dispatchRules) keyed() bool { return d.key != nil || d.header != "" }
+func (d *dispatchRules) keyed() bool { return d.keyFunc != nil || d.keyHeader != "" }
 
 // Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
 // start in order but may finish in any order. Workers are started on demand. The
@@ -52,7 +52,7 @@ func Workers(n int) Rule {
 // that waits for a retry, unless [KeepOrder] is set.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
-		s.key, s.header = nil, headerPartitionKey
+		s.keyFunc, s.keyHeader = nil, headerPartitionKey
 		return nil
 	}}
 }
@@ -66,8 +66,8 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 		if f == nil {
 			return &problem{"has no function", "pass one, or use ByKey"}
 		}
-		s.header = ""
-		s.key = func(m *core.Message) (key string, err error) {
+		s.keyHeader = ""
+		s.keyFunc = func(m *core.Message) (key string, err error) {
 			defer func() {
 				if v := recover(); v != nil {
 					key, err = "", newPanicError(v)
@@ -85,7 +85,7 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 // middleware.
 func RateLimit(perSecond float64, burst int) Rule {
 	return Rule{"RateLimit", caller(), func(s *ruleSet) *problem {
-		s.limit, s.burst = rate.Limit(perSecond), burst
+		s.rateLimit, s.burst = rate.Limit(perSecond), burst
 		return joinProblems(
 			require(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
 				"use a number above 0, or omit the rule for no limit"),
@@ -139,7 +139,7 @@ func CircuitBreaker(c Circuit) Rule {
 		s.circuit = &dispatch.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
 		return joinProblems(
 			require(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
-			require(c.Of > 0 && c.Of <= maxOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxOutcomes)),
+			require(c.Of > 0 && c.Of <= maxCircuitOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxCircuitOutcomes)),
 			require(c.Pause > 0, fmt.Sprintf("Pause %v is negative", c.Pause), "use a Pause above 0"),
 			require(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "set Longest to at least Pause"),
 			require(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is negative", c.Longest), "use a Longest above 0"),
@@ -148,8 +148,8 @@ func CircuitBreaker(c Circuit) Rule {
 	}}
 }
 
-// maxOutcomes is the maximum of Circuit.Of, which bounds a circuit breaker's memory.
-const maxOutcomes = 10_000
+// maxCircuitOutcomes is the maximum of Circuit.Of, which bounds a circuit breaker's memory.
+const maxCircuitOutcomes = 10_000
 
 func (s *servedSubscription) unusedKeyFindings() []Finding {
 	rules := s.rules()
@@ -188,10 +188,10 @@ func (s *servedSubscription) pacer() func(now time.Time) time.Duration {
 
 // limiter returns the wait function for RateLimit, or nil without that rule.
 func (d *dispatchRules) limiter() func(now time.Time) time.Duration {
-	if d.limit == 0 {
+	if d.rateLimit == 0 {
 		return nil
 	}
-	l := rate.NewLimiter(d.limit, d.burst)
+	l := rate.NewLimiter(d.rateLimit, d.burst)
 	return func(now time.Time) time.Duration {
 		r := l.ReserveN(now, 1)
 		wait := r.DelayFrom(now)

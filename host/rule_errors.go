@@ -96,7 +96,7 @@ func OnError(m ErrorMatch, r Reaction) Rule {
 		case m.match == nil:
 			return &problem{"matches nothing", "use Is, As or When"}
 		}
-		s.errors = append(s.errors, errorClass{m, r, at})
+		s.errorRules = append(s.errorRules, errorClass{m, r, at})
 		return checkReaction(r)
 	}}
 }
@@ -140,8 +140,8 @@ func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok boo
 			panicked = newPanicError(v)
 		}
 	}()
-	for i := range s.errors {
-		if c := &s.errors[i]; c.match(err) {
+	for i := range s.errorRules {
+		if c := &s.errorRules[i]; c.match(err) {
 			result = c.reaction.handlerResult(core.CauseError, err)
 			return result, true, nil
 		}
@@ -150,9 +150,9 @@ func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok boo
 }
 
 func (s *ruleSet) errorClasses() []core.ErrorClass {
-	out := make([]core.ErrorClass, 0, len(s.errors))
-	for i := range s.errors {
-		out = append(out, core.ErrorClass{Match: s.errors[i].description, Reaction: s.errors[i].reaction.declared()})
+	out := make([]core.ErrorClass, 0, len(s.errorRules))
+	for i := range s.errorRules {
+		out = append(out, core.ErrorClass{Match: s.errorRules[i].description, Reaction: s.errorRules[i].reaction.declared()})
 	}
 	return out
 }

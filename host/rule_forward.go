@@ -55,8 +55,9 @@ func forwardRule(at location, d core.Destination, f Forwarding) Rule {
 // patternSyntax matches the characters of a subscription's name that may be wildcards.
 var patternSyntax = regexp.MustCompile(`[^\pL\pN _./:-]+`)
 
-// forwardTarget returns the destination that startup checks. For a template it is an example,
-// based on the subscription's own name if that can reveal a loop.
+// forwardTarget returns the Forward destination to validate at startup. A template is
+// expanded with example values. If it forwards to the subscription's own endpoint, the
+// example uses the subscription's name, so that the checks can detect a loop.
 func (s *servedSubscription) forwardTarget() core.Destination {
 	to := s.resolve(s.rules().forward)
 	if t := s.rules().forwardTemplate; t != nil {
@@ -69,14 +70,15 @@ func (s *servedSubscription) forwardTarget() core.Destination {
 	return to
 }
 
-// prepareForwardOptions encodes and validates the message options. It also adds them to the
-// usage, because they can change the destination's guarantees.
+// prepareForwardOptions encodes and validates the Forward rule's message options. It
+// also adds them to the Inspect request, because they can change the destination's
+// guarantees.
 func (s *servedSubscription) prepareForwardOptions(to core.Destination) []Finding {
 	a, options := s.endpoint.run.byName[to.Endpoint], s.rules().forwardOptions
 	if options == nil || a == nil || a.publishSchema == nil {
 		return nil
 	}
-	at := s.asUser("Forward").newFinding(a)
+	at := s.destinationUser("Forward").newFinding(a)
 	encoded, err := encodeSettings(options)
 	if err != nil {
 		at.Message, at.Err = err.Error(), err
@@ -94,8 +96,9 @@ func (s *servedSubscription) prepareForwardOptions(to core.Destination) []Findin
 	return nil
 }
 
-// checkRenamedRetries refuses retry copies that a template would forward to the wrong
-// destination, because they arrive under the name of the retry destination.
+// checkRenamedRetries rejects retries that would break a Forward template. A retry copy
+// arrives under the name of the retry destination. A template that uses the message's
+// name would therefore forward it to the wrong place.
 func (r *run) checkRenamedRetries() []Finding {
 	copies := edgeKind{purpose: transportpb.Purpose_PURPOSE_RETRY, to: func(s *servedSubscription) core.Destination { return s.retryRoute.To }}
 	usesName := func(s *servedSubscription) bool { t := s.rules().forwardTemplate; return t != nil && t.UsesName() }
@@ -105,7 +108,7 @@ func (r *run) checkRenamedRetries() []Finding {
 		if s.retryRoute.To.Name == s.config.name || s.retryRoute.To == s.ownAddress() || !slices.ContainsFunc(readers, usesName) {
 			continue
 		}
-		f := s.asUser("RetryTo").newFinding(s.endpoint)
+		f := s.destinationUser("RetryTo").newFinding(s.endpoint)
 		f.Message = fmt.Sprintf("retries are renamed to %s, so a template that uses the name would forward them to the wrong destination", s.retryRoute.To.Name)
 		f.Fix = "keep each message's name with RetryToFunc, or use only headers in the template"
 		found = append(found, f)

@@ -37,8 +37,7 @@ func (r Result) String() string {
 	return "unknown"
 }
 
-// Settled describes a delivery whose outcome, or a fallback for it, has been
-// carried out.
+// Settled describes a delivery that the host has finished settling.
 type Settled struct {
 	Endpoint     string
 	Subscription string
@@ -47,7 +46,7 @@ type Settled struct {
 	Outcome      core.Outcome  // the handler's outcome and its cause
 	Err          error         // the underlying error, if any
 	Result       Result        // what happened to the delivery
-	Took         time.Duration // from its arrival at the host to the end of its settlement
+	Took         time.Duration // time from arrival at the host to the end of settlement
 }
 
 // Failure describes a message that failed permanently.
@@ -83,7 +82,7 @@ func AfterSettle(f func(ctx context.Context, s Settled)) Rule {
 // under the same conditions as [AfterSettle], and after it if both are set.
 func OnFinalFailure(f func(ctx context.Context, x Failure)) Rule {
 	return Rule{"OnFinalFailure", caller(), func(s *ruleSet) *problem {
-		s.finalFailure = f
+		s.onFinalFailure = f
 		if f == nil {
 			return &problem{"has no function", "pass one, or omit the rule"}
 		}

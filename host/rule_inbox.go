@@ -12,22 +12,24 @@ import (
 const defaultInboxRetention = 7 * 24 * time.Hour
 
 type inboxRules struct {
-	id        func(core.Message) string // nil for the default
+	id        func(core.Message) string // set by InboxID; nil for the default ID
 	retention time.Duration
 }
 
 // InboxOption configures [Inbox].
 type InboxOption func(*inboxRules) *problem
 
-// Inbox runs the handler and its middleware in a database transaction, which pgjournal.InboxTx
-// returns. If the handler returns nil, its database work commits together with a mark for the
-// message and with the messages of [Publisher.PublishWith], [Forward] and [HandleReply], which go
-// through the outbox. A message whose mark exists is acked without calling the handler, so its
-// effects happen once. Any other outcome rolls back.
+// Inbox runs the handler and its middleware in a database transaction, which
+// pgjournal.InboxTx returns. If the handler returns nil, the host commits its database
+// work together with a mark that records the message as handled. Any other outcome
+// rolls back. A message that is already marked is acked without calling the handler, so
+// its effects happen once. Messages from [Publisher.PublishWith], [Forward] and
+// [HandleReply] go to the outbox in the same transaction.
 //
-// A message is identified by its [core.IDHeader], or else by the transport's own ID. One that has
-// neither fails without reaching the handler; see [InboxID]. While the database is unavailable,
-// messages wait. That costs no attempt within the [SnoozeLimit], by default for about 50 minutes.
+// A message is identified by its [core.IDHeader], or else by the transport's own ID. A
+// message with neither fails without reaching the handler; see [InboxID]. While the
+// database is unavailable, messages are snoozed. They use up no attempts until they
+// reach the [SnoozeLimit], by default after about 50 minutes.
 //
 // Inbox needs a PostgreSQL journal, and cannot be used with [HandleBatch].
 func Inbox(opts ...InboxOption) Rule {

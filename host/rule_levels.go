@@ -50,7 +50,7 @@ func NoDefaults() Rule {
 // validates the handler's rules. If applies is not nil, it filters the defaults.
 func resolveRules(own []Rule, applies func(Rule) bool, defaults ...[]Rule) (ruleSet, []Finding) {
 	set := ruleSet{
-		panics: AsRetry, undecodable: AsDrop, maxSnoozes: defaultSnoozes, maxSnoozeTime: defaultSnoozeTime,
+		onPanic: AsRetry, onUndecodable: AsDrop, maxSnoozes: defaultSnoozes, maxSnoozeTime: defaultSnoozeTime,
 		given: make(map[string]location, len(own)), defaulted: make(map[string]bool),
 	}
 	for i, level := range defaults {
@@ -95,8 +95,8 @@ func overridden(name string, inner [][]Rule) bool {
 func (s *ruleSet) applyLevel(rules []Rule, use func(Rule) bool) []Finding {
 	var found []Finding
 	here := make(map[string]location, len(rules))
-	outer := s.errors
-	s.errors = nil
+	outer := s.errorRules
+	s.errorRules = nil
 	for _, r := range rules {
 		if r.set == nil || !use(r) {
 			continue
@@ -112,8 +112,8 @@ func (s *ruleSet) applyLevel(rules []Rule, use func(Rule) bool) []Finding {
 			found = append(found, Finding{Option: r.name, Message: c.message, Fix: c.fix, Places: locationStrings(r.location)})
 		}
 	}
-	found = append(found, duplicateMatches(s.errors)...)
-	s.errors = append(s.errors, outer...)
+	found = append(found, duplicateMatches(s.errorRules)...)
+	s.errorRules = append(s.errorRules, outer...)
 	for _, c := range contradictions {
 		a, hasA := here[c.a]
 		b, hasB := here[c.b]
@@ -127,7 +127,8 @@ func (s *ruleSet) applyLevel(rules []Rule, use func(Rule) bool) []Finding {
 }
 
 // mergeDefaults merges the defaults into every handler's rules and validates them. It
-// recomputes only after a new registration, because a running host reads the rules.
+// returns a cached result unless something new was registered, so it never rewrites
+// rules that a running host is reading.
 func (h *Host) mergeDefaults() []Finding {
 	h.mu.Lock()
 	defer h.mu.Unlock()

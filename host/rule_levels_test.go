@@ -107,7 +107,7 @@ func TestDefaultsThatAddUp(t *testing.T) {
 		t.Error(found)
 	}
 	var got []Reaction
-	for _, c := range set.errors {
+	for _, c := range set.errorRules {
 		got = append(got, c.reaction)
 	}
 	if diff := cmp.Diff([]Reaction{AsAck, AsAck, NeverRetry, AsDrop}, got); diff != "" {

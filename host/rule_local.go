@@ -9,22 +9,24 @@ import (
 )
 
 type localRules struct {
-	local     bool
-	keepOrder bool
-	holdKey   bool // HoldOnDeadLetter
+	local            bool
+	keepOrder        bool
+	holdOnDeadLetter bool // set by HoldOnDeadLetter
 }
 
-// LocalRetries retries a failed message in this subscription alone, instead of requeueing it
-// or publishing a copy. The message keeps its name, headers and ID. Use it wherever others read
-// the same topic. Without a limit or a dead letter, a message is retried until it succeeds.
+// LocalRetries retries a failed message in this subscription alone, instead of
+// requeueing it or publishing a copy. The message keeps its name, headers and ID. Use
+// it when other consumers read the same topic. Without a retry limit or a dead-letter
+// destination, a message is retried until it succeeds.
 //
-// With a journal that is a localretry.Store, such as that of journal.Open, the message is
-// stored and acked, and attempts are counted across restarts. Otherwise it waits unacked in the
-// subscription's [Window], and a crash or a lost connection starts its count again.
+// If the journal is a localretry.Store, such as that of journal.Open, the message is
+// stored and acked, and attempts are counted across restarts. Otherwise it waits
+// unacked in the subscription's [Window], and a crash or a lost connection resets its
+// attempt count.
 //
-// With such a journal, a subscription that has no address for copies retries locally without
-// this rule, unless it replies. With a journal that replicas share, local retries replace all
-// copies, unless [RetryTo] asks for them.
+// With such a journal, local retries are also the default for a subscription that has
+// no address for copies, unless it uses [HandleReply]. With a journal that replicas
+// share, local retries replace all copies, unless [RetryTo] is set.
 func LocalRetries() Rule {
 	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
 		s.local = true
@@ -37,7 +39,7 @@ type KeepOrderOption func(*ruleSet)
 
 // HoldOnDeadLetter keeps later messages of a key waiting until its dead letter is replayed
 // successfully or deleted. It needs [StoreDeadLetters].
-func HoldOnDeadLetter() KeepOrderOption { return func(s *ruleSet) { s.holdKey = true } }
+func HoldOnDeadLetter() KeepOrderOption { return func(s *ruleSet) { s.holdOnDeadLetter = true } }
 
 // KeepOrder keeps the order of [ByKey] or [ByKeyFunc] through failures. While a message waits
 // for a retry or is snoozed, later messages of its key wait behind it, and other keys continue.
@@ -57,14 +59,16 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 	}}
 }
 
-// retriesLocally reports whether the subscription asks for local retries, or needs them
-// because it has nowhere to send copies. Replies are left out of the second case: whoever sent
-// the request has usually stopped waiting by the time a stored retry runs.
+// retriesLocally reports whether the subscription uses local retries, because of a rule
+// or because it has nowhere to send copies. HandleReply subscriptions do not fall back
+// to them for lack of an address: the requester has usually stopped waiting by the time
+// a stored retry runs.
 func (s *servedSubscription) retriesLocally() bool {
 	if rules := s.rules(); rules.local || rules.redirectsRetries() {
 		return rules.local
 	}
-	// A copy can be stranded in the broker session of a replica that never returns.
+	// Replicas avoid copies, because a copy can be stranded in the broker session of a
+	// replica that never returns.
 	if s.endpoint.run.shared != nil && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
 		return true
 	}
@@ -86,9 +90,9 @@ func (s *servedSubscription) orderFindings() []Finding {
 		f.Message, f.Fix = "cannot be used with batches, where a later message can succeed beside a failed one", "handle single messages, or remove this rule"
 	case !rules.keyed():
 		f.Message, f.Fix = "needs a key", "add ByKey or ByKeyFunc"
-	case rules.holdKey && !rules.store:
+	case rules.holdOnDeadLetter && !rules.storeDeadLetters:
 		f.Message, f.Fix = "only a stored dead letter can hold its key", "add StoreDeadLetters, or remove HoldOnDeadLetter"
-	case rules.holdKey && journaled && s.endpoint.run.localStore() == nil:
+	case rules.holdOnDeadLetter && journaled && s.endpoint.run.localStore() == nil:
 		f.Message, f.Fix = "this journal cannot hold keys", "use journal.Open or another localretry.Store, or remove HoldOnDeadLetter"
 	default:
 		return nil

@@ -45,12 +45,12 @@ func MaxElapsed(d time.Duration) Rule {
 // The defaults of SnoozeLimit.
 const (
 	defaultSnoozes    = 100       // enough to poll every few minutes for hours
-	defaultSnoozeTime = time.Hour // beyond this, a delayed copy is cheaper than an unsettled delivery
+	defaultSnoozeTime = time.Hour // for longer waits, a delayed retry costs less than an unsettled delivery
 )
 
-// SnoozeLimit allows a delivery to be snoozed at most n times, and for at most
-// total from the first snooze. Beyond either limit [Snooze] behaves like
-// [RetryAfter], as it always does if n is 0. The defaults are 100 and 1 h.
+// SnoozeLimit allows a delivery to be snoozed at most n times, and for at most total
+// from the first snooze. Beyond either limit, [Snooze] behaves like [RetryAfter]. An n
+// of 0 disables snoozing. The defaults are 100 and 1 h.
 func SnoozeLimit(n int, total time.Duration) Rule {
 	return Rule{"SnoozeLimit", caller(), func(s *ruleSet) *problem {
 		s.maxSnoozes, s.maxSnoozeTime = n, total

@@ -75,8 +75,8 @@ func (s Schedule) Jitter(share float64) Schedule {
 
 func (s *Schedule) isSet() bool { return s.kind != scheduleNone }
 
-// delay returns the wait after an attempt, the first being 1, before jitter. An
-// unknown attempt (0) counts as the first.
+// delay returns the retry delay after the given attempt, without jitter. Attempts are
+// numbered from 1, and an unknown attempt (0) counts as the first.
 func (s *Schedule) delay(attempt uint64) time.Duration {
 	n := max(attempt, 1)
 	switch s.kind {

@@ -33,26 +33,26 @@ type run struct {
 	subs         []*servedSubscription
 	clock        *clock.Clock
 	retries      *retry.Scheduler
-	local        *local.Feeder // nil, like crashes, unless the journal keeps local retries
-	crashes      *crash.Guard
+	localRetries *local.Feeder // nil unless the journal stores local retries; so is crashGuard
+	crashGuard   *crash.Guard
 	replays      *replay.Replayer
-	shared       shared.Store // nil, like relay, unless replicas share the journal
+	shared       shared.Store // nil unless replicas share the journal; so is relay
 	relay        *relay.Relay
 	joined       bool         // the host has registered as a replica
 	storedRoutes storedRoutes // destinations of journal rows
-	warnings     []Finding    // found at startup
+	warnings     []Finding    // the warnings of the startup checks
 
 	// When the host last became idle, and the delivery count at that time. Only serve
 	// uses them.
-	idleSince    time.Time
-	idleReceived uint64
+	idleSince        time.Time
+	receivedWhenIdle uint64
 
-	state      atomic.Int32
-	changed    chan struct{} // a consumer's state may have changed
-	failed     chan error    // the first failure that stops the host
-	goroutines sync.WaitGroup
-	ended      context.Context // cancelled when the run finishes
-	end        context.CancelFunc
+	state       atomic.Int32
+	changed     chan struct{} // signalled when a consumer's state may have changed
+	failed      chan error    // receives the first failure, which stops the host
+	goroutines  sync.WaitGroup
+	lifetime    context.Context // cancelled when the run finishes
+	endLifetime context.CancelFunc
 }
 
 // The states of a run, in order.
@@ -62,17 +62,19 @@ const (
 	stateStopping
 )
 
-// discardTimeout bounds the wait for a plugin that was never connected to exit. The
-// plugin is killed much earlier, and the remaining time is for the kernel.
+// discardTimeout limits the wait for a plugin to exit when it is stopped before it was
+// connected. The plugin is killed much earlier. The rest of the time lets the kernel
+// clean up the process.
 const discardTimeout = 10 * time.Second
 
 // idlePoll is how often the host checks for in-flight work after all sources have
 // ended. It is short enough that a pipeline exits without a noticeable pause.
 const idlePoll = 20 * time.Millisecond
 
-// caughtUpGrace is how long the host waits for a caught-up source to deliver retries,
-// or messages that arrived while it had no credit. It needs a timeout because a source
-// with nothing to deliver does not report catching up again.
+// caughtUpGrace is how long the host waits for more messages from a caught-up source
+// before it shuts down. Such messages are retries, or arrived while the window was
+// full. The wait needs a timeout, because a source with nothing to deliver does not
+// report again that it has caught up.
 const caughtUpGrace = time.Second
 
 func newRun(h *Host) *run {
@@ -82,7 +84,7 @@ func newRun(h *Host) *run {
 		changed: make(chan struct{}, 1),
 		failed:  make(chan error, 1),
 	}
-	r.ended, r.end = context.WithCancel(context.Background())
+	r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	return r
 }
 
@@ -100,8 +102,8 @@ var errAlreadyRun = errors.New("run host: Run was already called; create a new h
 func (h *Host) Run(ctx context.Context) error {
 	h.mustExist("Run")
 	h.mu.Lock()
-	ran := h.ran
-	h.ran = true
+	ran := h.runCalled
+	h.runCalled = true
 	h.mu.Unlock()
 	if ran {
 		return errAlreadyRun
@@ -159,7 +161,7 @@ func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 // ready reports whether the journal works, all endpoints are connected and all
 // subscriptions are open or have reached their end.
 func (r *run) ready() bool {
-	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.local.Status().Err != nil || r.relay.Err() != nil {
+	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.localRetries.Status().Err != nil || r.relay.Err() != nil {
 		return false
 	}
 	for _, a := range r.endpoints {
@@ -184,8 +186,9 @@ func (r *run) fail(err error) {
 	}
 }
 
-// failure returns an error passed to fail that nobody has read, or nil.
-func (r *run) failure() error {
+// pendingFailure returns the error that was passed to fail, or nil if there is none or
+// it was already read.
+func (r *run) pendingFailure() error {
 	select {
 	case err := <-r.failed:
 		return err
@@ -216,7 +219,7 @@ func (r *run) serve(ctx context.Context) error {
 		switch r.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
-			return r.failure()
+			return r.pendingFailure()
 		case sourcesDraining:
 			if poll == nil {
 				poll = time.NewTimer(idlePoll)
@@ -258,8 +261,8 @@ func (r *run) progress(ctx context.Context) progress {
 		r.idleSince = time.Time{}
 		return p
 	}
-	if r.idleSince.IsZero() || r.idleReceived != received {
-		r.idleSince, r.idleReceived = time.Now(), received
+	if r.idleSince.IsZero() || r.receivedWhenIdle != received {
+		r.idleSince, r.receivedWhenIdle = time.Now(), received
 	}
 	if r.expectsRetries() {
 		return sourcesDraining
@@ -277,8 +280,9 @@ func (r *run) progress(ctx context.Context) progress {
 	return sourcesDone
 }
 
-// expectsRetries reports whether a caught-up source may yet deliver a message that was requeued
-// or republished. The wait is bounded, because the message may have gone to someone else.
+// expectsRetries reports whether a caught-up source may yet deliver a message that was
+// requeued or republished. The wait is limited, because another consumer may have
+// received the message.
 func (r *run) expectsRetries() bool {
 	for _, s := range r.subs {
 		if due := s.consumer.RetriesDue(); !due.IsZero() && s.consumer.State().CaughtUp &&
@@ -291,10 +295,10 @@ func (r *run) expectsRetries() bool {
 
 // sampleProgress takes one snapshot of the sources' progress.
 func (r *run) sampleProgress() progress {
-	busy := r.retries.Busy() || r.local.Status().Busy || r.replays.Busy() || r.relay.Busy()
+	busy := r.retries.Busy() || r.localRetries.Status().Busy || r.replays.Busy() || r.relay.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
-		ended := state.Ended && state.Fault == nil || s.isGone()
+		ended := state.Ended && state.Fault == nil || s.isPermanentlyLost()
 		if !ended && (!state.CaughtUp || state.Withheld()) {
 			return sourcesOpen
 		}

@@ -16,15 +16,16 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Timeouts for closing an endpoint. The maximum allows a flush to a slow broker. The
-// minimum applies after the drain limit.
+// Timeouts for closing an endpoint. The maximum lets a plugin flush to a slow broker.
+// The minimum applies once the drain limit has passed.
 const (
 	maxCloseTimeout = 5 * time.Second
 	minCloseTimeout = 100 * time.Millisecond
-	// closeResponseGrace is how much longer the host waits for the answer to Close.
+	// closeResponseGrace is how long the host waits for the reply to Close after the
+	// plugin's own timeout has expired.
 	closeResponseGrace = 800 * time.Millisecond
-	// exitGrace is how long after the drain limit a plugin may exit by itself. That
-	// leaves time to kill it and return within 2 s.
+	// exitGrace is how long after the drain limit a plugin may take to exit. The host
+	// can then still kill it and return from Run within 2 s of the limit.
 	exitGrace = 1500 * time.Millisecond
 )
 
@@ -49,10 +50,10 @@ func (r *run) stop(cause error) error {
 	stopLogging := r.logShutdownProgress()
 	var unfinished unfinishedWork
 	r.replays.Stop()
-	r.local.Stop()
+	r.localRetries.Stop()
 	r.retries.Stop(ctx)
 	for _, s := range r.subs {
-		s.ended.Store(s.reachedEnd())
+		s.endedBeforeShutdown.Store(s.reachedEnd())
 		s.consumer.StopIntake()
 	}
 	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx)) })
@@ -83,7 +84,7 @@ func (r *run) stop(cause error) error {
 		}
 	}
 	err := errors.Join(cause, unfinished.err())
-	if failed, ok := errors.AsType[*HandlerError](r.failure()); ok && err == nil { // FailFast during the drain
+	if failed, ok := errors.AsType[*HandlerError](r.pendingFailure()); ok && err == nil { // a handler failed under FailFast during shutdown
 		err = failed
 	}
 	if err != nil {
@@ -118,10 +119,10 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	defer cancel()
 	r.relay.Close()
 	r.replays.Close(ctx)
-	r.local.Close(ctx)
-	r.crashes.Close(ctx)
+	r.localRetries.Close(ctx)
+	r.crashGuard.Close(ctx)
 	r.eachSubscription(func(s *servedSubscription) {
-		s.config.pauseState.end()
+		s.config.pauseState.clearConsumer()
 		if err := s.consumer.Close(ctx); err != nil {
 			s.endpoint.log.Warn("handlers did not return and were abandoned", "subscription", s.config.name, "error", err)
 		}
@@ -139,21 +140,21 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	r.finish()
 }
 
-// abandonStart closes a run whose startup failed after build.
+// abandonStart cleans up after a startup that failed once the engine was built.
 func (r *run) abandonStart() {
 	r.state.Store(stateStopping)
 	r.host.setState(StateStopping, nil)
 	r.close(context.Background(), new(unfinishedWork))
 }
 
-// finish waits for the run's own goroutines.
+// finish cancels r.lifetime and waits for the goroutines in r.goroutines.
 func (r *run) finish() {
-	r.end()
+	r.endLifetime()
 	r.goroutines.Wait()
 }
 
-// closeTimeout returns the time for one step of closing, which may end up to grace
-// after the drain limit or an abort.
+// closeTimeout returns the timeout for one step of closing. The step may end at most
+// grace after the drain limit or an abort.
 func closeTimeout(drain context.Context, grace time.Duration) time.Duration {
 	if errors.Is(drain.Err(), context.Canceled) {
 		return grace
@@ -167,13 +168,13 @@ func closeTimeout(drain context.Context, grace time.Duration) time.Duration {
 // close asks the plugin to close its endpoint and ends its process. It returns false if
 // the plugin was unresponsive.
 func (a *attachedEndpoint) close(drain context.Context) (responsive bool) {
-	defer a.stopWaiting()
+	defer a.cancelExitWait()
 	responsive = true
 	if g := a.current(); g != nil {
 		if a.run.host.abortCtx.Err() != nil {
 			g.Kill()
 		} else {
-			responsive = a.flush(drain, g)
+			responsive = a.requestClose(drain, g)
 		}
 	}
 	a.stopSupervisor()
@@ -183,18 +184,19 @@ func (a *attachedEndpoint) close(drain context.Context) (responsive bool) {
 	case <-a.supervisorDone:
 	case <-timer.C:
 		a.log.Warn("plugin did not exit in time; shutdown no longer waits for it")
-		a.stopWaiting()
+		a.cancelExitWait()
 		<-a.supervisorDone
-		// A process is dead by now, but an in-process transport is still running.
+		// A plugin process has been killed by now. An in-process transport cannot be
+		// killed, so it counts as unresponsive.
 		responsive = responsive && a.config.plugin.InProcess == nil
 	}
 	a.setState(EndpointStopped, nil)
 	return responsive
 }
 
-// flush calls the plugin's Close. It returns false if there is no answer, or if closing
+// requestClose calls the plugin's Close. It returns false if there is no answer, or if closing
 // outlasts the drain limit.
-func (a *attachedEndpoint) flush(drain context.Context, g *generation) bool {
+func (a *attachedEndpoint) requestClose(drain context.Context, g *generation) bool {
 	limit := closeTimeout(drain, minCloseTimeout)
 	ctx, cancel := context.WithTimeout(a.run.host.abortCtx, limit+closeResponseGrace)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// progressInterval is the interval of shutdown progress logs. A normal shutdown ends
-// before the first.
+// progressInterval is the time between shutdown progress logs. A normal shutdown
+// finishes before the first log.
 const progressInterval = 10 * time.Second
 
 // logShutdownProgress logs shutdown progress periodically until end is called.

@@ -13,12 +13,13 @@ import (
 	"time"
 )
 
-// abortTimeout bounds the wait for Run after an abort. Plugins are signalled as if the
-// host had died, and are killed 1.5 s later.
+// abortTimeout limits the wait for Run to return after an abort. Plugins get the same
+// signal as when the host dies, and are killed 1.5 s later.
 const abortTimeout = 3 * time.Second
 
-// duplicateSignalWindow is the period in which a repeated signal is ignored. timeout(1) signals both
-// its child and its process group.
+// duplicateSignalWindow is the period in which a repeated signal is ignored. For
+// example, the timeout command sends one signal twice: to its child and to the process
+// group.
 const duplicateSignalWindow = 50 * time.Millisecond
 
 // RunUntilSignal calls [Host.Run] and shuts down gracefully when one of the signals
@@ -65,7 +66,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	case first = <-caught:
 		log.Info("shutting down; send the signal again to abort", "signal", first.String())
 		stop()
-		since = time.Now() // after logging, which may be slow
+		since = time.Now() // read the time after logging, which may be slow
 	}
 	for {
 		select {

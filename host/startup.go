@@ -57,7 +57,7 @@ func (r *run) start(ctx context.Context) error {
 		s.consumer.Grant()
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
-	r.local.Start()
+	r.localRetries.Start()
 	r.relay.Start()
 	r.replays = r.startReplays()
 	return nil
@@ -105,16 +105,16 @@ func (r *run) build() {
 	r.clock = clock.New()
 	r.retries = retry.New(retry.Options{
 		Logger: o.logger, Clock: r.clock, Outboxes: r.outbox, PublishTimeout: o.publishLimit,
-		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
+		Messages: o.maxWaitingMessages, Bytes: o.maxWaitingBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
 	})
 	if store := r.localStore(); store != nil {
-		r.local, r.crashes = local.NewFeeder(store, r.shared, o.logger), crash.NewGuard(store, r.shared, o.logger)
+		r.localRetries, r.crashGuard = local.NewFeeder(store, r.shared, o.logger), crash.NewGuard(store, r.shared, o.logger)
 	}
 	for _, a := range r.endpoints {
-		a.opened = make(chan error, 1)
+		a.firstOpenResult = make(chan error, 1)
 		a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 		a.outbox = outbox.New(outbox.Options{
-			Endpoint: a.config.name, Messages: o.windowCount, Bytes: o.windowBytes,
+			Endpoint: a.config.name, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes,
 			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: a.newDelayer(),
 		})
 	}
@@ -122,7 +122,7 @@ func (r *run) build() {
 	for _, s := range r.subs {
 		s.hooks = newHooks(s)
 		s.config.handler.runner.bind(s)
-		s.consumer = s.config.pauseState.begin(s.consumerOptions(), s.endpoint.spec.GetSeeks())
+		s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), s.endpoint.spec.GetSeeks())
 	}
 	r.host.setBuiltRun(r)
 }
@@ -131,18 +131,18 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	r, rules, at := s.endpoint.run, s.rules(), s.endpoint.config.To(s.config.name)
 	o := engine.Options{
 		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
-		Window: s.credit(), Broken: s.endpoint.onStreamBroken, Changed: r.notifyChanged,
+		Window: s.declaredWindow(), Broken: s.endpoint.onStreamBroken, Changed: r.notifyChanged,
 	}
 	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
 	o.Config = dispatch.Config{
 		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
-		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.limit),
+		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),
 		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime, KeepOrder: rules.keepOrder,
 	}
 	o.Options = settlement.Options{
-		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collect,
+		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
-		Local: r.local.Queue(at, rules.keepOrder, rules.holdKey), Crashes: r.crashes.Watch(at), HoldKey: rules.holdKey, Inbox: rules.inbox != nil,
+		Local: r.localRetries.Queue(at, rules.keepOrder, rules.holdOnDeadLetter), Crashes: r.crashGuard.Watch(at), HoldKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
 		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
@@ -161,7 +161,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 func (a *attachedEndpoint) startSupervisor() {
 	ctx, cancel := context.WithCancel(context.Background())
 	exitWait, stopWaiting := context.WithCancel(context.Background())
-	a.stopSupervisor, a.stopWaiting, a.gone = cancel, stopWaiting, false
+	a.stopSupervisor, a.cancelExitWait, a.permanentlyLost = cancel, stopWaiting, false
 	a.supervisorDone = make(chan struct{})
 	go func() {
 		defer close(a.supervisorDone)
@@ -175,7 +175,7 @@ func (r *run) awaitOpen(ctx context.Context) []Finding {
 	return errorsOnly(r.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		var err error
 		select {
-		case err = <-a.opened:
+		case err = <-a.firstOpenResult:
 		case <-ctx.Done():
 			return nil
 		}
@@ -228,10 +228,10 @@ func (r *run) restore(ctx context.Context) error {
 	if err := r.join(ctx); err != nil {
 		return err
 	}
-	if err := r.local.Load(ctx); err != nil {
+	if err := r.localRetries.Load(ctx); err != nil {
 		return err
 	}
-	if err := r.crashes.Load(ctx); err != nil {
+	if err := r.crashGuard.Load(ctx); err != nil {
 		return err
 	}
 	if store := r.retries.Store(); store != nil {

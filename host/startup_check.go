@@ -19,13 +19,13 @@ const defaultFloor = time.Second
 
 func (s *ruleSet) redirectsRetries() bool { return !s.retryTo.IsZero() || s.retryFunc != nil }
 
-// check resolves and validates every subscription's policy and routes. It does not
-// repeat problems already in known.
+// check resolves and validates every subscription's policy and routes. It omits
+// problems that known already contains.
 func (r *run) check(known []Finding) []Finding {
 	var found []Finding
 	for _, s := range r.subs {
 		if !s.endpoint.inspected || !s.resolvePolicy() {
-			continue // startup already failed for its endpoint or for a destination's
+			continue // an error is already reported for its endpoint or a destination's endpoint
 		}
 		found = append(found, s.checkPolicy(s.profiles, append(known[:len(known):len(known)], found...))...)
 	}
@@ -44,7 +44,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 	_, hasLimit := rules.given["MaxAttempts"]
 	s.policy = core.Policy{
 		MaxAttempts: rules.maxAttempts,
-		DeadLetter:  !rules.deadLetter.IsZero() || rules.store,
+		DeadLetter:  !rules.deadLetter.IsZero() || rules.storeDeadLetters,
 		RetryTo:     rules.redirectsRetries(),
 		Backoff:     rules.backoff.isSet(),
 		Elapsed:     rules.maxElapsed > 0,
@@ -57,8 +57,8 @@ func (s *servedSubscription) resolvePolicy() bool {
 		DeadLetter:     s.policy.DeadLetter,
 		LongestBackoff: rules.backoff.longest,
 		MaxElapsed:     rules.maxElapsed,
-		Panic:          rules.panics.declared(),
-		Undecodable:    rules.undecodable.declared(),
+		Panic:          rules.onPanic.declared(),
+		Undecodable:    rules.onUndecodable.declared(),
 		Errors:         rules.errorClasses(),
 		Floor:          floor,
 		Journal:        s.endpoint.run.opts.journal != nil,
@@ -66,7 +66,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 		Workers:        rules.workers,
 		ByKey:          rules.keyed(),
 		KeepOrder:      rules.keepOrder,
-		HoldKey:        rules.holdKey,
+		HoldKey:        rules.holdOnDeadLetter,
 		SharedJournal:  s.endpoint.run.shared != nil,
 		Inbox:          rules.inbox != nil,
 		Batch:          s.config.handler.batchSize,
@@ -115,23 +115,24 @@ func (s *servedSubscription) resolvePolicy() bool {
 		s.deadLetterRoute = to(s.resolve(rules.deadLetter), transportpb.Purpose_PURPOSE_DEAD_LETTER)
 		s.causeHeaders = rules.causeHeaders || s.deadLetterRoute.Caps.Headers == core.HeadersNativeText || s.deadLetterRoute.Caps.Headers == core.HeadersNativeBytes
 	}
-	if rules.store {
+	if rules.storeDeadLetters {
 		s.deadLetterRoute = settlement.StoreRoute()
 	}
 	if s.retriesLocally() {
 		s.retryRoute = settlement.LocalRoute(s.endpoint.run.localStore() != nil)
-		// A source that can requeue keeps doing so. Other sources retry locally even
-		// without a policy, so that failed messages are not discarded.
+		// If the source can requeue, keep using that, unless a rule asks for local
+		// retries. Otherwise retry locally even without a retry policy, so that failed
+		// messages are not discarded.
 		s.policy.Local = rules.local || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })
 	}
-	s.retryRoute = s.endpoint.run.classify(s.retryRoute, transportpb.Purpose_PURPOSE_RETRY)
+	s.retryRoute = s.endpoint.run.annotateRoute(s.retryRoute, transportpb.Purpose_PURPOSE_RETRY)
 	return known
 }
 
-// routeTo returns the route to d, or false if d was not inspected. A rejected
-// destination gets an open route because its error is already reported.
+// routeTo returns the route to d, or false if d was not inspected. The route is open
+// even if the plugin rejected d, so that the error is not reported twice.
 func (s *servedSubscription) routeTo(d core.Destination, p transportpb.Purpose) (core.Route, bool) {
-	t := s.endpoint.run.target(d, p)
+	t := s.endpoint.run.targetReport(d, p)
 	if t == nil {
 		return core.Route{}, false
 	}
@@ -143,9 +144,9 @@ func (s *servedSubscription) routeTo(d core.Destination, p transportpb.Purpose) 
 }
 
 // checkPolicy validates the retry policy against the source's capability profiles. It
-// does not repeat problems already in known.
+// omits problems that known already contains.
 func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []Finding) []Finding {
-	if len(profiles) == 0 && s.refused {
+	if len(profiles) == 0 && s.hasStartupError {
 		return nil
 	}
 	if len(profiles) == 0 {
@@ -156,7 +157,7 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 	}
 	retry := s.retryRoute
 	if !retry.Local && !s.rules().redirectsRetries() && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Address != "" }) {
-		retry = core.Route{} // the open subscription lacks the address that Inspect reported
+		retry = core.Route{} // Inspect reported an address for copies, but the opened subscription has none
 	}
 	var found []Finding
 	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles),

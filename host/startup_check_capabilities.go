@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// checkNarrower rejects capabilities wider than those reported by Inspect, on which
-// validation and Explain rely.
-func (s *servedSubscription) checkNarrower(started []core.Capabilities) []Finding {
+// checkWithinDeclared returns an error if a subscription opened with capabilities that
+// Inspect did not report. The startup checks and Explain rely on that report.
+func (s *servedSubscription) checkWithinDeclared(started []core.Capabilities) []Finding {
 	for i := range started {
 		field := ""
 		for j := range s.profiles {

@@ -11,19 +11,21 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// mqttTransport needs special cases, because capabilities cannot express that a
-// broker's queues are bounded or that a subscription shares its messages with other
-// hosts.
+// mqttTransport is the name of the MQTT transport. The checks treat it specially,
+// because capabilities cannot express that a broker's queues are bounded or that a
+// subscription shares its messages with other hosts.
 const mqttTransport = "mqtt"
 
-// classify sets Drops and Returns on a route. The plan and the scheduler both use it.
-func (r *run) classify(route core.Route, purpose transportpb.Purpose) core.Route {
+// annotateRoute sets route.Drops, if the destination can discard a confirmed message,
+// and route.Returns, if this host receives every retry copy sent there. Plans and the
+// retry scheduler both read these fields.
+func (r *run) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
 	a := r.byName[route.To.Endpoint]
 	if a == nil || route.State != core.RouteOpen || route.Local {
 		return route
 	}
-	// Pipes and ZeroMQ queues also retain nothing, but they do not drop: they hand each
-	// message to a peer and block if it is slow.
+	// A broker that retains nothing can drop messages. Pipes and ZeroMQ queues also
+	// retain nothing, but they hand each message to a peer and block if it is slow.
 	broker := convert.ToPublishing(a.spec.GetPublishing()).Retains == core.RetainTransport
 	route.Drops = a.plugin() == mqttTransport ||
 		route.Caps.Retains == core.RetainNothing && (broker || route.Caps.Confirms < core.ConfirmHandedOver)
@@ -32,14 +34,15 @@ func (r *run) classify(route core.Route, purpose transportpb.Purpose) core.Route
 	return route
 }
 
-// soleReaders returns the subscriptions that are known to receive every copy sent to a broker's
-// destination. A member of a group does not, and waiting for its copies would duplicate them.
+// soleReaders returns the subscriptions that are known to receive every copy sent to a
+// destination. It omits members of a consumer group. Their copies may go to another
+// member, so the host would take them for lost and publish duplicates.
 func (r *run) soleReaders(to core.Destination) []*servedSubscription {
 	a := r.byName[to.Endpoint]
 	if a.plugin() != mqttTransport {
 		return nil
 	}
-	readers := a.subscriptionsByID(r.target(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
+	readers := a.subscriptionsByID(r.targetReport(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
 	return slices.DeleteFunc(readers, func(s *servedSubscription) bool {
 		var o struct {
 			Group string `json:"group"`

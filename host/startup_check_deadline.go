@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
-// ackDeadlineFindings reports settings that hold deliveries past the ack deadline, which
-// would get them redelivered repeatedly before they are handled.
+// ackDeadlineFindings reports settings that make deliveries wait past the transport's
+// ack deadline. The transport would redeliver them repeatedly before they are handled.
 func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (found []Finding) {
 	var hold time.Duration // the shortest ack deadline that cannot be extended, or 0
 	for i := range profiles {
@@ -30,9 +30,10 @@ func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (
 		f.Fix = "shorten the wait, or raise the ack deadline"
 		found = append(found, f)
 	}
-	if limit := float64(s.rules().limit); limit > 0 {
-		// Under a rate limit, an automatic window holds little more than the workers do.
-		window := cmp.Or(s.config.window.messages, s.concurrency().Concurrency())
+	if limit := float64(s.rules().rateLimit); limit > 0 {
+		// Under a rate limit, an automatic window stays close to the number of
+		// deliveries that the workers handle at once.
+		window := cmp.Or(s.config.window.messages, s.concurrencyConfig().Concurrency())
 		if wait := float64(window) / limit; wait >= hold.Seconds() {
 			f := s.newFinding()
 			f.Option, f.Warning = "RateLimit", true

@@ -11,11 +11,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// edgeKind is a kind of edge between subscriptions: one publishes under a rule and
-// another reads the destination.
+// edgeKind describes one way that messages flow between subscriptions, such as dead
+// letters or forwards. An edge leads from the subscription that publishes to each one
+// that reads the destination.
 type edgeKind struct {
 	rule string
-	noun string // what the rule publishes, for messages
+	noun string // what the rule publishes, such as "dead letters"; used in findings
 	// to returns the destination that a subscription declares, or zero.
 	to        func(s *servedSubscription) core.Destination
 	purpose   transportpb.Purpose
@@ -135,7 +136,7 @@ func (r *run) findCycles(edge edgeKind) ([]Finding, map[*servedSubscription]bool
 // lists those that match by name rather than by pattern.
 func (r *run) readers(s *servedSubscription, edge edgeKind) (all, exact []*servedSubscription) {
 	to := edge.to(s)
-	t := r.target(to, edge.purpose)
+	t := r.targetReport(to, edge.purpose)
 	if t == nil {
 		return nil, nil
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// addJournalHint is the advice for both Go programs and service files.
+// addJournalHint tells the user how to add a journal, in a Go program or in a service
+// file.
 const addJournalHint = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 
-// memoryWaitFindings warns when a configured delay moves messages from a durable transport
-// into memory.
+// memoryWaitFindings warns if delayed retries are acked on a durable transport and then
+// wait only in memory.
 func (s *servedSubscription) memoryWaitFindings(profiles []core.Capabilities) []Finding {
 	option, longest := s.longestDelay()
 	if !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return s.waitsInMemory(c, longest) }) {
@@ -81,13 +82,14 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 			f.Places = append(f.Places, locationStrings(at)...)
 		}
 	}
-	for i := range rules.errors {
-		c := &rules.errors[i]
+	for i := range rules.errorRules {
+		c := &rules.errorRules[i]
 		add("error "+c.description, c.reaction, c.location)
 	}
-	add("a panic", rules.panics, s.locationOf("OnPanic"))
-	add("an undecodable message", rules.undecodable, s.locationOf("OnUndecodable"))
-	// Without a limit, a dead-letter destination would end all retries.
+	add("a panic", rules.onPanic, s.locationOf("OnPanic"))
+	add("an undecodable message", rules.onUndecodable, s.locationOf("OnUndecodable"))
+	// Suggest MaxAttempts too, because DeadLetterTo alone dead-letters every message on
+	// its first failure.
 	f.Fix = "add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop"
 	if s.policy.MaxAttempts > 0 || s.policy.Elapsed {
 		failures, f.Fix = append(failures, "a failed last attempt"), "add DeadLetterTo"
@@ -100,8 +102,9 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 	return []Finding{f}
 }
 
-// checkAttemptCounts warns when dead letters arrive with an attempt count that already
-// exhausts their reader's limit. A limit of 1 is taken as deliberate.
+// checkAttemptCounts warns if a subscription reads dead letters whose attempt count has
+// already reached its own MaxAttempts, so that it would never retry them. It assumes
+// that MaxAttempts(1) is deliberate.
 func (r *run) checkAttemptCounts() (found []Finding) {
 	dead := deadLetterEdges()
 	dead.exactOnly = true
@@ -111,7 +114,7 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 		if dead.to(s).IsZero() || s.deadLetterRoute.Caps.Headers == core.HeadersNone {
 			continue
 		}
-		n := s.lastAttempt()
+		n := s.deadLetterAttempts()
 		readers, _ := r.readers(s, dead)
 		for _, reader := range readers {
 			if n > 0 && reader != s {
@@ -123,8 +126,8 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 	for _, s := range r.subs {
 		n, limit := maxCount[s], s.rules().maxAttempts
 		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
-		// The file transport needs a special case: its native count continues from the
-		// count header.
+		// A transport that counts deliveries itself starts again at 1. The exception is
+		// the file transport, which continues from the count header.
 		if n == 0 || limit <= 1 || limit > n || native && (s.endpoint.plugin() != "file" || s.rules().local) {
 			continue
 		}
@@ -138,8 +141,8 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 	return found
 }
 
-// lastAttempt returns the attempt count that dead letters carry, or 0 if unknown.
-func (s *servedSubscription) lastAttempt() uint32 {
+// deadLetterAttempts returns the attempt count that dead letters carry, or 0 if unknown.
+func (s *servedSubscription) deadLetterAttempts() uint32 {
 	if s.policy.MaxAttempts == 0 && !s.policy.Elapsed {
 		return 1
 	}

@@ -51,7 +51,7 @@ func (f Finding) String() string {
 // maxPluginText limits text from a plugin to about one screen.
 const maxPluginText = 2048
 
-func shorten(s string) string {
+func truncateText(s string) string {
 	if len(s) <= maxPluginText {
 		return s
 	}

@@ -21,7 +21,7 @@ import (
 
 // prepare starts, configures and inspects all plugins, and runs every check that needs
 // no connection. It returns errors and warnings. Even after errors, each plugin that
-// started is left running in its endpoint's initial field.
+// started is left running in its endpoint's initialPlugin field.
 func (r *run) prepare(ctx context.Context) []Finding {
 	found := append([]Finding(nil), r.host.findings...)
 	if len(r.host.endpoints) == 0 && len(found) == 0 {
@@ -35,10 +35,10 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	return append(found, r.check(found)...)
 }
 
-// inspectAll has every plugin validate its subscriptions and destinations. The
-// answers reveal the subscriptions' own addresses, which a second pass validates
-// as retry destinations. That pass need not repeat the errors of the first, so
-// they are kept.
+// inspectAll has every plugin validate its subscriptions and destinations. The first
+// pass reveals the subscriptions' own addresses, and a second pass validates them as
+// retry destinations. The errors of the first pass are kept, because the second may not
+// report them again.
 func (r *run) inspectAll(ctx context.Context) []Finding {
 	examine := func(a *attachedEndpoint) []Finding { return a.inspectInitial(ctx) }
 	first := r.eachEndpoint(examine)
@@ -118,7 +118,7 @@ func (s *servedSubscription) assemble() []Finding {
 	if s.options, err = encodeSettings(s.config.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err
 		f.Fix = "pass a struct from the transport's settings package, or a map"
-		s.options, s.refused = []byte(noSettings), true
+		s.options, s.hasStartupError = []byte(noSettings), true
 		return append(found, f)
 	}
 	return found
@@ -154,7 +154,7 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 		return a.errorFindings("Plugin", err)
 	}
 	a.recordStart(1, g)
-	a.initial, a.spec = g, g.Description()
+	a.initialPlugin, a.spec = g, g.Description()
 	a.log = a.log.With("plugin", a.plugin())
 	a.settings = convertToSchema(a.config.settings, a.settings, a.spec.GetSettingsSchema())
 	found := a.checkStdio()
@@ -172,19 +172,19 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	at.Places = locationStrings(a.config.location)
 	found = append(found, a.checkSettings(at, rejected)...)
 	if a.publishSchema, err = schemacheck.Compile(a.spec.GetPublishSchema()); err != nil {
-		found = append(found, brokenSchema(at, "WithOptions", err))
+		found = append(found, brokenSchemaFinding(at, "WithOptions", err))
 	}
 	return append(found, a.checkOptions()...)
 }
 
 // checkSettings validates the endpoint's settings against the transport's schema. It
-// skips fields that have a finding in known.
-func (a *attachedEndpoint) checkSettings(at Finding, known []Finding) []Finding {
+// skips fields for which known already has a finding.
+func (a *attachedEndpoint) checkSettings(base Finding, known []Finding) []Finding {
 	schema, err := schemacheck.Compile(a.spec.GetSettingsSchema())
 	if err != nil {
-		return []Finding{brokenSchema(at, "settings", err)}
+		return []Finding{brokenSchemaFinding(base, "settings", err)}
 	}
-	return checkSettings(at, "settings", schema, a.settings, known)
+	return checkSettings(base, "settings", schema, a.settings, known)
 }
 
 // checkOptions validates all subscriptions' options against the transport's schema. It
@@ -193,19 +193,19 @@ func (a *attachedEndpoint) checkOptions() []Finding {
 	schema, err := schemacheck.Compile(a.spec.GetSubscriptionSchema())
 	var found []Finding
 	for _, s := range a.subs {
-		if s.refused {
+		if s.hasStartupError {
 			continue // its options could not be encoded
 		}
 		at := s.newFinding()
 		at.Places = locationStrings(s.config.location)
 		var invalid []Finding
 		if err != nil {
-			invalid = []Finding{brokenSchema(at, "options", err)}
+			invalid = []Finding{brokenSchemaFinding(at, "options", err)}
 		} else {
 			s.options = convertToSchema(s.config.options, s.options, a.spec.GetSubscriptionSchema())
 			invalid = checkSettings(at, "options", schema, s.options, nil)
 		}
-		s.refused = len(invalid) > 0
+		s.hasStartupError = len(invalid) > 0
 		found = append(found, invalid...)
 	}
 	return found
@@ -214,12 +214,12 @@ func (a *attachedEndpoint) checkOptions() []Finding {
 // errorFindings converts a failed plugin start or call into findings.
 func (a *attachedEndpoint) errorFindings(option string, err error) []Finding {
 	f := a.newFinding()
-	f.Option, f.Message, f.Err, f.Places = option, shorten(err.Error()), err, locationStrings(a.config.location)
+	f.Option, f.Message, f.Err, f.Places = option, truncateText(err.Error()), err, locationStrings(a.config.location)
 	var start *process.StartError
 	var fault *core.Fault
-	var breach *protocolError
+	var violation *protocolError
 	switch {
-	case errors.As(err, &breach):
+	case errors.As(err, &violation):
 		f.Fix = "report it to the transport's author"
 	case errors.Is(err, context.DeadlineExceeded):
 		f.Message, f.Fix = "timed out waiting for the plugin", "see the plugin's log, or raise WithStartLimit or WithConnectLimit"
@@ -234,7 +234,7 @@ func (a *attachedEndpoint) errorFindings(option string, err error) []Finding {
 	case errors.As(err, &fault) && len(fault.Diagnostics) > 0:
 		found := settingFindings(f, option, fault.Diagnostics)
 		for i := range found {
-			found[i].Message = cmp.Or(found[i].Message, shorten(fault.Message))
+			found[i].Message = cmp.Or(found[i].Message, truncateText(fault.Message))
 		}
 		return found
 	}
@@ -260,13 +260,13 @@ func (a *attachedEndpoint) lacksStdio() bool {
 	return a.spec.GetWantsStdio() && a.config.plugin.Stdio == nil
 }
 
-// inspectInitial has the first generation inspect the endpoint's usage. It skips a
-// plugin that failed to start or rejected its settings.
+// inspectInitial asks the first plugin process to validate the endpoint's subscriptions
+// and destinations. It skips a plugin that failed to start or rejected its settings.
 func (a *attachedEndpoint) inspectInitial(ctx context.Context) []Finding {
-	if a.initial == nil || !a.configured {
+	if a.initialPlugin == nil || !a.configured {
 		return nil
 	}
-	report, err := a.inspect(ctx, a.initial.Link())
+	report, err := a.inspect(ctx, a.initialPlugin.Link())
 	if err != nil {
 		return a.errorFindings("Inspect", err)
 	}
@@ -284,16 +284,16 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 	for i, r := range report.GetRegistrations() {
 		s := a.subs[i]
 		s.profiles = convert.ToProfiles(r.GetProfiles())
-		if s.refused && len(s.profiles) == 0 {
+		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
 		}
 		for _, f := range r.GetFindings() {
 			found = append(found, pluginFinding(s.newFinding(), f, locationStrings(s.config.location)))
-			s.refused = s.refused || !f.GetWarning()
+			s.hasStartupError = s.hasStartupError || !f.GetWarning()
 		}
 	}
-	a.targets = report.GetDestinations()
-	for i, t := range a.targets {
+	a.targetReports = report.GetDestinations()
+	for i, t := range a.targetReports {
 		to := core.Destination{Endpoint: a.config.name, Name: a.usage.request.Destinations[i].GetName()}
 		for _, f := range t.GetFindings() {
 			for _, u := range a.usage.users[i] {
@@ -304,28 +304,28 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 	return found
 }
 
-// pluginFinding converts a plugin's finding, taking the endpoint and subscription from
-// at.
-func pluginFinding(at Finding, f *transportpb.Finding, ps []string) Finding {
-	at.Option, at.Message, at.Fix = shorten(f.GetOption()), shorten(f.GetMessage()), shorten(f.GetFix())
-	at.Warning = f.GetWarning()
-	at.Places = ps
-	return at
+// pluginFinding converts a plugin's finding. It takes the endpoint and subscription
+// from base.
+func pluginFinding(base Finding, f *transportpb.Finding, ps []string) Finding {
+	base.Option, base.Message, base.Fix = truncateText(f.GetOption()), truncateText(f.GetMessage()), truncateText(f.GetFix())
+	base.Warning = f.GetWarning()
+	base.Places = ps
+	return base
 }
 
 // finding converts a plugin's finding about a destination that u declared.
 func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *transportpb.Finding) Finding {
 	at := u.newFinding(a)
-	at.Warning, at.Fix = f.GetWarning(), shorten(f.GetFix())
-	at.Message = to.String() + ": " + shorten(f.GetMessage())
-	if o := f.GetOption(); o != "" && o != "name" && o != u.option { // the message already starts with the name
-		at.Message += " (" + shorten(f.GetOption()) + ")"
+	at.Warning, at.Fix = f.GetWarning(), truncateText(f.GetFix())
+	at.Message = to.String() + ": " + truncateText(f.GetMessage())
+	if o := f.GetOption(); o != "" && o != "name" && o != u.option { // omit the option if the message already names it
+		at.Message += " (" + truncateText(f.GetOption()) + ")"
 	}
 	return at
 }
 
-// addOwnAddresses adds each subscription's own address as a retry destination, where it
-// is used as one, and reports whether it added any.
+// addOwnAddresses adds a subscription's own address to the destinations to inspect, for
+// each subscription that sends retry copies there. It reports whether it added any.
 func (r *run) addOwnAddresses() bool {
 	added := false
 	for _, s := range r.subs {
@@ -351,15 +351,15 @@ func (s *servedSubscription) ownAddress() core.Destination {
 // discardInitial stops the plugins that startup has not handed to a supervisor.
 func (r *run) discardInitial() {
 	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
-		if a.initial == nil {
+		if a.initialPlugin == nil {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), discardTimeout)
 		defer cancel()
-		if err := a.initial.End(ctx); err != nil {
+		if err := a.initialPlugin.End(ctx); err != nil {
 			a.log.Warn("failed to stop plugin", slog.Any("error", err))
 		}
-		a.initial = nil
+		a.initialPlugin = nil
 		return nil
 	})
 }

@@ -29,7 +29,7 @@ func encodeSettings(v any) ([]byte, error) {
 }
 
 // convertToSchema re-encodes settings from a service file with the types that the
-// schema expects. For any other v it returns encoded.
+// schema expects. If v does not come from a service file, it returns encoded unchanged.
 func convertToSchema(v any, encoded, schema []byte) []byte {
 	if o, ok := v.(settingvalue.Object); ok {
 		if b, err := encodeSettings(o.Convert(schema)); err == nil {
@@ -41,11 +41,11 @@ func convertToSchema(v any, encoded, schema []byte) []byte {
 
 // settingFindings converts diagnostics about settings to findings. prefix, such as
 // "settings" or "options", is prepended to their paths.
-func settingFindings(at Finding, prefix string, ds []core.Diagnostic) []Finding {
+func settingFindings(base Finding, prefix string, ds []core.Diagnostic) []Finding {
 	out := make([]Finding, 0, len(ds))
 	for _, d := range ds {
-		f := at
-		f.Option, f.Message, f.Fix = joinOption(prefix, shorten(d.Path)), shorten(d.Message), shorten(d.Fix)
+		f := base
+		f.Option, f.Message, f.Fix = joinOption(prefix, truncateText(d.Path)), truncateText(d.Message), truncateText(d.Fix)
 		out = append(out, f)
 	}
 	return out
@@ -58,19 +58,19 @@ func joinOption(prefix, path string) string {
 	return prefix + "." + path
 }
 
-// checkSettings validates a JSON object against a schema. It skips fields that have a
-// finding in known, because the transport's own messages are more helpful.
-func checkSettings(at Finding, prefix string, schema *schemacheck.Schema, object []byte, known []Finding) []Finding {
+// checkSettings validates a JSON object against a schema. It skips fields for which
+// known already has a finding, because the transport's own messages are more helpful.
+func checkSettings(base Finding, prefix string, schema *schemacheck.Schema, object []byte, known []Finding) []Finding {
 	ds, err := schema.Check(object)
 	if err != nil {
-		return []Finding{brokenSchema(at, prefix, err)}
+		return []Finding{brokenSchemaFinding(base, prefix, err)}
 	}
 	reported := make(map[string]bool, len(known))
 	for _, f := range known {
 		reported[f.Option] = true
 	}
 	var out []Finding
-	for _, f := range settingFindings(at, prefix, ds) {
+	for _, f := range settingFindings(base, prefix, ds) {
 		if !reported[f.Option] {
 			out = append(out, f)
 		}
@@ -78,8 +78,8 @@ func checkSettings(at Finding, prefix string, schema *schemacheck.Schema, object
 	return out
 }
 
-func brokenSchema(at Finding, option string, err error) Finding {
-	at.Option, at.Message, at.Err = option, err.Error(), err
-	at.Fix = "this is a bug in the transport; report it to its author"
-	return at
+func brokenSchemaFinding(base Finding, option string, err error) Finding {
+	base.Option, base.Message, base.Err = option, err.Error(), err
+	base.Fix = "this is a bug in the transport; report it to its author"
+	return base
 }

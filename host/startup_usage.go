@@ -15,18 +15,18 @@ import (
 // usage lists an endpoint's subscriptions and destinations.
 type usage struct {
 	request *transportpb.InspectRequest
-	users   [][]destinationUser // one list for each of request.Destinations
+	users   [][]destinationUser // for each of request.Destinations, the subscriptions and publishers that declared it
 }
 
 // destinationUser is the subscription or publisher that declared a destination.
 type destinationUser struct {
 	sub      *servedSubscription // may be on any endpoint; nil for a publisher
-	option   string              // the rule, or "To"
+	option   string              // the name of the rule, or "To" for a publisher
 	location location
 }
 
-// newFinding returns a blank finding that names the user's rule and location. a is the
-// destination's endpoint.
+// newFinding returns a finding with the declaring rule and its location filled in. a is
+// the destination's endpoint.
 func (u destinationUser) newFinding(a *attachedEndpoint) Finding {
 	f := a.newFinding()
 	if u.sub != nil {
@@ -61,20 +61,20 @@ func (r *run) collectUsage() []Finding {
 			found = append(found, f)
 		}
 		if d := s.resolve(rules.deadLetter); !d.IsZero() {
-			want(s.asUser("DeadLetterTo"), d, transportpb.Purpose_PURPOSE_DEAD_LETTER)
+			want(s.destinationUser("DeadLetterTo"), d, transportpb.Purpose_PURPOSE_DEAD_LETTER)
 		}
 		if d := s.resolve(rules.retryTo); !d.IsZero() {
-			want(s.asUser("RetryTo"), d, transportpb.Purpose_PURPOSE_RETRY)
+			want(s.destinationUser("RetryTo"), d, transportpb.Purpose_PURPOSE_RETRY)
 		}
 		for _, d := range rules.publishes {
-			want(s.asUser("Publishes"), s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION)
+			want(s.destinationUser("Publishes"), s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION)
 		}
 		if d := s.forwardTarget(); !d.IsZero() {
-			want(s.asUser("Forward"), d, transportpb.Purpose_PURPOSE_APPLICATION)
+			want(s.destinationUser("Forward"), d, transportpb.Purpose_PURPOSE_APPLICATION)
 			found = append(found, s.prepareForwardOptions(d)...)
 		}
 		if d := s.resolve(rules.replyTo); !d.IsZero() && s.config.handler.funcName == "HandleReply" {
-			want(s.asUser("ReplyTo"), d, transportpb.Purpose_PURPOSE_REPLY)
+			want(s.destinationUser("ReplyTo"), d, transportpb.Purpose_PURPOSE_REPLY)
 		}
 	}
 	for _, p := range r.host.publishers {
@@ -91,8 +91,8 @@ func (s *servedSubscription) resolve(d core.Destination) core.Destination {
 	return d
 }
 
-// registration is the subscription as its plugin sees it. Under local retries it has no policy,
-// because the transport takes no part in retrying.
+// registration describes the subscription to its plugin. With local retries it omits
+// the retry policy, because the transport takes no part in retrying.
 func (s *servedSubscription) registration() *transportpb.Registration {
 	r := &transportpb.Registration{
 		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
@@ -113,8 +113,8 @@ func (s *servedSubscription) formatDestination(d core.Destination) string {
 	return d.String()
 }
 
-// asUser returns the destinationUser for one of the subscription's rules.
-func (s *servedSubscription) asUser(rule string) destinationUser {
+// destinationUser returns the destinationUser for one of the subscription's rules.
+func (s *servedSubscription) destinationUser(rule string) destinationUser {
 	return destinationUser{sub: s, option: rule, location: s.locationOf(rule)}
 }
 
@@ -182,16 +182,16 @@ func (a *attachedEndpoint) inspect(ctx context.Context, l link.Link) (*transport
 	return r, nil
 }
 
-// target returns the plugin's report on a destination, or nil if it was not inspected
+// targetReport returns the plugin's report on a destination, or nil if it was not inspected
 // at startup.
-func (r *run) target(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
+func (r *run) targetReport(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
 	a := r.byName[to.Endpoint]
 	if a == nil {
 		return nil
 	}
 	for i, t := range a.usage.request.GetDestinations() {
-		if t.GetName() == to.Name && t.GetPurpose() == p && i < len(a.targets) {
-			return a.targets[i]
+		if t.GetName() == to.Name && t.GetPurpose() == p && i < len(a.targetReports) {
+			return a.targetReports[i]
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ type pauseState struct {
 	mu       sync.Mutex
 	paused   bool
 	consumer *engine.Consumer // nil unless the host is running
-	seeks    bool             // the transport supports Seek
+	canSeek  bool             // the transport supports Seek
 }
 
 // Pause stops dispatching messages until [Subscription.Resume] is called. Running
@@ -88,17 +88,18 @@ func (s *Subscription) pause(on bool) {
 	}
 }
 
-// begin creates the run's consumer, paused if the subscription is.
-func (p *pauseState) begin(o engine.Options, seeks bool) *engine.Consumer {
+// newConsumer creates the subscription's consumer. It starts paused if Pause was called
+// earlier.
+func (p *pauseState) newConsumer(o engine.Options, seeks bool) *engine.Consumer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	o.Paused = p.paused
-	p.consumer, p.seeks = engine.NewConsumer(o), seeks
+	p.consumer, p.canSeek = engine.NewConsumer(o), seeks
 	return p.consumer
 }
 
-// end clears the consumer at shutdown.
-func (p *pauseState) end() {
+// clearConsumer clears the consumer at shutdown.
+func (p *pauseState) clearConsumer() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.consumer = nil

@@ -23,8 +23,8 @@ var ErrNoSeek = errors.New("the transport does not support seeking; set the star
 // more messages. A subscription that has only caught up has not ended.
 var ErrSubscriptionEnded = errors.New("the subscription has ended; start a new host to read it again")
 
-// maxPosition is the protocol's limit for a position, in bytes.
-const maxPosition = 512 << 10
+// maxPositionBytes is the protocol's limit for a position, in bytes.
+const maxPositionBytes = 512 << 10
 
 // Position is a target for [Subscription.Seek]. The zero value is invalid.
 type Position struct {
@@ -94,8 +94,8 @@ func (p Position) request() (*transportpb.Seek, *core.Fault) {
 		switch n := len(p.value); {
 		case n == 0:
 			return invalid("the position is empty: the transport does not report message positions")
-		case n > maxPosition:
-			return invalid("the position has %d bytes: the limit is %d", n, maxPosition)
+		case n > maxPositionBytes:
+			return invalid("the position has %d bytes: the limit is %d", n, maxPositionBytes)
 		}
 	}
 	return to, nil
@@ -184,5 +184,5 @@ func (s *Subscription) Seek(ctx context.Context, to Position) error {
 func (s *Subscription) seekable() (*engine.Consumer, bool) {
 	s.pauseState.mu.Lock()
 	defer s.pauseState.mu.Unlock()
-	return s.pauseState.consumer, s.pauseState.seeks
+	return s.pauseState.consumer, s.pauseState.canSeek
 }

@@ -10,30 +10,31 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Window limits a subscription's unsettled deliveries, by count and by bytes of
-// payload and headers. The byte limit can be exceeded by at most one message, and
-// zero selects 8 MiB.
+// Window limits a subscription's unsettled deliveries, by count and by bytes of payload
+// and headers. The byte limit can be exceeded by at most one message, and zero selects
+// 8 MiB.
 //
-// If messages is zero, as by default, the window sizes itself. It holds one message
-// or batch for each of the [Workers], plus 5 ms of work at the handler's measured
-// pace, and grows while messages are snoozed or wait for their key or a publish. It
-// never exceeds 1024 messages or twice what the workers hold, whichever is more.
+// If messages is zero, the default, the window sizes itself. It holds one message or
+// batch for each of the [Workers], plus the messages that the handler gets through in 5
+// ms. It grows while messages are snoozed, or wait for their key or for a publish. Its
+// maximum is 1024 messages, or twice the number that the workers handle at once if that
+// is more.
 func Window(messages int, bytes int64) SubscriptionOption {
 	return func(s *Subscription) { s.window = window{messages, bytes} }
 }
 
-// credit returns the declared window. Zero fields were not declared.
-func (s *servedSubscription) credit() frame.Credit {
+// declaredWindow returns the limits set with Window. A zero field means the default.
+func (s *servedSubscription) declaredWindow() frame.Credit {
 	return frame.Credit{Messages: uint64(s.config.window.messages), Bytes: uint64(s.config.window.bytes)}
 }
 
-// concurrency returns the part of the dispatcher's configuration that bounds the window.
-func (s *servedSubscription) concurrency() *dispatch.Config {
+// concurrencyConfig returns the part of the dispatcher's configuration that bounds the window.
+func (s *servedSubscription) concurrencyConfig() *dispatch.Config {
 	return &dispatch.Config{Batch: s.config.handler.runner.batch(), Workers: s.rules().workers}
 }
 
 func (s *servedSubscription) describeWindow() string {
-	limit := engine.MaxWindow(s.credit(), s.concurrency())
+	limit := engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig())
 	size := fmt.Sprintf("%d bytes", limit.Bytes)
 	if limit.Bytes%(1<<20) == 0 {
 		size = fmt.Sprintf("%d MiB", limit.Bytes>>20)
@@ -41,5 +42,5 @@ func (s *servedSubscription) describeWindow() string {
 	if s.config.window.messages > 0 {
 		return fmt.Sprintf("fixed at %d in flight, at most %s", limit.Messages, size)
 	}
-	return fmt.Sprintf("%d to %d in flight, following the handler's pace; at most %s", s.concurrency().Concurrency(), limit.Messages, size)
+	return fmt.Sprintf("%d to %d in flight, following the handler's pace; at most %s", s.concurrencyConfig().Concurrency(), limit.Messages, size)
 }

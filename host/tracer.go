@@ -58,14 +58,14 @@ func spanOrDefault(ctx, spanCtx context.Context, end func(error)) (context.Conte
 	return spanCtx, end
 }
 
-// traced wraps next in the tracer's span. next is nil without middleware, and last is
-// then used instead. Without a tracer it returns next unchanged.
-func traced(t Tracer, next, last Next) Next {
+// traced wraps the middleware chain next in a span, or wraps handler if next is nil.
+// Without a tracer it returns next unchanged.
+func traced(t Tracer, next, handler Next) Next {
 	if t == nil {
 		return next
 	}
 	if next == nil {
-		next = last
+		next = handler
 	}
 	return func(ctx context.Context, m Incoming) (err error) {
 		spanCtx, end := t.StartHandling(ctx, m)

@@ -15,10 +15,11 @@ const (
 	headerTraceState  = "tracestate"
 )
 
-// PropagatingTracer is a [Tracer] that leaves writing W3C trace context to the host. The
-// host adds it to publishes, forwards and replies that have none, provided that the
-// destination accepts it and the payload's format stays the same. It also passes the span
-// of a failed attempt to the next attempt; see [TraceInfoOf].
+// PropagatingTracer is a [Tracer] that lets the host write the W3C trace context
+// headers. The host adds them to publishes, forwards and replies that have none. It
+// omits them if the destination would refuse them or would have to wrap the payload in
+// an envelope. The host also passes the span of a failed attempt to the next attempt;
+// see [TraceInfoOf].
 type PropagatingTracer interface {
 	Tracer
 	// TraceHeaders returns traceparent and any related headers for the span in ctx.
@@ -78,10 +79,11 @@ func addTrace(m *core.Message, to core.Publishing, headers ...core.Header) {
 	}
 }
 
-// addOptional adds headers for as long as the destination accepts them. It adds none if
-// that would wrap a bare payload in an envelope, which other programs may be unable to
-// read. stream-sequence alone needs no envelope, because those transports do not write
-// it.
+// addOptional adds headers in order, and stops at the first that the destination cannot
+// accept. It adds none if the transport would then have to wrap a bare payload in an
+// envelope, which other programs may be unable to read. A message with only a
+// stream-sequence header counts as bare, because such transports do not write that
+// header.
 func addOptional(m *core.Message, to core.Publishing, headers core.Headers) {
 	if len(headers) == 0 || to.Headers == core.HeadersEnveloped && len(m.Headers.Without("stream-sequence")) == 0 {
 		return
@@ -93,8 +95,8 @@ func addOptional(m *core.Message, to core.Publishing, headers core.Headers) {
 	}
 }
 
-// traceHeaders returns the context that replies and forwards carry: the delivery's own, or
-// else that of its span.
+// traceHeaders returns the trace headers for replies and forwards. It uses the received
+// message's headers if it has them, and otherwise the current span.
 func (e *envelope) traceHeaders() core.Headers {
 	if parent, ok := e.headers().Get(headerTraceParent); ok {
 		state, _ := e.headers().Get(headerTraceState)

@@ -72,10 +72,10 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	api.Handle("/", unknownRoute(o.Inspector != nil))
 
 	mux := http.NewServeMux()
-	mux.Handle("GET /livez", g.probe(livez(h)))
-	mux.Handle("GET /readyz", g.probe(readyz(h)))
+	mux.Handle("GET /livez", g.protectProbe(livez(h)))
+	mux.Handle("GET /readyz", g.protectProbe(readyz(h)))
 	if o.Metrics != nil {
-		mux.Handle("GET /metrics", g.probe(o.Metrics))
+		mux.Handle("GET /metrics", g.protectProbe(o.Metrics))
 	}
 	mux.Handle("/api/v1/", g.checkHost(g.authorize(http.StripPrefix("/api/v1", api))))
 	// The console's files hold no data, and a browser cannot send the token until they run.

@@ -29,7 +29,8 @@ type deadLetter struct {
 	content
 }
 
-// summarize leaves out the history, headers and most of the payload.
+// summarize converts a dead letter for a list. It omits the history, the stack, the
+// headers and most of the payload.
 func summarize(l journal.DeadLetter) deadLetter {
 	d := deadLetter{
 		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Endpoint: l.Endpoint, Subscription: l.Subscription,
@@ -47,7 +48,7 @@ type selection struct {
 	IDs   []string  `json:"ids"`
 	Group string    `json:"group"`
 	All   bool      `json:"all"`
-	Until time.Time `json:"until"` // inclusive, so passing a group's "last" time selects it but no newer letters
+	Until time.Time `json:"until"` // inclusive; pass a group's "last" time to exclude letters stored later
 }
 
 func (s selection) filter() (journal.DeadLetterFilter, error) {
@@ -83,7 +84,7 @@ func (a deadLetterAPI) list(r *http.Request) (any, error) {
 	}
 	return readPage(q, func(after string, limit int) ([]deadLetter, error) {
 		letters, err := a.journal.DeadLetters(r.Context(), filter, journal.Page{After: after, Limit: limit})
-		return convert(letters, summarize), err
+		return mapSlice(letters, summarize), err
 	}, func(l deadLetter) string { return l.ID })
 }
 

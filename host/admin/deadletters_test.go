@@ -15,7 +15,7 @@ import (
 
 // store adds one dead letter for each error.
 func (f *fixture) store(at time.Time, errs ...string) {
-	letters := convert(errs, func(e string) dlq.Letter {
+	letters := mapSlice(errs, func(e string) dlq.Letter {
 		return dlq.Letter{Endpoint: "broker", Subscription: "orders", Time: at, Error: e}
 	})
 	_, err := f.journal.Write(f.t.Context(), host.JournalBatch{DeadLetters: letters})
@@ -27,7 +27,7 @@ func (f *fixture) pages(route, field string) (pages [][]any) {
 	for after := ""; ; {
 		var p page[map[string]any]
 		f.decode("GET /api/v1/"+route+"?limit=2&after="+after, &p)
-		pages = append(pages, convert(p.Items, func(item map[string]any) any { return item[field] }))
+		pages = append(pages, mapSlice(p.Items, func(item map[string]any) any { return item[field] }))
 		if after = p.NextAfter; after == "" {
 			return pages
 		}

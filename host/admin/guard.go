@@ -58,9 +58,10 @@ func (g *guard) checkHost(next http.Handler) http.Handler {
 	})
 }
 
-// probe guards health checks and metrics. Monitoring systems use names that the service
-// cannot know, so only loopback connections have their host checked.
-func (g *guard) probe(next http.Handler) http.Handler {
+// protectProbe wraps a health or metrics route. It checks the Host header only on
+// loopback connections, because monitoring systems use DNS names that the service
+// cannot know.
+func (g *guard) protectProbe(next http.Handler) http.Handler {
 	checked := g.checkHost(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && local.IP.IsLoopback() {
@@ -71,8 +72,8 @@ func (g *guard) probe(next http.Handler) http.Handler {
 	})
 }
 
-// authorize requires the token. It is never a cookie, because browsers send cookies to every
-// port of a host.
+// authorize requires the bearer token. The token is never sent as a cookie, because
+// browsers send cookies to every port of a host.
 func (g *guard) authorize(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -21,11 +21,12 @@ type Readiness struct {
 type Status struct {
 	host.Health
 	Reasons []string `json:"reasons"` // as in [Readiness]
-	Journal bool     `json:"journal"` // retries and dead letters can be listed
+	Journal bool     `json:"journal"` // true if the API can list retries and dead letters
 }
 
-// livez ignores plugins and brokers, because restarting the host would not repair them.
-// Health takes the engine's locks, so the check times out if the host is deadlocked.
+// livez returns the liveness handler. It ignores plugins and brokers, because
+// restarting the host would not repair them. Health takes the engine's locks, so the
+// check times out if the host is deadlocked.
 func livez(h *host.Host) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		state, code := h.Health().State, http.StatusOK

@@ -47,7 +47,8 @@ func errorf(code int, format string, args ...any) error {
 	return statusError{fmt.Errorf(format, args...), code}
 }
 
-// readJSON rejects unknown fields, because a misspelled filter would select too much.
+// readJSON decodes the request body. It rejects unknown fields, because a misspelled
+// filter would otherwise select too many messages.
 func readJSON(r *http.Request, into any) error {
 	if r.URL.RawQuery != "" {
 		return errorf(http.StatusBadRequest, "unexpected query string: put all parameters in the body")
@@ -83,8 +84,8 @@ func writeJSON(w http.ResponseWriter, code int, v any) {
 	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
-// convert maps a slice. The result is never nil, so it is encoded as an array.
-func convert[From, To any](from []From, f func(From) To) []To {
+// mapSlice maps a slice. The result is never nil, so it is encoded as an array.
+func mapSlice[From, To any](from []From, f func(From) To) []To {
 	to := make([]To, len(from))
 	for i, v := range from {
 		to[i] = f(v)

@@ -24,7 +24,7 @@ const (
 type excerpt struct {
 	Encoding  string `json:"encoding"` // text, hex or redacted
 	Data      string `json:"data"`
-	Size      int    `json:"size"` // of the whole value, in bytes
+	Size      int    `json:"size"` // the size of the whole value, in bytes
 	Truncated bool   `json:"truncated"`
 }
 
@@ -49,7 +49,7 @@ func newContent(m core.Message) content {
 	shown := min(len(m.Headers), maxHeaders)
 	return content{
 		Payload: newExcerpt(m.Payload, payloadBytes),
-		Headers: convert(m.Headers[:shown], newHeader), OmittedHeaders: len(m.Headers) - shown,
+		Headers: mapSlice(m.Headers[:shown], newHeader), OmittedHeaders: len(m.Headers) - shown,
 	}
 }
 

@@ -53,8 +53,9 @@ func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 	return q, nil
 }
 
-// readPage reads one page from the journal. Large messages end a page early, so only a second
-// read can tell whether another follows.
+// readPage reads one page from the journal. It then reads one more item to learn
+// whether another page follows. A short page does not prove the end, because large
+// messages end a page early.
 func readPage[T any](q listQuery, list func(after string, limit int) ([]T, error), id func(T) string) (page[T], error) {
 	items, err := list(q.Get("after"), q.limit)
 	p := page[T]{Items: items}

@@ -21,7 +21,7 @@ type retry struct {
 	Attempt      uint64        `json:"attempt"`
 	Error        string        `json:"error,omitempty"`
 	Endpoint     string        `json:"endpoint,omitempty"` // the subscription's endpoint
-	Local        bool          `json:"local,omitempty"`    // nothing is published to Destination
+	Local        bool          `json:"local,omitempty"`    // a local retry, which is not published to Destination
 	Key          excerpt       `json:"key,omitzero"`
 	content
 }
@@ -75,7 +75,7 @@ func (a retryAPI) list(r *http.Request) (any, error) {
 	}
 	return readPage(q, func(after string, limit int) ([]retry, error) {
 		entries, err := a.journal.List(r.Context(), filter, after, limit)
-		return convert(entries, newRetry), err
+		return mapSlice(entries, newRetry), err
 	}, func(r retry) string { return r.ID })
 }
 
@@ -86,7 +86,7 @@ func (a retryAPI) heldKeys(r *http.Request) (any, error) {
 		return nil, err
 	}
 	keys, err := a.journal.HeldKeys(r.Context(), filter, maxPageSize)
-	return slicePage(q, convert(keys, newHeldKey)), err
+	return slicePage(q, mapSlice(keys, newHeldKey)), err
 }
 
 func (a retryAPI) runNow(r *http.Request) (any, error) {

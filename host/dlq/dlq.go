@@ -15,11 +15,11 @@ import (
 // Letter is a message that failed permanently.
 type Letter struct {
 	ID        string // assigned by the store
-	MessageID string // as in logs and spans
-	// Endpoint and Subscription say where the message failed, and so where a replay goes.
+	MessageID string // the ID of the message in logs and spans
+	// Endpoint and Subscription identify where the message failed. Replays go there.
 	Endpoint     string
 	Subscription string
-	Message      core.Message // without the headers that count retries
+	Message      core.Message // the message, without its retry count headers
 	Time         time.Time    // when it was stored
 	Error        string       // the latest failure's error message
 	// Key, if not empty, is the same for all redeliveries of the message.
@@ -31,19 +31,20 @@ type Letter struct {
 // Details are the parts of a [Letter] that a store need not search.
 type Details struct {
 	ErrorType string    `json:"error_type,omitempty"` // the Go type of the error
-	Stack     string    `json:"stack,omitempty"`      // of a panic
+	Stack     string    `json:"stack,omitempty"`      // the stack trace, if the handler panicked
 	Attempts  uint64    `json:"attempts"`             // attempts before it was stored; 0 if unknown
-	Replays   int       `json:"replays"`              // failed replays
+	Replays   int       `json:"replays"`              // the number of failed replays
 	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first
 	// Identity is the transport's ID of the message. It is kept only for host.Inbox.
 	Identity []byte `json:"identity,omitempty"`
-	// Unreadable means that the transport could not decode the message. No handler gets it.
+	// Unreadable means that the transport could not decode the message. It is never
+	// passed to a handler.
 	Unreadable bool `json:"unreadable,omitempty"`
 }
 
 // Attempt is one failed handler call.
 type Attempt struct {
-	Number uint64    `json:"number"` // from 1, and from 1 again in each replay; 0 if unknown
+	Number uint64    `json:"number"` // starts at 1, and restarts in each replay; 0 if unknown
 	Time   time.Time `json:"time"`
 	Error  string    `json:"error"`
 	Replay string    `json:"replay,omitempty"` // the ID of the replay that it was part of
@@ -56,8 +57,9 @@ const DefaultTrial = 5
 type ReplayOptions struct {
 	// Rate limits the messages started per second. Zero means no limit.
 	Rate float64 `json:"rate"`
-	// Trial is how many messages must finish before the others start. The replay stops when
-	// that many fail in a row, then or later. Zero means [DefaultTrial].
+	// Trial is the number of messages to replay first, as a test. The rest start once
+	// these have finished. The replay stops whenever Trial messages fail in a row. Zero
+	// means [DefaultTrial].
 	Trial int `json:"trial"`
 	// KeepGoing tries every message, however many fail.
 	KeepGoing bool `json:"keep_going"`
@@ -68,10 +70,10 @@ type ReplayState string
 
 // The states of a replay.
 const (
-	ReplayRunning   ReplayState = "running"   // or waiting for a host to run it
+	ReplayRunning   ReplayState = "running"   // in progress, or waiting for a host to run it
 	ReplayDone      ReplayState = "done"      // every message was tried
-	ReplayStopped   ReplayState = "stopped"   // by the host; see Replay.Reason
-	ReplayCancelled ReplayState = "cancelled" // by an operator
+	ReplayStopped   ReplayState = "stopped"   // the host stopped it; see Replay.Reason
+	ReplayCancelled ReplayState = "cancelled" // an operator cancelled it
 )
 
 // Replay is a request to hand dead letters to their subscription again, with its progress.
@@ -94,14 +96,16 @@ type Replay struct {
 
 // Checkpoint is what a host must remember across restarts to stop a failing replay.
 type Checkpoint struct {
-	Starts       int // times a host has started the replay since its last final result or clean shutdown
+	// Starts counts how often a host has started the replay since a letter last
+	// finished or the host shut down cleanly.
+	Starts       int
 	FailedInARow int
 }
 
 // Progress is what has happened in a replay since the last [Store.RecordReplay].
 type Progress struct {
 	Succeeded  []string    // IDs of the letters to delete
-	Failed     []Letter    // letters that leave the replay and get a new Error and Details; Message is not set
+	Failed     []Letter    // letters that failed again, with their new Error and Details but no Message; they leave the replay
 	Stop       string      // if not empty, the reason to stop the replay
 	Checkpoint *Checkpoint // if not nil, replaces the stored one
 }
@@ -113,9 +117,10 @@ type Store interface {
 	// RunningReplays returns the running replays, oldest first. The host polls it.
 	RunningReplays(ctx context.Context) ([]Replay, error)
 	// ReadReplay returns a running replay's pending letters in the order they were
-	// stored, starting after the given letter ID, or at the first if that is empty. It
-	// stops after n letters, or once their messages total at least size bytes. The host
-	// keeps the returned memory.
+	// stored. It starts after the letter with the ID after, or at the first letter if
+	// that is empty. It stops after n letters, or once their messages total at least
+	// size bytes. The host retains the letters, so the store must not reuse their
+	// memory.
 	ReadReplay(ctx context.Context, id, after string, n, size int) ([]Letter, error)
 	// RecordReplay applies p atomically and durably. It ignores letters that no longer exist.
 	RecordReplay(ctx context.Context, id string, p Progress) error

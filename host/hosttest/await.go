@@ -12,16 +12,17 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// Polling intervals for state that has no change notification. A broker event
-// resets the interval. The first is tiny because it advances a synctest clock.
+// Polling intervals for state that has no change notification. A broker event resets
+// the interval. The first interval is tiny, because in a synctest bubble each wait
+// advances the fake clock.
 const (
 	firstPoll       = time.Microsecond
 	maxPoll         = 5 * time.Millisecond
 	maxPollInBubble = 10 * time.Second
 )
 
-// poll waits until done returns true, the host stops, or limit expires. ok is
-// done's result, and inTime is false after a timeout.
+// poll waits until done returns true, the host stops, or limit expires. ok is the last
+// result of done, and inTime is false after a timeout.
 func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) {
 	maxPause := maxPoll
 	if inBubble() {
@@ -63,12 +64,12 @@ func (s *Service) awaitReady() error {
 	if !s.host.Ready() {
 		awaitIdle()
 	}
-	ok, inTime := s.poll(s.limit(), s.host.Ready)
+	ok, inTime := s.poll(s.waitTimeout(), s.host.Ready)
 	switch {
 	case ok:
 		return nil
 	case !inTime:
-		return fmt.Errorf("the host is not ready after %v: %s", s.limit(), s.state())
+		return fmt.Errorf("the host is not ready after %v: %s", s.waitTimeout(), s.state())
 	case s.err != nil:
 		return fmt.Errorf("the host did not start: %w", s.err)
 	default:
@@ -80,20 +81,20 @@ func (s *Service) awaitReady() error {
 // the test if the host stops or the wait times out.
 func (s *Service) Ready() {
 	s.tb.Helper()
-	ok, inTime := s.poll(s.limit(), s.host.Ready)
+	ok, inTime := s.poll(s.waitTimeout(), s.host.Ready)
 	switch {
 	case ok:
 	case inTime:
 		s.tb.Fatalf("hosttest: waited for the host to be ready: %s%s", s.state(), s.reports())
 	default:
-		s.tb.Fatalf("hosttest: waited %v for the host to be ready: %s%s", s.limit(), s.state(), s.reports())
+		s.tb.Fatalf("hosttest: waited %v for the host to be ready: %s%s", s.waitTimeout(), s.state(), s.reports())
 	}
 }
 
 // awaitEnd waits for shutdown and fails the test if the host has to be aborted.
 func (s *Service) awaitEnd() {
 	s.tb.Helper()
-	if _, inTime := s.poll(s.limit(), s.ended); inTime {
+	if _, inTime := s.poll(s.waitTimeout(), s.ended); inTime {
 		return
 	}
 	reports := s.reports() // capture the state before the abort changes it
@@ -112,18 +113,18 @@ func (s *Service) cleanup() {
 	}
 }
 
-// awaitResponders waits for Respond callbacks, because a synctest bubble must
-// outlive its goroutines.
+// awaitResponders waits for Respond callbacks to return, because a synctest bubble must
+// not end while its goroutines are running.
 func (s *Service) awaitResponders() {
 	s.tb.Helper()
 	if !inBubble() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), s.limit())
+	ctx, cancel := context.WithTimeout(context.Background(), s.waitTimeout())
 	defer cancel()
 	for _, b := range s.brokers {
 		if b.queues.Wait(ctx, "", func(v memory.View) bool { return v.Responding() == 0 }) != nil {
-			s.tb.Errorf("hosttest: a Respond callback did not return within %v after the host stopped", s.limit())
+			s.tb.Errorf("hosttest: a Respond callback did not return within %v after the host stopped", s.waitTimeout())
 		}
 	}
 }

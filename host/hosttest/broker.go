@@ -24,7 +24,7 @@ import (
 type Broker struct {
 	queues       *memory.Broker
 	match        func(subscription, name string) bool
-	limit        time.Duration
+	waitTimeout  time.Duration
 	messageLimit int
 	returnLimit  int
 
@@ -45,7 +45,7 @@ func WaitLimit(d time.Duration) BrokerOption {
 	if d <= 0 {
 		panic(fmt.Sprintf("hosttest: WaitLimit: %v is not a valid timeout; use a positive duration", d))
 	}
-	return func(b *Broker) { b.limit = d }
+	return func(b *Broker) { b.waitTimeout = d }
 }
 
 // MessageLimit limits how many messages the broker accepts and how many deliveries
@@ -75,7 +75,8 @@ func Matching(match func(subscription, name string) bool) BrokerOption {
 	return func(b *Broker) { b.match = match }
 }
 
-// The default limits: far above what a test needs, and reached within seconds.
+// The default limits. They are far above what a test needs, but an endless loop reaches
+// them within seconds.
 const (
 	defaultMessageLimit = 100_000
 	defaultReturnLimit  = 1_000

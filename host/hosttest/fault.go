@@ -53,8 +53,8 @@ type PublishFailure uint8
 
 // The ways in which publishes fail.
 const (
-	// Unavailable rejects the publish with a transient error. The host tries retry
-	// copies again.
+	// Unavailable rejects the publish with a transient error. If the message is a retry
+	// copy, the host publishes it again.
 	Unavailable PublishFailure = iota
 	// Refused rejects the publish with a permanent error.
 	Refused

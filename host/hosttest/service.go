@@ -67,13 +67,13 @@ func Serve(h *host.Host) (stop func() error, err error) {
 	return s.stop, nil
 }
 
-// run starts h on a new goroutine. The Service has the given brokers and those that h's
-// endpoints use.
+// run starts h on a new goroutine. The returned Service watches the given brokers and
+// any others that h's endpoints use.
 func run(h *host.Host, brokers []*Broker) *Service {
 	s := &Service{host: h, changed: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
-	life, ended := context.WithCancel(context.Background())
-	s.cancel, s.running = cancel, life
+	running, ended := context.WithCancel(context.Background())
+	s.cancel, s.running = cancel, running
 	var inProcess []pluginapi.Transport
 	reported := false
 	notified := make(chan struct{})
@@ -87,7 +87,7 @@ func run(h *host.Host, brokers []*Broker) *Service {
 	}()
 	select {
 	case <-notified:
-	case <-life.Done(): // Run returned before reporting its transports
+	case <-running.Done(): // Run returned before reporting its transports
 	}
 	s.brokersUnused = reported && len(brokers) > 0 && len(inProcess) == 0
 	s.brokers = slices.Clone(brokers)
@@ -111,11 +111,11 @@ func run(h *host.Host, brokers []*Broker) *Service {
 	return s
 }
 
-// limit returns the longest WaitLimit of the service's brokers.
-func (s *Service) limit() time.Duration {
+// waitTimeout returns the longest WaitLimit of the service's brokers.
+func (s *Service) waitTimeout() time.Duration {
 	limit := time.Duration(0)
 	for _, b := range s.brokers {
-		limit = max(limit, b.limit)
+		limit = max(limit, b.waitTimeout)
 	}
 	return limitOrDefault(limit)
 }
@@ -125,7 +125,7 @@ func (s *Service) ended() bool { return s.running.Err() != nil }
 // awaitCrashNoticed waits until the host no longer reports the given generation as up.
 func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 	s.tb.Helper()
-	_, inTime := s.poll(s.limit(), func() bool {
+	_, inTime := s.poll(s.waitTimeout(), func() bool {
 		for _, e := range s.host.Health().Endpoints {
 			if e.Name == endpoint && e.Generation == generation && e.State == host.EndpointUp {
 				return false
@@ -134,7 +134,7 @@ func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 		return true
 	})
 	if !inTime {
-		s.tb.Fatalf("hosttest: waited %v for the host to notice that the plugin of endpoint %s is dead%s", s.limit(), endpoint, s.reports())
+		s.tb.Fatalf("hosttest: waited %v for the host to notice that the plugin of endpoint %s is dead%s", s.waitTimeout(), endpoint, s.reports())
 	}
 }
 
@@ -146,20 +146,20 @@ func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 func (s *Service) Wait() {
 	s.tb.Helper()
 	pending := ""
-	ok, inTime := s.poll(s.limit(), func() bool {
+	ok, inTime := s.poll(s.waitTimeout(), func() bool {
 		if pending = s.pendingWork(); pending == "" {
 			pending = s.pendingWork() // check twice, because a message may have moved from the host to a broker meanwhile
 		}
-		return pending == "" || s.floodedBroker() != nil
+		return pending == "" || s.brokerAtLimit() != nil
 	})
-	switch b := s.floodedBroker(); {
+	switch b := s.brokerAtLimit(); {
 	case pending == "":
 	case b != nil:
 		s.tb.Fatalf("hosttest: %s%s", b.describeLimit(), s.reports())
 	case ok || inTime:
 		s.tb.Fatalf("hosttest: the host has ended, and there is still %s%s", pending, s.reports())
 	default:
-		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s", s.limit(), pending, s.reports())
+		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s", s.waitTimeout(), pending, s.reports())
 	}
 }
 
@@ -195,11 +195,11 @@ func (s *Service) pendingWork() string {
 	return strings.Join(parts, ", ")
 }
 
-// floodedBroker returns a broker that has reached its MessageLimit or ReturnLimit, or
+// brokerAtLimit returns a broker that has reached its MessageLimit or ReturnLimit, or
 // nil.
-func (s *Service) floodedBroker() *Broker {
+func (s *Service) brokerAtLimit() *Broker {
 	for _, b := range s.brokers {
-		if b.flooded() {
+		if b.limitReached() {
 			return b
 		}
 	}
@@ -220,8 +220,8 @@ func (s *Service) Stop() error {
 // the test on timeout.
 func (s *Service) Ended() error {
 	s.tb.Helper()
-	if _, inTime := s.poll(s.limit(), s.ended); !inTime {
-		s.tb.Fatalf("hosttest: waited %v for the host to end by itself: %s%s", s.limit(), s.state(), s.reports())
+	if _, inTime := s.poll(s.waitTimeout(), s.ended); !inTime {
+		s.tb.Fatalf("hosttest: waited %v for the host to end by itself: %s%s", s.waitTimeout(), s.state(), s.reports())
 	}
 	s.errReported.Store(true)
 	return s.err
@@ -230,7 +230,7 @@ func (s *Service) Ended() error {
 // stop shuts down the host, and aborts it after the wait timeout.
 func (s *Service) stop() error {
 	s.cancel()
-	if _, inTime := s.poll(s.limit(), s.ended); inTime {
+	if _, inTime := s.poll(s.waitTimeout(), s.ended); inTime {
 		return s.err
 	}
 	return s.abort()
@@ -240,10 +240,10 @@ func (s *Service) stop() error {
 // this.
 func (s *Service) abort() error {
 	s.host.Abort()
-	if _, inTime := s.poll(s.limit(), s.ended); inTime {
-		return errors.Join(fmt.Errorf("the host did not stop within %v and was aborted", s.limit()), s.err)
+	if _, inTime := s.poll(s.waitTimeout(), s.ended); inTime {
+		return errors.Join(fmt.Errorf("the host did not stop within %v and was aborted", s.waitTimeout()), s.err)
 	}
-	return fmt.Errorf("the host did not stop within %v, and Abort also timed out", s.limit())
+	return fmt.Errorf("the host did not stop within %v, and Abort also timed out", s.waitTimeout())
 }
 
 // state describes the host's status and any unhealthy parts.

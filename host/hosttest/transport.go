@@ -46,7 +46,7 @@ func (t *fakeTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, err
 	return t.memory.Configure(s)
 }
 
-// Began implements process.Watched.
+// Began implements process.GenerationObserver.
 func (t *fakeTransport) Began(endpoint string, g process.Generation) {
 	t.broker.recordPlugin(endpoint, g)
 }

@@ -15,9 +15,9 @@ import (
 type Verdict struct {
 	ID      uint64 // the ID returned by Deliver; a retry copy has a new ID
 	Kind    core.VerdictKind
-	Delay   time.Duration // for a requeue
+	Delay   time.Duration // the delay of a requeue
 	Attempt int           // deliveries of the message, this one included
-	Reason  string        // for a reject
+	Reason  string        // the reason for a reject
 	Failed  bool          // the broker did not apply the verdict
 	At      time.Time
 	Message Message

@@ -19,13 +19,13 @@ const (
 	waitLimitBubble = 24 * time.Hour
 )
 
-// bubbleEnd distinguishes fake time from real time. A synctest clock starts in 2000 and
-// does not reach it, while a real clock is past it.
-var bubbleEnd = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC) //nolint:gochecknoglobals // a constant
+// fakeTimeCutoff distinguishes fake time from real time. A synctest clock starts in
+// 2000 and stays before the cutoff, while a real clock is past it.
+var fakeTimeCutoff = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC) //nolint:gochecknoglobals // a constant
 
-func inBubble() bool { return time.Now().Before(bubbleEnd) }
+func inBubble() bool { return time.Now().Before(fakeTimeCutoff) }
 
-func (b *Broker) waitLimit() time.Duration { return limitOrDefault(b.limit) }
+func (b *Broker) waitLimit() time.Duration { return limitOrDefault(b.waitTimeout) }
 
 func limitOrDefault(d time.Duration) time.Duration {
 	switch {
@@ -99,7 +99,7 @@ func (w *wait) fail(tb testing.TB, actual string) {
 	defer w.end()
 	why := ""
 	switch cause := context.Cause(w.ctx); {
-	case w.broker.flooded():
+	case w.broker.limitReached():
 		why = ", and " + w.broker.describeLimit()
 	case errors.Is(cause, errHostEnded):
 		why = ", and the host has ended"
@@ -109,7 +109,7 @@ func (w *wait) fail(tb testing.TB, actual string) {
 	tb.Fatalf("hosttest: waited %v for %s%s: %s\n%s", time.Since(w.began).Round(time.Microsecond), w.description, why, actual, w.broker.report())
 }
 
-func (b *Broker) flooded() bool {
+func (b *Broker) limitReached() bool {
 	flooded := false
 	b.view(func(v memory.View) { flooded = v.LimitReached() })
 	return flooded

@@ -28,18 +28,18 @@ func OpenAdmin(path string) (*Admin, error) {
 }
 
 func openExisting(path string) (*database, error) {
-	path, err := locate(path)
+	path, err := resolveWritablePath(path)
 	if err != nil {
 		return nil, err
 	}
-	version, err := inspect(path, 0) // the intact part of a damaged file stays readable
+	version, err := inspectFile(path, 0) // skip the structure check, so that a damaged file stays partly readable
 	if err != nil {
 		return nil, err
 	}
 	if version == 0 {
 		return nil, fmt.Errorf("%w or is empty: start the service to create it", fs.ErrNotExist)
 	}
-	return connect(path, "mode=ro") // a writer would checkpoint the log when it closes
+	return connect(path, "mode=ro") // read-only, because a writer would checkpoint the log when it closes
 }
 
 // Close closes the file. Closing twice is harmless.
@@ -64,8 +64,9 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 	}
 	err = a.db.read(ctx, func() error {
 		last, err := a.db.lastID()
-		// Search a growing range of IDs. Otherwise every page would scan a table
-		// without matches to its end.
+		// Search a range of IDs that doubles until the page is full. Otherwise, if one
+		// of the two tables had no matches, every page would scan that table to its
+		// end.
 		width := int64(limit)
 		if len(f.IDs) > 0 || f.OrderKey != "" {
 			width = last // an index covers these filters
@@ -110,22 +111,23 @@ func (d *database) list(f Filter, after, last int64, limit int) (entries []Entry
 		entries, n, size = append(entries, e), n+1, size+e.Copy.Message.Size()
 		return n < limit && size < stored.PageBytes
 	}
-	copies := f.ofCopies(after, last, running)
-	if err := d.scan(copies.String()+" ORDER BY id", copies.args, func(e Entry, leased bool) bool {
+	copies := f.copyCondition(after, last, running)
+	if err := d.scanCopies(copies.String()+" ORDER BY id", copies.args, func(e Entry, leased bool) bool {
 		e.State = stateOf(e.Failures, leased && running)
 		return add(e)
 	}); err != nil {
 		return nil, err
 	}
 	n, size = 0, 0
-	err = d.sinceVersion(localVersion, func() error { return d.scanLocal(f.ofLocal(after, last, running), limit, running, add) })
+	err = d.ifVersionAtLeast(localVersion, func() error { return d.scanLocal(f.localCondition(after, last, running), limit, running, add) })
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(stored.ParseID(a.ID), stored.ParseID(b.ID)) })
 	return entries, err
 }
 
-// readSince calls f unless the journal predates a version.
-func (a *Admin) readSince(ctx context.Context, version int, f func() error) error {
-	return a.db.read(ctx, func() error { return a.db.sinceVersion(version, f) })
+// readIfVersionAtLeast calls f for reading, unless the file's schema is older than
+// version.
+func (a *Admin) readIfVersionAtLeast(ctx context.Context, version int, f func() error) error {
+	return a.db.read(ctx, func() error { return a.db.ifVersionAtLeast(version, f) })
 }
 
 func (a *Admin) notFound(id, hint string) error {

@@ -12,8 +12,9 @@ import (
 // Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
 type Result struct {
 	Changed int
-	// Publishing counts the entries that were skipped because the host already has them in
-	// memory, to publish or to handle them. If that fails, they can be changed again.
+	// Publishing counts the entries that were skipped because the host has claimed
+	// them, to publish or to handle them. If the host's attempt fails, they can be
+	// changed again.
 	Publishing int
 }
 
@@ -24,18 +25,19 @@ type edit struct {
 	apply       func(w *database, ids []int64) error
 }
 
-// RunNow makes the matching entries due now. A held entry still waits for the earlier ones
-// of its key. RunNow skips and counts as [Admin.Cancel] does.
+// RunNow makes the matching entries due now. A held entry still waits for the earlier
+// entries of its key. RunNow skips the same entries as [Admin.Cancel], and reports its
+// result in the same way.
 func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 	now := stored.Nanos(time.Now())
 	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
-		_, err := w.exec("UPDATE entries SET lease = NULL, due = min(due, ?) WHERE "+inList, now, numberList(ids))
+		_, err := w.exec("UPDATE entries SET lease = NULL, due = min(due, ?) WHERE "+idInList, now, numberList(ids))
 		return err
 	}}, edit{local: true, apply: func(w *database, ids []int64) error {
-		if _, err := w.exec("UPDATE local_entries SET damaged = FALSE, due = min(due, ?) WHERE "+inList, now, numberList(ids)); err != nil {
+		if _, err := w.exec("UPDATE local_entries SET damaged = FALSE, due = min(due, ?) WHERE "+idInList, now, numberList(ids)); err != nil {
 			return err
 		}
-		return w.rewind(ids)
+		return w.rewindCursors(ids)
 	}})
 }
 
@@ -44,11 +46,11 @@ func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 // stored after the call began. It works in short transactions, so after an error the result
 // counts the changes made so far.
 func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
-	// Delete local retries newest first. Otherwise each page would release the next
-	// entry of its order key, which the host could then run, or which could begin to
-	// match a filter for waiting entries.
+	// Delete local retries newest first. Otherwise, deleting one page would unblock the
+	// next entry of each order key. The host could then run that entry, or a filter for
+	// waiting entries could start to match it.
 	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
-		_, err := w.exec("DELETE FROM entries WHERE "+inList, numberList(ids))
+		_, err := w.exec("DELETE FROM entries WHERE "+idInList, numberList(ids))
 		return err
 	}}, edit{local: true, newestFirst: true, apply: (*database).removeLocal})
 }
@@ -59,7 +61,8 @@ func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Resu
 	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
 	}
-	// Without this bound, RunNow would chase the retries that it causes.
+	// Ignore entries stored after this point. Otherwise RunNow could loop forever,
+	// because a retry that fails again is stored as a new entry.
 	var newest int64
 	if err := a.db.read(ctx, func() (err error) { newest, err = a.db.lastID(); return err }); err != nil {
 		return total, err
@@ -93,33 +96,34 @@ func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Resu
 
 // findPage returns the next matching IDs in (after, last].
 func (a *Admin) findPage(ctx context.Context, f Filter, e edit, after, last int64) (ids []int64, err error) {
-	query, filter, version, order := "SELECT id, length(message) FROM entries", f.ofCopies, 1, "ASC"
+	query, filter, version, order := "SELECT id, length(message) FROM entries", f.copyCondition, 1, "ASC"
 	if e.local {
-		query, filter, version = "SELECT id, length(body) FROM local_entries", f.ofLocal, localVersion
+		query, filter, version = "SELECT id, length(body) FROM local_entries", f.localCondition, localVersion
 	}
 	if e.newestFirst {
 		order = "DESC"
 	}
-	err = a.readSince(ctx, version, func() error {
+	err = a.readIfVersionAtLeast(ctx, version, func() error {
 		running, err := hostRunning(a.db.path)
 		if err != nil {
 			return err
 		}
 		var id, size, total int64
 		where := filter(after, last, running)
-		return a.db.each(query+" WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, stored.PageEntries), []any{&id, &size},
+		return a.db.eachRow(query+" WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, stored.PageEntries), []any{&id, &size},
 			func() bool { ids, total = append(ids, id), total+size; return total < stored.PageBytes })
 	})
 	return ids, err
 }
 
 func (d *database) changePage(ctx context.Context, e edit, page []int64) (r Result, err error) {
-	query := "SELECT id, " + isPublishing + " FROM entries WHERE " + inList
+	query := "SELECT id, " + isPublishing + " FROM entries WHERE " + idInList
 	if e.local {
-		query = "SELECT id, " + localClaimed + " FROM local_entries WHERE " + inList
+		query = "SELECT id, " + localClaimed + " FROM local_entries WHERE " + idInList
 	}
 	err = d.write(ctx, synced, func() error {
-		// No host can claim during this transaction, not even one that starts now.
+		// This transaction keeps any host from claiming entries, even a host that
+		// starts after the check below.
 		running, err := hostRunning(d.path)
 		if err != nil {
 			return err
@@ -127,7 +131,7 @@ func (d *database) changePage(ctx context.Context, e edit, page []int64) (r Resu
 		var id int64
 		var claimed bool
 		ids := make(map[bool][]int64)
-		if err := d.each(query, []any{running, numberList(page)}, []any{&id, &claimed},
+		if err := d.eachRow(query, []any{running, numberList(page)}, []any{&id, &claimed},
 			func() bool { ids[claimed] = append(ids[claimed], id); return true }); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ type Entry struct {
 	// then has only Message, Endpoint, Subscription, and To with that endpoint and the
 	// message's name. Attempt counts the failed attempts.
 	Local    bool
-	OrderKey string        // of a local retry that keeps its order
+	OrderKey string        // set for a local retry under host.KeepOrder
 	History  []dlq.Attempt // the known attempts of a local retry, oldest first
 }
 
@@ -42,23 +42,24 @@ type Entry struct {
 // selects every entry.
 type Filter struct {
 	IDs          []string // unknown IDs match nothing
-	Endpoint     string   // of a copy's destination, or of a local retry's subscription
+	Endpoint     string   // the endpoint of a copy's destination, or of a local retry's subscription
 	Subscription string
 	State        State
 	OrderKey     string // matches only local retries
 }
 
-// ofIDs returns the condition on IDs, within the range (after, last].
-func (f Filter) ofIDs(after, last int64) (c condition) {
+// idCondition returns the SQL condition for f.IDs, limited to the range (after, last].
+func (f Filter) idCondition(after, last int64) (c condition) {
 	c.andIf(true, "id > ? AND id <= ?", after, last)
-	c.andIf(len(f.IDs) > 0, inList, idList(f.IDs))
+	c.andIf(len(f.IDs) > 0, idInList, idList(f.IDs))
 	return c
 }
 
-// ofCopies returns a condition on the entries table. Claims count only while a host is running.
-func (f Filter) ofCopies(after, last int64, running bool) condition {
-	c := f.ofIDs(after, last)
-	c.andIf(f.Endpoint != "", "+endpoint = ?", f.Endpoint) // the plus keeps SQLite reading in ID order
+// copyCondition returns the filter as a SQL condition on the entries table. An entry
+// counts as claimed only while a host is running.
+func (f Filter) copyCondition(after, last int64, running bool) condition {
+	c := f.idCondition(after, last)
+	c.andIf(f.Endpoint != "", "+endpoint = ?", f.Endpoint) // the + disables the index, so that SQLite reads in ID order
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
 	c.andIf(f.State == StateWaiting, "failures <= 0 AND NOT "+isPublishing, running)
 	c.andIf(f.State == StateParked, "failures > 0 AND NOT "+isPublishing, running)
@@ -67,9 +68,9 @@ func (f Filter) ofCopies(after, last int64, running bool) condition {
 	return c
 }
 
-// ofLocal is like ofCopies, for the local_entries table.
-func (f Filter) ofLocal(after, last int64, running bool) condition {
-	c, queues, lines := f.ofIDs(after, last), f.ofQueues(), f.ofLines()
+// localCondition is like copyCondition, for the local_entries table.
+func (f Filter) localCondition(after, last int64, running bool) condition {
+	c, queues, lines := f.idCondition(after, last), f.queueCondition(), f.lineCondition()
 	c.andIf(len(queues.terms) > 0, "+queue IN (SELECT id FROM local_queues WHERE "+queues.String()+")", queues.args...)
 	c.andIf(f.OrderKey != "", "line IN (SELECT id FROM local_lines WHERE "+lines.String()+")", lines.args...)
 	c.andIf(f.State != "", localState+" = ?", running, string(f.State))
@@ -77,14 +78,14 @@ func (f Filter) ofLocal(after, last int64, running bool) condition {
 	return c
 }
 
-func (f Filter) ofQueues() (c condition) {
+func (f Filter) queueCondition() (c condition) {
 	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
 	return c
 }
 
-func (f Filter) ofLines() (c condition) {
-	queues := f.ofQueues()
+func (f Filter) lineCondition() (c condition) {
+	queues := f.queueCondition()
 	c.andIf(len(queues.terms) > 0 || f.OrderKey != "", "queue IN (SELECT id FROM local_queues WHERE "+queues.String()+")", queues.args...)
 	c.andIf(f.OrderKey != "", "key = ?", f.OrderKey)
 	return c

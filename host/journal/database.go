@@ -14,14 +14,16 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// readWrite configures a writing connection. SQLite must not create the file, because it
-// would be readable by everyone. The page cache is 8 MiB. The log is checkpointed at 32 MiB,
-// and cut back to 64 MiB after a burst. On macOS only fullfsync reaches the disk.
+// readWrite holds the options of a connection that writes. They forbid creating the
+// file, because SQLite would make it readable by everyone. The page cache is 8 MiB. The
+// write-ahead log is checkpointed at 32 MiB, and truncated to 64 MiB after a burst.
+// fullfsync is needed on macOS, where a plain fsync does not reach the disk.
 const readWrite = "mode=rw&_pragma=cache_size(-8192)&_pragma=journal_size_limit(67108864)" +
 	"&_pragma=wal_autocheckpoint(8192)&_pragma=temp_store(memory)&_pragma=fullfsync(on)"
 
-// How long and how often to try while another process writes. SQLite's own polling slows
-// to 100ms, and then keeps missing the gaps between a busy host's transactions.
+// The timeout and polling interval while another process is writing. SQLite's own busy
+// handler backs off to 100 ms, and then keeps missing the short gaps between a busy
+// host's transactions.
 const (
 	busyTimeout = 10 * time.Second
 	busyPoll    = 200 * time.Microsecond
@@ -35,10 +37,11 @@ const (
 	unsynced durability = "NORMAL" // a power failure can undo the transaction
 )
 
-// database is one SQLite connection with its prepared statements. Once it is shared,
-// statements run only inside read or write.
+// database is one SQLite connection with its prepared statements. Once several
+// goroutines can use it, statements must run inside the read or write method.
 //
-// Statements take no context: they are short, and watching one has a cost for each row.
+// Statements take no context. They are short, and watching a context adds a cost for
+// each row.
 type database struct {
 	path string
 	pool *sql.DB
@@ -57,7 +60,7 @@ func connect(path, options string) (*database, error) {
 		return nil, err
 	}
 	var conn *sql.Conn
-	err = whileBusy(context.Background(), func() (err error) {
+	err = retryWhileBusy(context.Background(), func() (err error) {
 		conn, err = pool.Conn(context.Background())
 		return err
 	})
@@ -82,18 +85,19 @@ func (d *database) close() error {
 	return err
 }
 
-// read gives f sole use of the connection.
+// read calls f with exclusive use of the connection, and retries it while the database
+// is busy.
 func (d *database) read(ctx context.Context, f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.conn == nil {
 		return wrapError(d.path, fs.ErrClosed)
 	}
-	return wrapError(d.path, whileBusy(ctx, f))
+	return wrapError(d.path, retryWhileBusy(ctx, f))
 }
 
-// whileBusy calls f again for as long as another process has the database locked.
-func whileBusy(ctx context.Context, f func() error) error {
+// retryWhileBusy calls f again for as long as another process has the database locked.
+func retryWhileBusy(ctx context.Context, f func() error) error {
 	for start := time.Now(); ctx.Err() == nil; time.Sleep(busyPoll) {
 		if err := f(); resultCode(err) != sqlite3.SQLITE_BUSY || time.Since(start) > busyTimeout {
 			return err
@@ -109,7 +113,7 @@ func (d *database) write(ctx context.Context, level durability, f func() error) 
 
 func (d *database) transact(level durability, f func() error) error {
 	if level != d.durability {
-		if err := d.script("PRAGMA synchronous = " + string(level)); err != nil {
+		if err := d.execScript("PRAGMA synchronous = " + string(level)); err != nil {
 			return err
 		}
 		d.durability = level
@@ -122,15 +126,16 @@ func (d *database) transact(level durability, f func() error) error {
 		_, err = d.exec("COMMIT")
 	}
 	if err != nil {
-		_ = d.script("ROLLBACK") // fails if SQLite has already rolled back
-		// If the log could not grow, this lets the next transaction reuse its space.
-		_ = d.script("PRAGMA wal_checkpoint(PASSIVE)")
+		_ = d.execScript("ROLLBACK") // fails if SQLite has already rolled back
+		// If the disk is too full for the write-ahead log to grow, a checkpoint lets
+		// the next transaction reuse the log's space.
+		_ = d.execScript("PRAGMA wal_checkpoint(PASSIVE)")
 	}
 	return err
 }
 
-// script runs statements without keeping them prepared.
-func (d *database) script(statements string) error {
+// execScript runs statements without keeping them prepared.
+func (d *database) execScript(statements string) error {
 	_, err := d.conn.ExecContext(context.Background(), statements)
 	return err
 }
@@ -158,8 +163,8 @@ func (d *database) exec(query string, args ...any) (changed int64, err error) {
 	return result.RowsAffected()
 }
 
-// get scans a query's first row into dest.
-func (d *database) get(query string, args []any, dest ...any) error {
+// queryRow scans a query's first row into dest.
+func (d *database) queryRow(query string, args []any, dest ...any) error {
 	s, err := d.prepare(query)
 	if err != nil {
 		return err
@@ -167,8 +172,8 @@ func (d *database) get(query string, args []any, dest ...any) error {
 	return s.QueryRow(args...).Scan(dest...)
 }
 
-// each scans one row after another into dest, until next returns false.
-func (d *database) each(query string, args, dest []any, next func() bool) error {
+// eachRow scans one row after another into dest, until next returns false.
+func (d *database) eachRow(query string, args, dest []any, next func() bool) error {
 	s, err := d.prepare(query)
 	if err != nil {
 		return err

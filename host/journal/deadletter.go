@@ -11,8 +11,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// runningReplay is the ID of the running replay that the letter l is in, or NULL.
-const runningReplay = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
+// runningReplaySQL is a subquery for the ID of the running replay that contains the
+// letter with the alias l, or NULL.
+const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
 
 // DeadLetter is a stored dead letter, as [Admin] reports it.
 type DeadLetter struct {
@@ -26,7 +27,7 @@ type DeadLetter struct {
 func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
 	var n int64
 	err := j.db.write(ctx, synced, func() (err error) {
-		n, err = j.db.exec("DELETE FROM letters WHERE id IN (SELECT id FROM letters l WHERE time < ? AND "+runningReplay+" IS NULL LIMIT ?)",
+		n, err = j.db.exec("DELETE FROM letters WHERE id IN (SELECT id FROM letters l WHERE time < ? AND "+runningReplaySQL+" IS NULL LIMIT ?)",
 			stored.Nanos(t), stored.PageEntries)
 		return err
 	})
@@ -59,7 +60,9 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 		}
 		added[groups[k]] += n
 	}
-	for id, n := range added { // adding zero triggers the removal of an empty group that was created for a duplicate
+	// Update a group even if n is 0. A trigger then deletes a group that was created
+	// for a duplicate letter and is empty.
+	for id, n := range added {
 		if _, err := d.exec("UPDATE letter_groups SET size = size + ?, last = max(last, ?) WHERE id = ?", n, last[id], id); err != nil {
 			return err
 		}
@@ -67,15 +70,16 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 	return nil
 }
 
-// letters reads the letters whose IDs a query selects, up to a total size. Selecting IDs
-// first keeps payloads out of SQLite's sorter. order is ASC or DESC.
-func (d *database) letters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
+// readLetters reads the letters whose IDs query selects, until their messages total
+// size bytes. Selecting the IDs first keeps SQLite from sorting the payloads. order is
+// ASC or DESC.
+func (d *database) readLetters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
 	var (
 		row              DeadLetter
 		saved            int64
 		details, message []byte
 	)
-	err = d.each(`SELECT l.id, group_id, coalesce(`+runningReplay+`, ''), endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message
+	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
 		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message},
 		func() bool {

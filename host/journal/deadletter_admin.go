@@ -22,13 +22,13 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (le
 	if err := stored.CheckPage(p.After, p.Limit); err != nil {
 		return nil, err
 	}
-	where, order, after := f.where(), "ASC", "id > ?"
+	where, order, after := f.fullCondition(), "ASC", "id > ?"
 	if p.NewestFirst {
 		order, after = "DESC", "id < ?"
 	}
 	where.andIf(p.After != "", after, stored.ParseID(p.After))
-	err = a.readSince(ctx, deadLetterVersion, func() (err error) {
-		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, stored.PageBytes)
+	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() (err error) {
+		letters, err = a.db.readLetters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, stored.PageBytes)
 		return err
 	})
 	return letters, err
@@ -41,11 +41,11 @@ func (a *Admin) DeadLetter(ctx context.Context, id string) (DeadLetter, error) {
 }
 
 // DeleteDeadLetters permanently deletes the matching dead letters, except those stored
-// after the call began. One that a replay has already read may still reach its handler.
-// After an error, the result counts the letters deleted so far.
+// after the call began. A letter that a replay has already read may still reach its
+// handler. After an error, the result counts the letters deleted so far.
 func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int, error) {
 	return a.changeLetters(ctx, f, func(w *database, ids string) (int64, error) {
-		return w.exec("DELETE FROM letters WHERE "+inList, ids)
+		return w.exec("DELETE FROM letters WHERE "+idInList, ids)
 	})
 }
 
@@ -53,16 +53,16 @@ func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int,
 // the results. It searches between the transactions, which leaves the host time to write.
 func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change func(w *database, ids string) (int64, error)) (total int, err error) {
 	var after, last int64
-	if err := a.readSince(ctx, deadLetterVersion, func() error { return a.db.get("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
+	if err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error { return a.db.queryRow("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
 		return 0, err
 	}
-	where := f.where()
+	where := f.fullCondition()
 	query := "SELECT json_group_array(id), coalesce(max(id), 0) FROM (SELECT id FROM letters WHERE " + where.String() + " AND id > ? AND id <= ? ORDER BY id LIMIT ?)"
 	err = a.withWriter(func(w *database) error {
 		for {
 			var ids string
 			err := a.db.read(ctx, func() error {
-				return a.db.get(query, append(where.args, after, last, stored.PageEntries), &ids, &after)
+				return a.db.queryRow(query, append(where.args, after, last, stored.PageEntries), &ids, &after)
 			})
 			if err != nil || after == 0 {
 				return err

@@ -22,25 +22,25 @@ type DeadLetterFilter struct {
 	Since, Until time.Time // stored at or after Since, and before Until
 }
 
-// where returns the whole filter as a condition on the letters table.
-func (f DeadLetterFilter) where() condition {
-	c, g := f.ofLetters(), f.ofGroups()
+// fullCondition returns the whole filter as a condition on the letters table.
+func (f DeadLetterFilter) fullCondition() condition {
+	c, g := f.letterCondition(), f.groupCondition()
 	c.andIf(len(g.terms) > 0, "group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
 	return c
 }
 
-func (f DeadLetterFilter) ofGroups() (c condition) {
+func (f DeadLetterFilter) groupCondition() (c condition) {
 	c.andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
 	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
 	return c
 }
 
-func (f DeadLetterFilter) ofLetters() (c condition) {
-	c.andIf(len(f.IDs) > 0, inList, idList(f.IDs))
+func (f DeadLetterFilter) letterCondition() (c condition) {
+	c.andIf(len(f.IDs) > 0, idInList, idList(f.IDs))
 	c.andIf(f.MessageID != "", "message_id = ?", f.MessageID)
 	c.andIf(f.Error != "", "instr(error, ?) > 0", f.Error)
-	c.andIf(!f.Since.IsZero(), "+time >= ?", stored.Nanos(f.Since)) // the plus keeps SQLite reading in ID order
+	c.andIf(!f.Since.IsZero(), "+time >= ?", stored.Nanos(f.Since)) // the + disables the index, so that SQLite reads in ID order
 	c.andIf(!f.Until.IsZero(), "+time < ?", stored.Nanos(f.Until))
 	return c
 }

@@ -75,7 +75,7 @@ func TestDamagedLetterCountsAsFailedInAReplay(t *testing.T) {
 	storeLetters(j, make([]dlq.Letter, 2)...)
 	a := adminAt(t, j.db.path)
 	must(a.RequestReplay(ctx, everything, dlq.ReplayOptions{}))
-	check(t, j.db.script("UPDATE letters SET message = x'00' WHERE id = 1"))
+	check(t, j.db.execScript("UPDATE letters SET message = x'00' WHERE id = 1"))
 	page := must(j.ReadReplay(ctx, "1", "", 1, 1))
 	equal(t, []any{len(page), page[0].ID}, []any{1, "2"})
 	equal(t, must(a.DeadLetter(ctx, "1")).Err, stored.ErrDamagedLetter)

@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// never is the due time of a damaged entry.
-	never int64 = math.MaxInt64
-	// inList is a condition whose parameter is an idList.
-	inList = "id IN (SELECT value FROM json_each(?))"
+	// neverDue is the due time of a damaged entry.
+	neverDue int64 = math.MaxInt64
+	// idInList is a SQL condition that matches a list of IDs. Its parameter comes from
+	// idList or numberList.
+	idInList = "id IN (SELECT value FROM json_each(?))"
 )
 
 // park counts a failure for each entry and ends its lease.
@@ -23,11 +24,11 @@ func (d *database) park(ids []string, due int64, reason string) (changed int64, 
 	if len(ids) == 0 {
 		return 0, nil
 	}
-	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+inList, due, reason, idList(ids))
+	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+idInList, due, reason, idList(ids))
 }
 
-// scan calls next for the entries that match a WHERE clause, until it returns false.
-func (d *database) scan(where string, args []any, next func(e Entry, leased bool) bool) error {
+// scanCopies calls next for the entries that match a WHERE clause, until it returns false.
+func (d *database) scanCopies(where string, args []any, next func(e Entry, leased bool) bool) error {
 	var (
 		e                          Entry
 		id, due, attempt, failures int64
@@ -35,7 +36,7 @@ func (d *database) scan(where string, args []any, next func(e Entry, leased bool
 		message                    []byte
 		leased                     bool
 	)
-	return d.each(`SELECT id, endpoint, subscription, due, lease IS NOT NULL, coalesce(key, ''), attempt, failures, reason, message
+	return d.eachRow(`SELECT id, endpoint, subscription, due, lease IS NOT NULL, coalesce(key, ''), attempt, failures, reason, message
 		FROM entries WHERE `+where, args,
 		[]any{&id, &endpoint, &subscription, &due, &leased, &e.Key, &attempt, &failures, &e.Reason, &message},
 		func() bool {
@@ -46,16 +47,16 @@ func (d *database) scan(where string, args []any, next func(e Entry, leased bool
 		})
 }
 
-// take returns intact entries up to a count and a total size. It parks the damaged ones
-// that it passes.
-func (d *database) take(where string, args []any, messages int, bytes int64) ([]host.JournalEntry, error) {
+// readIntact returns the undamaged entries that match a WHERE clause, up to a count and
+// a total size. It parks any damaged entries that it finds.
+func (d *database) readIntact(where string, args []any, messages int, bytes int64) ([]host.JournalEntry, error) {
 	if messages <= 0 {
 		return nil, nil
 	}
 	var entries []host.JournalEntry
 	var damaged []string
 	var size int64
-	err := d.scan(where, args, func(e Entry, _ bool) bool {
+	err := d.scanCopies(where, args, func(e Entry, _ bool) bool {
 		if e.Err != nil {
 			damaged = append(damaged, e.ID)
 			return true
@@ -65,26 +66,27 @@ func (d *database) take(where string, args []any, messages int, bytes int64) ([]
 		return len(entries) < messages && size < bytes
 	})
 	if err == nil {
-		_, err = d.park(damaged, never, stored.ErrDamaged.Error())
+		_, err = d.park(damaged, neverDue, stored.ErrDamaged.Error())
 	}
 	return entries, err
 }
 
 // lastID returns the highest ID ever used.
 func (d *database) lastID() (id int64, err error) {
-	err = d.get("SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = 'entries'", nil, &id)
+	err = d.queryRow("SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = 'entries'", nil, &id)
 	return id, err
 }
 
-// stats costs two index lookups for each endpoint.
+// stats returns the totals of each destination endpoint. It needs only two index
+// lookups per endpoint.
 func (d *database) stats(ctx context.Context) (all []host.JournalStats, err error) {
 	var s host.JournalStats
 	var due, lease int64
 	err = d.read(ctx, func() error {
-		return d.each(`SELECT endpoint, total - parked, parked,
+		return d.eachRow(`SELECT endpoint, total - parked, parked,
 			coalesce((SELECT min(due) FROM entries WHERE endpoint = c.endpoint AND lease IS NULL), ?),
 			coalesce((SELECT min(lease) FROM entries WHERE endpoint = c.endpoint AND lease IS NOT NULL), ?)
-			FROM counts c WHERE total > 0 ORDER BY endpoint`, []any{never, never},
+			FROM counts c WHERE total > 0 ORDER BY endpoint`, []any{neverDue, neverDue},
 			[]any{&s.Endpoint, &s.Waiting, &s.Parked, &due, &lease},
 			func() bool {
 				s.NextDue = time.Unix(0, min(due, lease))

@@ -10,7 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// The limits of one INSERT. A statement costs more than a row, so similar entries share one.
+// The limits of one INSERT statement. Similar entries share a statement, because one
+// statement per row is slow.
 const (
 	insertRows  = 32
 	insertBytes = 1 << 20
@@ -22,7 +23,7 @@ type sharedColumns struct {
 	failures                       int
 }
 
-func sharedOf(e *host.JournalEntry) sharedColumns {
+func sharedColumnsOf(e *host.JournalEntry) sharedColumns {
 	return sharedColumns{e.Copy.To.Endpoint, e.Copy.Subscription, e.Reason, e.Failures}
 }
 
@@ -38,8 +39,8 @@ type inserter struct {
 	messages []byte
 }
 
-// add inserts entries and returns their IDs.
-func (d *database) add(entries []host.JournalEntry) (ids []string, err error) {
+// addCopies inserts entries and returns their IDs.
+func (d *database) addCopies(entries []host.JournalEntry) (ids []string, err error) {
 	if len(entries) == 0 {
 		return nil, nil
 	}
@@ -63,9 +64,9 @@ func (d *database) add(entries []host.JournalEntry) (ids []string, err error) {
 
 // insertSome inserts the leading entries that fit in one statement.
 func (in *inserter) insertSome(entries []host.JournalEntry) error {
-	s, n := sharedOf(&entries[0]), 0
+	s, n := sharedColumnsOf(&entries[0]), 0
 	in.args, in.messages = append(in.args[:0], s.endpoint, s.subscription, s.reason, s.failures, in.lastID), in.messages[:0]
-	for ; n < min(len(entries), insertRows) && len(in.messages) < insertBytes && sharedOf(&entries[n]) == s; n++ {
+	for ; n < min(len(entries), insertRows) && len(in.messages) < insertBytes && sharedColumnsOf(&entries[n]) == s; n++ {
 		e, start := &entries[n], len(in.messages)
 		var key any
 		if e.Key != "" {
@@ -84,7 +85,7 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 		in.lastID++
 		id := in.lastID
 		if key := entries[i].Key; key != "" && added < int64(n) { // some row was ignored as a duplicate, so look up the real ID
-			if err := in.db.get("SELECT id FROM entries WHERE key = ?", []any{[]byte(key)}, &id); err != nil {
+			if err := in.db.queryRow("SELECT id FROM entries WHERE key = ?", []any{[]byte(key)}, &id); err != nil {
 				return err
 			}
 		}
@@ -93,7 +94,8 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 	return nil
 }
 
-// numberedRows returns a table whose rows are a number, counted from 1, and four parameters.
+// numberedRows returns a VALUES clause with the given number of rows. Each row has its
+// number, starting at 1, and four parameters.
 func numberedRows(rows int) string {
 	values := make([]string, rows)
 	for i := range values {

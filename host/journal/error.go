@@ -33,7 +33,8 @@ func resultCode(err error) int {
 	return 0
 }
 
-// wrapError adds the journal's path to err, and the fix if SQLite's error has one.
+// wrapError adds the journal's path to err. For common SQLite errors it also suggests a
+// fix.
 func wrapError(path string, err error) error {
 	if err == nil {
 		return nil

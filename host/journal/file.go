@@ -17,7 +17,8 @@ const (
 	// minFileSize is SQLite's smallest page size. SQLite would treat some shorter files
 	// as empty and overwrite them.
 	minFileSize = 512
-	// maxCheckedSize keeps startup fast: a structure check reads the whole file.
+	// maxCheckedSize is the largest file whose structure Open checks. The check reads
+	// the whole file, so it would slow down startup for a larger one.
 	maxCheckedSize = 32 << 20
 )
 
@@ -47,7 +48,8 @@ func create(path string) error {
 	return f.Close()
 }
 
-// checkNoLog refuses a write-ahead log without its database. SQLite would delete it.
+// checkNoLog returns an error if a write-ahead log exists but its database is missing
+// or empty. SQLite would delete such a log.
 func checkNoLog(path string) error {
 	if fileSize(path+"-wal") > 0 && fileSize(path) == 0 {
 		return fmt.Errorf("the file is missing or empty, but its log remains: restore the file, or remove %s-wal to start with an empty journal", path)
@@ -63,8 +65,10 @@ func fileSize(path string) int64 {
 	return info.Size()
 }
 
-// locate returns the real path of a writable file, so that symbolic links share its lock.
-func locate(path string) (string, error) {
+// resolveWritablePath returns the absolute path without symbolic links, so that all
+// names of a journal use the same lock file. It fails if the journal's files are not
+// writable.
+func resolveWritablePath(path string) (string, error) {
 	path, err := filepath.EvalSymlinks(path)
 	if err == nil {
 		path, err = filepath.Abs(path)
@@ -81,18 +85,20 @@ func locate(path string) (string, error) {
 			return "", err
 		case name != dir && !info.Mode().IsRegular():
 			return "", fmt.Errorf("%s is not a regular file: use a path such as retries.db", name)
-		case info.Mode()&0o222 == 0 || denied(unix.Access(name, unix.W_OK)): // Access always succeeds for root
+		case info.Mode()&0o222 == 0 || isWriteDenied(unix.Access(name, unix.W_OK)): // check the mode too, because Access always succeeds for root
 			return "", fmt.Errorf("%s is read-only for this user: make it writable, or run as its owner", name)
 		}
 	}
 	return path, nil
 }
 
-func denied(err error) bool { return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) }
+func isWriteDenied(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
+}
 
-// inspect returns a file's schema version without modifying the file. It checks the
+// inspectFile returns a file's schema version without modifying the file. It checks the
 // structure of files up to checkSize bytes.
-func inspect(path string, checkSize int64) (version int, err error) {
+func inspectFile(path string, checkSize int64) (version int, err error) {
 	size := fileSize(path)
 	if size == 0 {
 		return 0, checkNoLog(path)
@@ -102,7 +108,7 @@ func inspect(path string, checkSize int64) (version int, err error) {
 	}
 	options := fmt.Sprintf("mode=ro&_pragma=busy_timeout(%d)", busyTimeout.Milliseconds())
 	if _, err := os.Stat(path + "-wal"); err != nil {
-		options += "&immutable=1" // or SQLite leaves a log beside a file that we refuse
+		options += "&immutable=1" // otherwise SQLite creates a -wal file, even beside a file that is then refused
 	}
 	d, err := connect(path, options)
 	if err != nil {
@@ -112,8 +118,8 @@ func inspect(path string, checkSize int64) (version int, err error) {
 	if version, err = d.version(); err != nil || size > checkSize {
 		return version, err
 	}
-	var verdict string
-	if err = d.get("PRAGMA quick_check(1)", nil, &verdict); err == nil && verdict != "ok" {
+	var result string
+	if err = d.queryRow("PRAGMA quick_check(1)", nil, &result); err == nil && result != "ok" {
 		err = errCorrupt
 	}
 	return version, err

@@ -64,7 +64,7 @@ func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
 	run := func(statement string) func(string) error {
 		return func(path string) error {
 			d := must(connect(path, readWrite))
-			return errors.Join(d.script(statement), d.close())
+			return errors.Join(d.execScript(statement), d.close())
 		}
 	}
 	for _, c := range []struct {

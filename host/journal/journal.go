@@ -21,12 +21,13 @@ type Journal struct {
 	db     *database
 	unlock func() error
 
-	// The Due method has yet to return the entries with IDs in (returned, inherited],
-	// which earlier runs stored.
-	dueMu               sync.Mutex
-	returned, inherited int64
+	// dueMu guards the state of the Due method, which returns the entries that existed
+	// at Open. Due has already read the IDs up to dueCursor, and stops at lastIDAtOpen.
+	dueMu                   sync.Mutex
+	dueCursor, lastIDAtOpen int64
 
-	// claimsMu is held for a whole transaction, so that claims agrees with the file.
+	// claimsMu is held for a whole transaction, so that the claims in memory match
+	// those in the file.
 	claimsMu sync.Mutex
 	claims   claims
 }
@@ -54,11 +55,11 @@ func open(path string) (*Journal, error) {
 	if err := create(path); err != nil {
 		return nil, err
 	}
-	path, err := locate(path)
+	path, err := resolveWritablePath(path)
 	if err != nil {
 		return nil, err
 	}
-	version, err := inspect(path, maxCheckedSize)
+	version, err := inspectFile(path, maxCheckedSize)
 	if err == nil && version == 0 {
 		err = os.Chmod(path, ownerOnly) // SQLite gives its other files the same mode
 	}
@@ -73,22 +74,22 @@ func open(path string) (*Journal, error) {
 	if j.db, err = connect(path, readWrite); err != nil {
 		return nil, errors.Join(err, j.unlock())
 	}
-	if err := whileBusy(context.Background(), j.takeOver); err != nil {
+	if err := retryWhileBusy(context.Background(), j.initialize); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
 	return j, nil
 }
 
-// takeOver updates the schema and ends the previous host's claims.
-func (j *Journal) takeOver() error {
-	if err := j.db.script("PRAGMA journal_mode = WAL"); err != nil {
+// initialize updates the schema and ends the previous host's claims.
+func (j *Journal) initialize() error {
+	if err := j.db.execScript("PRAGMA journal_mode = WAL"); err != nil {
 		return err
 	}
 	return j.db.transact(synced, func() (err error) {
 		if err := j.db.migrate(); err != nil {
 			return err
 		}
-		if j.inherited, err = j.db.lastID(); err != nil {
+		if j.lastIDAtOpen, err = j.db.lastID(); err != nil {
 			return err
 		}
 		if _, err := j.db.exec("DELETE FROM local_claims"); err != nil {
@@ -113,7 +114,7 @@ func (j *Journal) Close() error {
 func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
 	var ids []string
 	err := j.db.write(ctx, synced, func() (err error) {
-		if ids, err = j.db.add(b.Add); err != nil {
+		if ids, err = j.db.addCopies(b.Add); err != nil {
 			return err
 		}
 		for _, e := range b.Reschedule {
@@ -123,7 +124,7 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 			}
 		}
 		if len(b.Remove) > 0 {
-			if _, err := j.db.exec("DELETE FROM entries WHERE "+inList, idList(b.Remove)); err != nil {
+			if _, err := j.db.exec("DELETE FROM entries WHERE "+idInList, idList(b.Remove)); err != nil {
 				return err
 			}
 		}
@@ -143,7 +144,7 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journa
 		if _, err := j.db.exec("UPDATE entries SET lease = NULL WHERE endpoint = ? AND lease <= ?", args...); err != nil {
 			return err
 		}
-		entries, err = j.db.take("endpoint = ? AND due <= ? AND lease IS NULL ORDER BY due, id", args, c.Messages, c.Bytes)
+		entries, err = j.db.readIntact("endpoint = ? AND due <= ? AND lease IS NULL ORDER BY due, id", args, c.Messages, c.Bytes)
 		if err != nil {
 			return err
 		}
@@ -151,7 +152,7 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journa
 		for i := range entries {
 			ids[i] = entries[i].ID
 		}
-		_, err = j.db.exec("UPDATE entries SET lease = ? WHERE "+inList, stored.Nanos(c.Now.Add(c.Lease)), idList(ids))
+		_, err = j.db.exec("UPDATE entries SET lease = ? WHERE "+idInList, stored.Nanos(c.Now.Add(c.Lease)), idList(ids))
 		return err
 	})
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// A host calls the methods in this file only if a wrapper hides the batch methods.
+// A host calls the methods in this file only if the journal is wrapped in a type that
+// does not implement host.BatchJournal.
 
 // Store implements [host.Journal].
 func (j *Journal) Store(ctx context.Context, c host.Copy, delay time.Duration) (string, error) {
@@ -34,7 +35,7 @@ func (j *Journal) Park(ctx context.Context, c host.Copy, row, reason string) err
 		now := time.Now()
 		changed, err := j.db.park([]string{row}, stored.Nanos(now), reason)
 		if err == nil && changed == 0 {
-			_, err = j.db.add([]host.JournalEntry{{Copy: c, Due: now, Failures: 1, Reason: reason}})
+			_, err = j.db.addCopies([]host.JournalEntry{{Copy: c, Due: now, Failures: 1, Reason: reason}})
 		}
 		return err
 	})
@@ -46,7 +47,7 @@ func (j *Journal) Due(ctx context.Context, n int) ([]host.Row, error) {
 	defer j.dueMu.Unlock()
 	var entries []host.JournalEntry
 	err := j.db.write(ctx, unsynced, func() (err error) {
-		entries, err = j.db.take("id > ? AND id <= ? AND failures <= 0 ORDER BY id", []any{j.returned, j.inherited}, n, math.MaxInt64)
+		entries, err = j.db.readIntact("id > ? AND id <= ? AND failures <= 0 ORDER BY id", []any{j.dueCursor, j.lastIDAtOpen}, n, math.MaxInt64)
 		return err
 	})
 	if err != nil {
@@ -55,7 +56,7 @@ func (j *Journal) Due(ctx context.Context, n int) ([]host.Row, error) {
 	rows := make([]host.Row, len(entries))
 	for i, e := range entries {
 		rows[i] = host.Row{ID: e.ID, Copy: e.Copy, Delay: time.Until(e.Due)}
-		j.returned = stored.ParseID(e.ID)
+		j.dueCursor = stored.ParseID(e.ID)
 	}
 	return rows, nil
 }

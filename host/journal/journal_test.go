@@ -108,7 +108,7 @@ func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	other := must(connect(j.db.path, readWrite))
 	defer other.close()
-	check(t, other.script("BEGIN IMMEDIATE"))
+	check(t, other.execScript("BEGIN IMMEDIATE"))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)
@@ -117,7 +117,7 @@ func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 func TestDamagedEntryIsParkedAndBlocksNothing(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	add(j, entry("a", 0), entry("a", 0), entry("a", 0))
-	check(t, j.db.script(`UPDATE entries SET message = x'' WHERE id = 1;
+	check(t, j.db.execScript(`UPDATE entries SET message = x'' WHERE id = 1;
 		UPDATE entries SET message = unhex(replace(hex(message), hex('hello'), hex('jello'))) WHERE id = 2`))
 	equal(t, claim(j, 0, 1), []string{"3"})
 	equal(t, must(j.Stats(t.Context())), []host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 2, NextDue: epoch.Add(time.Minute)}})
@@ -130,7 +130,7 @@ func TestDamagedEntryIsParkedAndBlocksNothing(t *testing.T) {
 func TestWritesAreSyncedAndClaimsAreNot(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	mode := func() (s string) {
-		check(t, j.db.get("SELECT journal_mode || synchronous FROM pragma_journal_mode, pragma_synchronous", nil, &s))
+		check(t, j.db.queryRow("SELECT journal_mode || synchronous FROM pragma_journal_mode, pragma_synchronous", nil, &s))
 		return s
 	}
 	claim(j, 0, 1)

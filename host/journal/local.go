@@ -20,9 +20,9 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
 		level = synced
 	}
-	returned, removed := stored.ParseIDs(b.Release), stored.ParseIDs(b.Remove)
+	released, removed := stored.ParseIDs(b.Release), stored.ParseIDs(b.Remove)
 	for i := range b.Reschedule {
-		returned = append(returned, stored.ParseID(b.Reschedule[i].ID))
+		released = append(released, stored.ParseID(b.Reschedule[i].ID))
 	}
 	for i := range b.DeadLetters {
 		if id := b.DeadLetters[i].Replaces; id != "" {
@@ -31,12 +31,12 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	}
 	j.claimsMu.Lock()
 	defer j.claimsMu.Unlock()
-	ended := j.claims.end(returned)
+	ended := j.claims.remove(released)
 	err := j.db.write(ctx, level, func() error {
 		if err := j.db.rescheduleLocal(b.Reschedule); err != nil {
 			return err
 		}
-		if err := j.db.rewind(returned); err != nil {
+		if err := j.db.rewindCursors(released); err != nil {
 			return err
 		}
 		for queue := range ended {
@@ -58,7 +58,7 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 		}
 		return err
 	}
-	j.claims.end(removed)
+	j.claims.remove(removed)
 	return nil
 }
 
@@ -86,13 +86,14 @@ func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err e
 	return all, err
 }
 
-// localStats returns the totals of each queue. Only the host may use the queue cursors:
-// they skip its claimed entries, even after it has exited.
+// localStats returns the totals of each queue. It uses the queue cursors only if isHost
+// is true. A cursor skips the entries that the host has claimed, and stays in the file
+// after the host exits.
 func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
 	var s localretry.Stats
 	var q localQueue
 	var queues []localQueue
-	if err := d.each("SELECT id, cursor, endpoint, subscription, waiting, held, lines FROM local_queues WHERE waiting + lines > 0 ORDER BY endpoint, subscription",
+	if err := d.eachRow("SELECT id, cursor, endpoint, subscription, waiting, held, lines FROM local_queues WHERE waiting + lines > 0 ORDER BY endpoint, subscription",
 		nil, []any{&q.id, &q.cursor, &s.Endpoint, &s.Subscription, &s.Waiting, &s.Held, &s.HeldKeys},
 		func() bool { all, queues = append(all, s), append(queues, q); return true }); err != nil {
 		return nil, err
@@ -101,7 +102,7 @@ func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Sta
 		if q.claimed = claimed[q.id]; !isHost {
 			q.cursor = math.MinInt64
 		}
-		ids, due, err := d.unclaimed(q, never, 1)
+		ids, due, err := d.findUnclaimed(q, neverDue, 1)
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +123,7 @@ func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, e
 	for last := (line{}); ; {
 		var page []line
 		if err := j.db.read(ctx, func() error {
-			return j.db.each("SELECT key, entries + letters FROM local_lines WHERE queue = ("+queueByName+") AND key > ? ORDER BY key",
+			return j.db.eachRow("SELECT key, entries + letters FROM local_lines WHERE queue = ("+queueByName+") AND key > ? ORDER BY key",
 				[]any{endpoint, subscription, last.key}, []any{&last.key, &last.length},
 				func() bool { page = append(page, last); return len(page) < stored.PageEntries })
 		}); err != nil || len(page) == 0 {
@@ -140,7 +141,7 @@ func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
 	var count int
 	marks := make(map[string]int)
 	err := j.db.read(ctx, func() error {
-		return j.db.each("SELECT key, count FROM crash_marks", nil, []any{&key, &count}, func() bool { marks[key] = count; return true })
+		return j.db.eachRow("SELECT key, count FROM crash_marks", nil, []any{&key, &count}, func() bool { marks[key] = count; return true })
 	})
 	return marks, err
 }

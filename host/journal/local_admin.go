@@ -22,7 +22,7 @@ type HeldKey struct {
 	Endpoint     string
 	Subscription string
 	Key          string
-	Held         int       // the messages behind First or DeadLetter
+	Held         int       // the number of messages that wait behind First or DeadLetter
 	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
 	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
 	Due          time.Time // when First is due; zero if First is empty
@@ -31,14 +31,14 @@ type HeldKey struct {
 // LocalStats describes each subscription that has local retries or held keys, sorted by
 // endpoint and subscription.
 func (a *Admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
-	err = a.readSince(ctx, localVersion, func() error {
+	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
 		running, err := hostRunning(a.db.path)
 		if err != nil {
 			return err
 		}
 		var queue, id int64
 		claimed := make(claims)
-		if err := a.db.each("SELECT queue, value FROM local_claims, json_each(ids) WHERE ?", []any{running}, []any{&queue, &id},
+		if err := a.db.eachRow("SELECT queue, value FROM local_claims, json_each(ids) WHERE ?", []any{running}, []any{&queue, &id},
 			func() bool { claimed.add(queue, []int64{id}); return true }); err != nil {
 			return err
 		}
@@ -57,9 +57,9 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	}
 	var k HeldKey
 	var due int64
-	lines := f.ofLines()
-	err = a.readSince(ctx, localVersion, func() error {
-		return a.db.each(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
+	lines := f.lineCondition()
+	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
+		return a.db.eachRow(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
 			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), '')
 			FROM local_lines l CROSS JOIN local_queues q ON q.id = l.queue
 			LEFT JOIN local_entries e ON e.id = (SELECT min(id) FROM local_entries WHERE line = l.id) AND l.letters = 0
@@ -77,17 +77,17 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	return keys, err
 }
 
-// scanLocal calls next for the first n matching local entries in ID order, until it returns
-// false. Selecting IDs first keeps payloads out of SQLite's sorter.
+// scanLocal calls next for the first n matching local entries in ID order, until it
+// returns false. Selecting the IDs first keeps SQLite from sorting the payloads.
 func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
 	var (
 		row  = Entry{Local: true}
-		from source
+		from subscriptionKey
 		due  int64
 		body []byte
 	)
-	return d.each(`SELECT id, (SELECT endpoint FROM local_queues WHERE id = queue), (SELECT subscription FROM local_queues WHERE id = queue),
-		due, coalesce(key, ''), `+orderKeyOf+", "+localState+`, body FROM local_entries e
+	return d.eachRow(`SELECT id, (SELECT endpoint FROM local_queues WHERE id = queue), (SELECT subscription FROM local_queues WHERE id = queue),
+		due, coalesce(key, ''), `+orderKeySQL+", "+localState+`, body FROM local_entries e
 		WHERE id IN (SELECT id FROM local_entries WHERE `+where.String()+" ORDER BY id LIMIT ?) ORDER BY id",
 		append(append([]any{running}, where.args...), n),
 		[]any{&row.ID, &from.endpoint, &from.subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},

@@ -13,11 +13,13 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// orderKeyOf is the order key of the local entry e.
-const orderKeyOf = "coalesce((SELECT key FROM local_lines WHERE id = e.line), '')"
+// orderKeySQL is a SQL expression for the order key of the local entry with the alias
+// e.
+const orderKeySQL = "coalesce((SELECT key FROM local_lines WHERE id = e.line), '')"
 
-// claims holds the IDs of the claimed local entries by queue. They are kept in memory,
-// because marking a row costs as much as storing it, and they end with the host.
+// claims holds the IDs of the claimed local entries, by queue ID. Claims are kept in
+// memory, because updating a row costs as much as inserting it, and claims need not
+// outlive the host.
 type claims map[int64]map[int64]bool
 
 func (c claims) add(queue int64, ids []int64) {
@@ -29,8 +31,8 @@ func (c claims) add(queue int64, ids []int64) {
 	}
 }
 
-// end removes ids, and returns those that were claimed, by queue.
-func (c claims) end(ids []int64) map[int64][]int64 {
+// remove removes ids, and returns those that were claimed, by queue.
+func (c claims) remove(ids []int64) map[int64][]int64 {
 	ended := make(map[int64][]int64)
 	for queue, claimed := range c {
 		for _, id := range ids {
@@ -46,7 +48,7 @@ func (c claims) end(ids []int64) map[int64][]int64 {
 	return ended
 }
 
-// storeClaims stores a queue's claims for Admin.
+// storeClaims writes a queue's claimed IDs to the file, so that Admin can see them.
 func (d *database) storeClaims(queue int64, claimed map[int64]bool, added []int64) error {
 	_, err := d.exec("REPLACE INTO local_claims VALUES (?, ?)", queue, numberList(slices.AppendSeq(slices.Clip(added), maps.Keys(claimed))))
 	return err
@@ -58,11 +60,11 @@ type localQueue struct {
 	claimed    map[int64]bool
 }
 
-// unclaimed returns the earliest n unclaimed entries that are due by now, and the due
-// time of the last. It reads only the index.
-func (d *database) unclaimed(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
+// findUnclaimed returns the IDs of the earliest n unclaimed entries that are due by
+// now, and the due time of the last of them. It reads only the index.
+func (d *database) findUnclaimed(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
 	var id, due int64
-	err = d.each("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND due BETWEEN ? AND ? ORDER BY due, id",
+	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND due BETWEEN ? AND ? ORDER BY due, id",
 		[]any{q.id, q.cursor, now}, []any{&id, &due},
 		func() bool {
 			if !q.claimed[id] {
@@ -77,7 +79,7 @@ func (d *database) unclaimed(q localQueue, now int64, n int) (ids []int64, last 
 type claimer struct {
 	localretry.Claim
 	db    *database
-	queue localQueue // the state before this claim
+	queue localQueue // the queue's state before this claim
 
 	entries []localretry.Entry
 	ids     []int64
@@ -85,7 +87,7 @@ type claimer struct {
 }
 
 func (c *claimer) run(all claims) error {
-	if err := c.db.get("SELECT id, cursor FROM local_queues WHERE endpoint = ? AND subscription = ?",
+	if err := c.db.queryRow("SELECT id, cursor FROM local_queues WHERE endpoint = ? AND subscription = ?",
 		[]any{c.Endpoint, c.Subscription}, &c.queue.id, &c.queue.cursor); err != nil {
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil
@@ -108,12 +110,12 @@ func (c *claimer) run(all claims) error {
 // full reports whether the byte limit is reached. The first entry always fits.
 func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
 
-// takeDue takes the due entries, and marks the damaged ones that it passes.
+// takeDue claims the due entries, and marks any damaged ones that it finds.
 func (c *claimer) takeDue() error {
 	for len(c.ids) < c.Messages && !c.full() {
 		// After the first iteration, ids starts with the entries that this claim
 		// already has.
-		ids, _, err := c.db.unclaimed(c.queue, stored.Nanos(c.Now), c.Messages)
+		ids, _, err := c.db.findUnclaimed(c.queue, stored.Nanos(c.Now), c.Messages)
 		if err != nil || len(ids) == len(c.ids) {
 			return err
 		}
@@ -128,15 +130,16 @@ func (c *claimer) takeDue() error {
 			}); err != nil || len(damaged) == 0 {
 			return err
 		}
-		if _, err := c.db.exec("UPDATE local_entries SET damaged = TRUE WHERE "+inList, numberList(damaged)); err != nil {
+		if _, err := c.db.exec("UPDATE local_entries SET damaged = TRUE WHERE "+idInList, numberList(damaged)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// takeFollowers claims held entries behind those already taken. Each line gets an equal
-// share of c.Followers, and any unused share goes to later lines.
+// takeFollowers claims held entries that wait behind the entries already claimed. Each
+// order key gets an equal share of c.Followers, and any unused share goes to later
+// keys.
 func (c *claimer) takeFollowers() error {
 	var firsts []int64
 	for i := range c.entries {
@@ -176,7 +179,7 @@ func (c *claimer) read(from string, args []any, next func(id int64, e *localretr
 		key, orderKey string
 		body          []byte
 	)
-	return c.db.each("SELECT e.id, due, coalesce(e.key, ''), "+orderKeyOf+", body FROM "+from, args, []any{&id, &due, &key, &orderKey, &body},
+	return c.db.eachRow("SELECT e.id, due, coalesce(e.key, ''), "+orderKeySQL+", body FROM "+from, args, []any{&id, &due, &key, &orderKey, &body},
 		func() bool {
 			var err error
 			if e, err = stored.DecodeLocal(body); err != nil {

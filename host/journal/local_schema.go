@@ -2,11 +2,12 @@
 
 package journal
 
-// localVersion is the first version with local retries.
+// localVersion is the first schema version with local retries.
 const localVersion = 3
 
 // localSchema is the migration to localVersion. Inserting or deleting an entry fires no
-// trigger, because triggers are slow. The writer counts instead, once for each queue and line.
+// trigger, because triggers are slow. Instead, the Go code updates the counts once per
+// batch for each queue and line.
 const localSchema = `
 -- A queue is the local retries of one subscription. Its row is never deleted.
 CREATE TABLE local_queues (

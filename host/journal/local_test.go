@@ -64,7 +64,7 @@ func TestBatchCanReplaceAnEntryByOneWithItsKey(t *testing.T) {
 func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
 	ctx, j := t.Context(), openAt(t, tempPath(t))
 	addLocal(j, "x", "y", "", "", "x", "y", "y")
-	check(t, j.db.script("UPDATE local_entries SET body = unhex(replace(hex(body), hex('hello'), hex('jello'))) WHERE id IN (1, 3, 6)"))
+	check(t, j.db.execScript("UPDATE local_entries SET body = unhex(replace(hex(body), hex('hello'), hex('jello'))) WHERE id IN (1, 3, 6)"))
 	equal(t, claimLocal(j, 2, 9), []string{"2", "4"})
 	equal(t, must(j.LocalStats(ctx)), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 7, Held: 3, HeldKeys: 2}})
 	a := adminAt(t, j.db.path)
@@ -81,10 +81,10 @@ func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
 func TestFailedLocalWritesLeaveTheClaimsUnchanged(t *testing.T) {
 	ctx, j, large := t.Context(), openAt(t, tempPath(t)), local("k")
 	addLocal(j, "k", "", "", "k")
-	check(t, j.db.script("CREATE TEMP TRIGGER fail BEFORE INSERT ON local_claims BEGIN SELECT raise(ABORT, 'failed'); END"))
+	check(t, j.db.execScript("CREATE TEMP TRIGGER fail BEFORE INSERT ON local_claims BEGIN SELECT raise(ABORT, 'failed'); END"))
 	_, err := j.ClaimLocal(ctx, localretry.Claim{Endpoint: "a", Subscription: "s", Now: epoch, Messages: 9})
 	errorContains(t, err, "failed")
-	check(t, j.db.script("DROP TRIGGER fail; PRAGMA max_page_count = 50"))
+	check(t, j.db.execScript("DROP TRIGGER fail; PRAGMA max_page_count = 50"))
 	equal(t, claimLocal(j, 9, 0), []string{"1", "2", "3"})
 
 	later := local("")
@@ -93,7 +93,7 @@ func TestFailedLocalWritesLeaveTheClaimsUnchanged(t *testing.T) {
 	errorContains(t, j.WriteLocal(ctx, batch), j.db.path, "free some disk space")
 	equal(t, claimLocal(j, 9, 9), nil)
 	equal(t, listed(t, adminAt(t, j.db.path), Filter{}), []string{"1 running", "2 running", "3 running", "4 held"})
-	check(t, j.db.script("PRAGMA max_page_count = 10000"))
+	check(t, j.db.execScript("PRAGMA max_page_count = 10000"))
 	check(t, j.WriteLocal(ctx, batch))
 	equal(t, claimLocal(j, 9, 9), []string{"2", "3", "4", "5"})
 }
@@ -135,7 +135,7 @@ func TestLocalOperationsDoNotScanTheBacklog(t *testing.T) {
 			ctx, path := t.Context(), tempPath(t)
 			check(t, create(path))
 			d := must(connect(path, readWrite))
-			check(t, d.script("PRAGMA page_size = 512; VACUUM"))
+			check(t, d.execScript("PRAGMA page_size = 512; VACUUM"))
 			check(t, d.close())
 			j, keys := openAt(t, path), make([]string, backlog)
 			for i := range keys {

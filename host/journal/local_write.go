@@ -28,8 +28,8 @@ func (d *database) lineID(queue int64, key string) (int64, error) {
 }
 
 func (d *database) findOrInsert(find, insert string, args ...any) (id int64, err error) {
-	if err = d.get(find, args, &id); errors.Is(err, sql.ErrNoRows) {
-		err = d.get(insert, args, &id)
+	if err = d.queryRow(find, args, &id); errors.Is(err, sql.ErrNoRows) {
+		err = d.queryRow(insert, args, &id)
 	}
 	return id, err
 }
@@ -48,30 +48,31 @@ func (d *database) addLocal(entries []localretry.Entry) error {
 	return nil
 }
 
-// newEntry is an entry with its sort key within a batch.
-type newEntry struct {
+// rankedEntry is an entry with its sort key within a batch.
+type rankedEntry struct {
 	*localretry.Entry
 	rank int64
 }
 
-// groupAndSort groups entries by subscription and drops those with a repeated Key. It sorts each
-// group by due time, except that lines keep their order. Entries that share a page are then
-// claimed and deleted together, which saves most of the I/O when delays are random.
-func groupAndSort(entries []localretry.Entry) (groups [][]newEntry) {
+// groupAndSort groups entries by subscription and drops those with a repeated Key. It
+// sorts each group by due time, but keeps the order of entries with the same order key.
+// Entries on one database page are then claimed and deleted together, which saves most
+// of the I/O when delays are random.
+func groupAndSort(entries []localretry.Entry) (groups [][]rankedEntry) {
 	type line struct {
 		group int
 		key   string
 	}
-	index, keys, latest := make(map[source]int), make(map[string]bool), make(map[line]int64)
+	index, keys, latest := make(map[subscriptionKey]int), make(map[string]bool), make(map[line]int64)
 	for i := range entries {
-		e := newEntry{&entries[i], stored.Nanos(entries[i].Due)}
+		e := rankedEntry{&entries[i], stored.Nanos(entries[i].Due)}
 		if e.Key != "" {
 			if keys[e.Key] {
 				continue
 			}
 			keys[e.Key] = true
 		}
-		s := source{e.Endpoint, e.Subscription}
+		s := subscriptionKey{e.Endpoint, e.Subscription}
 		group, ok := index[s]
 		if !ok {
 			group = len(groups)
@@ -86,12 +87,12 @@ func groupAndSort(entries []localretry.Entry) (groups [][]newEntry) {
 		groups[group] = append(groups[group], e)
 	}
 	for _, group := range groups {
-		slices.SortStableFunc(group, func(a, b newEntry) int { return cmp.Compare(a.rank, b.rank) })
+		slices.SortStableFunc(group, func(a, b rankedEntry) int { return cmp.Compare(a.rank, b.rank) })
 	}
 	return groups
 }
 
-func (d *database) addToQueue(queue int64, entries []newEntry) error {
+func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 	lastID, err := d.lastID()
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func (d *database) addToQueue(queue int64, entries []newEntry) error {
 		args     []any
 		bodies   []byte
 		added    int64
-		earliest = never
+		earliest = neverDue
 		lines    = map[string]any{"": nil}
 	)
 	var n int
@@ -141,7 +142,8 @@ func (d *database) addToQueue(queue int64, entries []newEntry) error {
 	return err
 }
 
-// rescheduleLocal updates entries. The caller must then call rewind with their IDs.
+// rescheduleLocal updates entries. The caller must then call rewindCursors with their
+// IDs.
 func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	var body []byte
 	for i := range entries {
@@ -154,13 +156,14 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	return nil
 }
 
-// rewind moves the cursors back, so that claims find the given entries.
-func (d *database) rewind(ids []int64) error {
+// rewindCursors moves each queue's cursor back to the due times of the given entries. A
+// claim searches only from the cursor onwards, so it would otherwise miss them.
+func (d *database) rewindCursors(ids []int64) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	_, err := d.exec(`UPDATE local_queues SET cursor = min(cursor, e.due)
-		FROM (SELECT queue, min(due) AS due FROM local_entries WHERE `+inList+" GROUP BY queue) e WHERE id = e.queue", numberList(ids))
+		FROM (SELECT queue, min(due) AS due FROM local_entries WHERE `+idInList+" GROUP BY queue) e WHERE id = e.queue", numberList(ids))
 	return err
 }
 
@@ -170,7 +173,7 @@ func (d *database) removeLocal(ids []int64) error {
 	}
 	var queue, line int64
 	queues, lines := make(map[int64]int), make(map[int64]int)
-	if err := d.each("DELETE FROM local_entries WHERE "+inList+" RETURNING queue, coalesce(line, 0)", []any{numberList(ids)}, []any{&queue, &line},
+	if err := d.eachRow("DELETE FROM local_entries WHERE "+idInList+" RETURNING queue, coalesce(line, 0)", []any{numberList(ids)}, []any{&queue, &line},
 		func() bool { queues[queue]++; lines[line]++; return true }); err != nil {
 		return err
 	}
@@ -189,26 +192,26 @@ func (d *database) removeLocal(ids []int64) error {
 }
 
 func (d *database) addLocalLetters(letters []localretry.DeadLetter) error {
-	var run []dlq.Letter
+	var pending []dlq.Letter
 	for i := range letters {
 		l := &letters[i]
-		if run = append(run, l.Letter); l.HoldKey == "" {
+		if pending = append(pending, l.Letter); l.HoldKey == "" {
 			continue
 		}
-		if err := d.addLetters(run); err != nil {
+		if err := d.addLetters(pending); err != nil {
 			return err
 		}
-		if err := d.hold(l); err != nil {
+		if err := d.holdOrderKey(l); err != nil {
 			return err
 		}
-		run = run[:0]
+		pending = pending[:0]
 	}
-	return d.addLetters(run)
+	return d.addLetters(pending)
 }
 
-// hold makes a dead letter block its order key. l must be the last letter inserted, or
+// holdOrderKey makes a dead letter block its order key. l must be the last letter inserted, or
 // a duplicate of a stored one.
-func (d *database) hold(l *localretry.DeadLetter) error {
+func (d *database) holdOrderKey(l *localretry.DeadLetter) error {
 	queue, err := d.queueID(l.Endpoint, l.Subscription)
 	if err != nil {
 		return err

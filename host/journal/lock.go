@@ -14,14 +14,16 @@ import (
 
 const (
 	lockSuffix = ".lock"
-	// lockWait outlasts a probe by hostRunning, and the exit of a host that was just killed.
+	// lockWait is how long Open waits for the lock. It allows for hostRunning, which
+	// holds the lock briefly, and for a killed host that is still exiting.
 	lockWait = 500 * time.Millisecond
 	lockPoll = 10 * time.Millisecond
 )
 
-// lockHost takes the lock that admits one host. The kernel releases it when the process
-// dies, and Go opens files close-on-exec, so plugins do not inherit it. The file is never
-// removed, because two hosts could then lock different files of the same name.
+// lockHost takes the exclusive lock that keeps a second host from opening the journal.
+// The kernel releases it when the process dies. Go opens files close-on-exec, so
+// plugins do not inherit it. The lock file is never removed, because two hosts could
+// then lock different files of the same name.
 func lockHost(path string) (*os.File, error) {
 	f, err := os.OpenFile(path+lockSuffix, os.O_RDWR|os.O_CREATE, ownerOnly)
 	if err != nil {

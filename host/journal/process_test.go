@@ -75,11 +75,11 @@ func TestBatchThatDoesNotFitChangesNothing(t *testing.T) {
 	j, large := openAt(t, tempPath(t)), entry("a", 0)
 	large.Copy.Message.Payload = make([]byte, 1<<20)
 	batch := host.JournalBatch{Add: []host.JournalEntry{entry("a", 0), large}, Remove: add(j, entry("a", 0))}
-	check(t, j.db.script("PRAGMA max_page_count = 20"))
+	check(t, j.db.execScript("PRAGMA max_page_count = 20"))
 	_, err := j.Write(t.Context(), batch)
 	errorContains(t, err, j.db.path, "free some disk space")
 	equal(t, claim(j, 0, 9), []string{"1"})
-	check(t, j.db.script("PRAGMA max_page_count = 10000"))
+	check(t, j.db.execScript("PRAGMA max_page_count = 10000"))
 	equal(t, must(j.Write(t.Context(), batch)), []string{"2", "3"})
 	equal(t, must(j.Stats(t.Context()))[0].Waiting, 2)
 }

@@ -13,7 +13,7 @@ import (
 
 // RunningReplays implements [dlq.Store].
 func (j *Journal) RunningReplays(ctx context.Context) (replays []dlq.Replay, err error) {
-	err = j.db.read(ctx, func() (err error) { replays, err = j.db.replays("state = 'running' ORDER BY id"); return err })
+	err = j.db.read(ctx, func() (err error) { replays, err = j.db.readReplays("state = 'running' ORDER BY id"); return err })
 	return replays, err
 }
 
@@ -22,7 +22,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 	for len(letters) == 0 {
 		var page []DeadLetter
 		if err := j.db.read(ctx, func() (err error) {
-			page, err = j.db.letters("SELECT letter FROM replay_queue WHERE replay = (SELECT id FROM replays WHERE id = ? AND ended IS NULL) AND letter > ? ORDER BY letter LIMIT ?",
+			page, err = j.db.readLetters("SELECT letter FROM replay_queue WHERE replay = (SELECT id FROM replays WHERE id = ? AND ended IS NULL) AND letter > ? ORDER BY letter LIMIT ?",
 				[]any{stored.ParseID(id), stored.ParseID(after), n}, "ASC", size)
 			return err
 		}); err != nil || len(page) == 0 {
@@ -64,7 +64,7 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) e
 				return err
 			}
 		}
-		if _, err := d.exec("DELETE FROM letters WHERE "+inList, idList(p.Succeeded)); err != nil || p.Stop == "" {
+		if _, err := d.exec("DELETE FROM letters WHERE "+idInList, idList(p.Succeeded)); err != nil || p.Stop == "" {
 			return err
 		}
 		return d.endReplay(replay, dlq.ReplayStopped, p.Stop)
@@ -82,7 +82,7 @@ func (d *database) updateLetter(l *dlq.Letter) error {
 		return err
 	}
 	n, err := d.exec("UPDATE letters SET group_id = ?, error = ?, details = ? WHERE id = ?", group, l.Error, string(details), stored.ParseID(l.ID))
-	if err == nil && n == 0 { // it was deleted meanwhile
+	if err == nil && n == 0 { // the letter was deleted meanwhile, so its new group may be empty
 		_, err = d.exec("DELETE FROM letter_groups WHERE id = ? AND size = 0", group)
 	}
 	return err
@@ -93,10 +93,10 @@ func (d *database) endReplay(id int64, state dlq.ReplayState, reason string) err
 	return err
 }
 
-func (d *database) replays(where string, args ...any) (all []dlq.Replay, err error) {
+func (d *database) readReplays(where string, args ...any) (all []dlq.Replay, err error) {
 	var r dlq.Replay
 	var requested int64
-	err = d.each(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
+	err = d.eachRow(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
 		FROM replays WHERE `+where, args,
 		[]any{&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
 		func() bool {

@@ -14,7 +14,8 @@ import (
 )
 
 // RequestReplay asks the host to hand the matching dead letters to their subscriptions
-// again. A running host begins within a second, a stopped one at its next start.
+// again. A running host begins within a second. A stopped host begins when it next
+// starts.
 //
 // It returns one replay for each subscription, and skips letters that are already in a
 // running replay. After an error, the letters queued so far are still replayed. Invalid
@@ -23,12 +24,12 @@ func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.Rep
 	if err := stored.CheckReplay(&o); err != nil {
 		return nil, err
 	}
-	request := replayRequest{o, make(map[source]string)}
+	request := replayRequest{o, make(map[subscriptionKey]string)}
 	n, err := a.changeLetters(ctx, f, request.add)
 	if n == 0 {
 		return nil, err
 	}
-	replays, readErr := a.replays(context.WithoutCancel(ctx), inList+" ORDER BY id", idList(slices.Collect(maps.Values(request.ids))))
+	replays, readErr := a.replays(context.WithoutCancel(ctx), idInList+" ORDER BY id", idList(slices.Collect(maps.Values(request.ids))))
 	return replays, cmp.Or(err, readErr)
 }
 
@@ -58,39 +59,40 @@ func (a *Admin) CancelReplay(ctx context.Context, id string) error {
 }
 
 func (a *Admin) replays(ctx context.Context, where string, args ...any) (replays []dlq.Replay, err error) {
-	err = a.readSince(ctx, deadLetterVersion, func() (err error) { replays, err = a.db.replays(where, args...); return err })
+	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() (err error) { replays, err = a.db.readReplays(where, args...); return err })
 	return replays, err
 }
 
-type source struct{ endpoint, subscription string }
+type subscriptionKey struct{ endpoint, subscription string }
 
 // replayRequest creates the replays of one RequestReplay call.
 type replayRequest struct {
 	dlq.ReplayOptions
-	ids map[source]string
+	ids map[subscriptionKey]string
 }
 
-// add queues a page of letters.
+// add adds letters to the replays of their subscriptions, and creates the replays as
+// needed. page is a JSON array of letter IDs.
 func (r replayRequest) add(w *database, page string) (total int64, err error) {
 	type share struct {
-		source
+		subscriptionKey
 		letters string
 	}
 	var shares []share
 	var row share
-	if err := w.each(`SELECT endpoint, subscription, json_group_array(l.id) FROM letters l CROSS JOIN letter_groups g ON g.id = group_id
-		WHERE l.`+inList+" AND "+runningReplay+" IS NULL GROUP BY 1, 2", []any{page}, []any{&row.endpoint, &row.subscription, &row.letters},
+	if err := w.eachRow(`SELECT endpoint, subscription, json_group_array(l.id) FROM letters l CROSS JOIN letter_groups g ON g.id = group_id
+		WHERE l.`+idInList+" AND "+runningReplaySQL+" IS NULL GROUP BY 1, 2", []any{page}, []any{&row.endpoint, &row.subscription, &row.letters},
 		func() bool { shares = append(shares, row); return true }); err != nil {
 		return 0, err
 	}
 	for _, s := range shares {
-		id := r.ids[s.source]
+		id := r.ids[s.subscriptionKey]
 		if id == "" {
-			if err := w.get("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
+			if err := w.queryRow("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
 				[]any{s.endpoint, s.subscription, stored.Nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
 				return 0, err
 			}
-			r.ids[s.source] = id
+			r.ids[s.subscriptionKey] = id
 		}
 		n, err := w.exec("INSERT INTO replay_queue SELECT value, ? FROM json_each(?) WHERE TRUE ON CONFLICT DO UPDATE SET replay = excluded.replay", stored.ParseID(id), s.letters)
 		if err == nil {

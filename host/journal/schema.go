@@ -105,14 +105,14 @@ CREATE TRIGGER replay_dequeue AFTER DELETE ON replay_queue BEGIN
 END;
 `, localSchema}
 
-// deadLetterVersion is the first version with a dead-letter store.
+// deadLetterVersion is the first schema version with a dead-letter store.
 const deadLetterVersion = 2
 
 // version returns the schema version, which is 0 for an empty database. It refuses other
 // applications' databases and newer journals.
 func (d *database) version() (int, error) {
 	var id, version, objects int
-	err := d.get(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
+	err := d.queryRow(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
 		FROM pragma_application_id, pragma_user_version`, nil, &id, &version, &objects)
 	switch {
 	case err != nil:
@@ -129,9 +129,9 @@ func (d *database) version() (int, error) {
 	return version, nil
 }
 
-// sinceVersion calls f unless the journal predates a version. Admin must not upgrade the file,
-// because an older host may still be using it.
-func (d *database) sinceVersion(version int, f func() error) error {
+// ifVersionAtLeast calls f unless the file's schema is older than version. Admin must
+// not upgrade the file, because an older host may still be using it.
+func (d *database) ifVersionAtLeast(version int, f func() error) error {
 	if current, err := d.version(); err != nil || current < version {
 		return err
 	}
@@ -145,9 +145,9 @@ func (d *database) migrate() error {
 		return err
 	}
 	for _, step := range migrations[version:] {
-		if err := d.script(step); err != nil {
+		if err := d.execScript(step); err != nil {
 			return err
 		}
 	}
-	return d.script(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", applicationID, schemaVersion))
+	return d.execScript(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", applicationID, schemaVersion))
 }

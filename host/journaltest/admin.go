@@ -16,22 +16,23 @@ import (
 )
 
 var adminChecks = []check{
-	{"Inspector/ListFiltersAndPages", inspector, listFilters},
-	{"Inspector/BadArgumentsAreRefused", inspector, badArguments},
-	{"Inspector/ChangesSkipClaimedEntries", inspector, changesSkipClaims},
-	{"Inspector/CancelSpansPagesWhileTheHostWrites", inspector, cancelWhileWriting},
-	{"Inspector/CopiesWithAnyBytesAreFound", inspector, inspectAwkwardCopies},
-	{"Inspector/LocalEntriesWithAnyBytesAreFound", inspector | locals, inspectAwkwardLocals},
-	{"Inspector/CopiesAndLocalEntriesShareOneList", inspector | locals, mixedList},
-	{"Inspector/PageEndsAtItsByteLimit", inspector | locals, pageEndsAtBytes},
-	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", inspector | locals, cancelSparesReleased},
-	{"Inspector/HeldKeysAreFiltered", inspector | locals, heldKeyFilters},
+	{"Inspector/ListFiltersAndPages", needsInspector, checkListFilters},
+	{"Inspector/BadArgumentsAreRefused", needsInspector, checkBadArguments},
+	{"Inspector/ChangesSkipClaimedEntries", needsInspector, checkChangesSkipClaimed},
+	{"Inspector/CancelSpansPagesWhileTheHostWrites", needsInspector, checkCancelWhileWriting},
+	{"Inspector/CopiesWithAnyBytesAreFound", needsInspector, checkInspectAwkwardCopies},
+	{"Inspector/LocalEntriesWithAnyBytesAreFound", needsInspector | needsLocal, checkInspectAwkwardLocalRetries},
+	{"Inspector/CopiesAndLocalEntriesShareOneList", needsInspector | needsLocal, checkListHasCopiesAndLocalRetries},
+	{"Inspector/PageEndsAtItsByteLimit", needsInspector | needsLocal, checkPageByteLimit},
+	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", needsInspector | needsLocal, checkCancelKeepsHeldEntries},
+	{"Inspector/HeldKeysAreFiltered", needsInspector | needsLocal, checkHeldKeyFilters},
 }
 
-// list reads one entry at a time, and returns "NAME:STATE" for each.
+// list pages through the matching entries, one per page, and returns "NAME:STATE" for
+// each.
 func (s *suite) list(f journal.Filter) (got []string) {
 	s.Helper()
-	for after := ""; len(got) < many; {
+	for after := ""; len(got) < moreThanAPage; {
 		page := must(s.admin.List(s.ctx, f, after, 1))
 		if len(page) == 0 {
 			break
@@ -42,21 +43,22 @@ func (s *suite) list(f journal.Filter) (got []string) {
 	return got
 }
 
-// addStates stores copies that are publishing, waiting, waiting for endpoint b, and parked.
-func (s *suite) addStates() (ids []string) {
+// addCopiesInEachState stores four copies: a claimed one, a waiting one, a waiting one
+// for endpoint "b" and a parked one.
+func (s *suite) addCopiesInEachState() (ids []string) {
 	s.Helper()
-	late, parked := entry("late", 0), entry("failed", 0)
-	late.Due = at(0).Add(200 * year)
+	late, parked := copyEntry("late", 0), copyEntry("failed", 0)
+	late.Due = timeAt(0).Add(200 * year)
 	parked.Due, parked.Failures, parked.Copy.Subscription = late.Due, 1, "t"
-	for _, e := range []host.JournalEntry{entry("claimed", 0), late, elsewhere("other", 0), parked} {
+	for _, e := range []host.JournalEntry{copyEntry("claimed", 0), late, otherEndpointEntry("other", 0), parked} {
 		ids = append(ids, s.add(e)...)
 	}
 	s.claimAll("a")
 	return ids
 }
 
-func listFilters(s *suite) {
-	ids := s.addStates()
+func checkListFilters(s *suite) {
+	ids := s.addCopiesInEachState()
 	equal(s, "HostRunning after a claim", must(s.admin.HostRunning()), true)
 	equal(s, "the Inspector's Stats", must(s.admin.Stats(s.ctx)), s.stats())
 	for _, c := range []struct {
@@ -71,46 +73,46 @@ func listFilters(s *suite) {
 		{journal.Filter{IDs: append(unknownIDs(ids[0]), ids[3], ids[1], ids[3])}, "late:waiting failed:parked"},
 		{journal.Filter{OrderKey: "k"}, ""},
 	} {
-		equal(s, "List matching "+show(c.filter), s.list(c.filter), names(c.want))
+		equal(s, "List matching "+formatValue(c.filter), s.list(c.filter), names(c.want))
 	}
 }
 
-func badArguments(s *suite) {
-	ids, late := s.addStates(), journal.Filter{State: "late"}
-	s.fails("Cancel with an unknown state", errorOf(s.admin.Cancel(s.ctx, late)), nil)
-	s.fails("RunNow with an unknown state", errorOf(s.admin.RunNow(s.ctx, late)), nil)
-	s.fails("List with an unknown state", errorOf(s.admin.List(s.ctx, late, "", 1)), nil)
-	s.fails("List with limit 0", errorOf(s.admin.List(s.ctx, journal.Filter{}, "", 0)), nil)
-	s.fails("HeldKeys with limit 0", errorOf(s.admin.HeldKeys(s.ctx, journal.Filter{}, 0)), nil)
-	s.fails("DeadLetters with limit 0", errorOf(s.admin.DeadLetters(s.ctx, everything, journal.Page{})), nil)
-	s.fails("Replays with limit 0", errorOf(s.admin.Replays(s.ctx, 0)), nil)
+func checkBadArguments(s *suite) {
+	ids, late := s.addCopiesInEachState(), journal.Filter{State: "late"}
+	s.expectError("Cancel with an unknown state", errorOf(s.admin.Cancel(s.ctx, late)), nil)
+	s.expectError("RunNow with an unknown state", errorOf(s.admin.RunNow(s.ctx, late)), nil)
+	s.expectError("List with an unknown state", errorOf(s.admin.List(s.ctx, late, "", 1)), nil)
+	s.expectError("List with limit 0", errorOf(s.admin.List(s.ctx, journal.Filter{}, "", 0)), nil)
+	s.expectError("HeldKeys with limit 0", errorOf(s.admin.HeldKeys(s.ctx, journal.Filter{}, 0)), nil)
+	s.expectError("DeadLetters with limit 0", errorOf(s.admin.DeadLetters(s.ctx, allLetters, journal.Page{})), nil)
+	s.expectError("Replays with limit 0", errorOf(s.admin.Replays(s.ctx, 0)), nil)
 	for _, o := range []dlq.ReplayOptions{{Rate: math.NaN()}, {Rate: math.Inf(1)}, {Rate: -1}, {Trial: -1}} {
-		s.fails("RequestReplay with "+show(o), errorOf(s.admin.RequestReplay(s.ctx, everything, o)), fs.ErrInvalid)
+		s.expectError("RequestReplay with "+formatValue(o), errorOf(s.admin.RequestReplay(s.ctx, allLetters, o)), fs.ErrInvalid)
 	}
 	unknown := unknownIDs(ids[1])
 	for _, id := range unknown {
-		s.fails("Get of "+show(id), errorOf(s.admin.Get(s.ctx, id)), journal.ErrNotFound)
-		s.fails("DeadLetter of "+show(id), errorOf(s.admin.DeadLetter(s.ctx, id)), journal.ErrNotFound)
-		s.fails("Replay of "+show(id), errorOf(s.admin.Replay(s.ctx, id)), journal.ErrNotFound)
-		s.fails("CancelReplay of "+show(id), s.admin.CancelReplay(s.ctx, id), journal.ErrNotFound)
+		s.expectError("Get of "+formatValue(id), errorOf(s.admin.Get(s.ctx, id)), journal.ErrNotFound)
+		s.expectError("DeadLetter of "+formatValue(id), errorOf(s.admin.DeadLetter(s.ctx, id)), journal.ErrNotFound)
+		s.expectError("Replay of "+formatValue(id), errorOf(s.admin.Replay(s.ctx, id)), journal.ErrNotFound)
+		s.expectError("CancelReplay of "+formatValue(id), s.admin.CancelReplay(s.ctx, id), journal.ErrNotFound)
 	}
 	equal(s, "Cancel of unknown IDs", must(s.admin.Cancel(s.ctx, journal.Filter{IDs: unknown})), journal.Result{})
 	equal(s, "number of entries after the refused calls", len(s.list(journal.Filter{})), len(ids))
 }
 
-func changesSkipClaims(s *suite) {
-	ids := s.addStates()
+func checkChangesSkipClaimed(s *suite) {
+	ids := s.addCopiesInEachState()
 	equal(s, "RunNow of a claimed and a parked entry", must(s.admin.RunNow(s.ctx, journal.Filter{IDs: []string{ids[0], ids[3]}})), journal.Result{Changed: 1, Publishing: 1})
 	equal(s, "Claim after RunNow", s.claim(time.Now().Add(time.Hour), 9), names("failed"))
 	equal(s, "Cancel of two claimed entries and a waiting one", must(s.admin.Cancel(s.ctx, journal.Filter{Endpoint: "a"})), journal.Result{Changed: 1, Publishing: 2})
-	s.write(host.JournalBatch{Reschedule: []host.JournalEntry{{ID: ids[0], Due: at(0)}, {ID: ids[3], Due: at(0), Failures: 2}}})
+	s.write(host.JournalBatch{Reschedule: []host.JournalEntry{{ID: ids[0], Due: timeAt(0)}, {ID: ids[3], Due: timeAt(0), Failures: 2}}})
 	equal(s, "List after the leases have ended", s.list(journal.Filter{}), names("claimed:waiting other:waiting failed:parked"))
 	equal(s, "Cancel of all entries", must(s.admin.Cancel(s.ctx, journal.Filter{})), journal.Result{Changed: 3})
 	equal(s, "Stats after Cancel", s.stats(), nil)
 }
 
-func cancelWhileWriting(s *suite) {
-	s.add(slices.Repeat([]host.JournalEntry{entry("m", 0)}, 2*many)...)
+func checkCancelWhileWriting(s *suite) {
+	s.add(slices.Repeat([]host.JournalEntry{copyEntry("m", 0)}, 2*moreThanAPage)...)
 	var result journal.Result
 	done := make(chan error, 1)
 	go func() {
@@ -120,29 +122,29 @@ func cancelWhileWriting(s *suite) {
 	}()
 	written := 0
 	for ; written == 0 || len(done) == 0; written++ {
-		s.add(elsewhere("m", 0))
+		s.add(otherEndpointEntry("m", 0))
 	}
-	ok(<-done)
-	equal(s, "Cancel for endpoint a", result, journal.Result{Changed: 2 * many})
-	equal(s, "Stats after Cancel", s.stats(), []host.JournalStats{{Endpoint: "b", Waiting: written, NextDue: at(0)}})
+	mustSucceed(<-done)
+	equal(s, "Cancel for endpoint a", result, journal.Result{Changed: 2 * moreThanAPage})
+	equal(s, "Stats after Cancel", s.stats(), []host.JournalStats{{Endpoint: "b", Waiting: written, NextDue: timeAt(0)}})
 }
 
-func inspectAwkwardCopies(s *suite) {
-	entries := each(awkwardStrings(), func(text string) host.JournalEntry {
-		return host.JournalEntry{Copy: awkwardCopy(text), Due: at(0), Key: text, Attempt: 1, Failures: 2, Reason: text}
+func checkInspectAwkwardCopies(s *suite) {
+	entries := mapSlice(awkwardStrings(), func(text string) host.JournalEntry {
+		return host.JournalEntry{Copy: awkwardCopy(text), Due: timeAt(0), Key: text, Attempt: 1, Failures: 2, Reason: text}
 	})
 	for i, id := range s.add(entries...) {
 		want := journal.Entry{JournalEntry: entries[i], State: journal.StateParked}
 		want.ID = id
 		equal(s, "Get", must(s.admin.Get(s.ctx, id)), want)
 		for _, f := range []journal.Filter{{Endpoint: want.Key}, {Subscription: want.Key}} {
-			equal(s, "List matching "+show(f), must(s.admin.List(s.ctx, f, "", 9)), []journal.Entry{want})
+			equal(s, "List matching "+formatValue(f), must(s.admin.List(s.ctx, f, "", 9)), []journal.Entry{want})
 		}
 	}
 }
 
-func inspectAwkwardLocals(s *suite) {
-	entries := each(awkwardStrings(), awkwardLocal)
+func checkInspectAwkwardLocalRetries(s *suite) {
+	entries := mapSlice(awkwardStrings(), awkwardLocal)
 	s.addLocal(entries...)
 	for _, e := range entries {
 		want := journal.Entry{State: journal.StateWaiting, Local: true, OrderKey: e.OrderKey, History: e.History, JournalEntry: host.JournalEntry{
@@ -151,21 +153,21 @@ func inspectAwkwardLocals(s *suite) {
 		}}
 		for _, f := range []journal.Filter{{Endpoint: e.Endpoint}, {Subscription: e.Subscription}, {OrderKey: e.OrderKey}} {
 			got := must(s.admin.List(s.ctx, f, "", 9))
-			equal(s, "number of entries matching "+show(f), len(got), 1)
+			equal(s, "number of entries matching "+formatValue(f), len(got), 1)
 			want.ID = got[0].ID
-			equal(s, "List matching "+show(f), got[0], want)
-			equal(s, "HeldKeys matching "+show(f), must(s.admin.HeldKeys(s.ctx, f, 9)),
+			equal(s, "List matching "+formatValue(f), got[0], want)
+			equal(s, "HeldKeys matching "+formatValue(f), must(s.admin.HeldKeys(s.ctx, f, 9)),
 				[]journal.HeldKey{{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.OrderKey, First: want.ID, Due: e.Due}})
 		}
 		equal(s, "Get", must(s.admin.Get(s.ctx, want.ID)), want)
 	}
 }
 
-func mixedList(s *suite) {
-	s.addLocal(local("first", "k", 0))
-	s.add(entry("copy", 0))
-	s.addLocal(local("second", "k", 0))
-	s.addLocal(local("single", "", 1))
+func checkListHasCopiesAndLocalRetries(s *suite) {
+	s.addLocal(localEntry("first", "k", 0))
+	s.add(copyEntry("copy", 0))
+	s.addLocal(localEntry("second", "k", 0))
+	s.addLocal(localEntry("single", "", 1))
 	s.claimAll("a")
 	s.claimLocal(1)
 	all := names("first:running copy:publishing second:held single:waiting")
@@ -177,24 +179,24 @@ func mixedList(s *suite) {
 	equal(s, "Cancel of all entries", must(s.admin.Cancel(s.ctx, journal.Filter{})), journal.Result{Changed: 2, Publishing: 2})
 }
 
-func pageEndsAtBytes(s *suite) {
-	large, largeCopy := local("m", "", 0), entry("m", 0)
+func checkPageByteLimit(s *suite) {
+	large, largeCopy := localEntry("m", "", 0), copyEntry("m", 0)
 	large.Message.Payload = make([]byte, 8<<20)
 	largeCopy.Copy.Message = large.Message
 	s.addLocal(large)
-	s.add(largeCopy, entry("m", 0))
+	s.add(largeCopy, copyEntry("m", 0))
 	equal(s, "length of a List page that begins with two messages of 8 MiB", len(must(s.admin.List(s.ctx, journal.Filter{}, "", 9))), 2)
 }
 
-func cancelSparesReleased(s *suite) {
-	s.addLocal(slices.Concat([]localretry.Entry{local("first", "k", 0)}, slices.Repeat([]localretry.Entry{local("m", "", 0)}, many), []localretry.Entry{local("second", "k", 0)})...)
-	equal(s, "Cancel of the waiting entries", must(s.admin.Cancel(s.ctx, journal.Filter{State: journal.StateWaiting})), journal.Result{Changed: many + 1})
+func checkCancelKeepsHeldEntries(s *suite) {
+	s.addLocal(slices.Concat([]localretry.Entry{localEntry("first", "k", 0)}, slices.Repeat([]localretry.Entry{localEntry("m", "", 0)}, moreThanAPage), []localretry.Entry{localEntry("second", "k", 0)})...)
+	equal(s, "Cancel of the waiting entries", must(s.admin.Cancel(s.ctx, journal.Filter{State: journal.StateWaiting})), journal.Result{Changed: moreThanAPage + 1})
 	equal(s, "List after Cancel", s.list(journal.Filter{}), names("second:waiting"))
 }
 
-func heldKeyFilters(s *suite) {
-	s.addLocal(local("m", "short", 0), local("m", "long", 0), local("m", "long", 0))
+func checkHeldKeyFilters(s *suite) {
+	s.addLocal(localEntry("m", "short", 0), localEntry("m", "long", 0), localEntry("m", "long", 0))
 	for want, f := range map[string]journal.Filter{"long": {Endpoint: "a"}, "short": {OrderKey: "short"}, "": {Subscription: "other"}} {
-		equal(s, "the first of the HeldKeys matching "+show(f), each(must(s.admin.HeldKeys(s.ctx, f, 1)), func(k journal.HeldKey) string { return k.Key }), names(want))
+		equal(s, "the first of the HeldKeys matching "+formatValue(f), mapSlice(must(s.admin.HeldKeys(s.ctx, f, 1)), func(k journal.HeldKey) string { return k.Key }), names(want))
 	}
 }

@@ -17,28 +17,28 @@ import (
 )
 
 var copyChecks = []check{
-	{"Batch/AnyBytesRoundTrip", batches, copiesRoundTrip},
-	{"Batch/ClaimLeasesDueEntriesEarliestFirst", batches, claimLeases},
-	{"Batch/ClaimEndsAtTheByteLimit", batches, claimEndsAtBytes},
-	{"Batch/ExtremeDueTimesDoNotWrap", batches, extremeDueTimes},
-	{"Batch/DuplicateKeyKeepsTheFirstEntry", batches, duplicateKey},
-	{"Batch/EachIDNamesItsOwnEntry", batches, idsOfAMixedBatch},
-	{"Batch/IDsAreNeverReused", batches, idsAreNeverReused},
-	{"Batch/StatsFollowEveryChange", batches, statsFollowChanges},
-	{"Batch/RepeatedBatchChangesNothing", batches, repeatedBatch},
-	{"Batch/LeasedEntriesReturnAfterARestart", batches, leasesAfterRestart},
-	{"Batch/NoMemoryIsShared", batches, copiesShareNoMemory},
-	{"Batch/CancelledWriteFails", batches, cancelledWrite},
+	{"Batch/AnyBytesRoundTrip", needsBatch, checkCopiesRoundTrip},
+	{"Batch/ClaimLeasesDueEntriesEarliestFirst", needsBatch, checkClaimLeases},
+	{"Batch/ClaimEndsAtTheByteLimit", needsBatch, checkClaimByteLimit},
+	{"Batch/ExtremeDueTimesDoNotWrap", needsBatch, checkExtremeDueTimes},
+	{"Batch/DuplicateKeyKeepsTheFirstEntry", needsBatch, checkDuplicateKey},
+	{"Batch/EachIDNamesItsOwnEntry", needsBatch, checkIDsMatchAddedEntries},
+	{"Batch/IDsAreNeverReused", needsBatch, checkIDsNeverReused},
+	{"Batch/StatsFollowEveryChange", needsBatch, checkStatsFollowChanges},
+	{"Batch/RepeatedBatchChangesNothing", needsBatch, checkRepeatedBatch},
+	{"Batch/LeasedEntriesReturnAfterARestart", needsBatch, checkLeasesAfterRestart},
+	{"Batch/NoMemoryIsShared", needsBatch, checkCopiesShareNoMemory},
+	{"Batch/CancelledWriteFails", needsBatch, checkCancelledWrite},
 }
 
-// entry returns a copy for subscription s of endpoint a.
-func entry(name string, due int) host.JournalEntry {
-	return host.JournalEntry{Due: at(due), Copy: host.Copy{To: core.Destination{Endpoint: "a", Name: "orders"}, Subscription: "s", Message: message(name)}}
+// copyEntry returns a copy for subscription "s" of endpoint "a", due at timeAt(due).
+func copyEntry(name string, due int) host.JournalEntry {
+	return host.JournalEntry{Due: timeAt(due), Copy: host.Copy{To: core.Destination{Endpoint: "a", Name: "orders"}, Subscription: "s", Message: message(name)}}
 }
 
-// elsewhere returns a copy for endpoint b.
-func elsewhere(name string, due int) host.JournalEntry {
-	e := entry(name, due)
+// otherEndpointEntry is like copyEntry, for endpoint "b".
+func otherEndpointEntry(name string, due int) host.JournalEntry {
+	e := copyEntry(name, due)
 	e.Copy.To.Endpoint = "b"
 	return e
 }
@@ -63,14 +63,16 @@ func (s *suite) add(entries ...host.JournalEntry) []string {
 	return s.write(host.JournalBatch{Add: entries})
 }
 
-// claimAll leases the entries of an endpoint that are due within an hour, for longer than any test runs.
+// claimAll claims the endpoint's entries that are due by timeAt(3600). The leases last
+// longer than any test.
 func (s *suite) claimAll(endpoint string) []host.JournalEntry {
-	return must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: endpoint, Now: at(3600), Lease: 100 * year, Messages: 2 * many, Bytes: plenty}))
+	return must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: endpoint, Now: timeAt(3600), Lease: 100 * year, Messages: 2 * moreThanAPage, Bytes: hugeLimit}))
 }
 
-// claim leases up to n entries of endpoint a for a minute, and returns their names.
+// claim leases up to n entries of endpoint "a" for a minute, and returns their message
+// names.
 func (s *suite) claim(now time.Time, n int) []string {
-	return each(must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: now, Lease: time.Minute, Messages: n, Bytes: math.MaxInt64})),
+	return mapSlice(must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: now, Lease: time.Minute, Messages: n, Bytes: math.MaxInt64})),
 		func(e host.JournalEntry) string { return e.Copy.Message.Name })
 }
 
@@ -78,75 +80,75 @@ func (s *suite) stats() []host.JournalStats {
 	return slices.SortedFunc(slices.Values(must(s.batch.Stats(s.ctx))), func(a, b host.JournalStats) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
 }
 
-func copiesRoundTrip(s *suite) {
+func checkCopiesRoundTrip(s *suite) {
 	var want []host.JournalEntry
 	for _, text := range awkwardStrings() {
-		want = append(want, host.JournalEntry{Copy: awkwardCopy(text), Due: at(0), Key: text, Attempt: math.MaxUint64, Failures: 2, Reason: text})
+		want = append(want, host.JournalEntry{Copy: awkwardCopy(text), Due: timeAt(0), Key: text, Attempt: math.MaxUint64, Failures: 2, Reason: text})
 	}
 	for i, payload := range edgePayloads() {
-		want = append(want, host.JournalEntry{Due: at(0), Copy: host.Copy{To: core.Destination{Endpoint: fmt.Sprint("p", i)}, Message: core.Message{Payload: payload}}})
+		want = append(want, host.JournalEntry{Due: timeAt(0), Copy: host.Copy{To: core.Destination{Endpoint: fmt.Sprint("p", i)}, Message: core.Message{Payload: payload}}})
 	}
 	ids := s.add(want...)
 	s.reopen()
-	equal(s, "endpoints in Stats", each(s.stats(), func(st host.JournalStats) string { return st.Endpoint }),
-		sorted(each(want, func(e host.JournalEntry) string { return e.Copy.To.Endpoint })))
+	equal(s, "endpoints in Stats", mapSlice(s.stats(), func(st host.JournalStats) string { return st.Endpoint }),
+		sorted(mapSlice(want, func(e host.JournalEntry) string { return e.Copy.To.Endpoint })))
 	for i, e := range want {
 		e.ID = ids[i]
-		equal(s, "Claim for endpoint "+show(e.Copy.To.Endpoint), s.claimAll(e.Copy.To.Endpoint), []host.JournalEntry{e})
+		equal(s, "Claim for endpoint "+formatValue(e.Copy.To.Endpoint), s.claimAll(e.Copy.To.Endpoint), []host.JournalEntry{e})
 		e.Failures, e.Reason = 3, want[0].Reason+e.Reason
 		s.write(host.JournalBatch{Reschedule: []host.JournalEntry{e}})
 		equal(s, "Claim after Reschedule", s.claimAll(e.Copy.To.Endpoint), []host.JournalEntry{e})
 	}
 }
 
-func claimLeases(s *suite) {
-	ids := s.add(entry("second", 2), entry("first", 1), elsewhere("other", 0), entry("third", 3), entry("late", 3600))
-	equal(s, "Claim before anything is due", s.claim(at(0), 9), nil)
-	equal(s, "Claim of 0 messages", s.claim(at(3), 0), nil)
-	equal(s, "Claim of 2 messages", s.claim(at(3), 2), names("first second"))
-	equal(s, "Claim while two are leased", s.claim(at(3), 9), names("third"))
-	equal(s, "Claim a second before the leases expire", s.claim(at(62), 9), nil)
-	equal(s, "Claim when the leases expire", sorted(s.claim(at(63), 9)), names("first second third"))
-	s.write(host.JournalBatch{Reschedule: []host.JournalEntry{{ID: ids[3], Due: at(64)}}})
-	equal(s, "Claim before a rescheduled entry is due", s.claim(at(63), 9), nil)
-	equal(s, "Claim after Reschedule has ended a lease", s.claim(at(64), 9), names("third"))
+func checkClaimLeases(s *suite) {
+	ids := s.add(copyEntry("second", 2), copyEntry("first", 1), otherEndpointEntry("other", 0), copyEntry("third", 3), copyEntry("late", 3600))
+	equal(s, "Claim before anything is due", s.claim(timeAt(0), 9), nil)
+	equal(s, "Claim of 0 messages", s.claim(timeAt(3), 0), nil)
+	equal(s, "Claim of 2 messages", s.claim(timeAt(3), 2), names("first second"))
+	equal(s, "Claim while two are leased", s.claim(timeAt(3), 9), names("third"))
+	equal(s, "Claim a second before the leases expire", s.claim(timeAt(62), 9), nil)
+	equal(s, "Claim when the leases expire", sorted(s.claim(timeAt(63), 9)), names("first second third"))
+	s.write(host.JournalBatch{Reschedule: []host.JournalEntry{{ID: ids[3], Due: timeAt(64)}}})
+	equal(s, "Claim before a rescheduled entry is due", s.claim(timeAt(63), 9), nil)
+	equal(s, "Claim after Reschedule has ended a lease", s.claim(timeAt(64), 9), names("third"))
 }
 
-func claimEndsAtBytes(s *suite) {
-	s.add(slices.Repeat([]host.JournalEntry{entry("m", 0)}, 7)...)
-	for _, c := range []struct{ bytes, want int }{{1, 1}, {10, 2}, {11, 3}, {plenty, 1}} {
-		got := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: at(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
+func checkClaimByteLimit(s *suite) {
+	s.add(slices.Repeat([]host.JournalEntry{copyEntry("m", 0)}, 7)...)
+	for _, c := range []struct{ bytes, want int }{{1, 1}, {10, 2}, {11, 3}, {hugeLimit, 1}} {
+		got := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
 		equal(s, fmt.Sprintf("number of 5-byte messages, of 7 in all, in the next Claim of %d bytes", c.bytes), len(got), c.want)
 	}
 }
 
-func extremeDueTimes(s *suite) {
-	for name, due := range map[string]time.Time{"far": at(0).Add(math.MaxInt64), "farther": at(0).AddDate(1e6, 0, 0), "1970": time.Unix(0, 0), "zero": {}} {
-		e := entry(name, 0)
+func checkExtremeDueTimes(s *suite) {
+	for name, due := range map[string]time.Time{"far": timeAt(0).Add(math.MaxInt64), "farther": timeAt(0).AddDate(1e6, 0, 0), "1970": time.Unix(0, 0), "zero": {}} {
+		e := copyEntry(name, 0)
 		e.Due = due
 		s.add(e)
 	}
-	equal(s, "Claim in 200 years", s.claim(at(0).Add(200*year), 9), names("zero 1970"))
+	equal(s, "Claim in 200 years", s.claim(timeAt(0).Add(200*year), 9), names("zero 1970"))
 }
 
-func duplicateKey(s *suite) {
-	first, second := entry("first", 5), entry("second", 0)
+func checkDuplicateKey(s *suite) {
+	first, second := copyEntry("first", 5), copyEntry("second", 0)
 	first.Key, second.Key = "k", "k"
-	ids := s.add(first, entry("keyless", 9), second, entry("keyless", 9))
+	ids := s.add(first, copyEntry("keyless", 9), second, copyEntry("keyless", 9))
 	equal(s, "ID of a Key that is repeated in one batch", ids[2], ids[0])
 	s.reopen()
 	equal(s, "ID of a Key that is repeated after a restart", s.add(second), ids[:1])
-	equal(s, "Claim", s.claim(at(9), 9), names("first keyless keyless"))
+	equal(s, "Claim", s.claim(timeAt(9), 9), names("first keyless keyless"))
 	equal(s, "ID of a Key whose entry is leased", s.add(second), ids[:1])
 	s.write(host.JournalBatch{Remove: ids[:1]})
 	s.add(second)
-	equal(s, "Claim after a removed Key was added again", s.claim(at(9), 9), names("second"))
+	equal(s, "Claim after a removed Key was added again", s.claim(timeAt(9), 9), names("second"))
 }
 
-func idsOfAMixedBatch(s *suite) {
+func checkIDsMatchAddedEntries(s *suite) {
 	batch := make([]host.JournalEntry, 200)
 	for i := range batch {
-		e := entry(strconv.Itoa(i), len(batch)-i)
+		e := copyEntry(strconv.Itoa(i), len(batch)-i)
 		e.Copy.To.Endpoint, e.Failures, e.Attempt = strconv.Itoa(i/100), i/150, uint64(i)
 		switch i % 5 {
 		case 0:
@@ -157,7 +159,7 @@ func idsOfAMixedBatch(s *suite) {
 		batch[i] = e
 	}
 	ids := s.add(batch...)
-	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "0", Waiting: 80, NextDue: at(101)}, {Endpoint: "1", Waiting: 40, Parked: 40, NextDue: at(1)}})
+	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "0", Waiting: 80, NextDue: timeAt(101)}, {Endpoint: "1", Waiting: 40, Parked: 40, NextDue: timeAt(1)}})
 	stored := make(map[string]host.JournalEntry)
 	for _, e := range append(s.claimAll("0"), s.claimAll("1")...) {
 		stored[e.ID] = e
@@ -168,67 +170,67 @@ func idsOfAMixedBatch(s *suite) {
 	}
 }
 
-func idsAreNeverReused(s *suite) {
-	old := s.add(entry("old", 0))
+func checkIDsNeverReused(s *suite) {
+	old := s.add(copyEntry("old", 0))
 	s.write(host.JournalBatch{Remove: old})
 	s.reopen()
-	equal(s, "a new entry has the ID of a removed one", s.add(entry("new", 0))[0] == old[0], false)
+	equal(s, "a new entry has the ID of a removed one", s.add(copyEntry("new", 0))[0] == old[0], false)
 }
 
-func statsFollowChanges(s *suite) {
+func checkStatsFollowChanges(s *suite) {
 	equal(s, "Stats of an empty journal", s.stats(), nil)
-	parked := elsewhere("parked", 7)
+	parked := otherEndpointEntry("parked", 7)
 	parked.Failures = 3
-	ids := s.add(entry("due", 0), entry("late", 3600), parked)
-	s.claim(at(0), 9)
+	ids := s.add(copyEntry("due", 0), copyEntry("late", 3600), parked)
+	s.claim(timeAt(0), 9)
 	equal(s, "Stats with an entry that is leased for a minute", s.stats(), []host.JournalStats{
-		{Endpoint: "a", Waiting: 2, NextDue: at(60)}, {Endpoint: "b", Parked: 1, NextDue: at(7)},
+		{Endpoint: "a", Waiting: 2, NextDue: timeAt(60)}, {Endpoint: "b", Parked: 1, NextDue: timeAt(7)},
 	})
 	unknown := unknownIDs(ids[1])
 	s.write(host.JournalBatch{
-		Reschedule: append(each(unknown, func(id string) host.JournalEntry { return host.JournalEntry{ID: id, Due: at(0), Failures: 1} }),
-			host.JournalEntry{ID: ids[0], Due: at(5), Failures: 2}),
+		Reschedule: append(mapSlice(unknown, func(id string) host.JournalEntry { return host.JournalEntry{ID: id, Due: timeAt(0), Failures: 1} }),
+			host.JournalEntry{ID: ids[0], Due: timeAt(5), Failures: 2}),
 		Remove: append(unknown, ids[2], ids[2]),
 	})
 	equal(s, "Stats after a batch that parks one entry, removes another twice and names unknown IDs", s.stats(),
-		[]host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 1, NextDue: at(5)}})
+		[]host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 1, NextDue: timeAt(5)}})
 }
 
-// repeatedBatch writes a batch twice, as the host does when the reply to a commit is lost.
-func repeatedBatch(s *suite) {
-	ids, added := s.add(entry("failed", 0), entry("published", 0)), entry("added", 2)
-	s.claim(at(0), 9)
+// checkRepeatedBatch writes a batch twice, as the host does when the reply to a commit is lost.
+func checkRepeatedBatch(s *suite) {
+	ids, added := s.add(copyEntry("failed", 0), copyEntry("published", 0)), copyEntry("added", 2)
+	s.claim(timeAt(0), 9)
 	added.Key = "k"
-	b := host.JournalBatch{Add: []host.JournalEntry{added}, Reschedule: []host.JournalEntry{{ID: ids[0], Due: at(1), Failures: 1}}, Remove: ids[1:]}
+	b := host.JournalBatch{Add: []host.JournalEntry{added}, Reschedule: []host.JournalEntry{{ID: ids[0], Due: timeAt(1), Failures: 1}}, Remove: ids[1:]}
 	first := s.write(b)
 	equal(s, "IDs from a repeated batch", s.write(b), first)
-	equal(s, "Stats after a repeated batch", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 1, NextDue: at(1)}})
-	equal(s, "Claim after a repeated batch", s.claim(at(2), 9), names("failed added"))
+	equal(s, "Stats after a repeated batch", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 1, NextDue: timeAt(1)}})
+	equal(s, "Claim after a repeated batch", s.claim(timeAt(2), 9), names("failed added"))
 }
 
-func leasesAfterRestart(s *suite) {
-	s.add(entry("m", 0))
-	s.claim(at(0), 9)
+func checkLeasesAfterRestart(s *suite) {
+	s.add(copyEntry("m", 0))
+	s.claim(timeAt(0), 9)
 	s.reopen()
-	equal(s, "Claim after a restart, when the old lease has expired", s.claim(at(60), 9), names("m"))
+	equal(s, "Claim after a restart, when the old lease has expired", s.claim(timeAt(60), 9), names("m"))
 }
 
-func copiesShareNoMemory(s *suite) {
-	e := entry("m", 0)
-	s.add(e, entry("m", 1))
+func checkCopiesShareNoMemory(s *suite) {
+	e := copyEntry("m", 0)
+	s.add(e, copyEntry("m", 1))
 	clear(e.Copy.Message.Payload)
-	first := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: at(0), Lease: year, Messages: 1, Bytes: plenty}))
+	first := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: year, Messages: 1, Bytes: hugeLimit}))
 	for _, second := range s.claimAll("a") {
 		clear(second.Copy.Message.Payload)
 	}
 	equal(s, "a claimed message, after the caller has overwritten the argument of Write and a later claim",
-		each(first, func(e host.JournalEntry) core.Message { return e.Copy.Message }), []core.Message{message("m")})
+		mapSlice(first, func(e host.JournalEntry) core.Message { return e.Copy.Message }), []core.Message{message("m")})
 }
 
-func cancelledWrite(s *suite) {
+func checkCancelledWrite(s *suite) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	cancel()
-	_, err := s.batch.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{entry("m", 0)}})
-	s.fails("Write with a cancelled context", err, context.Canceled)
+	_, err := s.batch.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{copyEntry("m", 0)}})
+	s.expectError("Write with a cancelled context", err, context.Canceled)
 	equal(s, "Stats after a failed Write", s.stats(), nil)
 }

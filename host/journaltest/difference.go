@@ -9,11 +9,14 @@ import (
 	"time"
 )
 
-// maxShown bounds a value in a failure message, because some are megabytes long.
-const maxShown = 600
+// maxValueBytes limits the length of a value in a failure message, because some values
+// are megabytes long.
+const maxValueBytes = 600
 
-// difference describes the first difference between two values, or returns "". Times may differ
-// by less than a second. Nil equals empty, except in bytes, where transports tell them apart.
+// difference describes the first difference between two values, or returns "". Times
+// count as equal if they differ by less than a second. Nil and empty slices and maps
+// count as equal, except for []byte, because transports distinguish a nil payload from
+// an empty one.
 func difference[T any](got, want T) string {
 	return differenceAt("", reflect.ValueOf(&got).Elem(), reflect.ValueOf(&want).Elem())
 }
@@ -50,10 +53,10 @@ func differenceAt(path string, got, want reflect.Value) string {
 	if path != "" {
 		path += ": "
 	}
-	return fmt.Sprintf("%sgot %s, want %s", path, show(got.Interface()), show(want.Interface()))
+	return fmt.Sprintf("%sgot %s, want %s", path, formatValue(got.Interface()), formatValue(want.Interface()))
 }
 
-func show(v any) string {
+func formatValue(v any) string {
 	var text string
 	switch v := v.(type) {
 	case string, []string:
@@ -66,11 +69,11 @@ func show(v any) string {
 	case map[string]int:
 		text = fmt.Sprintf("%#v", v)
 	default:
-		text = fmt.Sprintf("%q", fmt.Sprintf("%+v", v)) // for the escapes
+		text = fmt.Sprintf("%q", fmt.Sprintf("%+v", v)) // %q escapes unprintable bytes
 		text = text[1 : len(text)-1]
 	}
-	if len(text) > maxShown {
-		text = text[:maxShown/2] + " … " + text[len(text)-maxShown/2:]
+	if len(text) > maxValueBytes {
+		text = text[:maxValueBytes/2] + " … " + text[len(text)-maxValueBytes/2:]
 		if r := reflect.ValueOf(v); r.Kind() == reflect.String || r.Kind() == reflect.Slice || r.Kind() == reflect.Map {
 			text += fmt.Sprintf(" (length %d)", r.Len())
 		}

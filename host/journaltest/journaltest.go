@@ -44,20 +44,20 @@ func allChecks() []check {
 	return slices.Concat(plainChecks, copyChecks, letterChecks, replayChecks, localChecks, adminChecks, modelChecks())
 }
 
-// needs is a set of optional interfaces.
-type needs int
+// requirements is the set of optional interfaces that a check needs.
+type requirements int
 
 const (
-	batches needs = 1 << iota
-	letters
-	locals
-	inspector
+	needsBatch requirements = 1 << iota
+	needsLetters
+	needsLocal
+	needsInspector
 )
 
 // check is one subtest.
 type check struct {
 	name  string
-	needs needs
+	needs requirements
 	body  func(s *suite)
 }
 
@@ -75,14 +75,14 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 	s.open()
 	defer s.close()
 	for _, part := range []struct {
-		need needs
+		need requirements
 		has  bool
 		name string
 	}{
-		{batches | letters | locals | inspector, s.batch != nil, "host.BatchJournal"},
-		{letters | locals, s.letters != nil, "dlq.Store"},
-		{locals, s.local != nil, "localretry.Store"},
-		{inspector, s.admin != nil, "journal.Inspector"},
+		{needsBatch | needsLetters | needsLocal | needsInspector, s.batch != nil, "host.BatchJournal"},
+		{needsLetters | needsLocal, s.letters != nil, "dlq.Store"},
+		{needsLocal, s.local != nil, "localretry.Store"},
+		{needsInspector, s.admin != nil, "journal.Inspector"},
 	} {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)

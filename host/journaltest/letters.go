@@ -16,30 +16,31 @@ import (
 )
 
 var letterChecks = []check{
-	{"DeadLetters/EachKeyIsStoredOnce", letters, letterKeys},
-	{"DeadLetters/OnlyOlderOnesExpire", letters, lettersExpire},
-	{"DeadLetters/AnyBytesRoundTrip", letters | inspector, lettersRoundTrip},
-	{"DeadLetters/AreFilteredGroupedAndPaged", letters | inspector, letterFilters},
-	{"DeadLetters/GroupsAreBounded", letters | inspector, groupsAreBounded},
-	{"DeadLetters/GroupCoversLettersStoredOutOfOrder", letters | inspector, groupLastTime},
-	{"DeadLetters/ChangesSpanPagesAndSubscriptions", letters | inspector, letterChangesSpanPages},
+	{"DeadLetters/EachKeyIsStoredOnce", needsLetters, checkLetterDeduplication},
+	{"DeadLetters/OnlyOlderOnesExpire", needsLetters, checkLettersExpire},
+	{"DeadLetters/AnyBytesRoundTrip", needsLetters | needsInspector, checkLettersRoundTrip},
+	{"DeadLetters/AreFilteredGroupedAndPaged", needsLetters | needsInspector, checkLetterFilters},
+	{"DeadLetters/GroupsAreBounded", needsLetters | needsInspector, checkGroupLimit},
+	{"DeadLetters/GroupCoversLettersStoredOutOfOrder", needsLetters | needsInspector, checkGroupLastTime},
+	{"DeadLetters/ChangesSpanPagesAndSubscriptions", needsLetters | needsInspector, checkLetterChangesSpanPages},
 }
 
-var everything journal.DeadLetterFilter
+var allLetters journal.DeadLetterFilter
 
 func (s *suite) addLetters(all ...dlq.Letter) {
 	s.Helper()
 	s.write(host.JournalBatch{DeadLetters: all})
 }
 
-// fail stores a dead letter for each "SUBSCRIPTION ERROR". They have the message IDs m0, m1 and so
-// on, and are a second apart.
-func (s *suite) fail(specs ...string) {
+// addLettersFromSpecs stores a dead letter for each spec, which has the form
+// "SUBSCRIPTION ERROR". The letters get the message IDs m0, m1 and so on, and times one
+// second apart.
+func (s *suite) addLettersFromSpecs(specs ...string) {
 	s.Helper()
 	all := make([]dlq.Letter, len(specs))
 	for i, spec := range specs {
 		subscription, text, _ := strings.Cut(spec, " ")
-		all[i] = dlq.Letter{Endpoint: "a", Subscription: subscription, Error: text, MessageID: fmt.Sprint("m", i), Time: at(i), Message: message("m")}
+		all[i] = dlq.Letter{Endpoint: "a", Subscription: subscription, Error: text, MessageID: fmt.Sprint("m", i), Time: timeAt(i), Message: message("m")}
 	}
 	s.addLetters(all...)
 }
@@ -51,9 +52,9 @@ func (s *suite) deadLetters(f journal.DeadLetterFilter) []journal.DeadLetter {
 func letterID(l journal.DeadLetter) string  { return l.ID }
 func messageID(l journal.DeadLetter) string { return l.MessageID }
 
-// groups returns "COUNT PATTERN" for each group.
-func (s *suite) groups() []string {
-	return each(must(s.admin.DeadLetterGroups(s.ctx, everything)), func(g journal.DeadLetterGroup) string { return fmt.Sprint(g.Count, " ", g.Pattern) })
+// groupSummaries returns "COUNT PATTERN" for each group.
+func (s *suite) groupSummaries() []string {
+	return mapSlice(must(s.admin.DeadLetterGroups(s.ctx, allLetters)), func(g journal.DeadLetterGroup) string { return fmt.Sprint(g.Count, " ", g.Pattern) })
 }
 
 // expire calls ExpireDeadLetters until it returns 0, and returns the total.
@@ -64,76 +65,77 @@ func (s *suite) expire(t time.Time) (total int) {
 		if total += n; n == 0 {
 			return total
 		}
-		equal(s, "ExpireDeadLetters counts more letters than were stored", total > 2*many, false)
+		equal(s, "ExpireDeadLetters counts more letters than were stored", total > 2*moreThanAPage, false)
 	}
 }
 
-func letterKeys(s *suite) {
-	keyed := each(awkwardStrings(), func(key string) dlq.Letter { return dlq.Letter{Key: key, Time: at(0)} })
-	s.addLetters(slices.Concat(keyed, keyed, []dlq.Letter{{Time: at(0)}, {Time: at(0)}})...)
+func checkLetterDeduplication(s *suite) {
+	keyed := mapSlice(awkwardStrings(), func(key string) dlq.Letter { return dlq.Letter{Key: key, Time: timeAt(0)} })
+	s.addLetters(slices.Concat(keyed, keyed, []dlq.Letter{{Time: timeAt(0)}, {Time: timeAt(0)}})...)
 	s.reopen()
 	s.addLetters(keyed...)
-	equal(s, "letters stored for distinct, repeated keys, plus two without a key", s.expire(at(1)), len(keyed)+2)
+	equal(s, "letters stored for distinct, repeated keys, plus two without a key", s.expire(timeAt(1)), len(keyed)+2)
 }
 
-func lettersExpire(s *suite) {
-	s.fail(slices.Repeat([]string{"s late"}, many+2)...)
-	equal(s, "letters that expire at the time of the first", s.expire(at(0)), 0)
-	equal(s, "letters that expire at the time of the last but one", s.expire(at(many)), many)
+func checkLettersExpire(s *suite) {
+	s.addLettersFromSpecs(slices.Repeat([]string{"s late"}, moreThanAPage+2)...)
+	equal(s, "letters that expire at the time of the first", s.expire(timeAt(0)), 0)
+	equal(s, "letters that expire at the time of the last but one", s.expire(timeAt(moreThanAPage)), moreThanAPage)
 	equal(s, "letters that remained", s.expire(time.Now()), 2)
 }
 
-func lettersRoundTrip(s *suite) {
+func checkLettersRoundTrip(s *suite) {
 	var want []dlq.Letter
 	for _, text := range awkwardStrings() {
 		want = append(want, dlq.Letter{
-			MessageID: text, Endpoint: text, Subscription: text, Message: awkwardMessage(text), Time: at(0), Error: text, Key: text, Carry: []byte(text),
+			MessageID: text, Endpoint: text, Subscription: text, Message: awkwardMessage(text), Time: timeAt(0), Error: text, Key: text, Carry: []byte(text),
 			Details: dlq.Details{
 				ErrorType: text, Stack: text, Attempts: math.MaxUint64, Replays: 1, Unreadable: true,
-				History: []dlq.Attempt{{Number: 2, Time: at(0), Error: text, Replay: "7"}},
+				History: []dlq.Attempt{{Number: 2, Time: timeAt(0), Error: text, Replay: "7"}},
 			},
 		})
 	}
 	for i, payload := range edgePayloads() {
 		name := fmt.Sprint("p", i)
-		want = append(want, dlq.Letter{MessageID: name, Endpoint: name, Subscription: name, Time: at(0), Message: core.Message{Payload: payload}})
+		want = append(want, dlq.Letter{MessageID: name, Endpoint: name, Subscription: name, Time: timeAt(0), Message: core.Message{Payload: payload}})
 	}
 	s.addLetters(append(slices.Clip(want), dlq.Letter{Key: want[0].Key, Error: "a redelivery"})...)
 	s.reopen()
-	equal(s, "number of groups", len(s.groups()), len(want))
+	equal(s, "number of groups", len(s.groupSummaries()), len(want))
 	for _, l := range want {
 		for _, f := range []journal.DeadLetterFilter{{Endpoint: l.Endpoint}, {Subscription: l.Subscription}, {MessageID: l.MessageID, Error: l.Error}} {
-			equal(s, "DeadLetters matching "+show(f), each(s.deadLetters(f), messageID), []string{l.MessageID})
+			equal(s, "DeadLetters matching "+formatValue(f), mapSlice(s.deadLetters(f), messageID), []string{l.MessageID})
 		}
 		f := journal.DeadLetterFilter{MessageID: l.MessageID}
 		l.ID = s.deadLetters(f)[0].ID
-		equal(s, "DeadLetter", asJSON(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), asJSON(l))
-		r := s.replay(f)
+		equal(s, "DeadLetter", withValidUTF8(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), withValidUTF8(l))
+		r := s.startReplay(f)
 		equal(s, "endpoint and subscription of a replay", []string{r.Endpoint, r.Subscription}, []string{l.Endpoint, l.Subscription})
-		equal(s, "ReadReplay", each(must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, plenty)), asJSON), []dlq.Letter{asJSON(l)})
+		equal(s, "ReadReplay", mapSlice(must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit)), withValidUTF8), []dlq.Letter{withValidUTF8(l)})
 		reason := l.Error + "!"
 		l.Error = reason
-		ok(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{l}}))
-		equal(s, "DeadLetter after a failed replay", asJSON(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), asJSON(l))
-		r = s.replay(f)
-		ok(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Stop: reason}))
+		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{l}}))
+		equal(s, "DeadLetter after a failed replay", withValidUTF8(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), withValidUTF8(l))
+		r = s.startReplay(f)
+		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Stop: reason}))
 		equal(s, "Reason of a stopped replay", must(s.admin.Replay(s.ctx, r.ID)).Reason, reason)
 	}
 }
 
-// asJSON replaces the invalid UTF-8 in a letter's Details, which a store may keep as JSON.
-func asJSON(l dlq.Letter) dlq.Letter {
+// withValidUTF8 replaces the invalid UTF-8 in a letter's Details. A store that keeps
+// them as JSON makes the same change.
+func withValidUTF8(l dlq.Letter) dlq.Letter {
 	valid := func(s string) string { return string([]rune(s)) }
 	l.ErrorType, l.Stack = valid(l.ErrorType), valid(l.Stack)
-	l.History = each(l.History, func(a dlq.Attempt) dlq.Attempt { a.Error = valid(a.Error); return a })
+	l.History = mapSlice(l.History, func(a dlq.Attempt) dlq.Attempt { a.Error = valid(a.Error); return a })
 	return l
 }
 
-func letterFilters(s *suite) {
-	s.fail("x late 1", "x 100% full", "y late 3", "x late 4")
-	all := s.deadLetters(everything)
-	equal(s, "DeadLetters", each(all, messageID), names("m0 m1 m2 m3"))
-	ids := each(all, letterID)
+func checkLetterFilters(s *suite) {
+	s.addLettersFromSpecs("x late 1", "x 100% full", "y late 3", "x late 4")
+	all := s.deadLetters(allLetters)
+	equal(s, "DeadLetters", mapSlice(all, messageID), names("m0 m1 m2 m3"))
+	ids := mapSlice(all, letterID)
 	for _, c := range []struct {
 		filter journal.DeadLetterFilter
 		want   string
@@ -146,55 +148,55 @@ func letterFilters(s *suite) {
 		{journal.DeadLetterFilter{Error: "%"}, "m1"},
 		{journal.DeadLetterFilter{Error: "LATE"}, ""},
 		{journal.DeadLetterFilter{MessageID: "m2"}, "m2"},
-		{journal.DeadLetterFilter{Since: at(1), Until: at(3)}, "m1 m2"},
+		{journal.DeadLetterFilter{Since: timeAt(1), Until: timeAt(3)}, "m1 m2"},
 		{journal.DeadLetterFilter{IDs: ids[2:], Subscription: "x"}, "m3"},
 		{journal.DeadLetterFilter{IDs: unknownIDs(ids[0])}, ""},
 	} {
-		equal(s, "DeadLetters matching "+show(c.filter), each(s.deadLetters(c.filter), messageID), names(c.want))
+		equal(s, "DeadLetters matching "+formatValue(c.filter), mapSlice(s.deadLetters(c.filter), messageID), names(c.want))
 		n := 0
 		for _, g := range must(s.admin.DeadLetterGroups(s.ctx, c.filter)) {
 			n += g.Count
 		}
-		equal(s, "letters in the DeadLetterGroups matching "+show(c.filter), n, len(names(c.want)))
+		equal(s, "letters in the DeadLetterGroups matching "+formatValue(c.filter), n, len(names(c.want)))
 	}
 	for want, p := range map[string]journal.Page{
 		"m1 m2": {After: ids[0], Limit: 2}, "m2 m1": {After: ids[3], Limit: 2, NewestFirst: true}, "m3": {Limit: 1, NewestFirst: true},
 	} {
-		equal(s, "DeadLetters on page "+show(p), each(must(s.admin.DeadLetters(s.ctx, everything, p)), messageID), names(want))
+		equal(s, "DeadLetters on page "+formatValue(p), mapSlice(must(s.admin.DeadLetters(s.ctx, allLetters, p)), messageID), names(want))
 	}
-	groups := must(s.admin.DeadLetterGroups(s.ctx, everything))
+	groups := must(s.admin.DeadLetterGroups(s.ctx, allLetters))
 	equal(s, "number of groups", len(groups), 3)
 	equal(s, "the largest group", groups[0], journal.DeadLetterGroup{
-		ID: all[0].Group, Endpoint: "a", Subscription: "x", Pattern: "late *", Example: "late 4", Count: 2, First: at(0), Last: at(3),
+		ID: all[0].Group, Endpoint: "a", Subscription: "x", Pattern: "late *", Example: "late 4", Count: 2, First: timeAt(0), Last: timeAt(3),
 	})
 }
 
-func groupsAreBounded(s *suite) {
+func checkGroupLimit(s *suite) {
 	const maxGroups = 200
 	var specs []string
 	for i := range maxGroups + 3 {
 		specs = append(specs, "s "+string(rune('一'+i)))
 	}
-	s.fail(specs...)
-	groups := must(s.admin.DeadLetterGroups(s.ctx, everything))
+	s.addLettersFromSpecs(specs...)
+	groups := must(s.admin.DeadLetterGroups(s.ctx, allLetters))
 	equal(s, "groups for 203 different errors", len(groups), maxGroups+1)
 	equal(s, "letters in the group for all other errors", groups[0].Count, 3)
 }
 
-func groupLastTime(s *suite) {
-	s.addLetters(dlq.Letter{Time: at(1)}, dlq.Letter{Time: at(0)})
-	for _, f := range []journal.DeadLetterFilter{everything, {Since: at(0)}} {
-		last := each(must(s.admin.DeadLetterGroups(s.ctx, f)), func(g journal.DeadLetterGroup) int64 { return g.Last.Unix() })
-		equal(s, "Last, in Unix seconds, of the groups matching "+show(f), last, []int64{at(1).Unix()})
+func checkGroupLastTime(s *suite) {
+	s.addLetters(dlq.Letter{Time: timeAt(1)}, dlq.Letter{Time: timeAt(0)})
+	for _, f := range []journal.DeadLetterFilter{allLetters, {Since: timeAt(0)}} {
+		last := mapSlice(must(s.admin.DeadLetterGroups(s.ctx, f)), func(g journal.DeadLetterGroup) int64 { return g.Last.Unix() })
+		equal(s, "Last, in Unix seconds, of the groups matching "+formatValue(f), last, []int64{timeAt(1).Unix()})
 	}
 }
 
-func letterChangesSpanPages(s *suite) {
-	s.fail(append(slices.Repeat([]string{"x late"}, many), "y full")...)
-	replays := must(s.admin.RequestReplay(s.ctx, everything, dlq.ReplayOptions{}))
-	equal(s, "subscriptions of the new replays", sorted(each(replays, func(r dlq.Replay) string { return r.Subscription })), names("x y"))
-	equal(s, "DeleteDeadLetters", must(s.admin.DeleteDeadLetters(s.ctx, journal.DeadLetterFilter{Subscription: "x"})), many)
-	equal(s, "replays after the letters of one were deleted", sorted(each(replays, func(r dlq.Replay) string { return s.progress(r.ID) })),
+func checkLetterChangesSpanPages(s *suite) {
+	s.addLettersFromSpecs(append(slices.Repeat([]string{"x late"}, moreThanAPage), "y full")...)
+	replays := must(s.admin.RequestReplay(s.ctx, allLetters, dlq.ReplayOptions{}))
+	equal(s, "subscriptions of the new replays", sorted(mapSlice(replays, func(r dlq.Replay) string { return r.Subscription })), names("x y"))
+	equal(s, "DeleteDeadLetters", must(s.admin.DeleteDeadLetters(s.ctx, journal.DeadLetterFilter{Subscription: "x"})), moreThanAPage)
+	equal(s, "replays after the letters of one were deleted", sorted(mapSlice(replays, func(r dlq.Replay) string { return s.replayProgress(r.ID) })),
 		[]string{"done: 1001 = 0 succeeded, 0 failed, 0 pending", "running: 1 = 0 succeeded, 0 failed, 1 pending"})
-	equal(s, "groups", s.groups(), []string{"1 full"})
+	equal(s, "groups", s.groupSummaries(), []string{"1 full"})
 }

@@ -19,26 +19,27 @@ import (
 )
 
 var localChecks = []check{
-	{"Local/AnyBytesRoundTrip", locals, localsRoundTrip},
-	{"Local/EntriesAreSeparateFromCopies", locals, localsAndCopies},
-	{"Local/ClaimsEndWithTheirHost", locals, localClaimsAfterRestart},
-	{"Local/IDsAreNeverReused", locals, localIDsAreNeverReused},
-	{"Local/UnknownIDsAreIgnored", locals, unknownLocalIDs},
-	{"Local/ConcurrentClaimsReturnEachEntryOnce", locals, concurrentClaims},
-	{"Local/HeldKeysSpanPages", locals, heldKeysSpanPages},
-	{"Local/NoMemoryIsShared", locals, localsShareNoMemory},
-	{"Local/CrashMarksAreSetAndDeleted", locals, crashMarks},
+	{"Local/AnyBytesRoundTrip", needsLocal, checkLocalRetriesRoundTrip},
+	{"Local/EntriesAreSeparateFromCopies", needsLocal, checkLocalRetriesSeparateFromCopies},
+	{"Local/ClaimsEndWithTheirHost", needsLocal, checkLocalClaimsAfterRestart},
+	{"Local/IDsAreNeverReused", needsLocal, checkLocalIDsNeverReused},
+	{"Local/UnknownIDsAreIgnored", needsLocal, checkUnknownLocalIDs},
+	{"Local/ConcurrentClaimsReturnEachEntryOnce", needsLocal, checkConcurrentClaims},
+	{"Local/HeldKeysSpanPages", needsLocal, checkHeldKeysSpanPages},
+	{"Local/NoMemoryIsShared", needsLocal, checkLocalRetriesShareNoMemory},
+	{"Local/CrashMarksAreSetAndDeleted", needsLocal, checkCrashMarks},
 }
 
-// local returns an entry for subscription s of endpoint a.
-func local(name, orderKey string, due int) localretry.Entry {
-	return localretry.Entry{Endpoint: "a", Subscription: "s", Message: message(name), OrderKey: orderKey, Due: at(due)}
+// localEntry returns a local retry for subscription "s" of endpoint "a", due at
+// timeAt(due).
+func localEntry(name, orderKey string, due int) localretry.Entry {
+	return localretry.Entry{Endpoint: "a", Subscription: "s", Message: message(name), OrderKey: orderKey, Due: timeAt(due)}
 }
 
 func awkwardLocal(text string) localretry.Entry {
 	return localretry.Entry{
-		Endpoint: text, Subscription: text, Message: awkwardMessage(text), Due: at(0), Key: text, OrderKey: text, Attempts: math.MaxUint64,
-		History: []dlq.Attempt{{}, {Number: math.MaxUint64, Time: at(0), Error: text, Replay: "7"}}, State: []byte(text),
+		Endpoint: text, Subscription: text, Message: awkwardMessage(text), Due: timeAt(0), Key: text, OrderKey: text, Attempts: math.MaxUint64,
+		History: []dlq.Attempt{{}, {Number: math.MaxUint64, Time: timeAt(0), Error: text, Replay: "7"}}, State: []byte(text),
 	}
 }
 
@@ -46,16 +47,17 @@ func localName(e localretry.Entry) string { return e.Message.Name }
 func localID(e localretry.Entry) string   { return e.ID }
 
 func (s *suite) addLocal(entries ...localretry.Entry) {
-	ok(s.local.WriteLocal(s.ctx, localretry.Batch{Add: entries}))
+	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Add: entries}))
 }
 
-// claimOf returns a claim for n entries of subscription s that are due within an hour, without followers.
-func claimOf(n int) localretry.Claim {
-	return localretry.Claim{Endpoint: "a", Subscription: "s", Now: at(3600), Messages: n, Bytes: math.MaxInt64}
+// newLocalClaim returns a claim for n entries of subscription "s" that are due by
+// timeAt(3600). It asks for no held entries.
+func newLocalClaim(n int) localretry.Claim {
+	return localretry.Claim{Endpoint: "a", Subscription: "s", Now: timeAt(3600), Messages: n, Bytes: math.MaxInt64}
 }
 
 func (s *suite) claimLocal(n int) []localretry.Entry {
-	return must(s.local.ClaimLocal(s.ctx, claimOf(n)))
+	return must(s.local.ClaimLocal(s.ctx, newLocalClaim(n)))
 }
 
 func (s *suite) localStats() []localretry.Stats {
@@ -64,93 +66,93 @@ func (s *suite) localStats() []localretry.Stats {
 	})
 }
 
-// lines returns the length of each line of a subscription.
-func (s *suite) lines(endpoint, subscription string) map[string]int {
+// lineLengths returns the number of entries for each order key of a subscription.
+func (s *suite) lineLengths(endpoint, subscription string) map[string]int {
 	lengths := make(map[string]int)
-	ok(s.local.HeldKeys(s.ctx, endpoint, subscription, func(key string, n int) { lengths[key] += n }))
+	mustSucceed(s.local.HeldKeys(s.ctx, endpoint, subscription, func(key string, n int) { lengths[key] += n }))
 	return lengths
 }
 
-func localsRoundTrip(s *suite) {
-	want := each(awkwardStrings(), awkwardLocal)
+func checkLocalRetriesRoundTrip(s *suite) {
+	want := mapSlice(awkwardStrings(), awkwardLocal)
 	for i, payload := range edgePayloads() {
-		want = append(want, localretry.Entry{Endpoint: "p", Subscription: strconv.Itoa(i), Due: at(0), Message: core.Message{Payload: payload}, State: payload})
+		want = append(want, localretry.Entry{Endpoint: "p", Subscription: strconv.Itoa(i), Due: timeAt(0), Message: core.Message{Payload: payload}, State: payload})
 	}
 	s.addLocal(want...)
 	wantLines := make(map[string]int)
 	for _, key := range awkwardStrings() {
-		s.addLocal(local("m", key, 0))
+		s.addLocal(localEntry("m", key, 0))
 		wantLines[key] = 1
 	}
 	s.reopen()
-	equal(s, "HeldKeys for similar order keys", s.lines("a", "s"), wantLines)
+	equal(s, "HeldKeys for similar order keys", s.lineLengths("a", "s"), wantLines)
 	equal(s, "number of subscriptions in LocalStats", len(s.localStats()), len(want)+1)
 	for _, e := range want {
-		c := claimOf(9)
+		c := newLocalClaim(9)
 		c.Endpoint, c.Subscription = e.Endpoint, e.Subscription
 		got := must(s.local.ClaimLocal(s.ctx, c))
-		equal(s, "number of entries from ClaimLocal for subscription "+show(e.Subscription), len(got), 1)
+		equal(s, "number of entries from ClaimLocal for subscription "+formatValue(e.Subscription), len(got), 1)
 		e.ID = got[0].ID
 		equal(s, "ClaimLocal", got[0], e)
-		e.Due, e.Attempts, e.State, e.History = at(1), 7, []byte("\x00\xff"), append(e.History, dlq.Attempt{Number: 7, Time: at(1), Error: e.Key})
-		ok(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: []localretry.Entry{e}}))
+		e.Due, e.Attempts, e.State, e.History = timeAt(1), 7, []byte("\x00\xff"), append(e.History, dlq.Attempt{Number: 7, Time: timeAt(1), Error: e.Key})
+		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: []localretry.Entry{e}}))
 		equal(s, "ClaimLocal after Reschedule", must(s.local.ClaimLocal(s.ctx, c)), []localretry.Entry{e})
 		if e.OrderKey != "" {
-			l := dlq.Letter{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.Key, Time: at(0)}
-			ok(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: l, Replaces: e.ID, HoldKey: e.OrderKey}}}))
-			equal(s, "HeldKeys after a dead letter has replaced the only entry", s.lines(e.Endpoint, e.Subscription), map[string]int{e.OrderKey: 1})
+			l := dlq.Letter{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.Key, Time: timeAt(0)}
+			mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: l, Replaces: e.ID, HoldKey: e.OrderKey}}}))
+			equal(s, "HeldKeys after a dead letter has replaced the only entry", s.lineLengths(e.Endpoint, e.Subscription), map[string]int{e.OrderKey: 1})
 		}
 	}
 }
 
-func localsAndCopies(s *suite) {
-	s.addLocal(local("local", "", 0))
-	s.add(entry("copy", 0))
-	equal(s, "ClaimLocal", each(s.claimLocal(9), localName), names("local"))
-	equal(s, "Claim", s.claim(at(0), 9), names("copy"))
-	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 1, NextDue: at(60)}})
+func checkLocalRetriesSeparateFromCopies(s *suite) {
+	s.addLocal(localEntry("local", "", 0))
+	s.add(copyEntry("copy", 0))
+	equal(s, "ClaimLocal", mapSlice(s.claimLocal(9), localName), names("local"))
+	equal(s, "Claim", s.claim(timeAt(0), 9), names("copy"))
+	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 1, NextDue: timeAt(60)}})
 	equal(s, "LocalStats", s.localStats(), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 1}})
 }
 
-func localClaimsAfterRestart(s *suite) {
-	s.addLocal(local("first", "k", 0), local("held", "k", 0), local("single", "", 1))
-	c := claimOf(9)
+func checkLocalClaimsAfterRestart(s *suite) {
+	s.addLocal(localEntry("first", "k", 0), localEntry("held", "k", 0), localEntry("single", "", 1))
+	c := newLocalClaim(9)
 	c.Followers = 9
 	before := must(s.local.ClaimLocal(s.ctx, c))
-	equal(s, "ClaimLocal, apart from followers", each(before[:min(2, len(before))], localName), names("first single"))
+	equal(s, "ClaimLocal, apart from followers", mapSlice(before[:min(2, len(before))], localName), names("first single"))
 	equal(s, "ClaimLocal while all due entries are claimed", must(s.local.ClaimLocal(s.ctx, c)), nil)
 	s.reopen()
 	equal(s, "ClaimLocal after a clean restart", s.claimLocal(9), before[:2])
 }
 
-func localIDsAreNeverReused(s *suite) {
+func checkLocalIDsNeverReused(s *suite) {
 	seen := map[string]bool{"": true}
 	for range 2 {
-		s.addLocal(local("m", "", 0))
-		ids := each(s.claimLocal(9), localID)
+		s.addLocal(localEntry("m", "", 0))
+		ids := mapSlice(s.claimLocal(9), localID)
 		equal(s, "number of entries from ClaimLocal", len(ids), 1)
-		equal(s, "ID "+show(ids[0])+" is empty or reused", seen[ids[0]], false)
+		equal(s, "ID "+formatValue(ids[0])+" is empty or reused", seen[ids[0]], false)
 		seen[ids[0]] = true
-		ok(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: ids}))
+		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: ids}))
 		s.reopen()
 	}
 }
 
-func unknownLocalIDs(s *suite) {
-	s.addLocal(local("m", "", 0))
+func checkUnknownLocalIDs(s *suite) {
+	s.addLocal(localEntry("m", "", 0))
 	claimed := s.claimLocal(9)
-	equal(s, "ClaimLocal", each(claimed, localName), names("m"))
+	equal(s, "ClaimLocal", mapSlice(claimed, localName), names("m"))
 	unknown := unknownIDs(claimed[0].ID)
-	ok(s.local.WriteLocal(s.ctx, localretry.Batch{
-		Reschedule: each(unknown, func(id string) localretry.Entry { e := claimed[0]; e.ID = id; return e }), Release: unknown, Remove: unknown,
-		DeadLetters: each(unknown, func(id string) localretry.DeadLetter {
-			return localretry.DeadLetter{Letter: dlq.Letter{Time: at(0)}, Replaces: id}
+	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{
+		Reschedule: mapSlice(unknown, func(id string) localretry.Entry { e := claimed[0]; e.ID = id; return e }), Release: unknown, Remove: unknown,
+		DeadLetters: mapSlice(unknown, func(id string) localretry.DeadLetter {
+			return localretry.DeadLetter{Letter: dlq.Letter{Time: timeAt(0)}, Replaces: id}
 		}),
 	}))
 	equal(s, "LocalStats after a batch of unknown IDs", s.localStats(), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 1}})
 }
 
-func concurrentClaims(s *suite) {
+func checkConcurrentClaims(s *suite) {
 	const workers, rounds = 4, 10
 	var group sync.WaitGroup
 	got, errs := make([][]localretry.Entry, workers), make([]error, workers)
@@ -158,27 +160,29 @@ func concurrentClaims(s *suite) {
 	for w := range workers {
 		entries := make([]localretry.Entry, rounds)
 		for i := range entries {
-			entries[i] = local(fmt.Sprint(w, "-", i), strconv.Itoa(i), 0)
+			entries[i] = localEntry(fmt.Sprint(w, "-", i), strconv.Itoa(i), 0)
 		}
-		want = append(want, each(entries, localName)...)
+		want = append(want, mapSlice(entries, localName)...)
 		group.Go(func() { got[w], errs[w] = addAndDrain(s.ctx, s.local, entries) })
 	}
 	group.Wait()
-	ok(errors.Join(errs...))
+	mustSucceed(errors.Join(errs...))
 	rest := must(addAndDrain(s.ctx, s.local, nil))
-	equal(s, "entries that concurrent callers claimed", sorted(each(append(slices.Concat(got...), rest...), localName)), sorted(want))
+	equal(s, "entries that concurrent callers claimed", sorted(mapSlice(append(slices.Concat(got...), rest...), localName)), sorted(want))
 	equal(s, "LocalStats after all were removed", s.localStats(), nil)
 }
 
-// addAndDrain adds an entry with each write, and claims and removes entries until none is due.
+// addAndDrain alternates between claiming entries and writing a batch. Each batch adds
+// one new entry and removes the claimed ones. It returns all claimed entries once none
+// is left to add or claim.
 func addAndDrain(ctx context.Context, store localretry.Store, add []localretry.Entry) (claimed []localretry.Entry, err error) {
-	for len(claimed) < many {
-		got, err := store.ClaimLocal(ctx, claimOf(2))
+	for len(claimed) < moreThanAPage {
+		got, err := store.ClaimLocal(ctx, newLocalClaim(2))
 		if err != nil || len(got)+len(add) == 0 {
 			return claimed, err
 		}
 		n := min(1, len(add))
-		if err := store.WriteLocal(ctx, localretry.Batch{Add: add[:n], Remove: each(got, localID)}); err != nil {
+		if err := store.WriteLocal(ctx, localretry.Batch{Add: add[:n], Remove: mapSlice(got, localID)}); err != nil {
 			return claimed, err
 		}
 		claimed, add = append(claimed, got...), add[n:]
@@ -186,37 +190,37 @@ func addAndDrain(ctx context.Context, store localretry.Store, add []localretry.E
 	return claimed, nil
 }
 
-func heldKeysSpanPages(s *suite) {
-	entries, want := []localretry.Entry{local("m", "7", 0), local("m", "", 0)}, map[string]int{"7": 1}
-	for i := range many {
-		entries = append(entries, local("m", strconv.Itoa(i), 0))
+func checkHeldKeysSpanPages(s *suite) {
+	entries, want := []localretry.Entry{localEntry("m", "7", 0), localEntry("m", "", 0)}, map[string]int{"7": 1}
+	for i := range moreThanAPage {
+		entries = append(entries, localEntry("m", strconv.Itoa(i), 0))
 		want[strconv.Itoa(i)]++
 	}
 	s.addLocal(entries...)
-	equal(s, "HeldKeys", s.lines("a", "s"), want)
-	equal(s, "HeldKeys of another subscription", s.lines("a", "other"), nil)
+	equal(s, "HeldKeys", s.lineLengths("a", "s"), want)
+	equal(s, "HeldKeys of another subscription", s.lineLengths("a", "other"), nil)
 }
 
-func localsShareNoMemory(s *suite) {
-	e := local("m", "", 0)
-	s.addLocal(e, local("m", "", 1))
+func checkLocalRetriesShareNoMemory(s *suite) {
+	e := localEntry("m", "", 0)
+	s.addLocal(e, localEntry("m", "", 1))
 	clear(e.Message.Payload)
 	first := s.claimLocal(1)
 	for _, second := range s.claimLocal(1) {
 		clear(second.Message.Payload)
 	}
 	equal(s, "a claimed message, after the caller has overwritten the argument of WriteLocal and a later claim",
-		each(first, func(e localretry.Entry) core.Message { return e.Message }), []core.Message{message("m")})
+		mapSlice(first, func(e localretry.Entry) core.Message { return e.Message }), []core.Message{message("m")})
 }
 
-func crashMarks(s *suite) {
+func checkCrashMarks(s *suite) {
 	want := make(map[string]int)
 	for i, key := range append(awkwardStrings(), "", "k", "gone") {
-		ok(s.local.SetCrashMark(s.ctx, key, i+1))
+		mustSucceed(s.local.SetCrashMark(s.ctx, key, i+1))
 		want[key] = i + 1
 	}
 	for _, key := range []string{"gone", "never set"} {
-		ok(s.local.SetCrashMark(s.ctx, key, 0))
+		mustSucceed(s.local.SetCrashMark(s.ctx, key, 0))
 		delete(want, key)
 	}
 	equal(s, "CrashMarks", must(s.local.CrashMarks(s.ctx)), want)

@@ -11,16 +11,19 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// model is what a localretry.Store should contain. It derives everything by scanning two lists.
+// model is a simple in-memory reference for what a localretry.Store should contain. It
+// computes all states and counts by scanning its two lists.
 type model struct {
 	entries []*modelEntry // in the order they were added
-	letters []modelLetter // likewise
+	letters []modelLetter // in the order they were added
 }
 
-// line names a line of endpoint a.
+// line identifies the entries that share a subscription and an order key. The endpoint
+// is always "a".
 type line struct{ subscription, key string }
 
-// modelEntry has a unique message name. Its ID is empty until the store has revealed it.
+// modelEntry is a local retry in the model, identified by its message name. Its ID is
+// empty until the store has returned the entry.
 type modelEntry struct {
 	localretry.Entry
 	claimed bool
@@ -28,51 +31,52 @@ type modelEntry struct {
 
 func (e *modelEntry) line() line { return line{e.Subscription, e.OrderKey} }
 
-// modelLetter has a unique message ID.
+// modelLetter is a dead letter in the model, identified by its message ID.
 type modelLetter struct {
 	messageID, key string
-	holds          line // its key may be empty
+	heldLine       line // the line that the letter blocks; its key is empty if there is none
 }
 
-func (m *model) where(match func(*modelEntry) bool) []*modelEntry {
+func (m *model) filter(match func(*modelEntry) bool) []*modelEntry {
 	return slices.DeleteFunc(slices.Clone(m.entries), func(e *modelEntry) bool { return !match(e) })
 }
 
-// named returns nil if there is no such entry.
-func (m *model) named(name string) *modelEntry {
-	return cmp.Or(m.where(func(e *modelEntry) bool { return e.Message.Name == name })...)
+// entryNamed returns the entry with the given message name, or nil.
+func (m *model) entryNamed(name string) *modelEntry {
+	return cmp.Or(m.filter(func(e *modelEntry) bool { return e.Message.Name == name })...)
 }
 
 func (m *model) inLine(l line) []*modelEntry {
-	return m.where(func(e *modelEntry) bool { return e.line() == l })
+	return m.filter(func(e *modelEntry) bool { return e.line() == l })
 }
 
-func (m *model) holders(l line) []modelLetter {
-	return slices.DeleteFunc(slices.Clone(m.letters), func(letter modelLetter) bool { return letter.holds != l })
+func (m *model) lettersHolding(l line) []modelLetter {
+	return slices.DeleteFunc(slices.Clone(m.letters), func(letter modelLetter) bool { return letter.heldLine != l })
 }
 
-func (m *model) held(e *modelEntry) bool {
-	return e.OrderKey != "" && (m.inLine(e.line())[0] != e || len(m.holders(e.line())) > 0)
+func (m *model) isHeld(e *modelEntry) bool {
+	return e.OrderKey != "" && (m.inLine(e.line())[0] != e || len(m.lettersHolding(e.line())) > 0)
 }
 
 func (m *model) state(e *modelEntry) journal.State {
 	switch {
 	case e.claimed:
 		return journal.StateRunning
-	case m.held(e):
+	case m.isHeld(e):
 		return journal.StateHeld
 	}
 	return journal.StateWaiting
 }
 
-// ready returns the entries that are neither claimed nor held, earliest first.
-func (m *model) ready(subscription string) []*modelEntry {
-	ready := m.where(func(e *modelEntry) bool { return e.Subscription == subscription && m.state(e) == journal.StateWaiting })
+// waitingEntries returns the entries that are neither claimed nor held, earliest first.
+func (m *model) waitingEntries(subscription string) []*modelEntry {
+	ready := m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.state(e) == journal.StateWaiting })
 	slices.SortStableFunc(ready, func(a, b *modelEntry) int { return a.Due.Compare(b.Due) })
 	return ready
 }
 
-// canFollow reports whether e may be returned as a follower, after the given entries.
+// canFollow reports whether a claim that has already returned the given entries may
+// also return the held entry e; see localretry.Claim.Followers.
 func (m *model) canFollow(e *modelEntry, returned []*modelEntry, now time.Time) bool {
 	entries := m.inLine(e.line())
 	i := slices.Index(entries, e)
@@ -80,7 +84,7 @@ func (m *model) canFollow(e *modelEntry, returned []*modelEntry, now time.Time) 
 }
 
 func (m *model) remove(e *modelEntry) {
-	m.entries = m.where(func(other *modelEntry) bool { return other != e })
+	m.entries = m.filter(func(other *modelEntry) bool { return other != e })
 }
 
 func (m *model) addLetter(l localretry.DeadLetter) {
@@ -95,10 +99,11 @@ func (m *model) add(e localretry.Entry) {
 	}
 }
 
-// lines returns the length of each line of a subscription.
-func (m *model) lines(subscription string) map[string]int {
+// lineLengths returns the number of entries and blocking dead letters for each order
+// key of a subscription.
+func (m *model) lineLengths(subscription string) map[string]int {
 	lengths := make(map[string]int)
-	for _, l := range append(each(m.entries, (*modelEntry).line), each(m.letters, func(l modelLetter) line { return l.holds })...) {
+	for _, l := range append(mapSlice(m.entries, (*modelEntry).line), mapSlice(m.letters, func(l modelLetter) line { return l.heldLine })...) {
 		if l.subscription == subscription && l.key != "" {
 			lengths[l.key]++
 		}
@@ -109,11 +114,11 @@ func (m *model) lines(subscription string) map[string]int {
 func (m *model) stats(subscriptions ...string) (all []localretry.Stats) {
 	for _, name := range subscriptions {
 		s := localretry.Stats{
-			Endpoint: "a", Subscription: name, HeldKeys: len(m.lines(name)),
-			Waiting: len(m.where(func(e *modelEntry) bool { return e.Subscription == name })),
-			Held:    len(m.where(func(e *modelEntry) bool { return e.Subscription == name && m.held(e) })),
+			Endpoint: "a", Subscription: name, HeldKeys: len(m.lineLengths(name)),
+			Waiting: len(m.filter(func(e *modelEntry) bool { return e.Subscription == name })),
+			Held:    len(m.filter(func(e *modelEntry) bool { return e.Subscription == name && m.isHeld(e) })),
 		}
-		if ready := m.ready(name); len(ready) > 0 {
+		if ready := m.waitingEntries(name); len(ready) > 0 {
 			s.NextDue = ready[0].Due
 		}
 		if s.Waiting+s.HeldKeys > 0 {

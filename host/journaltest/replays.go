@@ -11,14 +11,15 @@ import (
 )
 
 var replayChecks = []check{
-	{"Replays/RemoveOnlyLettersThatSucceeded", letters | inspector, replayOutcomes},
-	{"Replays/AreReadInPages", letters | inspector, replayPages},
-	{"Replays/ContinueAfterARestart", letters | inspector, replayAfterRestart},
-	{"Replays/AreListedRunningFirst", letters | inspector, replayOrder},
+	{"Replays/RemoveOnlyLettersThatSucceeded", needsLetters | needsInspector, checkReplayResults},
+	{"Replays/AreReadInPages", needsLetters | needsInspector, checkReplayPages},
+	{"Replays/ContinueAfterARestart", needsLetters | needsInspector, checkReplayAfterRestart},
+	{"Replays/AreListedRunningFirst", needsLetters | needsInspector, checkReplayOrder},
 }
 
-// replay requests one replay, and polls for it as a host does before it reads one.
-func (s *suite) replay(f journal.DeadLetterFilter) dlq.Replay {
+// startReplay requests one replay. It then calls RunningReplays, as a host does before
+// it reads a replay.
+func (s *suite) startReplay(f journal.DeadLetterFilter) dlq.Replay {
 	s.Helper()
 	replays := must(s.admin.RequestReplay(s.ctx, f, dlq.ReplayOptions{}))
 	equal(s, "number of replays from RequestReplay", len(replays), 1)
@@ -26,64 +27,64 @@ func (s *suite) replay(f journal.DeadLetterFilter) dlq.Replay {
 	return replays[0]
 }
 
-func (s *suite) progress(id string) string {
+func (s *suite) replayProgress(id string) string {
 	r := must(s.admin.Replay(s.ctx, id))
 	return fmt.Sprintf("%s: %d = %d succeeded, %d failed, %d pending", r.State, r.Total, r.Succeeded, r.Failed, r.Pending)
 }
 
-// readReplay returns message IDs.
+// readReplay calls ReadReplay and returns the message IDs of the letters.
 func (s *suite) readReplay(id, after string, n, size int) []string {
-	return each(must(s.letters.ReadReplay(s.ctx, id, after, n, size)), func(l dlq.Letter) string { return l.MessageID })
+	return mapSlice(must(s.letters.ReadReplay(s.ctx, id, after, n, size)), func(l dlq.Letter) string { return l.MessageID })
 }
 
-func replayOutcomes(s *suite) {
-	s.fail("s late", "s late", "s late", "s late")
-	r := s.replay(everything)
-	equal(s, "RequestReplay for letters that are in a running replay", must(s.admin.RequestReplay(s.ctx, everything, dlq.ReplayOptions{})), nil)
+func checkReplayResults(s *suite) {
+	s.addLettersFromSpecs("s late", "s late", "s late", "s late")
+	r := s.startReplay(allLetters)
+	equal(s, "RequestReplay for letters that are in a running replay", must(s.admin.RequestReplay(s.ctx, allLetters, dlq.ReplayOptions{})), nil)
 	equal(s, "letters that expire during their replay", s.expire(time.Now()), 0)
-	page := must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, plenty))
+	page := must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))
 	equal(s, "number of letters from ReadReplay", len(page), 4)
 
 	failed, gone := page[1], page[1]
 	failed.Message, failed.Error, failed.Replays = message("not stored"), "full", 1
 	gone.ID, gone.Error = "987654321", "gone"
-	for range 2 { // as when the reply to a commit is lost
-		ok(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Succeeded: append(unknownIDs(page[0].ID), page[2].ID), Failed: []dlq.Letter{failed, gone}}))
-		equal(s, "replay after RecordReplay", s.progress(r.ID), "running: 4 = 1 succeeded, 1 failed, 2 pending")
-		equal(s, "groups after RecordReplay", s.groups(), []string{"2 late", "1 full"})
+	for range 2 { // the host repeats the call if the reply to a commit is lost
+		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Succeeded: append(unknownIDs(page[0].ID), page[2].ID), Failed: []dlq.Letter{failed, gone}}))
+		equal(s, "replay after RecordReplay", s.replayProgress(r.ID), "running: 4 = 1 succeeded, 1 failed, 2 pending")
+		equal(s, "groups after RecordReplay", s.groupSummaries(), []string{"2 late", "1 full"})
 	}
 	failed.Message = page[1].Message
 	equal(s, "letter that failed again", must(s.admin.DeadLetter(s.ctx, failed.ID)).Letter, failed)
-	equal(s, "Replay of each letter", each(s.deadLetters(everything), func(l journal.DeadLetter) string { return l.Replay }), []string{r.ID, "", r.ID})
-	equal(s, "ReadReplay after RecordReplay", s.readReplay(r.ID, "", 9, plenty), names("m0 m3"))
+	equal(s, "Replay of each letter", mapSlice(s.deadLetters(allLetters), func(l journal.DeadLetter) string { return l.Replay }), []string{r.ID, "", r.ID})
+	equal(s, "ReadReplay after RecordReplay", s.readReplay(r.ID, "", 9, hugeLimit), names("m0 m3"))
 
-	ok(s.admin.CancelReplay(s.ctx, r.ID))
-	equal(s, "cancelled replay", s.progress(r.ID), "cancelled: 4 = 1 succeeded, 1 failed, 2 pending")
-	equal(s, "ReadReplay after CancelReplay", s.readReplay(r.ID, "", 9, plenty), nil)
+	mustSucceed(s.admin.CancelReplay(s.ctx, r.ID))
+	equal(s, "cancelled replay", s.replayProgress(r.ID), "cancelled: 4 = 1 succeeded, 1 failed, 2 pending")
+	equal(s, "ReadReplay after CancelReplay", s.readReplay(r.ID, "", 9, hugeLimit), nil)
 	equal(s, "RunningReplays after CancelReplay", must(s.letters.RunningReplays(s.ctx)), nil)
-	equal(s, "letters that expire after CancelReplay", s.expire(at(1)), 1)
-	next := s.replay(everything)
-	equal(s, "replay of the remaining letters", s.progress(next.ID), "running: 2 = 0 succeeded, 0 failed, 2 pending")
-	ok(s.letters.RecordReplay(s.ctx, next.ID, dlq.Progress{Succeeded: []string{page[1].ID, page[3].ID}}))
-	ok(s.admin.CancelReplay(s.ctx, next.ID))
-	equal(s, "replay that ended before CancelReplay", s.progress(next.ID), "done: 2 = 2 succeeded, 0 failed, 0 pending")
-	equal(s, "groups after all letters are gone", s.groups(), nil)
+	equal(s, "letters that expire after CancelReplay", s.expire(timeAt(1)), 1)
+	next := s.startReplay(allLetters)
+	equal(s, "replay of the remaining letters", s.replayProgress(next.ID), "running: 2 = 0 succeeded, 0 failed, 2 pending")
+	mustSucceed(s.letters.RecordReplay(s.ctx, next.ID, dlq.Progress{Succeeded: []string{page[1].ID, page[3].ID}}))
+	mustSucceed(s.admin.CancelReplay(s.ctx, next.ID))
+	equal(s, "replay that ended before CancelReplay", s.replayProgress(next.ID), "done: 2 = 2 succeeded, 0 failed, 0 pending")
+	equal(s, "groups after all letters are gone", s.groupSummaries(), nil)
 }
 
-func replayPages(s *suite) {
-	s.fail("s late", "s full", "s late", "s full")
-	id, ids := s.replay(everything).ID, each(s.deadLetters(everything), letterID)
-	equal(s, "ReadReplay of 2 letters", s.readReplay(id, "", 2, plenty), names("m0 m1"))
+func checkReplayPages(s *suite) {
+	s.addLettersFromSpecs("s late", "s full", "s late", "s full")
+	id, ids := s.startReplay(allLetters).ID, mapSlice(s.deadLetters(allLetters), letterID)
+	equal(s, "ReadReplay of 2 letters", s.readReplay(id, "", 2, hugeLimit), names("m0 m1"))
 	equal(s, "ReadReplay of 1 byte", s.readReplay(id, "", 9, 1), names("m0"))
 	equal(s, "ReadReplay of 10 bytes after m0, with 5 in each message", s.readReplay(id, ids[0], 9, 10), names("m1 m2"))
-	ok(s.letters.RecordReplay(s.ctx, id, dlq.Progress{Succeeded: ids[2:3]}))
-	equal(s, "ReadReplay after m2, which is deleted", s.readReplay(id, ids[2], 9, plenty), names("m3"))
+	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{Succeeded: ids[2:3]}))
+	equal(s, "ReadReplay after m2, which is deleted", s.readReplay(id, ids[2], 9, hugeLimit), names("m3"))
 }
 
-func replayAfterRestart(s *suite) {
-	s.fail("s late", "s late")
+func checkReplayAfterRestart(s *suite) {
+	s.addLettersFromSpecs("s late", "s late")
 	options := dlq.ReplayOptions{Rate: 0.5, KeepGoing: true}
-	replays := must(s.admin.RequestReplay(s.ctx, everything, options))
+	replays := must(s.admin.RequestReplay(s.ctx, allLetters, options))
 	equal(s, "number of replays from RequestReplay", len(replays), 1)
 	options.Trial = dlq.DefaultTrial
 	want := dlq.Replay{
@@ -92,23 +93,23 @@ func replayAfterRestart(s *suite) {
 	equal(s, "RequestReplay", replays[0], want)
 	equal(s, "RunningReplays", must(s.letters.RunningReplays(s.ctx)), replays)
 	want.Checkpoint = dlq.Checkpoint{Starts: 2, FailedInARow: 3}
-	ok(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Checkpoint: &want.Checkpoint}))
-	ok(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{}))
+	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Checkpoint: &want.Checkpoint}))
+	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{}))
 	s.reopen()
 	equal(s, "RunningReplays after a restart", must(s.letters.RunningReplays(s.ctx)), []dlq.Replay{want})
-	equal(s, "ReadReplay after a restart", s.readReplay(want.ID, "", 9, plenty), names("m0 m1"))
-	ok(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Stop: "too many failures"}))
+	equal(s, "ReadReplay after a restart", s.readReplay(want.ID, "", 9, hugeLimit), names("m0 m1"))
+	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Stop: "too many failures"}))
 	want.State, want.Reason = dlq.ReplayStopped, "too many failures"
 	equal(s, "stopped replay", must(s.admin.Replay(s.ctx, want.ID)), want)
 	equal(s, "RunningReplays after a stop", must(s.letters.RunningReplays(s.ctx)), nil)
 }
 
-func replayOrder(s *suite) {
-	s.fail("w late", "x late", "y late", "z late")
-	ids := each(names("w x y z"), func(name string) string { return s.replay(journal.DeadLetterFilter{Subscription: name}).ID })
-	ok(s.admin.CancelReplay(s.ctx, ids[1]))
-	ok(s.admin.CancelReplay(s.ctx, ids[3]))
+func checkReplayOrder(s *suite) {
+	s.addLettersFromSpecs("w late", "x late", "y late", "z late")
+	ids := mapSlice(names("w x y z"), func(name string) string { return s.startReplay(journal.DeadLetterFilter{Subscription: name}).ID })
+	mustSucceed(s.admin.CancelReplay(s.ctx, ids[1]))
+	mustSucceed(s.admin.CancelReplay(s.ctx, ids[3]))
 	subscription := func(r dlq.Replay) string { return r.Subscription }
-	equal(s, "RunningReplays, oldest first", each(must(s.letters.RunningReplays(s.ctx)), subscription), names("w y"))
-	equal(s, "3 Replays, running ones and then the newest first", each(must(s.admin.Replays(s.ctx, 3)), subscription), names("y w z"))
+	equal(s, "RunningReplays, oldest first", mapSlice(must(s.letters.RunningReplays(s.ctx)), subscription), names("w y"))
+	equal(s, "3 Replays, running ones and then the newest first", mapSlice(must(s.admin.Replays(s.ctx, 3)), subscription), names("y w z"))
 }

@@ -59,7 +59,8 @@ func (s *suite) reopen() {
 	s.open()
 }
 
-// failedCall is the panic of must and ok, which check.run turns into a failure.
+// failedCall is the panic value of must and mustSucceed. check.run turns it into a test
+// failure.
 type failedCall string
 
 // must returns the result of a call that has to succeed.
@@ -68,17 +69,18 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// ok is like must, for a call without a result.
-func ok(err error) { failOn(err) }
+// mustSucceed is like must, for a call without a result.
+func mustSucceed(err error) { failOn(err) }
 
 func failOn(err error) {
 	if err != nil {
 		_, file, line, _ := runtime.Caller(2)
-		panic(failedCall(fmt.Sprintf("the call at %s:%d: got error %s, want none", filepath.Base(file), line, show(err.Error()))))
+		panic(failedCall(fmt.Sprintf("the call at %s:%d: got error %s, want none", filepath.Base(file), line, formatValue(err.Error()))))
 	}
 }
 
-// equal ends the subtest if got differs from want. what names the value and the situation.
+// equal fails the subtest if got differs from want. The failure message starts with the
+// description in what.
 func equal[T any](s *suite, what string, got, want T) {
 	s.Helper()
 	if d := difference(got, want); d != "" {
@@ -86,8 +88,8 @@ func equal[T any](s *suite, what string, got, want T) {
 	}
 }
 
-// fails ends the subtest unless err matches want. A nil want matches any error.
-func (s *suite) fails(what string, err, want error) {
+// expectError ends the subtest unless err matches want. A nil want matches any error.
+func (s *suite) expectError(what string, err, want error) {
 	s.Helper()
 	switch {
 	case want != nil && !errors.Is(err, want):
@@ -100,8 +102,8 @@ func (s *suite) fails(what string, err, want error) {
 // errorOf drops the result of a call.
 func errorOf[T any](_ T, err error) error { return err }
 
-// each maps a slice.
-func each[T, U any](all []T, f func(T) U) (mapped []U) {
+// mapSlice returns the results of f for each element.
+func mapSlice[T, U any](all []T, f func(T) U) (mapped []U) {
 	for _, v := range all {
 		mapped = append(mapped, f(v))
 	}

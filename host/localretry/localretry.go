@@ -54,11 +54,11 @@ type Entry struct {
 	Key string
 	// OrderKey, if not empty, names the entry's line. It can contain any bytes.
 	OrderKey string
-	Attempts uint64        // failed so far; 0 if the message has only waited in line
+	Attempts uint64        // the number of failed attempts; 0 if the message has only been held
 	History  []dlq.Attempt // the known attempts, oldest first
 	State    []byte        // opaque host data, to be returned unchanged
-	// Recovered is set by a store that replicas share, if the entry's previous claim ended with the
-	// crash of its host. The message may have caused that.
+	// Recovered means that the host that last claimed the entry crashed, possibly
+	// because of this message. Only a store that replicas share sets it.
 	Recovered bool
 }
 
@@ -66,12 +66,14 @@ type Entry struct {
 type Batch struct {
 	// Add inserts entries in order, except those whose non-empty Key is already stored.
 	Add []Entry
-	// Reschedule sets Due, Attempts, History and State by ID, and ends the claim. The entries
-	// are complete, and keep their places in line.
+	// Reschedule sets Due, Attempts, History and State by ID, and ends the claim. The
+	// host fills in all fields of these entries. They keep their position in their
+	// line.
 	Reschedule []Entry
 	// Release ends claims without changing the entries.
 	Release []string
-	// Remove deletes entries. The next one in each line becomes due at its own Due.
+	// Remove deletes entries by ID. The next entry in each line is then no longer held,
+	// and is due at its own Due time.
 	Remove []string
 	// DeadLetters are applied before Add.
 	DeadLetters []DeadLetter
@@ -82,8 +84,8 @@ type DeadLetter struct {
 	dlq.Letter
 	// Replaces, if not empty, is the ID of an entry to remove.
 	Replaces string
-	// HoldKey, if not empty, is the OrderKey of a line. The letter is first in that line until it
-	// is deleted, by a successful replay or otherwise.
+	// HoldKey, if not empty, is the OrderKey of a line. The letter blocks that line
+	// until the letter is deleted, for example by a successful replay.
 	HoldKey string
 }
 
@@ -92,13 +94,15 @@ type Claim struct {
 	Endpoint     string
 	Subscription string
 	Now          time.Time
-	// Messages is the most due entries to return.
+	// Messages is the maximum number of due entries to return.
 	Messages int
-	// Followers is the most held entries to return as well, so that a long line does not take
-	// one transaction for each message. They directly follow a returned entry in its line, are
-	// in order, and have reached their own Due. A store may return none.
+	// Followers is the maximum number of held entries to return as well, so that a long
+	// line does not need one transaction for each message. Each follower must come
+	// directly after a returned entry in its line, and its own Due time must have
+	// passed. Followers are returned in order. A store may return none.
 	Followers int
-	// Bytes ends the claim once the returned messages total at least this size.
+	// Bytes limits the total size. ClaimLocal stops adding entries once their messages
+	// total at least Bytes.
 	Bytes int64
 }
 
@@ -108,7 +112,7 @@ type Stats struct {
 	Subscription string
 	Waiting      int // all entries, including claimed and held ones
 	Held         int // entries that are not first in their line
-	HeldKeys     int // lines, including those with only a dead letter
+	HeldKeys     int // the number of lines, including those that contain only a dead letter
 	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
 	NextDue time.Time
 }

@@ -15,25 +15,25 @@ import (
 // already handled one with the same ID. The ID is the value of the named header.
 // Messages without the header are always handled.
 //
-// An ID is recorded when the handler returns nil, and removed if the delivery is
-// not acked after all, so failed messages are handled again. IDs expire after keep,
-// and most is the number of recent IDs kept per subscription. They are held in
-// memory, so duplicates are not detected across restarts.
+// An ID is recorded when the handler returns nil, and removed if the delivery is not
+// acked after all, so failed messages are handled again. Each subscription remembers up
+// to maxIDs recent IDs, each for the retention period. They are held in memory, so
+// duplicates are not detected across restarts.
 //
 // If duplicates arrive concurrently, the second blocks its worker until the first
 // finishes, and is handled only if the first fails. It is retried if its context is
 // cancelled while waiting.
-func Deduplicate(header string, most int, keep time.Duration) func(host.Next) host.Next {
+func Deduplicate(header string, maxIDs int, retention time.Duration) func(host.Next) host.Next {
 	switch {
 	case header == "":
 		return failSetup("middleware.Deduplicate: the header name is empty; pass the header that holds the ID")
-	case most < 1:
-		return failSetup("middleware.Deduplicate: invalid number of IDs %d; use 1 or more", most)
-	case keep <= 0:
-		return failSetup("middleware.Deduplicate: invalid retention %v; use a positive duration", keep)
+	case maxIDs < 1:
+		return failSetup("middleware.Deduplicate: invalid number of IDs %d; use 1 or more", maxIDs)
+	case retention <= 0:
+		return failSetup("middleware.Deduplicate: invalid retention %v; use a positive duration", retention)
 	}
 	return func(next host.Next) host.Next {
-		d := &seenIDs{maxIDs: most, retention: keep, byID: make(map[string]*idEntry)}
+		d := &seenIDs{maxIDs: maxIDs, retention: retention, byID: make(map[string]*idEntry)}
 		return func(ctx context.Context, m host.Incoming) error {
 			id := m.Header(header)
 			if id == "" {
@@ -44,7 +44,7 @@ func Deduplicate(header string, most int, keep time.Duration) func(host.Next) ho
 				return err
 			}
 			done := false
-			defer func() { d.end(h, done) }() // also after a panic
+			defer func() { d.end(h, done) }() // runs after a panic too
 			if err := next(ctx, m); err != nil {
 				return err
 			}

@@ -29,7 +29,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-const maxValue = 255
+const maxValueBytes = 255
 
 var (
 	token       = regexp.MustCompile(`\{\{|\}\}|\$?\{[^{}]*\}|[{}$]|[^{}$]+`)
@@ -39,10 +39,11 @@ var (
 // Template is a parsed template. It is safe for concurrent use.
 type Template struct {
 	parts       []part
-	slashesOnly bool // no other character separates levels
+	slashesOnly bool // the template's text has slashes, but no dots or colons
 }
 
-// part is literal text or a placeholder. Without a header or level it is the whole name.
+// part is literal text or a placeholder. A placeholder without a header or level stands
+// for the message's whole name.
 type part struct {
 	text      string
 	literal   bool
@@ -115,7 +116,7 @@ func (t *Template) value(p part, name string, headers core.Headers) (string, err
 	case p.header != "":
 		for _, h := range slices.Backward(headers) {
 			if strings.EqualFold(h.Name, p.header) {
-				return t.checked(string(h.Value))
+				return t.checkLevel(string(h.Value))
 			}
 		}
 		return "", errors.New("the message has no such header")
@@ -130,18 +131,19 @@ func (t *Template) value(p part, name string, headers core.Headers) (string, err
 	}
 	for level := range strings.SplitSeq(name, p.separator) {
 		if i == 0 {
-			return t.checked(level)
+			return t.checkLevel(level)
 		}
 		i--
 	}
 	return "", fmt.Errorf("%.80q has too few levels", name)
 }
 
-// checked returns value if it is safe as one level.
-func (t *Template) checked(value string) (string, error) {
+// checkLevel returns value, or an error if it is not safe to use as one level of a
+// name.
+func (t *Template) checkLevel(value string) (string, error) {
 	switch {
-	case value == "" || len(value) > maxValue || !utf8.ValidString(value):
-		return "", fmt.Errorf("%.80q is not 1 to %d bytes of UTF-8", value, maxValue)
+	case value == "" || len(value) > maxValueBytes || !utf8.ValidString(value):
+		return "", fmt.Errorf("%.80q is not 1 to %d bytes of UTF-8", value, maxValueBytes)
 	case value == "." || value == "..":
 		return "", fmt.Errorf("%q is a relative path", value)
 	}

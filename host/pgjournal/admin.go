@@ -16,8 +16,9 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// Expressions on an entry of the service $1. A silent replica's claims do not count, even if no
-// other replica is left to take them over.
+// SQL fragments for the state of an entry, where $1 is the service name. An entry
+// counts as claimed only if its replica has sent a recent heartbeat. That holds even if
+// no other replica is left to release the claim.
 var (
 	liveReplicas = fmt.Sprintf("SELECT id FROM longshore.replicas WHERE service = $1 AND NOT dead AND seen > now() - interval '%d ms'", takeoverAfter.Milliseconds())
 	isClaimed    = "coalesce(owner = ANY(ARRAY(" + liveReplicas + ")), false)"
@@ -35,29 +36,31 @@ type admin struct {
 	d *database
 }
 
-// read runs a search, which may be slow.
+// read calls f with searchLock held, so that slow admin queries use only one
+// connection.
 func (a admin) read(ctx context.Context, f func() error) error {
-	return a.d.describe(a.d.searching.with(ctx, f))
+	return a.d.wrapError(a.d.searchLock.with(ctx, f))
 }
 
-func (a admin) each(ctx context.Context, query string, where *condition, dest []any, next func()) error {
-	return a.read(ctx, func() error { return a.d.each(ctx, query, where.args, dest, next) })
+func (a admin) eachRow(ctx context.Context, query string, where *condition, dest []any, next func()) error {
+	return a.read(ctx, func() error { return a.d.eachRow(ctx, query, where.args, dest, next) })
 }
 
-// change is a write that needs no replica.
-func (j *Journal) change(ctx context.Context, queue func(b *pgx.Batch)) error {
+// writeUnfenced changes the service's messages without checking claims. It works even
+// if this process is not a replica.
+func (j *Journal) writeUnfenced(ctx context.Context, queue func(b *pgx.Batch)) error {
 	return j.db.write(ctx, j.replica.view.Load().Lease.Owner, queue)
 }
 
 func (a admin) notFound(id, hint string) error {
-	return a.d.describe(fmt.Errorf("%w %q: %s", journal.ErrNotFound, id, hint))
+	return a.d.wrapError(fmt.Errorf("%w %q: %s", journal.ErrNotFound, id, hint))
 }
 
 func (a admin) HostRunning() (running bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
 	err = a.d.pool.QueryRow(ctx, "SELECT EXISTS ("+liveReplicas+")", a.d.service).Scan(&running)
-	return running, a.d.describe(err)
+	return running, a.d.wrapError(err)
 }
 
 func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
@@ -70,8 +73,9 @@ func (a admin) LocalStats(ctx context.Context) (all []localretry.Stats, err erro
 	return all, err
 }
 
-// queuesOf returns a term for the rows of the matching queues.
-func queuesOf(c *condition, endpoint, subscription string) string {
+// queueCondition returns a SQL condition for the rows whose queue has the given
+// endpoint and subscription. An empty name matches all.
+func queueCondition(c *condition, endpoint, subscription string) string {
 	queues := "SELECT id FROM longshore.queues WHERE service = $1"
 	if endpoint != "" {
 		queues += " AND endpoint = " + c.arg([]byte(endpoint))
@@ -82,38 +86,41 @@ func queuesOf(c *condition, endpoint, subscription string) string {
 	return "queue = ANY(ARRAY(" + queues + "))"
 }
 
-// linesOf returns a term for the matching rows of the lines table.
-func linesOf(c *condition, f journal.Filter) string {
-	term := queuesOf(c, f.Endpoint, f.Subscription)
+// lineCondition returns a SQL condition for the rows of the lines table that match f.
+func lineCondition(c *condition, f journal.Filter) string {
+	term := queueCondition(c, f.Endpoint, f.Subscription)
 	if f.OrderKey != "" {
 		term += " AND sha256(key) = sha256(" + c.arg([]byte(f.OrderKey)) + ")"
 	}
 	return term
 }
 
-// entries returns a query for a page of the matching entries whose IDs follow from, upwards or
-// downwards.
-func (a admin) entries(f journal.Filter, columns string, from int64, down bool, limit int) (string, *condition) {
-	id, follows, direction := byID(f.OrderKey != ""), " > ?", ""
-	if down {
+// entriesQuery returns a query for one page of the matching entries. The page has the
+// IDs above from, or below it if descending is true.
+func (a admin) entriesQuery(f journal.Filter, columns string, from int64, descending bool, limit int) (string, *condition) {
+	id, follows, direction := idSortKey(f.OrderKey != ""), " > ?", ""
+	if descending {
 		follows, direction = " < ?", " DESC"
 	}
-	c := a.d.where("service = $1").andIf(true, id+follows, from).
+	c := a.d.newCondition("service = $1").andIf(true, id+follows, from).
 		andIf(len(f.IDs) > 0, "id = ANY(?)", stored.ParseIDs(f.IDs)).
 		andIf(f.Subscription != "", "subscription = ?", []byte(f.Subscription)).
 		andIf(f.State != "", entryState+" = ?", string(f.State))
 	page := " ORDER BY " + id + direction + " LIMIT " + c.arg(limit)
-	if f.OrderKey != "" { // a page from each line, or every page would sort a whole line
+	// Read at most one page from each matching line, using its index. Otherwise every
+	// page would sort a whole line.
+	if f.OrderKey != "" {
 		c.terms = []string{"id = ANY(ARRAY(SELECT unnest(ARRAY(SELECT id FROM longshore.entries WHERE line = l.id AND " + c.String() + page +
-			")) FROM longshore.lines l WHERE " + linesOf(c, f) + "))"}
+			")) FROM longshore.lines l WHERE " + lineCondition(c, f) + "))"}
 	} else if f.Endpoint != "" {
-		c.terms = append(c.terms, queuesOf(c, f.Endpoint, ""))
+		c.terms = append(c.terms, queueCondition(c, f.Endpoint, ""))
 	}
 	return "SELECT " + columns + " FROM longshore.entries WHERE " + c.String() + page, c
 }
 
-// byID returns the expression to sort by: that of the secondary indexes, or the primary key.
-func byID(secondary bool) string {
+// idSortKey returns the SQL expression that sorts by ID. The secondary indexes are
+// built on "id + 0", so that the planner cannot use the primary key in their place.
+func idSortKey(secondary bool) string {
 	if secondary {
 		return "id + 0"
 	}
@@ -126,9 +133,9 @@ func (a admin) List(ctx context.Context, f journal.Filter, after string, limit i
 	}
 	var row entryRow
 	var state journal.State
-	query, c := a.entries(f, "*", stored.ParseID(after), false, limit)
-	query = "SELECT " + entryColumns + ", " + entryState + " FROM " + firstBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
-	if err := a.each(ctx, query, c, append(row.dest(a.d), &state), func() {
+	query, c := a.entriesQuery(f, "*", stored.ParseID(after), false, limit)
+	query = "SELECT " + entryColumns + ", " + entryState + " FROM " + limitByBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
+	if err := a.eachRow(ctx, query, c, append(row.dest(a.d), &state), func() {
 		e := journal.Entry{State: state, Local: row.local, OrderKey: row.orderKey}
 		if r := row; r.local {
 			e.ID, e.Due, e.Key = stored.FormatID(r.id), r.Due, r.Key
@@ -155,38 +162,39 @@ func (a admin) HeldKeys(ctx context.Context, f journal.Filter, limit int) (keys 
 	}
 	const first = " FROM longshore.entries WHERE line = l.id AND l.letters = 0 ORDER BY id + 0 LIMIT 1)"
 	var k journal.HeldKey
-	c := a.d.where()
-	query := "SELECT " + namesOf("l") + ", key, held, coalesce((SELECT id::text" + first + ", ''), (SELECT due" + first + `,
+	c := a.d.newCondition()
+	query := "SELECT " + queueNamesSQL("l") + ", key, held, coalesce((SELECT id::text" + first + ", ''), (SELECT due" + first + `,
 		coalesce((SELECT min(letter + 0)::text FROM longshore.holds WHERE line = l.id), '')
-		FROM (SELECT *, longshore.held_in(entries, letters) AS held FROM longshore.lines WHERE ` + linesOf(c, f) + " ORDER BY held DESC, key, id LIMIT " + c.arg(limit) + ") l ORDER BY held DESC, key, id"
-	err = a.each(ctx, query, c, []any{text(&k.Endpoint), text(&k.Subscription), text(&k.Key), &k.Held, &k.First, a.d.instant(&k.Due), &k.DeadLetter},
+		FROM (SELECT *, longshore.held_in(entries, letters) AS held FROM longshore.lines WHERE ` + lineCondition(c, f) + " ORDER BY held DESC, key, id LIMIT " + c.arg(limit) + ") l ORDER BY held DESC, key, id"
+	err = a.eachRow(ctx, query, c, []any{scanText(&k.Endpoint), scanText(&k.Subscription), scanText(&k.Key), &k.Held, &k.First, a.d.scanTime(&k.Due), &k.DeadLetter},
 		func() { keys = append(keys, k) })
 	return keys, err
 }
 
 func (a admin) RunNow(ctx context.Context, f journal.Filter) (journal.Result, error) {
-	return a.changeEntries(ctx, f, "UPDATE longshore.entries SET damaged = false, due = least(due, $3)", a.d.nanos(time.Now()))
+	return a.changeEntries(ctx, f, "UPDATE longshore.entries SET damaged = false, due = least(due, $3)", a.d.toDBNanos(time.Now()))
 }
 
 func (a admin) Cancel(ctx context.Context, f journal.Filter) (journal.Result, error) {
 	return a.changeEntries(ctx, f, "DELETE FROM longshore.entries")
 }
 
-// changeEntries applies a statement to the unclaimed entries, page by page. It searches between
-// the writes, from the newest entry back. So it misses later entries, and deleting a page does
-// not release one that is still to be looked at.
+// changeEntries applies a statement to the matching unclaimed entries, page by page. It
+// searches between the writes, newest entry first. It therefore ignores entries that
+// are stored later. Also, deleting a page cannot unblock a held entry that it has yet
+// to check.
 func (a admin) changeEntries(ctx context.Context, f journal.Filter, statement string, args ...any) (total journal.Result, err error) {
 	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
 	}
-	for before := never; ; {
+	for before := neverDue; ; {
 		var ids []int64
-		query, c := a.entries(f, "id", before, true, stored.PageEntries)
-		if err := a.each(ctx, query, c, []any{&before}, func() { ids = append(ids, before) }); err != nil || len(ids) == 0 {
+		query, c := a.entriesQuery(f, "id", before, true, stored.PageEntries)
+		if err := a.eachRow(ctx, query, c, []any{&before}, func() { ids = append(ids, before) }); err != nil || len(ids) == 0 {
 			return total, err
 		}
 		var changed, found int
-		if err := a.j.change(ctx, func(b *pgx.Batch) {
+		if err := a.j.writeUnfenced(ctx, func(b *pgx.Batch) {
 			b.Queue("WITH changed AS ("+statement+" WHERE id = ANY($2) AND NOT "+isClaimed+` RETURNING 1)
 				SELECT (SELECT count(*) FROM changed), count(*) FROM longshore.entries WHERE id = ANY($2)`,
 				append([]any{a.d.service, ids}, args...)...).QueryRow(scanInto(&changed, &found))

@@ -13,8 +13,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// A transaction is old after this time, or after this many later transactions. PostgreSQL hides
-// the start time of another role's transactions.
+// Check warns about a transaction that has been open this long, or that this many
+// transactions have started after. The second limit is needed because PostgreSQL hides
+// the start time of other roles' transactions.
 const (
 	oldTransaction    = 5 * time.Minute
 	oldTransactionAge = 100_000
@@ -34,7 +35,7 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 				"end it, and set idle_in_transaction_session_timeout", pid))
 		})
 	}); err != nil {
-		return nil, nil, j.db.describe(err)
+		return nil, nil, j.db.wrapError(err)
 	}
 	self := j.replica.view.Load().Lease.Owner
 	for _, r := range live {

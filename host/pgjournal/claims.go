@@ -12,41 +12,45 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// sweepInterval is how often a replica looks for claims that it does not know it has. A claim
-// can commit after its call has failed, and a failover can undo a release.
+// sweepInterval is how often a replica releases entries that the database shows as
+// claimed by it, but that it has no record of. Such claims arise when a claim commits
+// although its call failed, or when a failover undoes a release.
 const sweepInterval = 5 * time.Second
 
-const unclaim = "owner = NULL, lease = NULL"
+const clearClaim = "owner = NULL, lease = NULL"
 
-// claims holds the entries that the host has been given and has not yet settled. The slot
-// database.writing guards the map.
+// claims tracks the entries that the host has claimed and has not yet written a result
+// for. database.writeLock guards the map.
 type claims struct {
 	byID      map[int64]claim
 	nextSweep atomic.Pointer[time.Time] // nil until the first claim
 }
 
 type claim struct {
-	owner int64 // this replica's ID at the time
-	// settling means that a write has failed. It may have committed, and the host will repeat it.
-	settling bool
+	owner int64 // this replica's ID when it made the claim; the ID changes after a takeover
+	// writeFailed means that writing the entry's result returned an error. The write
+	// may have committed anyway, and the host will repeat it.
+	writeFailed bool
 }
 
-// fence decides which entries a write may change: those that this replica has claimed and still
-// owns, and those that neither it nor any other replica has claimed.
+// fence keeps a write from changing entries that belong to another replica. A write may
+// change an entry that this replica has claimed and still owns. It may also change an
+// unclaimed entry, unless this replica has lost a claim on it.
 type fence struct {
 	service string
 	owner   int64
 	claims  *claims
-	named   []int64 // the IDs that the write mentions
+	seenIDs []int64 // all IDs passed to args, including those that may not be changed
 }
 
-// fenced is the condition for the first four parameters, which come from fence.args.
-const fenced = "service = $1 AND id = ANY($2) AND CASE WHEN id = ANY($3) THEN owner = $4 ELSE owner IS NULL END"
+// fenceCondition matches the entries that a write may change. Its four parameters come
+// from fence.args.
+const fenceCondition = "service = $1 AND id = ANY($2) AND CASE WHEN id = ANY($3) THEN owner = $4 ELSE owner IS NULL END"
 
 func (f *fence) args(ids []string, more ...any) []any {
 	allowed, claimed := []int64{}, []int64{}
 	for _, id := range stored.ParseIDs(ids) {
-		f.named = append(f.named, id)
+		f.seenIDs = append(f.seenIDs, id)
 		if c, ok := f.claims.byID[id]; !ok {
 			allowed = append(allowed, id)
 		} else if c.owner == f.owner {
@@ -56,28 +60,31 @@ func (f *fence) args(ids []string, more ...any) []any {
 	return append([]any{f.service, allowed, claimed, f.owner}, more...)
 }
 
-// queue queues an UPDATE or DELETE of the entries among ids that may be changed.
-func (f *fence) queue(b *pgx.Batch, statement string, local bool, ids []string) {
+// queueChange adds an UPDATE or DELETE to the batch. It applies to those of the given
+// entries that the fence allows.
+func (f *fence) queueChange(b *pgx.Batch, statement string, local bool, ids []string) {
 	if len(ids) > 0 {
-		b.Queue(statement+" WHERE "+fenced+" AND local = $5", f.args(ids, local)...)
+		b.Queue(statement+" WHERE "+fenceCondition+" AND local = $5", f.args(ids, local)...)
 	}
 }
 
-// asReplica calls f with this replica's ID and the slot for writing.
-func (j *Journal) asReplica(ctx context.Context, f func(owner int64) error) error {
-	owner, err := j.replica.owner(ctx)
+// withWriteLock calls f with this replica's ID, while holding database.writeLock.
+func (j *Journal) withWriteLock(ctx context.Context, f func(owner int64) error) error {
+	owner, err := j.replica.ownerID(ctx)
 	if err != nil {
 		return err
 	}
-	return j.db.describe(j.db.writing.with(ctx, func() error { return f(owner) }))
+	return j.db.wrapError(j.db.writeLock.with(ctx, func() error { return f(owner) }))
 }
 
-// settle writes a batch, and ends the claims of the entries that it passes through the fence.
-func (j *Journal) settle(ctx context.Context, queue func(b *pgx.Batch, f *fence)) error {
-	return j.asReplica(ctx, func(owner int64) error {
+// writeFenced sends a batch whose statements use a fence. On success it forgets the
+// claims on the entries that the batch named. On failure it marks them with
+// writeFailed.
+func (j *Journal) writeFenced(ctx context.Context, queue func(b *pgx.Batch, f *fence)) error {
+	return j.withWriteLock(ctx, func(owner int64) error {
 		f := &fence{service: j.db.service, owner: owner, claims: &j.claims}
-		err := j.db.locked(ctx, owner, func(b *pgx.Batch) { queue(b, f) })
-		for _, id := range f.named {
+		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) { queue(b, f) })
+		for _, id := range f.seenIDs {
 			if c, ok := j.claims.byID[id]; ok && err != nil {
 				j.claims.byID[id] = claim{c.owner, true}
 			} else {
@@ -98,31 +105,34 @@ func (c *claims) add(owner int64, ids []int64) {
 	}
 }
 
-// unsettled returns the claims that may have ended although the host has yet to report a result.
-// If this replica claimed them again, that result would count for the new claim.
-func (c *claims) unsettled(owner int64) []int64 {
+// awaitingResult returns the IDs of the entries that this replica must not claim again
+// yet. Their claims may have ended in the database, through a takeover or a failed
+// write, but the host will still write a result for them. That result would wrongly be
+// applied to a new claim.
+func (c *claims) awaitingResult(owner int64) []int64 {
 	ids := []int64{}
 	for id, claim := range c.byID {
-		if claim.owner != owner || claim.settling {
+		if claim.owner != owner || claim.writeFailed {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// take runs a query that claims entries and returns an array of their IDs, and then reads them.
-// It reads outside the lock, which a stalled process would otherwise hold while the messages
-// arrive. If any are damaged, it parks those, releases the others and starts again.
-func (j *Journal) take(ctx context.Context, query string, args func(owner int64) []any) (taken []entryRow, err error) {
-	if err := j.sweep(ctx); err != nil {
+// claimEntries runs a query that claims entries and returns their IDs, and then reads
+// the entries. It reads them after releasing the service's database lock, so that a
+// stalled process cannot hold the lock during a large transfer. If any entries are
+// damaged, it parks them, releases the others and claims again.
+func (j *Journal) claimEntries(ctx context.Context, query string, args func(owner int64) []any) (taken []entryRow, err error) {
+	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
 	}
 	d := j.db
-	err = j.asReplica(ctx, func(owner int64) error {
+	err = j.withWriteLock(ctx, func(owner int64) error {
 		var ids, damaged []int64
 		for {
-			err := d.locked(ctx, owner, func(b *pgx.Batch) {
-				b.Queue(unsynced)
+			err := d.transactLocked(ctx, owner, func(b *pgx.Batch) {
+				b.Queue(asyncCommit)
 				if len(damaged) > 0 {
 					parkDamaged(b, owner, ids, damaged)
 				}
@@ -147,17 +157,19 @@ func (j *Journal) take(ctx context.Context, query string, args func(owner int64)
 	return taken, nil
 }
 
-// claimQuery has the parameters of longshore.claim.
-var claimQuery = "SELECT CASE WHEN " + isLive("$2") + " THEN longshore.claim($1, $2, $3, $4, $5, $6, $7, $8) END"
+// claimQuery calls the SQL function longshore.claim, with the same parameters, if the
+// replica is still live.
+var claimQuery = "SELECT CASE WHEN " + isLiveSQL("$2") + " THEN longshore.claim($1, $2, $3, $4, $5, $6, $7, $8) END"
 
-// readClaimed returns the intact entries in the order of ids.
+// readClaimed reads the given entries. It returns the intact ones in the order of ids,
+// and the IDs of the damaged ones.
 func (d *database) readClaimed(ctx context.Context, ids []int64) (intact []entryRow, damaged []int64, err error) {
 	if len(ids) == 0 {
 		return nil, nil, nil
 	}
 	var row entryRow
 	byID := make(map[int64]entryRow, len(ids))
-	err = d.each(ctx, "SELECT "+entryColumns+" FROM longshore.entries e WHERE id = ANY($1)", []any{ids}, row.dest(d), func() { byID[row.id] = row })
+	err = d.eachRow(ctx, "SELECT "+entryColumns+" FROM longshore.entries e WHERE id = ANY($1)", []any{ids}, row.dest(d), func() { byID[row.id] = row })
 	for _, id := range ids {
 		if row, ok := byID[id]; ok && row.decode() == nil {
 			intact = append(intact, row)
@@ -170,25 +182,27 @@ func (d *database) readClaimed(ctx context.Context, ids []int64) (intact []entry
 
 func parkDamaged(b *pgx.Batch, owner int64, claimed, damaged []int64) {
 	b.Queue("UPDATE longshore.entries SET failures = failures + 1, due = $2, reason = $3 WHERE id = ANY($1) AND NOT local",
-		damaged, never, []byte(stored.ErrDamaged.Error()))
-	b.Queue("UPDATE longshore.entries SET "+unclaim+", damaged = id = ANY($3) WHERE id = ANY($1) AND owner = $2", claimed, owner, damaged)
+		damaged, neverDue, []byte(stored.ErrDamaged.Error()))
+	b.Queue("UPDATE longshore.entries SET "+clearClaim+", damaged = id = ANY($3) WHERE id = ANY($1) AND owner = $2", claimed, owner, damaged)
 }
 
-// ownedBy is a condition on the entries that the replica $2 of the service $1 has claimed.
+// ownedBy is a SQL condition for the entries that a replica has claimed. $1 is the
+// service name and $2 the replica's ID.
 const ownedBy = "queue = ANY(ARRAY(SELECT id FROM longshore.queues WHERE service = $1)) AND owner = $2"
 
-// sweep releases the claims that the host does not know of, if that is due.
-func (j *Journal) sweep(ctx context.Context) error {
+// releaseUnknownClaims releases entries that the database shows as claimed by this
+// replica, but that j.claims lacks. It does nothing before the time in nextSweep.
+func (j *Journal) releaseUnknownClaims(ctx context.Context) error {
 	if next := j.claims.nextSweep.Load(); next == nil || time.Now().Before(*next) {
 		return nil
 	}
-	return j.asReplica(ctx, func(owner int64) error {
+	return j.withWriteLock(ctx, func(owner int64) error {
 		known := make([]int64, 0, len(j.claims.byID))
 		for id := range j.claims.byID {
 			known = append(known, id)
 		}
-		err := j.db.locked(ctx, owner, func(b *pgx.Batch) {
-			b.Queue("UPDATE longshore.entries SET "+unclaim+" WHERE "+ownedBy+" AND NOT id = ANY($3)", j.db.service, owner, known)
+		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
+			b.Queue("UPDATE longshore.entries SET "+clearClaim+" WHERE "+ownedBy+" AND NOT id = ANY($3)", j.db.service, owner, known)
 		})
 		if err == nil {
 			j.claims.nextSweep.Store(new(time.Now().Add(sweepInterval)))
@@ -197,9 +211,10 @@ func (j *Journal) sweep(ctx context.Context) error {
 	})
 }
 
-// releaseClaims queues the release of everything that a replica has claimed.
+// releaseClaims adds statements to the batch that release all of a replica's entries
+// and replays.
 func (d *database) releaseClaims(b *pgx.Batch, owner int64, crashed bool) {
 	d.lockMessages(b)
-	b.Queue("UPDATE longshore.entries SET "+unclaim+", recovered = recovered OR local AND $3 WHERE "+ownedBy, d.service, owner, crashed)
+	b.Queue("UPDATE longshore.entries SET "+clearClaim+", recovered = recovered OR local AND $3 WHERE "+ownedBy, d.service, owner, crashed)
 	b.Queue("UPDATE longshore.queues SET replayer = CASE WHEN $3 THEN 0 END WHERE service = $1 AND replayer = $2", d.service, owner, crashed)
 }

@@ -28,18 +28,18 @@ func (j *Journal) Write(ctx context.Context, batch host.JournalBatch) (ids []str
 	letters := make([]letterRow, len(batch.DeadLetters))
 	for i := range letters {
 		if letters[i], err = d.letterRow(&batch.DeadLetters[i]); err != nil {
-			return nil, d.describe(err)
+			return nil, d.wrapError(err)
 		}
 	}
 	rescheduled, rows := latestByID(batch.Reschedule, func(e *host.JournalEntry) (string, []any) {
-		return e.ID, []any{d.nanos(e.Due), e.Failures, []byte(e.Reason)}
+		return e.ID, []any{d.toDBNanos(e.Due), e.Failures, []byte(e.Reason)}
 	})
-	if err := j.settle(ctx, func(b *pgx.Batch, f *fence) {
+	if err := j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {
 		d.findCopies(b, d.insertCopies(b, copyRows(batch.Add)), &ids)
-		f.queue(b, "DELETE FROM longshore.entries", false, batch.Remove) // first, while the claims last
-		queueRows(b, "UPDATE longshore.entries SET "+unclaim+`, damaged = false, due = u.due, failures = u.failures, reason = u.reason
+		f.queueChange(b, "DELETE FROM longshore.entries", false, batch.Remove) // delete first, because the UPDATE below ends claims
+		queueRows(b, "UPDATE longshore.entries SET "+clearClaim+`, damaged = false, due = u.due, failures = u.failures, reason = u.reason
 			FROM unnest($5::bigint[], $6::bigint[], $7::bigint[], $8::bytea[]) u (entry, due, failures, reason)
-			WHERE id = entry AND NOT local AND `+fenced, rows, f.args(rescheduled)...)
+			WHERE id = entry AND NOT local AND `+fenceCondition, rows, f.args(rescheduled)...)
 		d.insertLetters(b, f, letters)
 	}); err != nil {
 		return nil, err
@@ -47,8 +47,9 @@ func (j *Journal) Write(ctx context.Context, batch host.JournalBatch) (ids []str
 	return ids, nil
 }
 
-// latestByID returns the IDs of entries, and for the last entry with each ID a row that starts
-// with it. An UPDATE would apply any one of them.
+// latestByID returns the distinct IDs of the entries, and a row of parameters for each
+// ID. If an ID is repeated, its last entry wins, because an UPDATE would pick an
+// arbitrary one. Each row starts with the ID.
 func latestByID[T any](entries []T, row func(*T) (id string, columns []any)) (ids []string, rows [][]any) {
 	seen := make(map[string]bool, len(entries))
 	for i := range slices.Backward(entries) {
@@ -68,14 +69,15 @@ func copyRows(entries []host.JournalEntry) []entryRow {
 	return rows
 }
 
-// insertCopies queues the insertion of copies, and returns their dedup values.
+// insertCopies adds statements to the batch that insert the copies. It returns the
+// value of each copy's dedup column.
 func (d *database) insertCopies(b *pgx.Batch, copies []entryRow) (dedups [][]byte) {
 	queues, rows := d.newQueueSet(), make([][]any, len(copies))
 	for i := range copies {
 		e := &copies[i]
-		dedups = append(dedups, d.dedup("copy", e.Key))
+		dedups = append(dedups, d.dedupValue("copy", e.Key))
 		rows[i] = []any{
-			queues.id(false, e.endpoint, ""), d.nanos(e.Due), e.size, int64(e.Attempt), e.Failures,
+			queues.id(false, e.endpoint, ""), d.toDBNanos(e.Due), e.size, int64(e.Attempt), e.Failures,
 			[]byte(e.subscription), dedups[i], []byte(e.Key), []byte(e.Reason), e.body,
 		}
 	}
@@ -86,7 +88,7 @@ func (d *database) insertCopies(b *pgx.Batch, copies []entryRow) (dedups [][]byt
 	return dedups
 }
 
-// findCopies queues the lookup of an ID for each dedup value.
+// findCopies adds a query to the batch that finds the entry ID for each dedup value.
 func (d *database) findCopies(b *pgx.Batch, dedups [][]byte, ids *[]string) {
 	if len(dedups) > 0 {
 		b.Queue("SELECT ARRAY(SELECT (SELECT id::text FROM longshore.entries WHERE dedup = d) FROM unnest($1::bytea[]) d)", dedups).QueryRow(scanInto(ids))
@@ -96,8 +98,8 @@ func (d *database) findCopies(b *pgx.Batch, dedups [][]byte, ids *[]string) {
 // Claim implements [host.BatchJournal]. A lease also ends when its replica leaves or is taken over.
 func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) (entries []host.JournalEntry, err error) {
 	d := j.db
-	rows, err := j.take(ctx, claimQuery, func(owner int64) []any {
-		return []any{d.copyQueue(c.Endpoint), owner, d.nanos(c.Now), d.nanos(c.Now.Add(c.Lease)), max(c.Messages, 0), 0, c.Bytes, []int64{}}
+	rows, err := j.claimEntries(ctx, claimQuery, func(owner int64) []any {
+		return []any{d.copyQueueID(c.Endpoint), owner, d.toDBNanos(c.Now), d.toDBNanos(c.Now.Add(c.Lease)), max(c.Messages, 0), 0, c.Bytes, []int64{}}
 	})
 	for i := range rows {
 		entries = append(entries, rows[i].JournalEntry)
@@ -105,22 +107,22 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) (entries []hos
 	return entries, err
 }
 
-// Stats implements [host.BatchJournal]. The result is sorted by endpoint. It omits endpoints
-// that only other live replicas have.
+// Stats implements [host.BatchJournal]. The result is sorted by endpoint. It omits
+// endpoints that another live replica serves and this one does not.
 func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
-	if err := j.sweep(ctx); err != nil {
+	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
 	}
 	all, err := j.db.stats(ctx)
 	return slices.DeleteFunc(all, func(s host.JournalStats) bool {
 		return j.replica.servedElsewhere(core.Destination{Endpoint: s.Endpoint})
-	}), j.db.describe(err)
+	}), j.db.wrapError(err)
 }
 
 func (d *database) stats(ctx context.Context) (all []host.JournalStats, err error) {
 	var s host.JournalStats
-	err = d.each(ctx, "SELECT endpoint, entries - parked, parked, least("+earliestDue+", "+earliestLease+`, $2)
-		FROM longshore.queues q WHERE service = $1 AND NOT local AND entries > 0 ORDER BY endpoint`, []any{d.service, never},
-		[]any{text(&s.Endpoint), &s.Waiting, &s.Parked, d.instant(&s.NextDue)}, func() { all = append(all, s) })
+	err = d.eachRow(ctx, "SELECT endpoint, entries - parked, parked, least("+earliestDue+", "+earliestLease+`, $2)
+		FROM longshore.queues q WHERE service = $1 AND NOT local AND entries > 0 ORDER BY endpoint`, []any{d.service, neverDue},
+		[]any{scanText(&s.Endpoint), &s.Waiting, &s.Parked, d.scanTime(&s.NextDue)}, func() { all = append(all, s) })
 	return all, err
 }

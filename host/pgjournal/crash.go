@@ -8,35 +8,37 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// CrashMarks implements [localretry.Store]. It returns this replica's marks and those of crashed
-// replicas. Each of those counts, even if they all stored the same number.
+// CrashMarks implements [localretry.Store]. It returns the marks of this replica and of
+// crashed replicas. A key's count is the highest stored count, or the number of crashed
+// replicas with that key if that is higher.
 func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
 	rows, _ := j.db.pool.Query(ctx, `SELECT key, greatest(max(count), count(crashed)) FROM longshore.crash_marks
 		WHERE service = $1 AND (crashed IS NOT NULL OR replica = $2) GROUP BY key`, j.db.service, j.replica.view.Load().Lease.Owner)
 	marks := make(map[string]int)
-	return marks, j.db.describe(scanCounts(rows, marks))
+	return marks, j.db.wrapError(scanCounts(rows, marks))
 }
 
 // SetCrashMark implements [localretry.Store].
 func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error {
 	d := j.db
-	owner, err := j.replica.owner(ctx)
+	owner, err := j.replica.ownerID(ctx)
 	if err != nil {
 		return err
 	}
-	return d.describe(d.transact(ctx, owner, func(b *pgx.Batch) {
-		b.Queue(unsynced)
+	return d.wrapError(d.transact(ctx, owner, func(b *pgx.Batch) {
+		b.Queue(asyncCommit)
 		if count == 0 {
 			b.Queue("DELETE FROM longshore.crash_marks WHERE service = $1 AND hash = $2 AND (crashed IS NOT NULL OR replica = $3)", d.service, hash(key), owner)
 			return
 		}
-		b.Queue(`INSERT INTO longshore.crash_marks (service, hash, replica, key, count) SELECT $1, $2, $3::int, $4, $5::int WHERE `+isLive("$3")+`
+		b.Queue(`INSERT INTO longshore.crash_marks (service, hash, replica, key, count) SELECT $1, $2, $3::int, $4, $5::int WHERE `+isLiveSQL("$3")+`
 			ON CONFLICT (service, hash, replica) DO UPDATE SET count = $5`, d.service, hash(key), owner, []byte(key), count)
 	}))
 }
 
-// readCrashes queues a query for the marks of other replicas that have crashed. It includes
-// silent ones, so that every replica knows their marks by the time their work is taken over.
+// readCrashes adds a query to the batch for the crash marks of replicas that have
+// crashed. It includes replicas that have only missed heartbeats so far, so that every
+// replica knows their marks before a takeover.
 func (d *database) readCrashes(b *pgx.Batch, into map[string]int) {
 	b.Queue(`SELECT key, greatest(max(count), count(*)) FROM longshore.crash_marks m WHERE service = $1
 		AND NOT EXISTS (SELECT FROM longshore.replicas WHERE id = m.replica AND seen > now() - $2::interval) GROUP BY key`,

@@ -15,29 +15,32 @@ import (
 )
 
 const (
-	// ownConnections serve the heartbeat, copies, local retries and the outbox side by side.
-	ownConnections = 4
+	// poolSize allows one connection each for the heartbeat, copies, local retries and
+	// the outbox.
+	poolSize       = 4
 	connectTimeout = 10 * time.Second
-	// closeTimeout is how long connections get to close in order.
+	// closeTimeout is how long connections may take to close gracefully.
 	closeTimeout = 500 * time.Millisecond
 )
 
-// The classes of advisory locks. They spell "LSH" and a number.
+// The first keys of the journal's advisory locks. Their bytes spell "LSH", followed by
+// a number.
 const (
 	lockMigration int32 = 0x4c534800 + iota
 	lockReplica
 )
 
-// database is the journal's own connections, for one service.
+// database holds the journal's own connection pool, for one service.
 type database struct {
 	pool    *pgxpool.Pool
 	sockets *sockets
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
-	// Callers wait for these without a connection, so that they leave one for the heartbeat.
-	writing   slot // for lockMessages
-	searching slot // for Admin's queries
+	// Callers wait for these locks before they take a connection, so that one stays
+	// free for the heartbeat.
+	writeLock  contextMutex // held by writes that call lockMessages
+	searchLock contextMutex // held by admin queries
 }
 
 func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database, error) {
@@ -45,15 +48,15 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 		return nil, errNoPool
 	}
 	c := from.Config()
-	c.MaxConns, c.MinConns, c.MinIdleConns = ownConnections, 0, 0
+	c.MaxConns, c.MinConns, c.MinIdleConns = poolSize, 0, 0
 	c.ConnConfig.ConnectTimeout = cmp.Or(c.ConnConfig.ConnectTimeout, connectTimeout)
 	// Unnamed statements work through PgBouncer, and are planned for the table's current size.
 	c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
-	open := new(sockets)
-	c.ConnConfig.DialFunc = open.track(c.ConnConfig.DialFunc)
+	tracker := new(sockets)
+	c.ConnConfig.DialFunc = tracker.track(c.ConnConfig.DialFunc)
 	pool, err := pgxpool.NewWithConfig(ctx, c)
-	return &database{pool: pool, sockets: open, service: service, writing: make(slot, 1), searching: make(slot, 1)}, err
+	return &database{pool: pool, sockets: tracker, service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1)}, err
 }
 
 func (d *database) close() {
@@ -68,15 +71,18 @@ func (d *database) close() {
 	}
 }
 
-// transact sends the statements that queue adds in one round trip and one transaction. No lock
-// is then held while this process is slow.
+// transact runs the statements that the queue function adds to a batch, in one
+// transaction and one round trip. A slow process therefore cannot hold locks between
+// statements.
 //
-// A nonzero owner tags the transaction with its replica, so that a takeover can end it. A
-// statement that needs the replica to be live must check that with isLive.
+// A nonzero owner tags the transaction with that replica ID, so that a takeover can
+// terminate it. A statement that needs the replica to be live must check that with
+// isLiveSQL.
 func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
 	var b pgx.Batch
-	// The role may have another default. This setting ends with the transaction. SET TRANSACTION and
-	// SET LOCAL would log a warning each time, because there is no BEGIN.
+	// Set the isolation level, because the role may have another default. The setting
+	// ends with the transaction. SET TRANSACTION and SET LOCAL would log a warning each
+	// time, because the batch has no BEGIN.
 	b.Queue("SET transaction_isolation = 'read committed'")
 	if owner != 0 {
 		b.Queue(tagTransaction, lockReplica, int32(owner))
@@ -87,34 +93,39 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 
 const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2)"
 
-// unsynced lets a transaction commit without waiting for the disk.
-const unsynced = "SELECT set_config('synchronous_commit', 'off', true)"
+// asyncCommit lets a transaction commit without waiting for the disk.
+const asyncCommit = "SELECT set_config('synchronous_commit', 'off', true)"
 
-// isLive returns a condition that the replica with the given ID has not been taken over.
-func isLive(id string) string {
+// isLiveSQL returns a condition that the replica with the given ID has not been taken over.
+func isLiveSQL(id string) string {
 	return "EXISTS (SELECT FROM longshore.replicas WHERE id = " + id + " AND NOT dead)"
 }
 
-// nanos converts a time of this process to Unix nanoseconds by the database's clock, which all
+// toDBNanos converts a time of this process to Unix nanoseconds by the database's clock, which all
 // replicas share.
-func (d *database) nanos(t time.Time) int64 { return stored.Nanos(t.Add(time.Duration(d.skew.Load()))) }
+func (d *database) toDBNanos(t time.Time) int64 {
+	return stored.Nanos(t.Add(time.Duration(d.skew.Load())))
+}
 
-// time reverses nanos.
-func (d *database) time(nanos int64) time.Time {
+// fromDBNanos is the inverse of toDBNanos.
+func (d *database) fromDBNanos(nanos int64) time.Time {
 	return time.Unix(0, nanos).Add(-time.Duration(d.skew.Load()))
 }
 
-// skewTolerance keeps times exact while the clocks agree.
+// skewTolerance is the largest clock difference that is ignored. While the clocks
+// roughly agree, times are therefore stored unchanged.
 const skewTolerance = 100 * time.Millisecond
 
-// noteClock corrects the skew if a reading of the database's clock, made between sent and now,
-// contradicts it.
-func (d *database) noteClock(reading, sent time.Time) {
+// updateSkew corrects d.skew from a reading of the database's clock, which was taken
+// between sent and now. It keeps the current value if that is consistent with the
+// reading.
+func (d *database) updateSkew(reading, sent time.Time) {
 	least, most := reading.Sub(time.Now().Round(0)), reading.Sub(sent.Round(0))
 	if skew := time.Duration(d.skew.Load()); skew < least-skewTolerance || skew > most+skewTolerance {
 		d.skew.Store(int64(least + (most-least)/2))
 	}
 }
 
-// preferIndexes is for queue tables, whose statistics are often from when they were empty or full.
+// preferIndexes makes the planner use index scans. The queue tables fill and empty
+// quickly, so their statistics are often out of date.
 const preferIndexes = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true), set_config('jit', 'off', true)`

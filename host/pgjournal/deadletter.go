@@ -15,27 +15,29 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// runningReplay is the ID of the running replay that the letter l is in, or NULL.
-const runningReplay = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
+// runningReplaySQL is a subquery for the ID of the running replay that contains the
+// letter with the alias l, or NULL.
+const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
 
-// groupOf is the group for the columns queue and pattern.
-var groupOf = fmt.Sprintf("longshore.group_of(queue, pattern, %d, '%s')", stored.MaxGroups, stored.OtherErrors)
+// groupIDSQL is a SQL expression that finds or creates a dead-letter group from the
+// columns "queue" and "pattern".
+var groupIDSQL = fmt.Sprintf("longshore.group_of(queue, pattern, %d, '%s')", stored.MaxGroups, stored.OtherErrors)
 
 // letterRow is a dead letter to insert.
 type letterRow struct {
 	dlq.Letter
 	dedup, details, message []byte
-	replaces                string   // the ID of a local retry
-	holds                   []string // order keys
+	replaces                string   // the ID of the local retry that the letter replaces, if any
+	heldKeys                []string // the order keys that the letter blocks
 }
 
 func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
 	details, err := json.Marshal(l.Details)
-	return letterRow{Letter: *l, dedup: d.dedup("letter", l.Key), details: details, message: stored.LetterMessage(l)}, err
+	return letterRow{Letter: *l, dedup: d.dedupValue("letter", l.Key), details: details, message: stored.LetterMessage(l)}, err
 }
 
-// insertLetters queues the insertion of dead letters, except those that replace an entry behind
-// the fence.
+// insertLetters adds statements to the batch that insert dead letters. It skips a
+// letter that replaces an entry if the fence does not allow changing that entry.
 func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 	var rows, holds [][]any
 	var replaced []string
@@ -48,33 +50,33 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 		}
 		queue := queues.id(true, l.Endpoint, l.Subscription)
 		rows = append(rows, []any{
-			entry, queue, []byte(stored.Pattern(l.Error)), d.nanos(l.Time), l.Message.Size(),
+			entry, queue, []byte(stored.Pattern(l.Error)), d.toDBNanos(l.Time), l.Message.Size(),
 			l.dedup, []byte(l.Key), []byte(l.MessageID), []byte(l.Error), l.details, l.message,
 		})
-		for _, key := range l.holds {
-			holds = append(holds, []any{entry, l.dedup, d.line(l.Endpoint, l.Subscription, key), queue, []byte(key)})
+		for _, key := range l.heldKeys {
+			holds = append(holds, []any{entry, l.dedup, d.lineID(l.Endpoint, l.Subscription, key), queue, []byte(key)})
 		}
 	}
-	const allowed = " WHERE entry IS NULL OR entry = ANY(ARRAY(SELECT id FROM longshore.entries WHERE local AND " + fenced + ")) ON CONFLICT DO NOTHING"
+	const allowed = " WHERE entry IS NULL OR entry = ANY(ARRAY(SELECT id FROM longshore.entries WHERE local AND " + fenceCondition + ")) ON CONFLICT DO NOTHING"
 	args := f.args(replaced)
 	queues.create(b)
 	queueRows(b, `INSERT INTO longshore.letters (service, group_id, queue, time, size, dedup, key, message_id, error, details, message)
-		SELECT $1::text, `+groupOf+`, queue, time, size, dedup, key, message_id, error, details, message
+		SELECT $1::text, `+groupIDSQL+`, queue, time, size, dedup, key, message_id, error, details, message
 		FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[], $13::bytea[], $14::bytea[], $15::bytea[])
 		u (entry, queue, pattern, time, size, dedup, key, message_id, error, details, message)`+allowed, rows, args...)
 	queueRows(b, `INSERT INTO longshore.holds SELECT (SELECT id FROM longshore.letters WHERE dedup = u.dedup), line, queue, key
 		FROM unnest($5::bigint[], $6::bytea[], $7::bigint[], $8::bigint[], $9::bytea[]) u (entry, dedup, line, queue, key)`+allowed, holds, args...)
 }
 
-// letters reads the first n matching letters, up to a total size.
-func (d *database) letters(ctx context.Context, where *condition, order string, n, size int) (page []journal.DeadLetter, err error) {
+// readLetters reads the first n matching letters, up to a total size.
+func (d *database) readLetters(ctx context.Context, where *condition, order string, n, size int) (page []journal.DeadLetter, err error) {
 	var row journal.DeadLetter
 	var details, message []byte
-	query := "SELECT id, group_id, coalesce(" + runningReplay + "::text, ''), " + namesOf("l") + ", time, key, message_id, error, details, message FROM " +
-		firstBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
-	err = d.each(ctx, query, where.args, []any{
-		&row.ID, &row.Group, &row.Replay, text(&row.Endpoint), text(&row.Subscription), d.instant(&row.Time),
-		text(&row.Key), text(&row.MessageID), text(&row.Error), &details, &message,
+	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", time, key, message_id, error, details, message FROM " +
+		limitByBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
+	err = d.eachRow(ctx, query, where.args, []any{
+		&row.ID, &row.Group, &row.Replay, scanText(&row.Endpoint), scanText(&row.Subscription), d.scanTime(&row.Time),
+		scanText(&row.Key), scanText(&row.MessageID), scanText(&row.Error), &details, &message,
 	}, func() {
 		l := row
 		l.Err = stored.DecodeLetter(&l.Letter, details, message)
@@ -86,12 +88,13 @@ func (d *database) letters(ctx context.Context, where *condition, order string, 
 // ExpireDeadLetters implements [dlq.Store].
 func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
 	return j.deleteLetters(ctx, `ARRAY(SELECT id FROM longshore.letters l WHERE queue = ANY(ARRAY(SELECT id FROM longshore.queues WHERE service = $1))
-		AND time < $2 AND `+runningReplay+" IS NULL LIMIT $3)", j.db.service, j.db.nanos(t), stored.PageEntries)
+		AND time < $2 AND `+runningReplaySQL+" IS NULL LIMIT $3)", j.db.service, j.db.toDBNanos(t), stored.PageEntries)
 }
 
-// deleteLetters deletes the letters in an array of IDs.
+// deleteLetters deletes dead letters and returns their number. ids is a SQL expression
+// for an array of their IDs.
 func (j *Journal) deleteLetters(ctx context.Context, ids string, args ...any) (n int, err error) {
-	if err := j.change(ctx, func(b *pgx.Batch) {
+	if err := j.writeUnfenced(ctx, func(b *pgx.Batch) {
 		b.Queue("WITH gone AS (DELETE FROM longshore.letters WHERE id = ANY("+ids+") RETURNING 1) SELECT count(*) FROM gone", args...).QueryRow(scanInto(&n))
 	}); err != nil {
 		return 0, err

@@ -14,42 +14,47 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// never is the due time of a damaged copy.
-const never int64 = math.MaxInt64
+// neverDue is the due time of a damaged copy.
+const neverDue int64 = math.MaxInt64
 
-// Expressions on the queue q.
+// Subqueries for the earliest due time and the earliest lease expiry in the queue with
+// the alias q.
 const (
 	earliestDue   = "(SELECT due FROM longshore.entries WHERE queue = q.id AND owner IS NULL AND NOT held AND NOT damaged ORDER BY due LIMIT 1)"
 	earliestLease = "(SELECT lease FROM longshore.entries WHERE queue = q.id AND owner IS NOT NULL ORDER BY lease LIMIT 1)"
 )
 
-// namesOf selects the endpoint and subscription of a row's queue.
-func namesOf(row string) string {
+// queueNamesSQL returns two SQL columns: the endpoint and subscription of the queue of
+// the row with the given alias.
+func queueNamesSQL(row string) string {
 	return "(SELECT endpoint FROM longshore.queues WHERE id = " + row + ".queue), (SELECT subscription FROM longshore.queues WHERE id = " + row + ".queue)"
 }
 
-// queueSet collects the queues of a batch, as rows by ID.
+// queueSet collects the queues that a batch uses, so that missing ones can be created.
+// A queue holds one endpoint's copies, or one subscription's local retries and dead
+// letters.
 type queueSet struct {
 	d    *database
 	ids  map[core.Destination]int64
 	rows [][]any
 }
 
-// id returns the ID of a subscription's queue, or of an endpoint's if local is false. One set
-// holds only one kind.
+// id adds a queue to the set and returns its ID. It is the subscription's queue if
+// local is true, and otherwise the endpoint's queue of copies. All calls on one set
+// must pass the same value of local.
 func (s *queueSet) id(local bool, endpoint, subscription string) int64 {
 	at := core.Destination{Endpoint: endpoint, Name: subscription}
 	id, ok := s.ids[at]
 	if !ok {
-		if id = s.d.copyQueue(endpoint); local {
-			id = s.d.localQueue(endpoint, subscription)
+		if id = s.d.copyQueueID(endpoint); local {
+			id = s.d.localQueueID(endpoint, subscription)
 		}
 		s.ids[at], s.rows = id, append(s.rows, []any{id, local, []byte(endpoint), []byte(subscription)})
 	}
 	return id
 }
 
-// create queues the insertion of the queues that do not exist yet.
+// create adds a statement to the batch that inserts the missing queues.
 func (s *queueSet) create(b *pgx.Batch) {
 	queueRows(b, `INSERT INTO longshore.queues (service, id, local, endpoint, subscription)
 		SELECT $1, * FROM unnest($2::bigint[], $3::bool[], $4::bytea[], $5::bytea[]) ON CONFLICT DO NOTHING`, s.rows, s.d.service)
@@ -59,19 +64,20 @@ func (d *database) newQueueSet() *queueSet {
 	return &queueSet{d: d, ids: make(map[core.Destination]int64)}
 }
 
-func (d *database) copyQueue(endpoint string) int64 { return hash(d.service, endpoint) }
+func (d *database) copyQueueID(endpoint string) int64 { return hash(d.service, endpoint) }
 
-func (d *database) localQueue(endpoint, subscription string) int64 {
+func (d *database) localQueueID(endpoint, subscription string) int64 {
 	return hash(d.service, endpoint, subscription)
 }
 
-func (d *database) line(endpoint, subscription, key string) int64 {
+func (d *database) lineID(endpoint, subscription, key string) int64 {
 	return hash(d.service, endpoint, subscription, key)
 }
 
-// dedup returns a value by which a new row can be found. Rows of one kind with the same non-empty
-// key get the same value.
-func (d *database) dedup(kind, key string) []byte {
+// dedupValue returns the value of a new row's unique dedup column. Rows of one kind
+// with the same non-empty key get the same value. A row without a key gets a random
+// one.
+func (d *database) dedupValue(kind, key string) []byte {
 	if key == "" {
 		return []byte(rand.Text())
 	}
@@ -85,21 +91,22 @@ type entryRow struct {
 	local, recovered                 bool
 	endpoint, subscription, orderKey string
 	body                             []byte
-	size                             int              // of the message; only for inserts
-	retry                            localretry.Entry // set by decode, if local
+	size                             int              // the message's size; set only for inserts
+	retry                            localretry.Entry // set by decode for a local retry
 }
 
-// entryColumns selects from the entry e what entryRow.dest takes.
+// entryColumns lists the columns that entryRow.dest scans, from an entries row with the
+// alias e.
 const entryColumns = "id, local, recovered, (SELECT endpoint FROM longshore.queues WHERE id = e.queue), subscription, order_key, key, due, attempt, failures, reason, body"
 
 func (r *entryRow) dest(d *database) []any {
 	return []any{
-		&r.id, &r.local, &r.recovered, text(&r.endpoint), text(&r.subscription), text(&r.orderKey), text(&r.Key),
-		d.instant(&r.Due), &r.attempt, &r.Failures, text(&r.Reason), &r.body,
+		&r.id, &r.local, &r.recovered, scanText(&r.endpoint), scanText(&r.subscription), scanText(&r.orderKey), scanText(&r.Key),
+		d.scanTime(&r.Due), &r.attempt, &r.Failures, scanText(&r.Reason), &r.body,
 	}
 }
 
-// decode completes a row that has been scanned.
+// decode decodes the body of a scanned row into Copy or retry.
 func (r *entryRow) decode() (err error) {
 	r.ID, r.Attempt = stored.FormatID(r.id), uint64(r.attempt)
 	if !r.local {

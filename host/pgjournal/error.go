@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// fixes has advice for the SQLSTATE codes that a configuration or an operator can cause.
-var fixes = map[string]string{
+// fixBySQLState has advice for the SQLSTATE codes that a configuration or an operator can cause.
+var fixBySQLState = map[string]string{
 	"28000": "check the user name, and the server's pg_hba.conf",
 	"28P01": "check the user name and password",
 	"3D000": "create the database, or correct its name",
@@ -29,13 +29,14 @@ var fixes = map[string]string{
 
 const namedStatementsFix = "behind PgBouncer, add default_query_exec_mode=cache_describe to the pool's URL"
 
-// describe adds the database's address, but no credentials, and the fix if one is known.
-func (d *database) describe(err error) error {
+// wrapError adds the database's address to err, without credentials. It also suggests a
+// fix if one is known.
+func (d *database) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixes[e.Code] != "" {
-		err = fmt.Errorf("%w: %s", err, fixes[e.Code])
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixBySQLState[e.Code] != "" {
+		err = fmt.Errorf("%w: %s", err, fixBySQLState[e.Code])
 	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) {
 		err = fmt.Errorf("%w: check that PostgreSQL is running, and the URL's host, port and sslmode", err)
 	}
@@ -43,18 +44,19 @@ func (d *database) describe(err error) error {
 		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig
-	return fmt.Errorf("journal %s/%s: %w", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), c.Database, oneLine{err})
+	return fmt.Errorf("journal %s/%s: %w", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), c.Database, oneLineError{err})
 }
 
-// oneLine joins the lines that pgx writes for the addresses it has tried.
-type oneLine struct{ error }
+// oneLineError puts an error message on one line. pgx writes a line for each address
+// that it has tried.
+type oneLineError struct{ error }
 
-func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
-func (e oneLine) Unwrap() error { return e.error }
+func (e oneLineError) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
+func (e oneLineError) Unwrap() error { return e.error }
 
-// unavailable reports whether err is a failure of the server or the connection, as opposed to a
+// isUnavailable reports whether err is a failure of the server or the connection, as opposed to a
 // refusal of the transaction's contents.
-func unavailable(err error) bool {
+func isUnavailable(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		// Connection errors, exhausted resources, shutdowns and system errors, or a failover.
 		class := e.Code[:min(2, len(e.Code))]

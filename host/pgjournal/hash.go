@@ -7,7 +7,8 @@ import (
 	"encoding/binary"
 )
 
-// digest hashes a list of strings. It is a stored format.
+// digest hashes a list of strings. Its results are stored in the database, so the
+// algorithm must not change.
 func digest(parts ...string) []byte {
 	var b []byte
 	for _, p := range parts {
@@ -17,6 +18,6 @@ func digest(parts ...string) []byte {
 	return sum[:]
 }
 
-// hash stands in for names in an index, whose entries are limited to about 2,700 bytes. It is
-// never negative.
+// hash returns a non-negative 63-bit hash of the names. Indexes use it instead of the
+// names, because an index entry is limited to about 2,700 bytes.
 func hash(parts ...string) int64 { return int64(binary.BigEndian.Uint64(digest(parts...)) >> 1) }

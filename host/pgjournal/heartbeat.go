@@ -16,13 +16,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// maxCounted bounds the outbox rows that a heartbeat counts.
-const maxCounted = 10_000
+// maxOutboxCount bounds the outbox rows that a heartbeat counts.
+const maxOutboxCount = 10_000
 
 // Join implements shared.Membership.
 func (s sharedStore) Join(ctx context.Context, m shared.Member) error {
 	r := s.j.replica
-	return r.turn.with(ctx, func() error {
+	return r.heartbeatLock.with(ctx, func() error {
 		if r.member.Changed != nil {
 			return errors.New("another host has used this journal: call pgjournal.Open for each host")
 		}
@@ -30,13 +30,14 @@ func (s sharedStore) Join(ctx context.Context, m shared.Member) error {
 		if err := r.start(ctx); err != nil {
 			return err
 		}
-		// Now, so that the host learns of a crash before its first message.
-		return r.db.describe(r.takeOver(ctx))
+		// Take over from crashed replicas now, so that the host knows their crash marks
+		// before it handles a message.
+		return r.db.wrapError(r.takeOver(ctx))
 	})
 }
 
 // Leave implements shared.Membership.
-func (s sharedStore) Leave(ctx context.Context) { _ = s.j.replica.leave(ctx) } // a takeover makes up for a failure
+func (s sharedStore) Leave(ctx context.Context) { _ = s.j.replica.leave(ctx) } // if this fails, another replica takes over later
 
 // View implements shared.Membership.
 func (s sharedStore) View() *shared.View { return s.j.replica.view.Load() }
@@ -49,30 +50,31 @@ func (s sharedStore) SetPaused(ctx context.Context, at core.Destination, paused 
 			ON CONFLICT (service, hash) DO UPDATE SET paused = $5, version = p.version + 1`,
 			d.service, hash(at.Endpoint, at.Name), []byte(at.Endpoint), []byte(at.Name), paused)
 	}); err != nil {
-		return d.describe(err)
+		return d.wrapError(err)
 	}
-	return r.turn.with(ctx, func() error { return r.heartbeat(ctx) })
+	return r.heartbeatLock.with(ctx, func() error { return r.heartbeat(ctx) })
 }
 
-// heartbeat renews the lease and replaces the view. The caller has the turn.
+// heartbeat renews the replica's lease and updates r.view. The caller must hold
+// heartbeatLock.
 func (r *replica) heartbeat(ctx context.Context) error {
-	if r.life.Err() != nil {
-		return errLeft
+	if r.lifetime.Err() != nil {
+		return errClosed
 	}
 	old := r.view.Load()
 	view, err := r.renew(ctx, old.Lease.Owner)
-	if errors.Is(err, pgx.ErrNoRows) { // it is new, or the others have taken over
+	if errors.Is(err, pgx.ErrNoRows) { // the replica is new or was taken over, so register it with a new ID
 		var owner int64
 		if err = r.db.pool.QueryRow(ctx, "INSERT INTO longshore.replicas (service, member, started) VALUES ($1, $2, $3) RETURNING id",
-			r.db.service, encodeMember(r.member), time.Unix(0, r.db.nanos(r.started))).Scan(&owner); err == nil {
+			r.db.service, encodeMember(r.member), time.Unix(0, r.db.toDBNanos(r.started))).Scan(&owner); err == nil {
 			old = &shared.View{Lease: shared.Lease{Owner: owner}}
 			view, err = r.renew(ctx, owner)
 		}
 	}
 	if err != nil {
-		view, r.failed = new(*old), time.Now()
-		view.Err = r.db.describe(err)
-		if r.life.Err() == nil {
+		view, r.lastFailureAt = new(*old), time.Now()
+		view.Err = r.db.wrapError(err)
+		if r.lifetime.Err() == nil {
 			r.db.pool.Reset() // after a failover the other connections are dead too
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -80,14 +82,15 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		}
 	}
 	r.view.Store(view)
-	r.settled.Store(time.Since(r.failed) > settleTime)
-	if r.member.Changed != nil && r.life.Err() == nil {
+	r.stable.Store(time.Since(r.lastFailureAt) > reconnectGrace)
+	if r.member.Changed != nil && r.lifetime.Err() == nil {
 		r.member.Changed(view)
 	}
 	return view.Err
 }
 
-// renew returns pgx.ErrNoRows if owner has no live row.
+// renew renews the lease of the replica with the ID owner, and reads the state that the
+// replicas share. It returns pgx.ErrNoRows if that replica is unknown or marked dead.
 func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) {
 	d, sent := r.db, time.Now()
 	view := &shared.View{
@@ -104,19 +107,19 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		r.leaseRelays(b, owner, view)
 	})
 	if err == nil {
-		d.noteClock(now, sent)
+		d.updateSkew(now, sent)
 	}
 	return view, err
 }
 
-// readReplicas queues a query for the live replicas.
+// readReplicas adds a query for the live replicas to the batch.
 func (d *database) readReplicas(b *pgx.Batch, into *[]shared.Replica) {
 	b.Queue("SELECT id, member, started, seen FROM longshore.replicas WHERE service = $1 AND NOT dead AND seen > now() - $2::interval ORDER BY started, id",
 		d.service, takeoverAfter).Query(func(rows pgx.Rows) (err error) {
 		*into, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r shared.Replica, err error) {
 			var member []byte
 			err = row.Scan(&r.ID, &member, &r.Started, &r.Seen)
-			r.Started, r.Seen = d.time(r.Started.UnixNano()), d.time(r.Seen.UnixNano())
+			r.Started, r.Seen = d.fromDBNanos(r.Started.UnixNano()), d.fromDBNanos(r.Seen.UnixNano())
 			decodeMember(member, &r)
 			return r, err
 		})
@@ -128,11 +131,13 @@ func (d *database) readPauses(b *pgx.Batch, into map[core.Destination]shared.Pau
 	var at core.Destination
 	var p shared.Pause
 	queueEach(b, "SELECT endpoint, subscription, paused, version FROM longshore.pauses WHERE service = $1", []any{d.service},
-		[]any{text(&at.Endpoint), text(&at.Name), &p.Paused, &p.Version}, func() { into[at] = p })
+		[]any{scanText(&at.Endpoint), scanText(&at.Name), &p.Paused, &p.Version}, func() { into[at] = p })
 }
 
-// leaseRelays queues the statements that take the free relays of the connected endpoints, give
-// up the others, and count the outbox.
+// leaseRelays adds statements to the batch that decide which endpoints' outbox messages
+// this replica publishes. The replica takes each connected endpoint that has no owner,
+// and gives up its disconnected ones. The statements also count the messages in the
+// outbox.
 func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 	connected := [][]byte{}
 	for _, endpoint := range r.member.Endpoints {
@@ -147,15 +152,16 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 		ORDER BY e ON CONFLICT DO NOTHING`, service, connected)
 	b.Queue(`UPDATE longshore.relays SET owner = CASE WHEN owner IS NULL THEN $2::int END WHERE service = $1 AND endpoint IN (
 		SELECT endpoint FROM longshore.relays WHERE service = $1
-		AND CASE WHEN endpoint = ANY($3) THEN owner IS NULL AND `+isLive("$2")+` ELSE owner = $2 END FOR UPDATE SKIP LOCKED)`, service, owner, connected)
+		AND CASE WHEN endpoint = ANY($3) THEN owner IS NULL AND `+isLiveSQL("$2")+` ELSE owner = $2 END FOR UPDATE SKIP LOCKED)`, service, owner, connected)
 	var leased string
 	queueEach(b, "SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $2", []any{service, owner},
-		[]any{text(&leased)}, func() { view.Relays = append(view.Relays, leased) })
+		[]any{scanText(&leased)}, func() { view.Relays = append(view.Relays, leased) })
 	b.Queue("SELECT endpoint, count(*) FROM (SELECT endpoint FROM longshore.outbox WHERE service = $1 ORDER BY endpoint LIMIT $2) o GROUP BY 1",
-		service, maxCounted).Query(func(rows pgx.Rows) error { return scanCounts(rows, view.Outbox) })
+		service, maxOutboxCount).Query(func(rows pgx.Rows) error { return scanCounts(rows, view.Outbox) })
 }
 
-// storedMember is the member column. Names are bytes, which JSON keeps even if they are not UTF-8.
+// storedMember is the JSON in the member column of the replicas table. Endpoint and
+// subscription names are []byte, because JSON strings cannot hold invalid UTF-8.
 type storedMember struct {
 	Name          string      `json:"name"`
 	Endpoints     [][]byte    `json:"endpoints"`
@@ -163,7 +169,7 @@ type storedMember struct {
 }
 
 func encodeMember(m shared.Member) []byte {
-	machine, _ := os.Hostname() // the process ID alone will do
+	machine, _ := os.Hostname() // without a host name, the process ID is enough
 	s := storedMember{Name: fmt.Sprintf("%s:%d", machine, os.Getpid())}
 	for _, e := range m.Endpoints {
 		s.Endpoints = append(s.Endpoints, []byte(e))

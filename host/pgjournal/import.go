@@ -14,19 +14,20 @@ import (
 
 // Imported counts what [Journal.Import] has moved.
 type Imported struct {
-	Copies      int `json:"copies"` // including parked ones
+	Copies      int `json:"copies"` // retry copies and delayed publishes, including parked ones
 	Local       int `json:"local"`  // local retries, including held ones
 	DeadLetters int `json:"dead_letters"`
-	Replays     int `json:"replays"` // only running ones are imported
+	Replays     int `json:"replays"` // running replays; finished ones are not imported
 	Skipped     int `json:"skipped"` // messages that an earlier call has imported
 }
 
-// Import adds the retries, dead letters and running replays of a SQLite journal to this service,
-// with new IDs. It does not change the file, which no host may have open (journal.ErrInUse).
+// Import adds the retries, dead letters and running replays of a SQLite journal to this
+// service, with new IDs. It does not change the file. If a host has the file open, the
+// error matches journal.ErrInUse.
 //
-// It imports everything or nothing. A second call with the same file adds nothing, even if the
-// messages have been handled since. While it runs, the service's replicas cannot store or
-// claim retries.
+// It imports everything or nothing. A second call with the same file adds nothing, even
+// if the messages have been handled since. While it runs, the service's replicas cannot
+// store or claim retries.
 func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, error) {
 	from, err := openSource(ctx, sqlitePath)
 	if err != nil {
@@ -34,10 +35,10 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 	}
 	defer from.close()
 	im := &importer{d: j.db, from: from}
-	if err := j.db.writing.with(ctx, func() error {
+	if err := j.db.writeLock.with(ctx, func() error {
 		return pgx.BeginTxFunc(ctx, j.db.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error { im.tx = tx; return im.run(ctx) })
 	}); err != nil {
-		return Imported{}, j.db.describe(fmt.Errorf("import %s: %w", sqlitePath, err))
+		return Imported{}, j.db.wrapError(fmt.Errorf("import %s: %w", sqlitePath, err))
 	}
 	return im.Imported, nil
 }
@@ -46,9 +47,9 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 type importer struct {
 	Imported
 	d       *database
-	from    *source
+	from    *sqliteSource
 	tx      pgx.Tx
-	replays map[int64]*dlq.Replay // by their ID in the file
+	replays map[int64]*dlq.Replay // the running replays, by their ID in the SQLite file
 }
 
 func (im *importer) run(ctx context.Context) (err error) {
@@ -85,10 +86,13 @@ func (im *importer) send(ctx context.Context, queue func(b *pgx.Batch)) error {
 	return im.tx.SendBatch(ctx, &b).Close()
 }
 
-// visitor takes a row of the file with its size, and what sets it apart from the rows of all files.
+// visitor is called for each row of the SQLite file, with the row's size. The identity
+// strings distinguish the row from all others, even those of other files.
 type visitor[T any] func(row T, size int, identity ...string) error
 
-// importAll inserts the rows that read finds, a page at a time, unless their fingerprints are known.
+// importAll inserts the rows that the read function visits, a page at a time. It
+// records a hash of each row's identity, and skips rows that an earlier import has
+// recorded.
 func importAll[T any](ctx context.Context, im *importer, read func(context.Context, visitor[T]) error, count *int, insert func(*pgx.Batch, []T)) error {
 	var (
 		page         []T
@@ -126,7 +130,7 @@ func (im *importer) insertLetters(b *pgx.Batch, page []sourceLetter) {
 	var replays []*dlq.Replay
 	for i := range page {
 		letters[i] = page[i].letterRow
-		letters[i].dedup = im.d.dedup("letter", letters[i].Key)
+		letters[i].dedup = im.d.dedupValue("letter", letters[i].Key)
 		if r := im.replays[page[i].replay]; r != nil {
 			if pending[r] = append(pending[r], letters[i].dedup); len(pending[r]) == 1 {
 				replays = append(replays, r)
@@ -135,6 +139,6 @@ func (im *importer) insertLetters(b *pgx.Batch, page []sourceLetter) {
 	}
 	im.d.insertLetters(b, &fence{service: im.d.service}, letters)
 	for _, r := range replays {
-		im.d.enlist(b, r, "dedup = ANY($2)", pending[r])
+		im.d.addToReplay(b, r, "dedup = ANY($2)", pending[r])
 	}
 }

@@ -17,27 +17,29 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// The versions of the SQLite format that added tables. A later version needs a change here.
+// The SQLite schema versions that added dead letters and local retries. Importing a
+// later version needs a change here.
 const (
-	sqliteLetters = 2
-	sqliteLocal   = 3
+	sqliteLettersVersion = 2
+	sqliteLocalVersion   = 3
 )
 
-// source is a snapshot of a SQLite journal. It reads the tables directly, because journal.Admin
-// does not show everything, and so that a damaged message stays as it is.
-type source struct {
+// sqliteSource reads a snapshot of a SQLite journal. It queries the tables directly,
+// because journal.Admin omits some columns, and so that damaged messages are copied
+// unchanged.
+type sqliteSource struct {
 	admin   *journal.Admin
 	db      *sql.DB
 	tx      *sql.Tx
 	version int
 }
 
-func openSource(ctx context.Context, path string) (*source, error) {
-	admin, err := journal.OpenAdmin(path) // it refuses what is not a journal
+func openSource(ctx context.Context, path string) (*sqliteSource, error) {
+	admin, err := journal.OpenAdmin(path) // OpenAdmin fails if the file is not a journal
 	if err != nil {
 		return nil, err
 	}
-	s := &source{admin: admin}
+	s := &sqliteSource{admin: admin}
 	if err := s.begin(ctx, path); err != nil {
 		s.close()
 		return nil, fmt.Errorf("journal %s: %w", path, err)
@@ -45,7 +47,7 @@ func openSource(ctx context.Context, path string) (*source, error) {
 	return s, nil
 }
 
-func (s *source) begin(ctx context.Context, path string) (err error) {
+func (s *sqliteSource) begin(ctx context.Context, path string) (err error) {
 	if err := s.checkStopped(); err != nil {
 		return err
 	}
@@ -58,13 +60,13 @@ func (s *source) begin(ctx context.Context, path string) (err error) {
 	if s.tx, err = s.db.BeginTx(ctx, nil); err != nil {
 		return err
 	}
-	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteLocal {
+	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteLocalVersion {
 		err = fmt.Errorf("format %d cannot be imported: upgrade longshore", s.version)
 	}
 	return err
 }
 
-func (s *source) checkStopped() error {
+func (s *sqliteSource) checkStopped() error {
 	running, err := s.admin.HostRunning()
 	if running {
 		return journal.ErrInUse
@@ -73,7 +75,7 @@ func (s *source) checkStopped() error {
 }
 
 // close ignores errors, because nothing was written.
-func (s *source) close() {
+func (s *sqliteSource) close() {
 	if s.tx != nil {
 		_ = s.tx.Rollback()
 	}
@@ -83,8 +85,9 @@ func (s *source) close() {
 	_ = s.admin.Close()
 }
 
-// each scans the rows of a query into dest and calls next, unless the file predates a version.
-func (s *source) each(ctx context.Context, version int, query string, dest []any, next func() error) error {
+// eachRow scans each row of a query into dest and calls next. It does nothing if the
+// file's schema is older than version.
+func (s *sqliteSource) eachRow(ctx context.Context, version int, query string, dest []any, next func() error) error {
 	if s.version < version {
 		return nil
 	}
@@ -92,7 +95,7 @@ func (s *source) each(ctx context.Context, version int, query string, dest []any
 	if err != nil {
 		return err
 	}
-	defer func() { _ = rows.Close() }() // rows.Err has any error
+	defer func() { _ = rows.Close() }() // rows.Err below reports any error
 	for err == nil && rows.Next() {
 		if err = rows.Scan(dest...); err == nil {
 			err = next()
@@ -104,21 +107,21 @@ func (s *source) each(ctx context.Context, version int, query string, dest []any
 	return rows.Err()
 }
 
-func (s *source) copies(ctx context.Context, visit visitor[entryRow]) error {
+func (s *sqliteSource) copies(ctx context.Context, visit visitor[entryRow]) error {
 	return s.entries(ctx, 1, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message FROM entries ORDER BY id", visit)
 }
 
-func (s *source) local(ctx context.Context, visit visitor[entryRow]) error {
-	return s.entries(ctx, sqliteLocal, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body
+func (s *sqliteSource) local(ctx context.Context, visit visitor[entryRow]) error {
+	return s.entries(ctx, sqliteLocalVersion, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body
 		FROM local_entries e CROSS JOIN local_queues q ON q.id = e.queue ORDER BY e.id`, visit)
 }
 
-func (s *source) entries(ctx context.Context, version int, local bool, query string, visit visitor[entryRow]) error {
+func (s *sqliteSource) entries(ctx context.Context, version int, local bool, query string, visit visitor[entryRow]) error {
 	row := entryRow{local: local}
 	var due int64
-	return s.each(ctx, version, query, []any{&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body}, func() error {
+	return s.eachRow(ctx, version, query, []any{&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body}, func() error {
 		e := row
-		_ = e.decode() // a claim parks it if it is damaged
+		_ = e.decode() // a damaged entry is imported too, and is parked when it is claimed
 		e.Due, e.size, e.body = time.Unix(0, due), e.Copy.Message.Size()+e.retry.Message.Size(), append([]byte{}, e.body...)
 		return visit(e, len(e.body), "entry", e.ID, fmt.Sprint(due), e.endpoint, e.subscription, e.Key, string(e.body))
 	})
@@ -126,12 +129,12 @@ func (s *source) entries(ctx context.Context, version int, local bool, query str
 
 type sourceLetter struct {
 	letterRow
-	replay int64 // its ID in the file
+	replay int64 // the ID of the letter's replay in the SQLite file, or 0
 }
 
-func (s *source) letters(ctx context.Context, visit visitor[sourceLetter]) error {
+func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter]) error {
 	holds := "''"
-	if s.version >= sqliteLocal {
+	if s.version >= sqliteLocalVersion {
 		holds = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
 	}
 	var (
@@ -139,26 +142,27 @@ func (s *source) letters(ctx context.Context, visit visitor[sourceLetter]) error
 		saved                  int64
 		keys, details, message string
 	)
-	return s.each(ctx, sqliteLetters, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message,
+	return s.eachRow(ctx, sqliteLettersVersion, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message,
 		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+holds+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
 		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.replay, &keys}, func() error {
 			l := row
 			l.Time, l.details, l.message = time.Unix(0, saved), []byte(details), []byte(message)
-			_ = stored.DecodeLetter(&l.Letter, l.details, l.message) // only for the size
+			_ = stored.DecodeLetter(&l.Letter, l.details, l.message) // decoded only to get the message's size
 			for key := range strings.FieldsSeq(keys) {
-				b, _ := hex.DecodeString(key) // SQLite has encoded it
-				l.holds = append(l.holds, string(b))
+				b, _ := hex.DecodeString(key) // cannot fail, because SQLite's hex function wrote it
+				l.heldKeys = append(l.heldKeys, string(b))
 			}
 			return visit(l, len(message)+len(details), "letter", l.ID, fmt.Sprint(saved), l.Endpoint, l.Subscription, l.Key, message)
 		})
 }
 
-// replays returns the running replays by their ID, which it omits from the values.
-func (s *source) replays(ctx context.Context) (map[int64]*dlq.Replay, error) {
+// replays returns the running replays, keyed by their ID in the file. Their ID fields
+// stay empty, because they get new IDs.
+func (s *sqliteSource) replays(ctx context.Context) (map[int64]*dlq.Replay, error) {
 	var r dlq.Replay
 	var id, requested int64
 	all := make(map[int64]*dlq.Replay)
-	return all, s.each(ctx, sqliteLetters, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
+	return all, s.eachRow(ctx, sqliteLettersVersion, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
 		FROM replays WHERE state = 'running'`,
 		[]any{&id, &r.Endpoint, &r.Subscription, &requested, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
 		func() error {

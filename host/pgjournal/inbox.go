@@ -13,7 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// rollbackTimeout bounds a rollback. After it, closing the connection does the same.
+// rollbackTimeout limits a rollback. After a timeout the connection is closed, which
+// also rolls back.
 const rollbackTimeout = 5 * time.Second
 
 type inboxKey struct{}
@@ -26,21 +27,22 @@ func InboxTx(ctx context.Context) pgx.Tx {
 	return tx
 }
 
-var errHostsTx = errors.New("the host ends the inbox transaction; return nil to commit it, or an error to roll it back")
+var errHostOwnsTx = errors.New("the host ends the inbox transaction; return nil to commit it, or an error to roll it back")
 
-// handlerTx keeps a handler from committing the mark without the outgoing messages.
+// handlerTx is the transaction that a handler gets. It refuses Commit and Rollback, so
+// that the inbox mark cannot be committed without the outgoing messages.
 type handlerTx struct{ pgx.Tx }
 
-func (handlerTx) Commit(context.Context) error   { return errHostsTx }
-func (handlerTx) Rollback(context.Context) error { return errHostsTx }
+func (handlerTx) Commit(context.Context) error   { return errHostOwnsTx }
+func (handlerTx) Rollback(context.Context) error { return errHostOwnsTx }
 
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
-	if !lease.Valid() { // no takeover could end the transaction
+	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
 		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
 	}
-	tx, err := s.j.app.Begin(ctx)
+	tx, err := s.j.appPool.Begin(ctx)
 	if err != nil {
 		return nil, d.inboxError("begin", err)
 	}
@@ -56,12 +58,14 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time
 	return t, nil
 }
 
-// detectLostClient makes the server end the transaction about 30 s after its connection is lost.
-// By default the mark would stay locked for two hours.
+// detectLostClient sets TCP keepalives, so that the server ends the transaction about
+// 30 s after its connection is lost. By default the inbox mark would stay locked for
+// two hours.
 const detectLostClient = `set_config('tcp_keepalives_idle', '15', true) idle, set_config('tcp_keepalives_interval', '5', true) apart,
 	set_config('tcp_keepalives_count', '3', true) probes`
 
-// markBytes makes a collision impossible in practice, and keeps the index small.
+// markBytes is the length of the hash that is stored as an inbox mark. It makes
+// collisions impossible in practice, and keeps the index small.
 const markBytes = 20
 
 type inboxTx struct {
@@ -100,15 +104,15 @@ func (t inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
 func (t inboxTx) Rollback() (lost bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
-	return unavailable(t.tx.Rollback(ctx))
+	return isUnavailable(t.tx.Rollback(ctx))
 }
 
 func (d *database) inboxError(step string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case unavailable(err):
-		return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, d.describe(err))
+	case isUnavailable(err):
+		return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, d.wrapError(err))
 	}
-	return fmt.Errorf("%s inbox transaction: %w", step, d.describe(err))
+	return fmt.Errorf("%s inbox transaction: %w", step, d.wrapError(err))
 }

@@ -17,12 +17,12 @@ import (
 // Journal is one service's journal in a PostgreSQL database. Each host needs a Journal of its
 // own. It is safe for concurrent use.
 type Journal struct {
-	db      *database
-	app     *pgxpool.Pool // the caller's, for inbox transactions
-	replica *replica
-	cursors laneCursors
-	claims  claims
-	closing sync.Once
+	db        *database
+	appPool   *pgxpool.Pool // the pool passed to Open; used for inbox transactions
+	replica   *replica
+	cursors   laneCursors
+	claims    claims
+	closeOnce sync.Once
 }
 
 // Option configures [Open].
@@ -57,9 +57,9 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 	}
 	if err := db.prepare(ctx, !o.noMigration); err != nil {
 		db.close()
-		return nil, db.describe(err)
+		return nil, db.wrapError(err)
 	}
-	return &Journal{db: db, app: pool, replica: newReplica(db)}, nil
+	return &Journal{db: db, appPool: pool, replica: newReplica(db)}, nil
 }
 
 // Close hands this replica's claims to the others and closes the journal's own connections.
@@ -67,15 +67,16 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 // Closing twice is harmless.
 func (j *Journal) Close(ctx context.Context) error {
 	var err error
-	j.closing.Do(func() {
+	j.closeOnce.Do(func() {
 		err = j.replica.leave(ctx)
 		j.db.close()
 	})
-	return j.db.describe(err)
+	return j.db.wrapError(err)
 }
 
-// Shared is how package host reaches the replicas, the outbox and the inbox. Do not call it. A
-// wrapper must embed the *Journal to keep it.
+// Shared gives package host access to the replicas, the outbox and the inbox. Do not
+// call it. A type that wraps the journal must embed the *Journal, so that it keeps this
+// method.
 func (j *Journal) Shared() shared.Store { return sharedStore{j} }
 
 // sharedStore keeps the methods of shared.Store out of the public API.

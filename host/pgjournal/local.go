@@ -25,17 +25,17 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 	for i := range letters {
 		l := &batch.DeadLetters[i]
 		if letters[i], err = d.letterRow(&l.Letter); err != nil {
-			return d.describe(err)
+			return d.wrapError(err)
 		}
 		if letters[i].replaces = l.Replaces; l.Replaces != "" {
 			removed = append(removed, l.Replaces)
 		}
 		if l.HoldKey != "" {
-			letters[i].holds = []string{l.HoldKey}
+			letters[i].heldKeys = []string{l.HoldKey}
 		}
 	}
 	rescheduled, rows := latestByID(batch.Reschedule, func(e *localretry.Entry) (string, []any) {
-		return e.ID, []any{d.nanos(e.Due), stored.AppendLocal(nil, e)}
+		return e.ID, []any{d.toDBNanos(e.Due), stored.AppendLocal(nil, e)}
 	})
 	added := make([]entryRow, len(batch.Add))
 	for i := range added {
@@ -45,29 +45,29 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 			size: e.Message.Size(), body: stored.AppendLocal(nil, e),
 		}
 	}
-	return j.settle(ctx, func(b *pgx.Batch, f *fence) {
+	return j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {
 		d.insertLetters(b, f, letters)
-		f.queue(b, "DELETE FROM longshore.entries", true, removed)
-		queueRows(b, "UPDATE longshore.entries SET "+unclaim+`, damaged = false, recovered = false, due = u.due, body = u.body
-			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body) WHERE id = entry AND local AND `+fenced, rows, f.args(rescheduled)...)
-		f.queue(b, "UPDATE longshore.entries SET "+unclaim, true, batch.Release)
+		f.queueChange(b, "DELETE FROM longshore.entries", true, removed)
+		queueRows(b, "UPDATE longshore.entries SET "+clearClaim+`, damaged = false, recovered = false, due = u.due, body = u.body
+			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body) WHERE id = entry AND local AND `+fenceCondition, rows, f.args(rescheduled)...)
+		f.queueChange(b, "UPDATE longshore.entries SET "+clearClaim, true, batch.Release)
 		d.insertLocal(b, added)
 	})
 }
 
-// insertLocal queues the insertion of local retries, in order.
+// insertLocal adds statements to the batch that insert local retries, in order.
 func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
 	queues, rows := d.newQueueSet(), make([][]any, len(entries))
 	for i := range entries {
 		e := &entries[i]
 		var line, dedup any
 		if e.orderKey != "" {
-			line = d.line(e.endpoint, e.subscription, e.orderKey)
+			line = d.lineID(e.endpoint, e.subscription, e.orderKey)
 		}
 		if e.Key != "" {
-			dedup = d.dedup("local", e.Key)
+			dedup = d.dedupValue("local", e.Key)
 		}
-		rows[i] = []any{queues.id(true, e.endpoint, e.subscription), line, d.nanos(e.Due), e.size, []byte(e.subscription), dedup, []byte(e.Key), []byte(e.orderKey), e.body}
+		rows[i] = []any{queues.id(true, e.endpoint, e.subscription), line, d.toDBNanos(e.Due), e.size, []byte(e.subscription), dedup, []byte(e.Key), []byte(e.orderKey), e.body}
 	}
 	queues.create(b)
 	queueRows(b, `INSERT INTO longshore.entries (service, local, held, queue, line, due, size, subscription, dedup, key, order_key, body)
@@ -75,13 +75,14 @@ func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
 		u (queue, line) ON CONFLICT (dedup) WHERE dedup IS NOT NULL DO NOTHING`, rows, d.service)
 }
 
-// ClaimLocal implements [localretry.Store]. A line's followers end before the first one that is
-// claimed, damaged or due later than c.Now. After a takeover, an entry returns to this replica only
-// once the host has written a result for its earlier claim.
+// ClaimLocal implements [localretry.Store]. For each order key, it returns held entries
+// only up to the first one that is claimed, damaged or due later than c.Now. If this
+// replica lost a claim in a takeover, it does not claim that entry again until the host
+// has written a result for the lost claim.
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries []localretry.Entry, err error) {
 	d := j.db
-	rows, err := j.take(ctx, claimQuery, func(owner int64) []any {
-		return []any{d.localQueue(c.Endpoint, c.Subscription), owner, d.nanos(c.Now), nil, max(c.Messages, 0), c.Followers, c.Bytes, j.claims.unsettled(owner)}
+	rows, err := j.claimEntries(ctx, claimQuery, func(owner int64) []any {
+		return []any{d.localQueueID(c.Endpoint, c.Subscription), owner, d.toDBNanos(c.Now), nil, max(c.Messages, 0), c.Followers, c.Bytes, j.claims.awaitingResult(owner)}
 	})
 	for i := range rows {
 		entries = append(entries, rows[i].retry)
@@ -89,23 +90,24 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 	return entries, err
 }
 
-// LocalStats implements [localretry.Store]. The result is sorted by endpoint and subscription. It
-// omits subscriptions that only other live replicas have.
+// LocalStats implements [localretry.Store]. The result is sorted by endpoint and
+// subscription. It omits subscriptions that another live replica serves and this one
+// does not.
 func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
-	if err := j.sweep(ctx); err != nil {
+	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
 	}
 	all, err := j.db.localStats(ctx)
 	return slices.DeleteFunc(all, func(s localretry.Stats) bool {
 		return j.replica.servedElsewhere(core.Destination{Endpoint: s.Endpoint, Name: s.Subscription})
-	}), j.db.describe(err)
+	}), j.db.wrapError(err)
 }
 
 func (d *database) localStats(ctx context.Context) (all []localretry.Stats, err error) {
 	var s localretry.Stats
-	err = d.each(ctx, "SELECT endpoint, subscription, entries, held, lines, "+earliestDue+`
+	err = d.eachRow(ctx, "SELECT endpoint, subscription, entries, held, lines, "+earliestDue+`
 		FROM longshore.queues q WHERE service = $1 AND local AND entries + lines > 0 ORDER BY endpoint, subscription`, []any{d.service},
-		[]any{text(&s.Endpoint), text(&s.Subscription), &s.Waiting, &s.Held, &s.HeldKeys, d.instant(&s.NextDue)}, func() { all = append(all, s) })
+		[]any{scanText(&s.Endpoint), scanText(&s.Subscription), &s.Waiting, &s.Held, &s.HeldKeys, d.scanTime(&s.NextDue)}, func() { all = append(all, s) })
 	return all, err
 }
 
@@ -113,17 +115,17 @@ func (d *database) localStats(ctx context.Context) (all []localretry.Stats, err 
 func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error {
 	var key string
 	var length int
-	return j.db.describe(j.db.each(ctx, "SELECT key, entries + letters FROM longshore.lines WHERE queue = $1 ORDER BY key",
-		[]any{j.db.localQueue(endpoint, subscription)}, []any{text(&key), &length}, func() { each(key, length) }))
+	return j.db.wrapError(j.db.eachRow(ctx, "SELECT key, entries + letters FROM longshore.lines WHERE queue = $1 ORDER BY key",
+		[]any{j.db.localQueueID(endpoint, subscription)}, []any{scanText(&key), &length}, func() { each(key, length) }))
 }
 
 // HeldAmong implements shared.Store.
 func (s sharedStore) HeldAmong(ctx context.Context, at core.Destination, keys []string) (held []string, err error) {
 	d, lines := s.j.db, make([]int64, len(keys))
 	for i, key := range keys {
-		lines[i] = d.line(at.Endpoint, at.Name, key)
+		lines[i] = d.lineID(at.Endpoint, at.Name, key)
 	}
 	var key string
-	err = d.each(ctx, "SELECT key FROM longshore.lines WHERE id = ANY($1)", []any{lines}, []any{text(&key)}, func() { held = append(held, key) })
-	return held, d.describe(err)
+	err = d.eachRow(ctx, "SELECT key FROM longshore.lines WHERE id = ANY($1)", []any{lines}, []any{scanText(&key)}, func() { held = append(held, key) })
+	return held, d.wrapError(err)
 }

@@ -38,10 +38,10 @@ func open(t *testing.T, pool *pgxpool.Pool, service string, opts ...Option) *Jou
 // process, until the returned function is called.
 func expire(t *testing.T, j *Journal) (thaw func()) {
 	t.Helper()
-	j.replica.turn <- struct{}{}
-	thaw = sync.OnceFunc(func() { <-j.replica.turn })
+	j.replica.heartbeatLock <- struct{}{}
+	thaw = sync.OnceFunc(func() { <-j.replica.heartbeatLock })
 	t.Cleanup(thaw)
-	if _, err := j.app.Exec(t.Context(), "UPDATE longshore.replicas SET seen = seen - interval '1 minute' WHERE id = $1", j.replica.view.Load().Lease.Owner); err != nil {
+	if _, err := j.appPool.Exec(t.Context(), "UPDATE longshore.replicas SET seen = seen - interval '1 minute' WHERE id = $1", j.replica.view.Load().Lease.Owner); err != nil {
 		t.Fatal(err)
 	}
 	return thaw

@@ -29,9 +29,10 @@ var (
 // migration is one step of the schema. Released steps never change: append a new one.
 type migration struct {
 	script string
-	// oldest is the lowest schema version whose programs still work after this step. It must not
-	// exceed the previous release's version, so that rolling deploys and rollbacks work.
-	oldest int
+	// oldestCompatible is the lowest schema version that a program can be built for and
+	// still work after this step. It must not exceed the previous release's version, so
+	// that rolling deploys and rollbacks work.
+	oldestCompatible int
 }
 
 // migrations[n] upgrades version n to n+1.
@@ -49,7 +50,7 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool) (from, to int, err error) 
 	if err = db.checkServer(ctx); err == nil {
 		from, err = db.migrate(ctx)
 	}
-	return from, max(from, len(migrations)), db.describe(err)
+	return from, max(from, len(migrations)), db.wrapError(err)
 }
 
 // prepare checks that the journal can work, after migrating if that is allowed and needed.
@@ -77,7 +78,7 @@ func (d *database) checkServer(ctx context.Context) error {
 		standby bool
 		now     time.Time
 	)
-	if err := d.pool.Ping(ctx); err != nil { // so that connecting does not blur the clock reading
+	if err := d.pool.Ping(ctx); err != nil { // connect first, so that the time to connect does not distort the clock comparison
 		return err
 	}
 	sent := time.Now()
@@ -85,11 +86,11 @@ func (d *database) checkServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.noteClock(now, sent)
-	return supported(version, standby)
+	d.updateSkew(now, sent)
+	return checkSupported(version, standby)
 }
 
-func supported(version int, standby bool) error {
+func checkSupported(version int, standby bool) error {
 	switch {
 	case version < minServerVersion:
 		return fmt.Errorf("PostgreSQL %d is not supported: use version %d or later", version/10000, minServerVersion/10000)
@@ -99,7 +100,8 @@ func supported(version int, standby bool) error {
 	return nil
 }
 
-// checkPrivileges names a missing privilege now, instead of at the first failed message.
+// checkPrivileges reports a missing table privilege at startup, instead of when the
+// first message fails.
 func (d *database) checkPrivileges(ctx context.Context) error {
 	var privilege, table, role string
 	err := d.pool.QueryRow(ctx, `
@@ -119,8 +121,8 @@ type rowQuerier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// schemaVersion returns 0 for a database without the schema. It refuses one that this program
-// cannot use.
+// schemaVersion returns the version of the database's schema, or 0 if it has none. It
+// returns an error if the schema is too new for this program.
 func schemaVersion(ctx context.Context, q rowQuerier) (version int, err error) {
 	var exists bool
 	err = q.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = 'migrations')").Scan(&exists)
@@ -149,7 +151,7 @@ func (d *database) migrate(ctx context.Context) (from int, err error) {
 			if _, err := tx.Exec(ctx, migrations[version].script); err != nil {
 				return fmt.Errorf("migrate to version %d: %w", version+1, err)
 			}
-			if _, err := tx.Exec(ctx, "INSERT INTO longshore.migrations (version, oldest) VALUES ($1, $2)", version+1, migrations[version].oldest); err != nil {
+			if _, err := tx.Exec(ctx, "INSERT INTO longshore.migrations (version, oldest) VALUES ($1, $2)", version+1, migrations[version].oldestCompatible); err != nil {
 				return err
 			}
 		}

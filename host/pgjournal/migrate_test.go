@@ -86,7 +86,7 @@ func TestStartupNamesWhatIsWrong(t *testing.T) {
 	n.awaitPublished("events", "x")
 	n.until("the documented grants are enough", func(h host.Health) bool { return h.Endpoints[0].Subscriptions[0].Counters.DeadLettered == 1 })
 
-	if err := supported(130009, false); err == nil || !strings.Contains(err.Error(), "PostgreSQL 13 is not supported") {
+	if err := checkSupported(130009, false); err == nil || !strings.Contains(err.Error(), "PostgreSQL 13 is not supported") {
 		t.Errorf("got %v for an old server", err)
 	}
 }
@@ -94,11 +94,11 @@ func TestStartupNamesWhatIsWrong(t *testing.T) {
 func TestDueTimesFollowTheDatabasesClock(t *testing.T) {
 	var d database
 	now := time.Now()
-	if d.noteClock(now.Add(skewTolerance/2), now); d.nanos(now) != now.UnixNano() {
+	if d.updateSkew(now.Add(skewTolerance/2), now); d.toDBNanos(now) != now.UnixNano() {
 		t.Error("a small difference changed the time")
 	}
-	d.noteClock(time.Now().Add(time.Hour), now)
-	if ahead := time.Duration(d.nanos(now) - now.UnixNano()); ahead.Round(time.Minute) != time.Hour || !d.time(d.nanos(now)).Equal(now) {
+	d.updateSkew(time.Now().Add(time.Hour), now)
+	if ahead := time.Duration(d.toDBNanos(now) - now.UnixNano()); ahead.Round(time.Minute) != time.Hour || !d.fromDBNanos(d.toDBNanos(now)).Equal(now) {
 		t.Errorf("got an offset of %v, want an hour that is undone on reading", ahead)
 	}
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// maxEndpoint keeps an endpoint's name well within an index entry.
-const maxEndpoint = 1024
+// maxEndpointBytes limits the length of an endpoint name in the outbox, so that it fits
+// in an index entry.
+const maxEndpointBytes = 1024
 
 const insertOutbox = "INSERT INTO longshore.outbox (service, endpoint, lane, due, message) VALUES ($1, $2, $3, $4, $5)"
 
@@ -52,21 +53,22 @@ type outboxTx struct {
 
 // Enqueue implements host.Tx.
 func (t outboxTx) Enqueue(ctx context.Context, c host.Copy, delay time.Duration) error {
-	if len(c.To.Endpoint) > maxEndpoint {
-		return fmt.Errorf("the endpoint's name exceeds %d bytes; use a shorter one", maxEndpoint)
+	if len(c.To.Endpoint) > maxEndpointBytes {
+		return fmt.Errorf("the endpoint's name exceeds %d bytes; use a shorter one", maxEndpointBytes)
 	}
 	var due time.Time
 	if delay > 0 {
 		due = time.Now().Add(delay)
 	}
-	return t.db.describe(t.insert(ctx, t.db.outboxRow(&c, due)))
+	return t.db.wrapError(t.insert(ctx, t.db.outboxRow(&c, due)))
 }
 
-// outboxRow returns the parameters of insertOutbox. They have types that every driver takes.
+// outboxRow returns the parameters of insertOutbox. They have only types that every SQL
+// driver accepts.
 func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	var nanos any
 	if !due.IsZero() {
-		nanos = d.nanos(due)
+		nanos = d.toDBNanos(due)
 	}
 	return []any{d.service, []byte(c.To.Endpoint), hash(c.To.Name), nanos, stored.AppendCopy(nil, c)}
 }

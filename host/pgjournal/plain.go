@@ -12,16 +12,17 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// A host calls the methods in this file only if a wrapper hides the batch methods. It then keeps
-// its copies in memory, so they are claimed until they are due.
+// A host calls the methods in this file only if the journal is wrapped in a type that
+// does not implement host.BatchJournal. The host then keeps waiting copies in memory,
+// so their rows stay claimed until they are due.
 
 // Store implements [host.Journal].
 func (j *Journal) Store(ctx context.Context, c host.Copy, delay time.Duration) (string, error) {
 	var id int64
-	err := j.asReplica(ctx, func(owner int64) error {
-		err := j.db.locked(ctx, owner, func(b *pgx.Batch) {
+	err := j.withWriteLock(ctx, func(owner int64) error {
+		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
 			dedups := j.db.insertCopies(b, copyRows([]host.JournalEntry{{Copy: c, Due: time.Now().Add(delay)}}))
-			b.Queue("UPDATE longshore.entries SET owner = (SELECT $2::int WHERE "+isLive("$2")+"), lease = due WHERE dedup = $1 RETURNING id", dedups[0], owner).QueryRow(scanInto(&id))
+			b.Queue("UPDATE longshore.entries SET owner = (SELECT $2::int WHERE "+isLiveSQL("$2")+"), lease = due WHERE dedup = $1 RETURNING id", dedups[0], owner).QueryRow(scanInto(&id))
 		})
 		if err == nil {
 			j.claims.add(owner, []int64{id})
@@ -43,9 +44,9 @@ func (j *Journal) Forget(ctx context.Context, row string) error {
 // Park implements [host.Journal].
 func (j *Journal) Park(ctx context.Context, c host.Copy, row, reason string) error {
 	now, exists := time.Now(), false
-	err := j.settle(ctx, func(b *pgx.Batch, f *fence) {
-		b.Queue("UPDATE longshore.entries SET "+unclaim+", failures = failures + 1, due = $5, reason = $6 WHERE NOT local AND "+fenced,
-			f.args([]string{row}, j.db.nanos(now), []byte(reason))...)
+	err := j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {
+		b.Queue("UPDATE longshore.entries SET "+clearClaim+", failures = failures + 1, due = $5, reason = $6 WHERE NOT local AND "+fenceCondition,
+			f.args([]string{row}, j.db.toDBNanos(now), []byte(reason))...)
 		b.Queue("SELECT EXISTS (SELECT FROM longshore.entries WHERE service = $1 AND id = $2 AND NOT local)", j.db.service, stored.ParseID(row)).QueryRow(scanInto(&exists))
 	})
 	if err == nil && !exists {
@@ -56,8 +57,8 @@ func (j *Journal) Park(ctx context.Context, c host.Copy, row, reason string) err
 
 // Due implements [host.Journal]. It returns the copies that no replica has claimed, except parked ones.
 func (j *Journal) Due(ctx context.Context, n int) ([]host.Row, error) {
-	taken, err := j.take(ctx, `WITH taken AS (UPDATE longshore.entries SET owner = $2, lease = due WHERE id = ANY(ARRAY(
-		SELECT id FROM longshore.entries WHERE service = $1 AND NOT local AND owner IS NULL AND failures <= 0 AND `+isLive("$2")+` ORDER BY id LIMIT $3)) RETURNING id)
+	taken, err := j.claimEntries(ctx, `WITH taken AS (UPDATE longshore.entries SET owner = $2, lease = due WHERE id = ANY(ARRAY(
+		SELECT id FROM longshore.entries WHERE service = $1 AND NOT local AND owner IS NULL AND failures <= 0 AND `+isLiveSQL("$2")+` ORDER BY id LIMIT $3)) RETURNING id)
 		SELECT array_agg(id ORDER BY id) FROM taken`, func(owner int64) []any { return []any{j.db.service, owner, max(n, 0)} })
 	rows := make([]host.Row, len(taken))
 	for i := range taken {

@@ -18,17 +18,19 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// What one read takes from a lane. A crash can publish that many again.
+// The limits of one read from a lane, which is the outbox messages of one destination.
+// After a crash, up to that many messages can be published twice.
 const (
-	laneMessages = 256
-	laneBytes    = 256 << 10 // exceeded by at most one message
+	maxLaneMessages = 256
+	maxLaneBytes    = 256 << 10 // exceeded by at most one message
 )
 
 // laneCursors holds, by endpoint, the lane after which the next read starts.
 type laneCursors struct{ sync.Map }
 
-// readLanes skips from lane to lane in the index, so a long lane does not slow down the others.
-// IDs can commit out of order, so each lane is read from its start.
+// readLanes selects the first messages of several lanes. It skips from lane to lane in
+// the index, so a long lane does not slow down the others. It always reads a lane from
+// its start, because IDs can commit out of order.
 const readLanes = `
 WITH RECURSIVE lanes (lane) AS (
 	SELECT $3::bigint
@@ -55,20 +57,20 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	)
 	err = d.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, laneMessages, laneBytes}
+		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, maxLaneMessages, maxLaneBytes}
 		queueEach(b, readLanes, args, []any{&lane, &id, &due, &message}, func() {
 			if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
 				lanes = append(lanes, nil)
 			}
 			o := decodeOutgoing(message)
 			if o.ID, o.Lane, o.Endpoint = id, lane, endpoint; due != nil && o.Reason == "" {
-				o.Due = d.time(*due)
+				o.Due = d.fromDBNanos(*due)
 			}
 			lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		})
 	})
 	if err != nil {
-		return nil, false, d.describe(err)
+		return nil, false, d.wrapError(err)
 	}
 	if len(lanes) == n {
 		s.j.cursors.Store(endpoint, lane)
@@ -76,7 +78,8 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	return lanes, resumed || len(lanes) == n, nil
 }
 
-// decodeOutgoing parks a damaged message permanently, with its bytes as the payload.
+// decodeOutgoing decodes an outbox row. A damaged message gets its raw bytes as the
+// payload and a due time that never comes, so it stays parked.
 func decodeOutgoing(message []byte) shared.Outgoing {
 	c, err := stored.DecodeCopy(message)
 	if err != nil {
@@ -93,8 +96,9 @@ func copyOf(o *shared.Outgoing) host.Copy {
 	}
 }
 
-// SettleOutbox implements shared.Outbox. It needs no fence: a replica that has lost the relay
-// reports only messages that it has published or is keeping.
+// SettleOutbox implements shared.Outbox. It does not check that this replica still owns
+// the endpoint's outbox. That is safe, because each message was either published or is
+// stored as a copy here.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
 	var (
 		endpoints  [][]byte
@@ -116,14 +120,14 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 	d := s.j.db
 	settle := func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		b.Queue(unsynced) // losing this commit only publishes duplicates
+		b.Queue(asyncCommit) // if this commit is lost, the messages are only published again
 		d.insertCopies(b, copyRows(copies))
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
 			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)))`, d.service, endpoints, lanes, ids)
 	}
 	if len(copies) > 0 {
-		return s.j.change(ctx, settle)
+		return s.j.writeUnfenced(ctx, settle)
 	}
-	return d.describe(d.transact(ctx, s.View().Lease.Owner, settle))
+	return d.wrapError(d.transact(ctx, s.View().Lease.Owner, settle))
 }

@@ -14,61 +14,62 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// mayReplay is the condition that the replay $2 of the service $1 is not fenced off from the
-// replica $3.
+// mayReplay is a SQL condition that a replica may work on a replay: the replica is
+// live, and no other replica owns the replay. $1 is the service name, $2 the replay's
+// ID and $3 the replica's ID.
 var mayReplay = `(SELECT coalesce((SELECT replayer FROM longshore.queues WHERE id = r.queue), $3) = $3
-	FROM longshore.replays r WHERE id = $2 AND service = $1) AND ` + isLive("$3")
+	FROM longshore.replays r WHERE id = $2 AND service = $1) AND ` + isLiveSQL("$3")
 
-// RunningReplays implements [dlq.Store]. All replays of a subscription go to one replica that has
-// the subscription, or to any replica if none has it.
+// RunningReplays implements [dlq.Store]. All replays of a subscription are assigned to
+// one replica that serves the subscription, or to any replica if none serves it.
 func (j *Journal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
 	d := j.db
-	owner, err := j.replica.owner(ctx)
+	owner, err := j.replica.ownerID(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var (
-		take, give      []int64
-		queue, replayer int64
-		at              core.Destination
-		mine            bool
+		toAcquire, toRelease []int64
+		queue, replayer      int64
+		at                   core.Destination
+		hasReplays           bool
 	)
-	if err := d.each(ctx, "SELECT queue, coalesce((SELECT replayer FROM longshore.queues WHERE id = r.queue), 0), "+namesOf("r")+
-		" FROM longshore.replays r WHERE service = $1 AND state = 'running'", []any{d.service}, []any{&queue, &replayer, text(&at.Endpoint), text(&at.Name)}, func() {
+	if err := d.eachRow(ctx, "SELECT queue, coalesce((SELECT replayer FROM longshore.queues WHERE id = r.queue), 0), "+queueNamesSQL("r")+
+		" FROM longshore.replays r WHERE service = $1 AND state = 'running'", []any{d.service}, []any{&queue, &replayer, scanText(&at.Endpoint), scanText(&at.Name)}, func() {
 		switch wanted := !j.replica.servedElsewhere(at); {
 		case wanted && replayer == 0:
-			take, mine = append(take, queue), true
+			toAcquire, hasReplays = append(toAcquire, queue), true
 		case wanted && replayer == owner:
-			mine = true
+			hasReplays = true
 		case replayer == owner:
-			give = append(give, queue)
+			toRelease = append(toRelease, queue)
 		}
 	}); err != nil {
-		return nil, d.describe(err)
+		return nil, d.wrapError(err)
 	}
-	if len(take)+len(give) > 0 {
+	if len(toAcquire)+len(toRelease) > 0 {
 		err = d.write(ctx, owner, func(b *pgx.Batch) {
-			b.Queue("UPDATE longshore.queues SET replayer = $2 WHERE id = ANY($1) AND coalesce(replayer, 0) = 0 AND "+isLive("$2"), take, owner)
-			b.Queue("UPDATE longshore.queues SET replayer = NULL WHERE id = ANY($1) AND replayer = $2", give, owner)
+			b.Queue("UPDATE longshore.queues SET replayer = $2 WHERE id = ANY($1) AND coalesce(replayer, 0) = 0 AND "+isLiveSQL("$2"), toAcquire, owner)
+			b.Queue("UPDATE longshore.queues SET replayer = NULL WHERE id = ANY($1) AND replayer = $2", toRelease, owner)
 		})
 	}
-	if err != nil || !mine {
+	if err != nil || !hasReplays {
 		return nil, err
 	}
-	replays, err := d.replays(ctx, "state = 'running' AND (SELECT replayer FROM longshore.queues WHERE id = r.queue) = $2 ORDER BY id + 0", owner)
-	return replays, d.describe(err)
+	replays, err := d.readReplays(ctx, "state = 'running' AND (SELECT replayer FROM longshore.queues WHERE id = r.queue) = $2 ORDER BY id + 0", owner)
+	return replays, d.wrapError(err)
 }
 
-// ReadReplay implements [dlq.Store]. Damaged letters count as failed and are not returned. A replay
-// that has moved to another replica has no letters.
+// ReadReplay implements [dlq.Store]. Damaged letters count as failed and are not
+// returned. It returns no letters if the replay has moved to another replica.
 func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int) (letters []dlq.Letter, err error) {
-	owner, err := j.replica.owner(ctx)
+	owner, err := j.replica.ownerID(ctx)
 	for err == nil && len(letters) == 0 {
-		where := j.db.where(mayReplay, "replay = (SELECT id FROM longshore.replays WHERE id = $2 AND ended IS NULL) AND id + 0 > $4")
+		where := j.db.newCondition(mayReplay, "replay = (SELECT id FROM longshore.replays WHERE id = $2 AND ended IS NULL) AND id + 0 > $4")
 		where.args = append(where.args, stored.ParseID(id), owner, stored.ParseID(after))
-		page, readErr := j.db.letters(ctx, where, "id + 0", n, size)
+		page, readErr := j.db.readLetters(ctx, where, "id + 0", n, size)
 		if readErr != nil || len(page) == 0 {
-			return nil, j.db.describe(readErr)
+			return nil, j.db.wrapError(readErr)
 		}
 		var damaged []dlq.Letter
 		for i := range page {
@@ -98,12 +99,13 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 		return l.ID, []any{[]byte(stored.Pattern(l.Error)), []byte(l.Error), details}
 	})
 	if err != nil {
-		return j.db.describe(err)
+		return j.db.wrapError(err)
 	}
-	return j.asReplica(ctx, func(owner int64) error {
+	return j.withWriteLock(ctx, func(owner int64) error {
 		args := func(more ...any) []any { return slices.Concat([]any{j.db.service, stored.ParseID(id), owner}, more) }
-		return j.db.locked(ctx, owner, func(b *pgx.Batch) {
-			// A takeover can mark the replica dead at any moment, so the answer is computed once.
+		return j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
+			// Evaluate mayReplay once, for all statements below. A takeover can mark
+			// the replica dead between two of them.
 			b.Queue("SELECT set_config('longshore.may_replay', coalesce("+mayReplay+", false)::text, true)", args()...)
 			const allowed = "current_setting('longshore.may_replay')::bool AND service = $1"
 			replay, succeeded := args()[:2:2], stored.ParseIDs(p.Succeeded)
@@ -113,7 +115,7 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 			b.Queue(`UPDATE longshore.replays SET (succeeded, failed, pending) = (
 				SELECT succeeded + count(*) FILTER (WHERE id = ANY($3)), failed + count(*) FILTER (WHERE id = ANY($4)), pending - count(*) FILTER (WHERE id = ANY($4))
 				FROM longshore.letters WHERE id = ANY($3::bigint[] || $4::bigint[]) AND replay + 0 = $2) WHERE id = $2 AND `+allowed, append(replay, succeeded, stored.ParseIDs(failed))...)
-			queueRows(b, "UPDATE longshore.letters SET replay = nullif(replay, $2), error = u.error, details = u.details, group_id = "+groupOf+`
+			queueRows(b, "UPDATE longshore.letters SET replay = nullif(replay, $2), error = u.error, details = u.details, group_id = "+groupIDSQL+`
 				FROM unnest($3::bigint[], $4::bytea[], $5::bytea[], $6::bytea[]) u (letter, pattern, error, details) WHERE id = letter AND id = ANY($3) AND `+allowed, rows, replay...)
 			b.Queue("DELETE FROM longshore.letters WHERE id = ANY($2) AND "+allowed, j.db.service, succeeded)
 			if p.Stop != "" {
@@ -125,12 +127,13 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 
 const endReplay = "UPDATE longshore.replays SET ended = $3, reason = $4 WHERE service = $1 AND id = $2 AND state = 'running'"
 
-// replays reads the service's replays that match a clause, whose parameter is $2.
-func (d *database) replays(ctx context.Context, clause string, arg any) (all []dlq.Replay, err error) {
+// readReplays reads the service's replays that match a SQL clause. The clause can refer
+// to arg as $2.
+func (d *database) readReplays(ctx context.Context, clause string, arg any) (all []dlq.Replay, err error) {
 	var r dlq.Replay
-	err = d.each(ctx, "SELECT id, "+namesOf("r")+`, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
+	err = d.eachRow(ctx, "SELECT id, "+queueNamesSQL("r")+`, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
 		FROM longshore.replays r WHERE service = $1 AND `+clause, []any{d.service, arg}, []any{
-		&r.ID, text(&r.Endpoint), text(&r.Subscription), d.instant(&r.Requested), &r.State, text(&r.Reason),
+		&r.ID, scanText(&r.Endpoint), scanText(&r.Subscription), d.scanTime(&r.Requested), &r.State, scanText(&r.Reason),
 		&r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow,
 	}, func() {
 		r.Requested = r.Requested.UTC()
@@ -139,18 +142,19 @@ func (d *database) replays(ctx context.Context, clause string, arg any) (all []d
 	return all, err
 }
 
-// enlist queues the addition of letters to the replay r, except those that are in a running one.
-// letters is a condition with the parameter $2. If r has no ID, the first letter creates it and
-// sets its ID.
-func (d *database) enlist(b *pgx.Batch, r *dlq.Replay, letters string, arg any) {
-	queueEach(b, `WITH free AS (SELECT id FROM longshore.letters l WHERE `+letters+" AND "+runningReplay+` IS NULL),
+// addToReplay adds a statement to the batch that puts dead letters into the replay r.
+// The letters argument is a SQL condition that selects them, and can refer to arg as
+// $2. Letters in a running replay are skipped. If r has no ID and a letter matches, the
+// replay is created and r.ID is set.
+func (d *database) addToReplay(b *pgx.Batch, r *dlq.Replay, letters string, arg any) {
+	queueEach(b, `WITH free AS (SELECT id FROM longshore.letters l WHERE `+letters+" AND "+runningReplaySQL+` IS NULL),
 		n AS (SELECT count(*) AS n FROM free),
 		created AS (INSERT INTO longshore.replays (service, queue, requested, rate, trial, keep_going, total, succeeded, failed, pending, starts, failed_in_a_row)
 			SELECT $1, $4, $5, $6, $7, $8, $9 + n, $10, $11, n, $12, $13 FROM n WHERE n > 0 AND $3::bigint = 0 RETURNING id),
 		grown AS (UPDATE longshore.replays SET (total, pending) = (SELECT total + n, pending + n FROM n) WHERE id = $3),
 		added AS (UPDATE longshore.letters SET replay = coalesce((SELECT id FROM created), $3) WHERE id = ANY(ARRAY(SELECT id FROM free)))
 		SELECT id FROM created`, []any{
-		d.service, arg, stored.ParseID(r.ID), d.localQueue(r.Endpoint, r.Subscription), d.nanos(r.Requested), r.Rate, r.Trial, r.KeepGoing,
+		d.service, arg, stored.ParseID(r.ID), d.localQueueID(r.Endpoint, r.Subscription), d.toDBNanos(r.Requested), r.Rate, r.Trial, r.KeepGoing,
 		r.Total - r.Pending, r.Succeeded, r.Failed, r.Starts, r.FailedInARow,
 	}, []any{&r.ID}, func() {})
 }

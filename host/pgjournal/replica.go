@@ -17,67 +17,72 @@ import (
 const (
 	heartbeatInterval = time.Second
 	heartbeatTimeout  = 4 * time.Second
-	// takeoverAfter is how long a replica may be silent. With the next heartbeat and claim of
-	// another replica, its work moves within 15 s.
+	// takeoverAfter is how long a replica may miss heartbeats before others release its
+	// claims. Including their next heartbeat and claim, its work moves within 15 s.
 	takeoverAfter = 10 * time.Second
-	// leaseMargin is how long before a takeover a replica stops starting claimed work.
+	// leaseMargin is a safety margin. A replica whose heartbeats fail starts no more
+	// claimed work this long before a takeover is possible.
 	leaseMargin = 2 * time.Second
-	// settleTime lets all replicas reconnect after an outage, before any is taken for dead.
-	settleTime = 3 * time.Second
+	// reconnectGrace is how long a replica waits after its own failed heartbeat before
+	// it takes over from others. It gives them time to reconnect after a database
+	// outage.
+	reconnectGrace = 3 * time.Second
 )
 
-var errLeft = errors.New("the journal is closed")
+var errClosed = errors.New("the journal is closed")
 
-// replica keeps this process's row in the replicas table alive, and takes over from others
-// whose row is not.
+// replica sends heartbeats that renew this process's row in the replicas table. It also
+// takes over the claims of replicas whose heartbeats have stopped.
 type replica struct {
-	db       *database
-	view     atomic.Pointer[shared.View]
-	life     context.Context // ends at leave
-	stop     context.CancelFunc
-	routines sync.WaitGroup
-	leaving  sync.Once
-	leaveErr error
-	settled  atomic.Bool // no heartbeat has failed within settleTime
+	db        *database
+	view      atomic.Pointer[shared.View]
+	lifetime  context.Context // cancelled when the replica leaves
+	stop      context.CancelFunc
+	routines  sync.WaitGroup
+	leaveOnce sync.Once
+	leaveErr  error
+	stable    atomic.Bool // no heartbeat has failed within reconnectGrace
 
-	turn    slot // held during a heartbeat, and guards the fields below
-	member  shared.Member
-	started time.Time
-	failed  time.Time // the latest failed heartbeat
-	running bool
+	heartbeatLock contextMutex // held during a heartbeat; guards the fields below
+	member        shared.Member
+	started       time.Time
+	lastFailureAt time.Time // when a heartbeat last failed
+	loopsStarted  bool
 }
 
 func newReplica(db *database) *replica {
-	r := &replica{db: db, turn: make(slot, 1), started: time.Now()}
-	r.life, r.stop = context.WithCancel(context.Background())
+	r := &replica{db: db, heartbeatLock: make(contextMutex, 1), started: time.Now()}
+	r.lifetime, r.stop = context.WithCancel(context.Background())
 	r.view.Store(new(shared.View))
 	return r
 }
 
-// owner returns the ID for claims. If no host has joined, as when a wrapper hides Shared, the
-// first call registers the replica.
-func (r *replica) owner(ctx context.Context) (int64, error) {
+// ownerID returns the replica ID that is recorded on claims. Normally Join has
+// registered the replica. Otherwise, as when a wrapper type hides Journal.Shared, the
+// first call registers it.
+func (r *replica) ownerID(ctx context.Context) (int64, error) {
 	if id := r.view.Load().Lease.Owner; id != 0 {
 		return id, nil
 	}
-	err := r.turn.with(ctx, func() error { return r.start(ctx) })
+	err := r.heartbeatLock.with(ctx, func() error { return r.start(ctx) })
 	return r.view.Load().Lease.Owner, err
 }
 
-// start makes a heartbeat, and starts the periodic ones if they are not running.
+// start sends one heartbeat. If it succeeds, start launches the heartbeat and
+// maintenance loops, unless they are already running.
 func (r *replica) start(ctx context.Context) error {
-	if err := r.heartbeat(ctx); err != nil || r.running {
+	if err := r.heartbeat(ctx); err != nil || r.loopsStarted {
 		return err
 	}
-	r.running = true
+	r.loopsStarted = true
 	r.routines.Go(func() {
-		every(r.life, func(ctx context.Context) { _ = r.turn.with(ctx, func() error { return r.heartbeat(ctx) }) }) // the view has the error
+		runPeriodically(r.lifetime, func(ctx context.Context) { _ = r.heartbeatLock.with(ctx, func() error { return r.heartbeat(ctx) }) }) // errors are reported in r.view
 	})
-	r.routines.Go(func() { every(r.life, r.maintain) })
+	r.routines.Go(func() { runPeriodically(r.lifetime, r.maintain) })
 	return nil
 }
 
-func every(life context.Context, f func(context.Context)) {
+func runPeriodically(life context.Context, f func(context.Context)) {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	for {
@@ -92,21 +97,21 @@ func every(life context.Context, f func(context.Context)) {
 	}
 }
 
-// leave stops the heartbeats and releases the claims. It tries once, because a takeover makes up
-// for a failure.
+// leave stops the heartbeats and releases the claims. It tries only once, because
+// another replica takes over the claims if it fails.
 func (r *replica) leave(ctx context.Context) error {
-	r.leaving.Do(func() { r.leaveErr = r.resign(ctx) })
+	r.leaveOnce.Do(func() { r.leaveErr = r.deregister(ctx) })
 	return r.leaveErr
 }
 
-func (r *replica) resign(ctx context.Context) error {
+func (r *replica) deregister(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	r.stop()
 	defer r.routines.Wait()
-	return r.turn.with(ctx, func() error {
+	return r.heartbeatLock.with(ctx, func() error {
 		if owner := r.view.Load().Lease.Owner; owner != 0 {
-			if err := r.db.retire(ctx, 0, owner, false); err != nil {
+			if err := r.db.removeReplica(ctx, 0, owner, false); err != nil {
 				return err
 			}
 		}
@@ -115,8 +120,9 @@ func (r *replica) resign(ctx context.Context) error {
 	})
 }
 
-// servedElsewhere reports whether another live replica has an endpoint, or one of its
-// subscriptions if at has a name, and this one does not.
+// servedElsewhere reports whether another live replica serves the given subscription
+// and this replica does not. If the destination has no name, it checks the endpoint
+// instead.
 func (r *replica) servedElsewhere(at core.Destination) bool {
 	view, elsewhere := r.view.Load(), false
 	for _, other := range view.Replicas {

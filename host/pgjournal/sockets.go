@@ -10,8 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// sockets tracks a pool's open sockets. After a failover they hang, and each would keep its call
-// and then its place in the pool for many seconds.
+// sockets tracks a pool's open sockets, so that they can be closed by force. After a
+// failover they hang, which would block their queries and occupy the pool for many
+// seconds.
 type sockets struct{ open sync.Map }
 
 func (s *sockets) track(dial pgconn.DialFunc) pgconn.DialFunc {
@@ -26,7 +27,7 @@ func (s *sockets) track(dial pgconn.DialFunc) pgconn.DialFunc {
 	}
 }
 
-// closeAll fails the calls in flight.
+// closeAll closes every socket, which makes the queries in flight fail.
 func (s *sockets) closeAll() {
 	for tracked := range s.open.Range {
 		_ = tracked.(*socket).Close() // it may be closed already
@@ -35,10 +36,10 @@ func (s *sockets) closeAll() {
 
 type socket struct {
 	net.Conn
-	of *sockets
+	tracker *sockets
 }
 
 func (s *socket) Close() error {
-	s.of.open.Delete(s)
+	s.tracker.open.Delete(s)
 	return s.Conn.Close()
 }

@@ -104,7 +104,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 	a.broker.Deliver("orders", hosttest.Text("stalls"))
 	waittest.Until(t, "a has stalled", func() bool { return network.marker.Load() == nil })
 	var waiting sync.WaitGroup
-	for range ownConnections { // these must leave a connection for the remedy
+	for range poolSize { // these must leave a connection for the remedy
 		waiting.Go(func() {
 			delayed := []shared.Outgoing{{Endpoint: "bus", Due: time.Now().Add(time.Hour)}}
 			if err := b.journal.Shared().SettleOutbox(t.Context(), delayed); err != nil {
@@ -129,7 +129,7 @@ func TestSilentConnectionsAreReplacedTogether(t *testing.T) {
 	var seen calls
 	n := newNode(t, pool).start(failOnce(&seen))
 	var full []*pgxpool.Conn // or the heartbeat might open a new connection and notice nothing
-	for range ownConnections {
+	for range poolSize {
 		conn, err := n.journal.db.pool.Acquire(t.Context())
 		succeed(t, err)
 		full = append(full, conn)

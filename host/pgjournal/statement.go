@@ -16,15 +16,17 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-// steadyPlans makes plans independent of statistics. A statement reaches a large table through
-// "= ANY" or a scalar subquery, and hashes for a join. Sorting a whole queue is never an option.
-const steadyPlans = preferIndexes + `, set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
+// stablePlans configures the planner so that query plans do not depend on table
+// statistics. It leaves only index scans and hash joins, and discourages sorting a
+// whole queue. Statements must therefore access large tables through "= ANY" or a
+// scalar subquery.
+const stablePlans = preferIndexes + `, set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
 	set_config('enable_sort', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)`
 
-// slot admits one caller at a time.
-type slot chan struct{}
+// contextMutex is a mutex whose wait ends when a context is done.
+type contextMutex chan struct{}
 
-func (s slot) with(ctx context.Context, f func() error) error {
+func (s contextMutex) with(ctx context.Context, f func() error) error {
 	select {
 	case s <- struct{}{}:
 	case <-ctx.Done():
@@ -34,29 +36,31 @@ func (s slot) with(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// lockMessages queues the wait for the lock that every change to the service's messages holds.
-// Hosts write in batches, so one lock costs little. It rules out deadlocks, and races between the
-// two ends of a line.
+// lockMessages adds a statement to the batch that takes the service's advisory lock.
+// Every change to the service's messages holds this lock. Hosts write in batches, so a
+// single lock costs little. It prevents deadlocks, and races between adding and
+// removing entries of one order key.
 func (d *database) lockMessages(b *pgx.Batch) {
-	b.Queue(steadyPlans+", pg_advisory_xact_lock($1)", d.messagesLock())
+	b.Queue(stablePlans+", pg_advisory_xact_lock($1)", d.messagesLock())
 }
 
 func (d *database) messagesLock() int64 { return hash("messages", d.service) }
 
-// locked is transact with the lock. The caller has the slot d.writing.
-func (d *database) locked(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
+// transactLocked is like transact, but calls lockMessages first. The caller must hold
+// d.writeLock.
+func (d *database) transactLocked(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
 	return d.transact(ctx, owner, func(b *pgx.Batch) { d.lockMessages(b); queue(b) })
 }
 
 // write changes the service's messages in one transaction.
 func (d *database) write(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
-	return d.describe(d.writing.with(ctx, func() error { return d.locked(ctx, owner, queue) }))
+	return d.wrapError(d.writeLock.with(ctx, func() error { return d.transactLocked(ctx, owner, queue) }))
 }
 
-// each scans one row of a query after another into dest, and calls next.
-func (d *database) each(ctx context.Context, query string, args, dest []any, next func()) error {
+// eachRow runs a query. For each row, it scans the columns into dest and calls next.
+func (d *database) eachRow(ctx context.Context, query string, args, dest []any, next func()) error {
 	return d.transact(ctx, 0, func(b *pgx.Batch) {
-		b.Queue(steadyPlans)
+		b.Queue(stablePlans)
 		queueEach(b, query, args, dest, next)
 	})
 }
@@ -73,8 +77,9 @@ func scanInto(dest ...any) func(pgx.Row) error {
 	return func(row pgx.Row) error { return row.Scan(dest...) }
 }
 
-// queueRows queues a statement whose parameters are args and then an array for each column of
-// rows. It repeats the statement as needed to stay far below PostgreSQL's limit of 1 GB.
+// queueRows adds a statement to the batch. Its parameters are args, followed by one
+// array for each column of rows. Large inputs are split over several statements, to
+// stay far below PostgreSQL's limit of 1 GB.
 func queueRows(b *pgx.Batch, statement string, rows [][]any, args ...any) {
 	for len(rows) > 0 {
 		columns := make([][]any, len(rows[0]))
@@ -92,8 +97,9 @@ func queueRows(b *pgx.Batch, statement string, rows [][]any, args ...any) {
 	}
 }
 
-// firstBytes selects the rows of a query up to the one whose size reaches a total.
-func firstBytes(query, order, total string) string {
+// limitByBytes wraps a query so that it stops after the row that brings the sum of the
+// size column to total. The first row is always returned.
+func limitByBytes(query, order, total string) string {
 	return "(SELECT * FROM (SELECT *, sum(size) OVER (ORDER BY " + order + " ROWS UNBOUNDED PRECEDING) - size AS before FROM (" + query +
 		") page) page WHERE before < greatest(" + total + "::bigint, 1))"
 }
@@ -104,7 +110,9 @@ type condition struct {
 	args  []any
 }
 
-func (d *database) where(terms ...string) *condition { return &condition{terms, []any{d.service}} }
+func (d *database) newCondition(terms ...string) *condition {
+	return &condition{terms, []any{d.service}}
+}
 
 // arg adds a parameter and returns its placeholder.
 func (c *condition) arg(v any) string {
@@ -112,7 +120,8 @@ func (c *condition) arg(v any) string {
 	return "$" + strconv.Itoa(len(c.args))
 }
 
-// andIf adds a term in which ? stands for v.
+// andIf adds a term if applies is true. Each ? in the term is replaced by a placeholder
+// for v.
 func (c *condition) andIf(applies bool, term string, v any) *condition {
 	if applies {
 		c.terms = append(c.terms, strings.ReplaceAll(term, "?", c.arg(v)))
@@ -122,15 +131,16 @@ func (c *condition) andIf(applies bool, term string, v any) *condition {
 
 func (c *condition) String() string { return cmp.Or(strings.Join(c.terms, " AND "), "TRUE") }
 
-// text scans a bytea column into a string.
-func text(s *string) any { return (*textScanner)(s) }
+// scanText returns a scan target that stores a bytea column in a string.
+func scanText(s *string) any { return (*textScanner)(s) }
 
 type textScanner string
 
 func (s *textScanner) ScanBytes(v []byte) error { *s = textScanner(v); return nil }
 
-// instant scans Unix nanoseconds into a time of this process, and NULL into the zero time.
-func (d *database) instant(t *time.Time) any { return &timeScanner{d, t} }
+// scanTime returns a scan target that converts Unix nanoseconds on the database's clock
+// to this process's clock. NULL becomes the zero time.
+func (d *database) scanTime(t *time.Time) any { return &timeScanner{d, t} }
 
 type timeScanner struct {
 	d *database
@@ -139,7 +149,7 @@ type timeScanner struct {
 
 func (s *timeScanner) ScanInt64(v pgtype.Int8) error {
 	if *s.t = (time.Time{}); v.Valid {
-		*s.t = s.d.time(v.Int64)
+		*s.t = s.d.fromDBNanos(v.Int64)
 	}
 	return nil
 }

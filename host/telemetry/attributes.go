@@ -16,8 +16,9 @@ const (
 	operationSend    = "send"
 )
 
-// operation returns the attributes that the conventions require, followed by more.
-func operation(name, transport string, more ...attribute.KeyValue) []attribute.KeyValue {
+// operationAttributes returns the attributes that the OpenTelemetry messaging
+// conventions require, followed by the extra ones given.
+func operationAttributes(name, transport string, more ...attribute.KeyValue) []attribute.KeyValue {
 	return append([]attribute.KeyValue{
 		semconv.MessagingSystemKey.String(transport),
 		semconv.MessagingOperationName(name),

@@ -10,8 +10,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 )
 
-// bounds are the bucket limits in seconds: those that the conventions advise, extended
-// downward for fast handlers and upward for backlogs.
+// bounds are the bucket limits in seconds. They are those of the OpenTelemetry
+// conventions, with smaller ones added for fast handlers and larger ones for backlogs.
 var bounds = [...]float64{
 	0.0001, 0.0005, 0.001,
 	0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10,
@@ -21,7 +21,7 @@ var bounds = [...]float64{
 // histogram records durations with two atomic operations. An SDK histogram would also look
 // up its attribute set for every message.
 type histogram struct {
-	sum     atomic.Uint64 // a float64 of seconds; a replay's message ages would overflow nanoseconds
+	sum     atomic.Uint64 // the bits of a float64 in seconds; in nanoseconds, the ages of old messages would overflow
 	buckets [len(bounds) + 1]atomic.Uint64
 }
 

@@ -77,9 +77,9 @@ func (m *Metrics) collectEndpoint(c *collection, e *host.EndpointHealth) {
 	stats := m.publishes.get(e.Name)
 	for i, purpose := range purposes {
 		for j, receipt := range receipts {
-			attrs := operation(operationSend, e.Transport, endpoint, enum("purpose", purpose))
+			attrs := operationAttributes(operationSend, e.Transport, endpoint, enumAttribute("purpose", purpose))
 			if receipt != host.ReceiptConfirmed {
-				attrs = append(attrs, enum(semconv.ErrorTypeKey, receipt))
+				attrs = append(attrs, enumAttribute(semconv.ErrorTypeKey, receipt))
 			}
 			count := c.histogram(sendDuration, &stats[i][j], attrs...)
 			c.counter(sent, count, attrs...)
@@ -90,7 +90,7 @@ func (m *Metrics) collectEndpoint(c *collection, e *host.EndpointHealth) {
 func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *host.SubscriptionHealth) {
 	endpoint, subscription, n := attribute.String("endpoint", e.Name), attribute.String("subscription", s.Name), &s.Counters
 	for _, state := range subscriptionStates {
-		c.gauge(subscriptionState, oneIf(s.State == state), endpoint, subscription, enum("state", state))
+		c.gauge(subscriptionState, oneIf(s.State == state), endpoint, subscription, enumAttribute("state", state))
 	}
 	for result, count := range map[string]uint64{
 		"acked": n.Acked, "retried": n.Retried, "dropped": n.Dropped, "dead_lettered": n.DeadLettered,
@@ -107,11 +107,11 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	c.counter(receiveErrors, n.Reports, endpoint, subscription)
 
 	destination := semconv.MessagingDestinationName(s.Name)
-	c.counter(consumed, n.Received, operation(operationProcess, e.Transport, endpoint, subscription, destination)...)
+	c.counter(consumed, n.Received, operationAttributes(operationProcess, e.Transport, endpoint, subscription, destination)...)
 	stats := m.handlers.get(subscriptionKey{e.Name, s.Name})
 	c.histogram(queueTime, &stats.age, endpoint, subscription)
 	for cause, errorType := range errorTypes {
-		attrs := operation(operationProcess, e.Transport, endpoint, subscription, destination)
+		attrs := operationAttributes(operationProcess, e.Transport, endpoint, subscription, destination)
 		if errorType != "" {
 			attrs = append(attrs, semconv.ErrorTypeKey.String(errorType))
 		}
@@ -119,8 +119,8 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	}
 }
 
-// enum returns an attribute for one of the host's constants, in snake case.
-func enum[T ~string](key attribute.Key, value T) attribute.KeyValue {
+// enumAttribute returns an attribute for one of the host's constants, in snake case.
+func enumAttribute[T ~string](key attribute.Key, value T) attribute.KeyValue {
 	return key.String(strings.ReplaceAll(string(value), " ", "_"))
 }
 

@@ -25,7 +25,7 @@ import (
 type Metrics struct {
 	start  time.Time
 	health atomic.Pointer[func() host.Health]
-	shared atomic.Bool // more than one host uses it
+	shared atomic.Bool // set if several hosts use this Metrics, which is an error
 
 	handlers  registry[subscriptionKey, handlerStats]
 	publishes registry[string, publishStats] // by endpoint
@@ -35,8 +35,8 @@ var _ host.PollingMeter = (*Metrics)(nil)
 
 type subscriptionKey struct{ endpoint, name string }
 
-// errorTypes gives the error.type of each cause. Error messages or Go types would make
-// its cardinality unbounded.
+// errorTypes maps each failure cause to its error.type attribute. Error messages or Go
+// type names would create an unbounded number of series.
 var errorTypes = [...]string{
 	core.CauseReturned:    "",
 	core.CauseError:       "error",
@@ -62,7 +62,8 @@ var (
 	receipts = [...]host.ReceiptStatus{host.ReceiptConfirmed, host.ReceiptRefused, host.ReceiptUnknown}
 )
 
-// publishStats ignores the destination's name, which can come from a message.
+// publishStats holds publish durations by purpose and receipt status. It does not
+// distinguish destination names, because they can come from messages and are unbounded.
 type publishStats [len(purposes)][len(receipts)]histogram
 
 // NewMetrics returns metrics that are empty until a host uses them.

@@ -32,9 +32,9 @@ const (
 //
 // Each attempt starts a trace, with links to the producer's span and the previous attempt.
 type Tracer struct {
-	tracer     trace.Tracer
-	propagator propagation.TextMapPropagator
-	continues  bool
+	tracer         trace.Tracer
+	propagator     propagation.TextMapPropagator
+	continueTraces bool
 }
 
 var _ host.PropagatingTracer = (*Tracer)(nil)
@@ -44,7 +44,7 @@ type TracerOption func(*Tracer)
 
 // ContinueTraces makes a message's first attempt a child of the producer's span. Retries
 // still start their own traces, because they may run hours later.
-func ContinueTraces() TracerOption { return func(t *Tracer) { t.continues = true } }
+func ContinueTraces() TracerOption { return func(t *Tracer) { t.continueTraces = true } }
 
 // WithPropagator sets the format of trace headers. The default is W3C Trace Context and
 // Baggage. Links between attempts require Trace Context.
@@ -70,25 +70,26 @@ func NewTracer(provider trace.TracerProvider, opts ...TracerOption) *Tracer {
 // StartHandling implements [host.Tracer].
 func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Context, func(error)) {
 	info := host.TraceInfoOf(m)
-	// A span in the context of Run must not become the parent of every message.
+	// Clear any span in the context that was passed to Run, or it would become the
+	// parent of every message.
 	ctx = t.propagator.Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), &carrier{m.Headers()})
 	failed := link(propagation.TraceContext{}.Extract(context.Background(), propagation.MapCarrier{"traceparent": info.FailedSpan}), "failed_attempt")
-	attrs := operation(operationProcess, info.Transport,
+	attrs := operationAttributes(operationProcess, info.Transport,
 		keyEndpoint.String(m.Endpoint()),
-		semconv.MessagingDestinationName(clean(m.Name())),
+		semconv.MessagingDestinationName(sanitize(m.Name())),
 		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
 		semconv.MessagingMessageID(info.MessageID))
 	if n := m.Attempt(); n > 0 {
 		attrs = append(attrs, keyAttempt.Int64(int64(min(n, math.MaxInt64))))
 	}
 	if id := m.Header("correlation-id"); id != "" {
-		attrs = append(attrs, semconv.MessagingMessageConversationID(clean(id)))
+		attrs = append(attrs, semconv.MessagingMessageConversationID(sanitize(id)))
 	}
 	opts := []trace.SpanStartOption{
 		trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(attrs...),
 		trace.WithLinks(append(link(ctx, "producer"), failed...)...),
 	}
-	if !t.continues || m.Attempt() > 1 || failed != nil {
+	if !t.continueTraces || m.Attempt() > 1 || failed != nil {
 		opts = append(opts, trace.WithNewRoot())
 	}
 	ctx, span := t.tracer.Start(ctx, operationProcess+" "+m.Subscription(), opts...)
@@ -100,12 +101,13 @@ func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Co
 	}
 }
 
-// recordFailedSend shows why a message is retried although its handler succeeded: a
-// forward or reply failed after the process span had ended.
+// recordFailedSend adds a failed send span for a forward or reply that failed after the
+// process span had ended. It shows why the message is retried although its handler
+// succeeded.
 func (t *Tracer) recordFailedSend(ctx context.Context, err error) {
 	if failed, ok := errors.AsType[*host.PublishError](err); ok {
 		_, span := t.tracer.Start(ctx, operationSend+" "+failed.To.Endpoint, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
-			keyEndpoint.String(failed.To.Endpoint), semconv.MessagingDestinationName(clean(failed.To.Name))))
+			keyEndpoint.String(failed.To.Endpoint), semconv.MessagingDestinationName(sanitize(failed.To.Name))))
 		finish(span, err)
 	}
 }
@@ -113,13 +115,13 @@ func (t *Tracer) recordFailedSend(ctx context.Context, err error) {
 // StartPublishing implements [host.Tracer]. The span is named after the endpoint, because
 // destination names are unbounded.
 func (t *Tracer) StartPublishing(ctx context.Context, o *host.Outgoing) (context.Context, func(error)) {
-	kind, name := trace.SpanKindProducer, clean(o.To.Name)
+	kind, name := trace.SpanKindProducer, sanitize(o.To.Name)
 	producer := link(t.propagator.Extract(context.Background(), &carrier{o.Message.Headers}), "producer")
 	if producer != nil { // the message already has a trace context, and keeps it
 		kind = trace.SpanKindClient
 	}
 	ctx, span := t.tracer.Start(ctx, operationSend+" "+o.To.Endpoint, trace.WithSpanKind(kind), trace.WithLinks(producer...),
-		trace.WithAttributes(operation(operationSend, o.Transport(), keyEndpoint.String(o.To.Endpoint), semconv.MessagingDestinationName(name))...))
+		trace.WithAttributes(operationAttributes(operationSend, o.Transport(), keyEndpoint.String(o.To.Endpoint), semconv.MessagingDestinationName(name))...))
 	return ctx, func(err error) { finish(span, err) }
 }
 
@@ -141,14 +143,14 @@ func link(ctx context.Context, kind string) []trace.Link {
 func finish(span trace.Span, err error) {
 	if err != nil && span.IsRecording() {
 		span.SetAttributes(semconv.ErrorTypeKey.String(errtext.TypeName(err)))
-		span.SetStatus(codes.Error, clean(fmt.Sprint(err))) // fmt survives an Error method that panics
+		span.SetStatus(codes.Error, sanitize(fmt.Sprint(err))) // fmt.Sprint recovers if the Error method panics
 	}
 	span.End()
 }
 
-// clean truncates a string from a message and makes it valid UTF-8. Otherwise OTLP
+// sanitize truncates a string from a message and makes it valid UTF-8. Otherwise OTLP
 // would reject a whole batch of spans.
-func clean(s string) string {
+func sanitize(s string) string {
 	return strings.Clone(strings.ToValidUTF8(errtext.Truncate(s, errtext.Long), "\uFFFD"))
 }
 

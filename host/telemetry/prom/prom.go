@@ -44,7 +44,8 @@ func Register(r prometheus.Registerer, m *telemetry.Metrics) error {
 	if err != nil {
 		return fmt.Errorf("register longshore metrics: %w", err)
 	}
-	// A reader collects only once it has a provider. This one holds nothing to shut down.
+	// A reader collects only once it is attached to a provider. This provider holds no
+	// resources, so it needs no shutdown.
 	metric.NewMeterProvider(metric.WithReader(reader))
 	return nil
 }
