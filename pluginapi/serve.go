@@ -57,8 +57,8 @@ func Serve(t Transport) {
 	p.serve()
 	if !p.handshakeStarted.Load() {
 		// go-plugin failed before the handshake and has logged why. Exit so that the
-		// host stops waiting. The host may be gone already, so remove its directory
-		// too.
+		// host stops waiting. Remove the socket directory first, because the host may
+		// have exited and cannot do it.
 		removeRunDir(os.Getenv(handshake.EnvRunDir))
 		os.Exit(1)
 	}
@@ -104,7 +104,8 @@ func newPlugin(t Transport) *pluginProcess {
 // inheritedStdio takes ownership of the descriptors that the host passed. If they are
 // unusable, it logs an error and returns nil.
 func inheritedStdio(log *slog.Logger) *Stdio {
-	// Otherwise child processes would keep the pipes open after the plugin closes them.
+	// Close these on exec. Otherwise child processes would keep the pipes open after
+	// the plugin closes them.
 	unix.CloseOnExec(handshake.StdinFD)
 	unix.CloseOnExec(handshake.StdoutFD)
 	s, err := newStdio(handshake.StdinFD, handshake.StdoutFD)
@@ -149,7 +150,7 @@ func (grpcPlugin) GRPCClient(context.Context, *plugin.GRPCBroker, *grpc.ClientCo
 	return nil, newFault(core.FaultUnsupported, "a plugin cannot act as a host")
 }
 
-// describeHook is a server that calls before ahead of each Describe, which is the
+// describeHook wraps a server to run a function before each Describe, which is the
 // host's first call.
 type describeHook struct {
 	*server
@@ -162,10 +163,10 @@ func (h describeHook) Describe(ctx context.Context, r *transportpb.DescribeReque
 	return h.server.Describe(ctx, r)
 }
 
-// redirectOutput sends standard output and error to the host's log. By now go-plugin
-// has replaced os.Stdout and os.Stderr with pipes that the host may not read.
-// Descriptor 1, which C libraries and child processes write to, is no longer needed for
-// the handshake.
+// redirectOutput sends standard output and error to the host's log. It undoes
+// go-plugin's replacement of os.Stdout and os.Stderr with pipes that the host might not
+// read. It also redirects descriptor 1, which C libraries and child processes write to.
+// That is safe once the handshake has been written there.
 func (p *pluginProcess) redirectOutput() {
 	p.redirectOnce.Do(func() {
 		if err := unix.Dup2(int(p.stderr.Fd()), int(p.stdout.Fd())); err != nil {

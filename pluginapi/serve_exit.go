@@ -41,15 +41,16 @@ func (p *pluginProcess) exitWithHost() {
 }
 
 const (
-	// removeTimeout plus flushTimeout must stay below two seconds, the time within
-	// which a killed host's plugins and files must be gone.
+	// removeTimeout limits the attempts to remove the socket directory. Together with
+	// flushTimeout it must stay below two seconds, because plugins and their files must
+	// be gone that soon after a host is killed.
 	removeTimeout  = 500 * time.Millisecond
 	removeInterval = 5 * time.Millisecond
 )
 
-// removeRunDir removes the private socket directory. It retries because this process
-// may still be creating its socket there. A host that connected has already removed the
-// directory.
+// removeRunDir removes the private socket directory, which still exists if the host
+// never connected. It retries because this process may still be creating its socket
+// there.
 func removeRunDir(path string) {
 	if !filepath.IsAbs(path) || !strings.HasPrefix(filepath.Base(path), handshake.RunDirPrefix) {
 		return // not created by a host

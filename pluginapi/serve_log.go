@@ -14,7 +14,7 @@ const (
 	hclogTime    = "@timestamp"
 	hclogLevel   = "@level"
 	hclogMessage = "@message"
-	// hclogTimeLayout has microseconds, as hclog writes it.
+	// hclogTimeLayout is hclog's timestamp format, with microseconds.
 	hclogTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 )
 

@@ -84,8 +84,8 @@ func printSpec(w io.Writer, t Transport) error {
 }
 
 // listen serves one attached host at a time until it is interrupted. There are no
-// heartbeats or parent-death detection, so the plugin can pause at a breakpoint. The
-// plugin's own standard input and output stand in for the host's.
+// heartbeats or parent-death detection, so the plugin can pause at a breakpoint.
+// Settings.Stdio uses the plugin's own standard input and output instead of the host's.
 func listen(t Transport, args []string) error {
 	d, err := describe(slog.New(slog.DiscardHandler), t)
 	if err != nil {

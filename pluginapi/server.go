@@ -32,8 +32,8 @@ type serverOptions struct {
 // It enforces the call order, validates the transport's results and recovers from its
 // panics.
 //
-// Each Subscribe stream is served by a subscription, the Publish stream by a publisher,
-// and the Supervise stream by supervision.
+// A subscription serves each Subscribe stream, a publisher serves the Publish stream,
+// and the supervision field holds the state of the Supervise stream.
 type server struct {
 	transport Transport
 	options   serverOptions
@@ -52,7 +52,7 @@ type server struct {
 	mu          sync.Mutex
 	description *description
 	endpoint    Endpoint
-	declared    *declared
+	inspected   *inspectedCapabilities
 	conn        Conn
 	closed      bool
 	shutdown    *shutdownState           // nil until shutdown begins

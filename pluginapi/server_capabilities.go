@@ -18,27 +18,27 @@ const (
 	maxAddress  = 64 << 10
 )
 
-func checkProfileCount(where, path string, n int) *core.Fault {
+func checkProfileCount(subject, path string, n int) *core.Fault {
 	if n <= maxProfiles {
 		return nil
 	}
-	return contractFault(where, path, fmt.Sprintf("has %d entries, the limit is %d", n, maxProfiles), "list each set once")
+	return contractFault(subject, path, fmt.Sprintf("has %d entries, the limit is %d", n, maxProfiles), "list each set once")
 }
 
 // checkCapabilities returns a contract fault if c is invalid or its address is too
 // long.
-func checkCapabilities(where, path string, c core.Capabilities) *core.Fault {
+func checkCapabilities(subject, path string, c core.Capabilities) *core.Fault {
 	if n := len(c.Address); n > maxAddress {
-		return contractFault(where, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddress), "use a shorter name")
+		return contractFault(subject, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddress), "use a shorter name")
 	}
 	err := c.Valid()
 	if err == nil {
 		return nil
 	}
 	if e, ok := errors.AsType[*core.CapabilityError](err); ok {
-		return contractFault(where, path+"."+snakeCase(e.Field), e.Reason, e.Fix)
+		return contractFault(subject, path+"."+snakeCase(e.Field), e.Reason, e.Fix)
 	}
-	return contractFault(where, path, err.Error(), "see core.Capabilities.Valid")
+	return contractFault(subject, path, err.Error(), "see core.Capabilities.Valid")
 }
 
 func snakeCase(name string) string {
@@ -53,8 +53,9 @@ func snakeCase(name string) string {
 }
 
 // widerField returns the first field in which c exceeds bound, or "" if there is none.
-// exactAddress requires the addresses to match, as for a profile from Inspect.
-// Otherwise bound is a ceiling, and any non-empty address in it allows every address.
+// Set exactAddress if bound is a profile from Inspect: an address in c must then equal
+// bound's. Otherwise bound is one of Spec.Ceilings, where any non-empty address allows
+// every address.
 func widerField(c, bound core.Capabilities, exactAddress bool) string {
 	if !exactAddress && bound.Address != "" {
 		bound.Address = c.Address
@@ -62,9 +63,9 @@ func widerField(c, bound core.Capabilities, exactAddress bool) string {
 	return snakeCase(c.Wider(bound))
 }
 
-// widerThanAll reports whether c exceeds every bound, which is true if bounds is empty.
-// If so, it returns the field in which c exceeds the first bound.
-func widerThanAll(c core.Capabilities, bounds []core.Capabilities, exactAddress bool) (field string, wide bool) {
+// widerThanAll reports whether c fits within none of the bounds. If so, it also returns
+// the field in which c exceeds the first bound, or "" if there are no bounds.
+func widerThanAll(c core.Capabilities, bounds []core.Capabilities, exactAddress bool) (field string, exceedsAll bool) {
 	for i := range bounds {
 		f := widerField(c, bounds[i], exactAddress)
 		if f == "" {
@@ -101,9 +102,10 @@ func widerPublishingField(p, bound core.Publishing) string {
 	return ""
 }
 
-// includesHeaderMode reports whether the ceiling bound allows mode. Native binary
-// headers allow every mode. Enveloped headers also carry any bytes, but rank lower
-// because they change the payload.
+// includesHeaderMode reports whether a transport that declares the header mode bound
+// may have a destination with the given mode. Declaring native binary headers allows
+// every mode. Enveloped headers also carry any bytes, but rank lower because they
+// change the payload.
 func includesHeaderMode(bound, mode core.HeaderMode) bool {
 	switch mode {
 	case core.HeadersNone:

@@ -62,7 +62,8 @@ func (s *server) beginShutdown(cancel context.CancelFunc) (*shutdownState, bool)
 
 // abandon shuts the endpoint down after the host has exited. It stops receiving, skips
 // pending verdicts and flushes accepted publishes. It returns when the connection is
-// closed or ctx is done. A Close that is already running continues until then.
+// closed or ctx is done. If Close is already running, abandon lets it continue until
+// ctx is done.
 func (s *server) abandon(ctx context.Context) { s.abandonWithGrace(ctx, closeGrace) }
 
 // abandonWithGrace is like abandon, but gives the transport's Close the grace period to
@@ -101,7 +102,7 @@ func (s *server) abandonWithGrace(ctx context.Context, grace time.Duration) {
 // connection. If applyVerdicts is set, it first waits for pending verdicts.
 func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time.Duration) ([]byte, error) {
 	defer s.cancel()
-	killed := ctx.Err() != nil                // no flush is expected
+	killed := ctx.Err() != nil                // ctx was canceled up front, as by inproc's Kill, so nothing can be flushed
 	if s.lockLifecycle(ctx, "close") == nil { // waits for a running Connect
 		defer s.unlockLifecycle()
 	}
@@ -187,7 +188,7 @@ const closeGrace = 100 * time.Millisecond
 func (sub *subscription) waitForVerdicts(ctx context.Context) {
 	for {
 		sub.mu.Lock()
-		idle := len(sub.runs) == 0 && !sub.settling
+		idle := len(sub.queuedRuns) == 0 && !sub.settling
 		sub.mu.Unlock()
 		if idle {
 			return
@@ -209,19 +210,19 @@ func (sub *subscription) rejectVerdicts() {
 	sub.mu.Unlock()
 }
 
-// close closes the transport's Subscription. finished reports that the stream ended
-// gracefully, in which case Finish is called first. Finish is skipped if the endpoint
-// is already closed, because some verdicts may have been rejected.
-func (sub *subscription) close(finished bool) {
+// close closes the transport's Subscription. If the stream ended gracefully, it calls
+// Finish first. Finish is skipped if the endpoint is already closed, because some
+// verdicts may then have failed.
+func (sub *subscription) close(graceful bool) {
 	sub.mu.Lock()
-	finished = finished && !sub.endpointClosed
+	graceful = graceful && !sub.endpointClosed
 	sub.mu.Unlock()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(sub.ctx), sub.server.options.AbandonTimeout)
 		defer cancel()
-		if finished && sub.features.finisher != nil {
+		if graceful && sub.features.finisher != nil {
 			_ = recoverPanic(sub.log, "Finish", func() { sub.features.finisher.Finish(ctx, nil) })
 		}
 		var err error

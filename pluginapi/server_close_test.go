@@ -44,7 +44,7 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 		b.server.mu.Unlock()
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		return len(x.runs) == 2
+		return len(x.queuedRuns) == 2
 	})
 	type answer struct {
 		r   *transportpb.CloseResponse

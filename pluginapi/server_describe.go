@@ -24,17 +24,17 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 	if spec.Name == "" {
 		return nil, contractFault("Describe", "name", "is empty", "set Spec.Name to the <name> in longshore-transport-<name>")
 	}
-	where := "Describe of transport " + spec.Name
-	if f := checkProfileCount(where, "ceilings", len(spec.Ceilings)); f != nil {
+	subject := "Describe of transport " + spec.Name
+	if f := checkProfileCount(subject, "ceilings", len(spec.Ceilings)); f != nil {
 		return nil, f
 	}
 	for i, c := range spec.Ceilings {
-		if f := checkCapabilities(where, fmt.Sprintf("ceilings[%d]", i), c); f != nil {
+		if f := checkCapabilities(subject, fmt.Sprintf("ceilings[%d]", i), c); f != nil {
 			return nil, f
 		}
 	}
-	if path, what := invalidPublishingField(spec.Publishing); path != "" {
-		return nil, contractFault(where, "publishing."+path, what, "use 0 for no limit")
+	if path, problem := invalidPublishingField(spec.Publishing); path != "" {
+		return nil, contractFault(subject, "publishing."+path, problem, "use 0 for no limit")
 	}
 	return &description{spec: spec}, nil
 }

@@ -13,9 +13,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// toFault converts err to a fault. If err wraps a fault, the result is a copy of it,
-// with the full error text unless it has diagnostics. Otherwise the code is timeout,
-// canceled or internal, and op names the failed operation.
+// toFault converts err to a fault. If err wraps a fault, the result is a copy of that
+// fault. Unless the copy has diagnostics, its message becomes the full text of err. Any
+// other error gets the code timeout, canceled or internal, and a message that starts
+// with op.
 func toFault(op string, err error) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok && f != nil {
 		c := *f
@@ -42,7 +43,7 @@ func toFault(op string, err error) *core.Fault {
 const (
 	maxFaultText   = 4 << 10
 	maxDiagnostics = 64
-	maxFieldText   = 1 << 10 // for short fields, such as Report.Position
+	maxFieldText   = 1 << 10 // limit for short fields, such as Report.Position
 )
 
 // truncateFault returns f if it is within the limits, and otherwise a truncated copy.
@@ -97,12 +98,12 @@ func outOfOrderFault(call, hint string) *core.Fault {
 	return newFault(core.FaultConflict, "%s is out of order: %s", call, hint)
 }
 
-// contractFault returns the fault for a transport that violates the contract. where
-// names the call or subscription, and path the invalid field.
-func contractFault(where, path, problem, fix string) *core.Fault {
+// contractFault returns the fault for a transport that violates the contract. subject
+// names the call or subscription at fault, and path names the invalid field.
+func contractFault(subject, path, problem, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInternal,
-		Message:     where + " breaks the transport contract",
+		Message:     subject + " breaks the transport contract",
 		Diagnostics: []core.Diagnostic{{Path: path, Message: problem, Fix: fix}},
 	}
 }

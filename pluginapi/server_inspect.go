@@ -13,9 +13,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// declared holds the capabilities from the last Inspect. Subscriptions and publishes
-// are checked against them.
-type declared struct {
+// inspectedCapabilities holds the capabilities from the last Inspect. Subscriptions and
+// publishes are checked against them.
+type inspectedCapabilities struct {
 	profiles map[uint32][]core.Capabilities // by registration id
 	targets  map[string]core.Publishing     // by destination name
 }
@@ -38,17 +38,17 @@ func (s *server) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*t
 		return nil, outOfOrderFault("inspect", "call configure first")
 	}
 	call := newInspectCall(d, r)
-	var in Inspection
-	if f := recoverPanic(s.log, "Inspect", func() { in = endpoint.Inspect(call.usage) }); f != nil {
+	var inspection Inspection
+	if f := recoverPanic(s.log, "Inspect", func() { inspection = endpoint.Inspect(call.usage) }); f != nil {
 		return nil, f
 	}
-	c := inspectionValidator{where: "Inspect of transport " + d.spec.Name, spec: &d.spec}
-	if f := c.check(call.usage, in); f != nil {
+	c := inspectionValidator{subject: "Inspect of transport " + d.spec.Name, spec: &d.spec}
+	if f := c.check(call.usage, inspection); f != nil {
 		return nil, f
 	}
-	resp, decl := call.response(in)
+	resp, decl := call.response(inspection)
 	s.mu.Lock()
-	s.declared = decl
+	s.inspected = decl
 	s.mu.Unlock()
 	return resp, nil
 }
@@ -127,17 +127,17 @@ func findingsFromDiagnostics(diags []Diagnostic) []Finding {
 	return fs
 }
 
-// response converts in to the host's ids and indexes. It also returns the capabilities
-// that in declares.
-func (call *inspectCall) response(in Inspection) (*transportpb.InspectResponse, *declared) {
-	decl := &declared{
+// response builds the Inspect response, translating the transport's ids and indexes to
+// the host's. It also returns the capabilities that the inspection declares.
+func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectResponse, *inspectedCapabilities) {
+	decl := &inspectedCapabilities{
 		profiles: make(map[uint32][]core.Capabilities, len(call.hostIDs)),
 		targets:  make(map[string]core.Publishing, len(call.hostIndexes)),
 	}
 	m := &transportpb.InspectResponse{
 		Registrations: make([]*transportpb.RegistrationReport, len(call.request.GetRegistrations())),
 		Destinations:  make([]*transportpb.TargetReport, len(call.request.GetDestinations())),
-		Findings:      findingsToProto(in.Findings),
+		Findings:      findingsToProto(inspection.Findings),
 	}
 	for i, fs := range call.invalidRegistrations {
 		m.Registrations[i] = &transportpb.RegistrationReport{Findings: findingsToProto(fs)}
@@ -150,7 +150,7 @@ func (call *inspectCall) response(in Inspection) (*transportpb.InspectResponse, 
 		if m.Registrations[i] != nil {
 			continue
 		}
-		r := in.Registrations[next]
+		r := inspection.Registrations[next]
 		decl.profiles[call.hostIDs[next]] = r.Profiles
 		m.Registrations[i] = &transportpb.RegistrationReport{
 			Profiles: convert.FromProfiles(r.Profiles),
@@ -159,7 +159,7 @@ func (call *inspectCall) response(in Inspection) (*transportpb.InspectResponse, 
 		}
 		next++
 	}
-	for k, t := range in.Destinations {
+	for k, t := range inspection.Destinations {
 		i := call.hostIndexes[k]
 		name := call.usage.Destinations[k].Name
 		if previous, ok := decl.targets[name]; !ok || widerPublishingField(t.Publishing, previous) != "" {
@@ -196,48 +196,48 @@ func findingsToProto(fs []Finding) []*transportpb.Finding {
 
 // inspectionValidator checks an Inspection against the transport contract and the Spec.
 type inspectionValidator struct {
-	where string
-	spec  *Spec
+	subject string
+	spec    *Spec
 }
 
-func (v *inspectionValidator) check(u Usage, in Inspection) *core.Fault {
-	if len(in.Registrations) != len(u.Registrations) {
-		return contractFault(v.where, "registrations",
-			fmt.Sprintf("has %d entries, want %d", len(in.Registrations), len(u.Registrations)), "return one report per registration, in order")
+func (v *inspectionValidator) check(u Usage, inspection Inspection) *core.Fault {
+	if len(inspection.Registrations) != len(u.Registrations) {
+		return contractFault(v.subject, "registrations",
+			fmt.Sprintf("has %d entries, want %d", len(inspection.Registrations), len(u.Registrations)), "return one report per registration, in order")
 	}
-	if len(in.Destinations) != len(u.Destinations) {
-		return contractFault(v.where, "destinations",
-			fmt.Sprintf("has %d entries, want %d", len(in.Destinations), len(u.Destinations)), "return one report per destination, in order")
+	if len(inspection.Destinations) != len(u.Destinations) {
+		return contractFault(v.subject, "destinations",
+			fmt.Sprintf("has %d entries, want %d", len(inspection.Destinations), len(u.Destinations)), "return one report per destination, in order")
 	}
-	if f := v.checkFindings("findings", in.Findings); f != nil {
+	if f := v.checkFindings("findings", inspection.Findings); f != nil {
 		return f
 	}
-	for i := range in.Registrations {
-		if f := v.checkRegistration(fmt.Sprintf("registrations[%d]", i), len(u.Registrations), &in.Registrations[i]); f != nil {
+	for i := range inspection.Registrations {
+		if f := v.checkRegistration(fmt.Sprintf("registrations[%d]", i), len(u.Registrations), &inspection.Registrations[i]); f != nil {
 			return f
 		}
 	}
-	for i := range in.Destinations {
-		if f := v.checkTarget(fmt.Sprintf("destinations[%d]", i), len(u.Registrations), &in.Destinations[i]); f != nil {
+	for i := range inspection.Destinations {
+		if f := v.checkTarget(fmt.Sprintf("destinations[%d]", i), len(u.Registrations), &inspection.Destinations[i]); f != nil {
 			return f
 		}
 	}
 	return nil
 }
 
-func (v *inspectionValidator) checkRegistration(path string, regs int, r *RegistrationReport) *core.Fault {
+func (v *inspectionValidator) checkRegistration(path string, registrationCount int, r *RegistrationReport) *core.Fault {
 	if len(r.Profiles) == 0 && !hasError(r.Findings) {
-		return contractFault(v.where, path+".profiles", "is empty", "return at least one capability set, or a finding that rejects the registration")
+		return contractFault(v.subject, path+".profiles", "is empty", "return at least one capability set, or a finding that rejects the registration")
 	}
-	if f := checkProfileCount(v.where, path+".profiles", len(r.Profiles)); f != nil {
+	if f := checkProfileCount(v.subject, path+".profiles", len(r.Profiles)); f != nil {
 		return f
 	}
 	for k, p := range r.Profiles {
-		if f := checkProfile(v.where, fmt.Sprintf("%s.profiles[%d]", path, k), p, v.spec.Ceilings, false, "ceiling"); f != nil {
+		if f := checkProfile(v.subject, fmt.Sprintf("%s.profiles[%d]", path, k), p, v.spec.Ceilings, false, "ceiling"); f != nil {
 			return f
 		}
 	}
-	if f := v.checkIDs(path+".shares", regs, r.Shares); f != nil {
+	if f := v.checkIDs(path+".shares", registrationCount, r.Shares); f != nil {
 		return f
 	}
 	return v.checkFindings(path+".findings", r.Findings)
@@ -245,47 +245,47 @@ func (v *inspectionValidator) checkRegistration(path string, regs int, r *Regist
 
 // checkProfile checks that p is valid and fits within one of bounds. boundName names
 // the bounds in the fault. See widerField for exactAddress.
-func checkProfile(where, path string, p core.Capabilities, bounds []core.Capabilities, exactAddress bool, boundName string) *core.Fault {
-	if f := checkCapabilities(where, path, p); f != nil {
+func checkProfile(subject, path string, p core.Capabilities, bounds []core.Capabilities, exactAddress bool, boundName string) *core.Fault {
+	if f := checkCapabilities(subject, path, p); f != nil {
 		return f
 	}
-	field, wide := widerThanAll(p, bounds, exactAddress)
-	if !wide {
+	field, exceedsAll := widerThanAll(p, bounds, exactAddress)
+	if !exceedsAll {
 		return nil
 	}
 	if field == "" {
-		return contractFault(where, path, "matches no "+boundName+": none is declared", "declare one")
+		return contractFault(subject, path, "matches no "+boundName+": none is declared", "declare one")
 	}
-	return contractFault(where, path+"."+field, "is wider than every "+boundName, "declare it there, or narrow it here")
+	return contractFault(subject, path+"."+field, "is wider than every "+boundName, "declare it there, or narrow it here")
 }
 
-func (v *inspectionValidator) checkTarget(path string, regs int, t *TargetReport) *core.Fault {
-	if field, what := invalidPublishingField(t.Publishing); field != "" {
-		return contractFault(v.where, path+".publishing."+field, what, "use 0 for no limit")
+func (v *inspectionValidator) checkTarget(path string, registrationCount int, t *TargetReport) *core.Fault {
+	if field, problem := invalidPublishingField(t.Publishing); field != "" {
+		return contractFault(v.subject, path+".publishing."+field, problem, "use 0 for no limit")
 	}
 	if field := widerPublishingField(t.Publishing, v.spec.Publishing); field != "" && !hasError(t.Findings) {
-		return contractFault(v.where, path+".publishing."+field, "is wider than Describe declared",
+		return contractFault(v.subject, path+".publishing."+field, "is wider than Describe declared",
 			"declare it in Spec.Publishing, or narrow it here")
 	}
-	if f := v.checkIDs(path+".returns_to", regs, t.ReturnsTo); f != nil {
+	if f := v.checkIDs(path+".returns_to", registrationCount, t.ReturnsTo); f != nil {
 		return f
 	}
-	if f := v.checkIDs(path+".exactly", regs, t.Exactly); f != nil {
+	if f := v.checkIDs(path+".exactly", registrationCount, t.Exactly); f != nil {
 		return f
 	}
 	for _, id := range t.Exactly {
 		if !slices.Contains(t.ReturnsTo, id) {
-			return contractFault(v.where, path+".exactly", fmt.Sprintf("lists registration %d, which is not in returns_to", id),
+			return contractFault(v.subject, path+".exactly", fmt.Sprintf("lists registration %d, which is not in returns_to", id),
 				"make exactly a subset of returns_to")
 		}
 	}
 	return v.checkFindings(path+".findings", t.Findings)
 }
 
-func (v *inspectionValidator) checkIDs(path string, regs int, ids []uint32) *core.Fault {
+func (v *inspectionValidator) checkIDs(path string, registrationCount int, ids []uint32) *core.Fault {
 	for i, id := range ids {
-		if int(id) >= regs {
-			return contractFault(v.where, fmt.Sprintf("%s[%d]", path, i), fmt.Sprintf("is %d: there are %d registrations", id, regs),
+		if int(id) >= registrationCount {
+			return contractFault(v.subject, fmt.Sprintf("%s[%d]", path, i), fmt.Sprintf("is %d: there are %d registrations", id, registrationCount),
 				"use the ids from Usage")
 		}
 	}
@@ -295,7 +295,7 @@ func (v *inspectionValidator) checkIDs(path string, regs int, ids []uint32) *cor
 func (v *inspectionValidator) checkFindings(path string, fs []Finding) *core.Fault {
 	for i, f := range fs {
 		if f.Message == "" {
-			return contractFault(v.where, fmt.Sprintf("%s[%d].message", path, i), "is empty", "describe the problem")
+			return contractFault(v.subject, fmt.Sprintf("%s[%d].message", path, i), "is empty", "describe the problem")
 		}
 	}
 	return nil

@@ -35,19 +35,19 @@ type publisher struct {
 	conn   Conn
 	stream link.ServerPublishStream
 
-	mu            sync.Mutex
-	queue         []*publishCall            // waiting for dispatch
-	dispatching   bool                      // Conn.Publish is running
-	calls         map[*publishCall]struct{} // dispatched and waiting for receipts
-	free          []*publishCall
-	inFlight      int // messages without a receipt, queued ones included
-	inFlightBytes int64
-	receipts      []frame.Receipt // waiting to be sent
-	writing       bool            // writeReceipts is sending a batch
-	eof           bool            // the host has half-closed the stream, or reading failed
-	closed        bool            // the endpoint is closing, so new messages are refused
-	streamLost    bool            // the stream has ended, so receipts are discarded
-	invalidDones  int             // done calls that were duplicates or had a bad index
+	mu               sync.Mutex
+	queue            []*publishCall            // waiting for dispatch
+	dispatching      bool                      // Conn.Publish is running
+	dispatchedCalls  map[*publishCall]struct{} // dispatched and waiting for receipts
+	freeCalls        []*publishCall
+	inFlight         int // messages without a receipt, queued ones included
+	inFlightBytes    int64
+	receipts         []frame.Receipt // waiting to be sent
+	writing          bool            // writeReceipts is sending a batch
+	readEnded        bool            // the host has half-closed the stream, or reading failed
+	closed           bool            // the endpoint is closing, so new messages are refused
+	streamLost       bool            // the stream has ended, so receipts are discarded
+	invalidDoneCalls int             // calls of the done callback that were duplicates or had a bad index
 
 	wakeDispatcher chan struct{}
 	wakeWriter     chan struct{}
@@ -63,11 +63,11 @@ func (s *server) Publish(stream link.ServerPublishStream) error {
 	}
 	p := &publisher{
 		server: s, log: s.log, spec: &d.spec, conn: conn, stream: stream,
-		calls:          make(map[*publishCall]struct{}),
-		wakeDispatcher: make(chan struct{}, 1),
-		wakeWriter:     make(chan struct{}, 1),
-		sendErr:        make(chan error, 1),
-		changed:        make(chan struct{}, 1),
+		dispatchedCalls: make(map[*publishCall]struct{}),
+		wakeDispatcher:  make(chan struct{}, 1),
+		wakeWriter:      make(chan struct{}, 1),
+		sendErr:         make(chan error, 1),
+		changed:         make(chan struct{}, 1),
 	}
 	s.mu.Lock()
 	if s.closed || s.publisher != nil {
@@ -96,7 +96,7 @@ func (p *publisher) run() error {
 	err := p.readUntilSendFails(p.read)
 	halfClosed := errors.Is(err, io.EOF)
 	p.mu.Lock()
-	p.eof = true
+	p.readEnded = true
 	p.streamLost = !halfClosed
 	p.mu.Unlock()
 	wake(p.wakeDispatcher)
@@ -104,9 +104,9 @@ func (p *publisher) run() error {
 	<-written
 	p.mu.Lock()
 	p.streamLost = true
-	invalidDones := p.invalidDones
+	invalidDones := p.invalidDoneCalls
 	p.mu.Unlock()
-	// Dispatch accepted messages even if the host has exited.
+	// Wait for accepted messages to reach the transport, even if the host has exited.
 	timer := time.NewTimer(p.server.options.AbandonTimeout)
 	defer timer.Stop()
 	select {
@@ -155,13 +155,13 @@ func (p *publisher) read() error {
 
 // accept refuses the invalid messages of a frame and queues the rest as one call.
 func (p *publisher) accept(f *frame.Publishes) {
-	check := p.newValidator()
+	validator := p.newValidator()
 	p.mu.Lock()
 	call := p.newCall(f)
 	for i := range f.Items {
 		m := &f.Items[i]
 		size := int64(frame.Weight(&m.Message))
-		if fault := p.checkMessage(check, m, size); fault != nil {
+		if fault := p.checkMessage(validator, m, size); fault != nil {
 			p.queueReceipt(frame.Receipt{ID: m.ID, Status: frame.ReceiptRefused, Fault: fault})
 			continue
 		}
@@ -181,8 +181,8 @@ func (p *publisher) accept(f *frame.Publishes) {
 
 // checkMessage returns the reason to refuse m, or nil to accept it. The caller holds
 // p.mu.
-func (p *publisher) checkMessage(check publishValidator, m *frame.Outgoing, size int64) *core.Fault {
-	switch fault := check.validate(m, size); {
+func (p *publisher) checkMessage(validator publishValidator, m *frame.Outgoing, size int64) *core.Fault {
+	switch fault := validator.validate(m, size); {
 	case p.closed:
 		return closedFault("publish")
 	case fault != nil:
@@ -206,8 +206,8 @@ type publishValidator struct {
 func (p *publisher) newValidator() publishValidator {
 	c := publishValidator{spec: p.spec, validOptions: &p.server.validOptions}
 	p.server.mu.Lock()
-	if in := p.server.declared; in != nil {
-		c.targets = in.targets
+	if inspected := p.server.inspected; inspected != nil {
+		c.targets = inspected.targets
 	}
 	p.server.mu.Unlock()
 	return c
@@ -251,7 +251,7 @@ func (p *publisher) dispatch() {
 		p.mu.Lock()
 		p.dispatching = false
 		if len(p.queue) == 0 {
-			end := p.eof
+			end := p.readEnded
 			p.mu.Unlock()
 			wake(p.changed)
 			if end {
@@ -282,7 +282,7 @@ func (p *publisher) writeReceipts() {
 		p.mu.Lock()
 		out, p.receipts = p.receipts, out[:0]
 		p.writing = len(out) > 0
-		end := p.streamLost || len(out) == 0 && p.eof && p.inFlight == 0
+		end := p.streamLost || len(out) == 0 && p.readEnded && p.inFlight == 0
 		p.mu.Unlock()
 		if end {
 			return
@@ -308,8 +308,8 @@ func (p *publisher) writeReceipts() {
 	}
 }
 
-// await blocks until ready returns true or cancel is closed. It calls ready with p.mu
-// held.
+// await blocks until the ready function returns true or the cancel channel is closed.
+// It calls ready with p.mu held.
 func (p *publisher) await(ready func() bool, cancel <-chan struct{}) {
 	for {
 		p.mu.Lock()
@@ -350,10 +350,10 @@ func (p *publisher) failOutstanding() {
 		p.recycle(call)
 	}
 	p.queue = nil
-	for call := range p.calls {
+	for call := range p.dispatchedCalls {
 		// Do not recycle the call: the transport may still be reading its messages.
 		p.failRemaining(call, frame.ReceiptUnknown, newFault(core.FaultClosed, "publish: the transport closed without a receipt"))
-		delete(p.calls, call)
+		delete(p.dispatchedCalls, call)
 	}
 	wake(p.wakeWriter)
 }

@@ -32,9 +32,9 @@ type pendingReceipt struct {
 // newCall returns an empty call for f. The caller holds p.mu.
 func (p *publisher) newCall(f *frame.Publishes) *publishCall {
 	c := &publishCall{p: p}
-	if n := len(p.free); n > 0 {
-		c = p.free[n-1]
-		p.free = p.free[:n-1]
+	if n := len(p.freeCalls); n > 0 {
+		c = p.freeCalls[n-1]
+		p.freeCalls = p.freeCalls[:n-1]
 	}
 	c.frame = f
 	return c
@@ -53,7 +53,7 @@ func (c *publishCall) add(m *frame.Outgoing, bytes int64) {
 // startCall records that c is in flight and returns the done callback to pass to the
 // transport. The caller holds p.mu.
 func (p *publisher) startCall(c *publishCall) func(int, Receipt) {
-	p.calls[c] = struct{}{}
+	p.dispatchedCalls[c] = struct{}{}
 	epoch := c.epoch
 	return func(i int, r Receipt) { c.onReceipt(epoch, i, r) }
 }
@@ -71,8 +71,8 @@ func (c *publishCall) onReceipt(epoch uint64, i int, r Receipt) {
 	p := c.p
 	p.mu.Lock()
 	if epoch != c.epoch || i < 0 || i >= len(c.pending) || c.pending[i].done {
-		p.invalidDones++
-		first := p.invalidDones == 1
+		p.invalidDoneCalls++
+		first := p.invalidDoneCalls == 1
 		p.mu.Unlock()
 		if first {
 			p.log.Warn("transport called done twice or with an invalid index; ignoring the call", "index", i)
@@ -104,14 +104,14 @@ func (c *publishCall) complete(i int, r frame.Receipt) {
 // recycle releases the call's frame and keeps the call for reuse. The caller holds
 // p.mu.
 func (p *publisher) recycle(c *publishCall) {
-	delete(p.calls, c)
+	delete(p.dispatchedCalls, c)
 	c.epoch++
 	c.frame.Release()
 	c.frame = nil
 	clear(c.messages)
 	c.messages, c.pending, c.remaining = c.messages[:0], c.pending[:0], 0
-	if len(p.free) < maxFreeCalls {
-		p.free = append(p.free, c)
+	if len(p.freeCalls) < maxFreeCalls {
+		p.freeCalls = append(p.freeCalls, c)
 	}
 }
 
@@ -124,7 +124,7 @@ func (p *publisher) abort(c *publishCall, epoch uint64, fault *core.Fault) {
 		return // every message had its receipt before the panic
 	}
 	p.failRemaining(c, frame.ReceiptUnknown, fault)
-	delete(p.calls, c)
+	delete(p.dispatchedCalls, c)
 	wake(p.wakeWriter)
 }
 

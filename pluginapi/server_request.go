@@ -23,8 +23,8 @@ func (s *server) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 		return nil, newFault(core.FaultUnsupported, "request: transport %s does not support requests", d.spec.Name)
 	}
 	out := outgoingFromProto(r.GetOutgoing())
-	check := publishValidator{spec: &d.spec, validOptions: &s.validOptions}
-	if f := check.validate(out, int64(frame.Weight(&out.Message))); f != nil {
+	validator := publishValidator{spec: &d.spec, validOptions: &s.validOptions}
+	if f := validator.validate(out, int64(frame.Weight(&out.Message))); f != nil {
 		return nil, f
 	}
 	if t := time.Duration(r.GetTimeout()); t > 0 {
@@ -44,7 +44,8 @@ func (s *server) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 		return nil, toFault("request", err)
 	}
 	if size := frame.Weight(&reply); size > frame.MaxPayload {
-		// FaultTooLarge would wrongly tell the host that the request was not sent.
+		// Do not use FaultTooLarge, which would wrongly tell the host that the request
+		// was not sent.
 		return nil, newFault(core.FaultExhausted, "request: the reply has %d bytes, the limit is %d", size, frame.MaxPayload)
 	}
 	return &transportpb.RequestResponse{Reply: convert.FromMessage(reply)}, nil

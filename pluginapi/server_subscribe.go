@@ -21,7 +21,8 @@ import (
 )
 
 // Limits on the requests that a host may queue on one subscription. Exceeding them ends
-// the stream. A host that respects its window stays far below them.
+// the stream. A host that respects its window stays far below them. A verdict run is
+// one verdict for a range of consecutive delivery ids.
 const (
 	maxVerdictRuns = 1 << 17
 	maxSeeks       = 16
@@ -49,11 +50,11 @@ type subscription struct {
 	ctx    context.Context //nolint:containedctx // passed to the transport; canceled when the stream ends
 	cancel context.CancelFunc
 
-	sendMu       sync.Mutex
-	sendClosed   atomic.Bool             // the stream has ended, so sends fail
-	frame        frame.SubscribeResponse // reused to send deliveries
-	sendingRefs  []*memoryRef            // memory used by the frame being sent
-	streamCopies bool                    // Send copies the data, so batch memory can be released
+	sendMu             sync.Mutex
+	sendClosed         atomic.Bool             // the stream has ended, so sends fail
+	deliveriesResponse frame.SubscribeResponse // reused to send deliveries
+	sendingRefs        []*memoryRef            // memory used by the frame being sent
+	sendCopiesData     bool                    // Send copies the data, so batch memory can be released
 
 	// seekMu keeps Seek and verdicts from overlapping. A verdict that reached the
 	// source after a seek could settle a message that must be redelivered. Lock it
@@ -62,20 +63,20 @@ type subscription struct {
 
 	mu             sync.Mutex
 	ledger         *ledger.Ledger
-	builder        frameBuilder
+	frameBuilder   frameBuilder
 	window         frame.Credit
 	intakeStopped  bool        // Receive must not be called again
-	stopTimer      *time.Timer // abandons a Receive that outlasts stopIntake
+	abandonTimer   *time.Timer // abandons a Receive that does not return in time after stopIntake
 	hasEnded       bool        // Ended was sent, or the stream is gone
 	halfClosed     bool        // the host will send no more verdicts
 	endpointClosed bool        // Close was called, so verdicts fail
 	seeks          []seekRequest
 	cancelReceive  context.CancelFunc // cancels the running Receive; nil if none
 	receiveRoom    Room               // the Room passed to the running Receive
-	runs           []frame.VerdictRun // waiting for the settler
-	runsQueued     uint64             // total verdict runs queued
-	runsApplied    uint64             // total verdict runs applied
-	settling       bool               // the settler is applying runs
+	queuedRuns     []frame.VerdictRun // verdicts, each for a range of ids, that wait for the settler
+	runsQueued     uint64             // number of verdict runs queued so far
+	runsApplied    uint64             // number of verdict runs applied so far
+	settling       bool               // the settler is applying verdicts
 	lateAcks       lateAckTable
 
 	wakeReceiver chan struct{}
@@ -126,7 +127,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 		return nil, invalidFault(fmt.Sprintf("options of subscription %q", reg.Name), diags)
 	}
 	sub := &subscription{
-		server: s, stream: stream, streamCopies: link.CopiesDeliveries(stream),
+		server: s, stream: stream, sendCopiesData: link.CopiesDeliveries(stream),
 		log:    s.log.With("subscription", reg.Name),
 		label:  fmt.Sprintf("subscription %q of transport %s", reg.Name, d.spec.Name),
 		ledger: ledger.New(0),
@@ -158,7 +159,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 // register records sub as the only open subscription for id. If the previous one was
 // canceled, register waits for it to close.
 func (s *server) register(ctx context.Context, id uint32, sub *subscription) error {
-	timer := time.NewTimer(2 * defaultAbandonTimeout) // one timeout each for Receive and Close
+	timer := time.NewTimer(2 * defaultAbandonTimeout) // the old Receive and Close may each take one timeout
 	defer timer.Stop()
 	for {
 		old, err := s.tryRegister(id, sub)
@@ -249,8 +250,8 @@ func (sub *subscription) checkProfiles(d *description, reg Registration) *core.F
 	}
 	bounds, boundName, exactAddress := d.spec.Ceilings, "ceiling", false
 	sub.server.mu.Lock()
-	if in := sub.server.declared; in != nil {
-		if ps, ok := in.profiles[reg.ID]; ok {
+	if inspected := sub.server.inspected; inspected != nil {
+		if ps, ok := inspected.profiles[reg.ID]; ok {
 			bounds, boundName, exactAddress = ps, "profile of Inspect", true
 		}
 	}
@@ -311,10 +312,10 @@ func (sub *subscription) discardUnsent() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.hasEnded = true
-	if sub.stopTimer != nil {
-		sub.stopTimer.Stop()
+	if sub.abandonTimer != nil {
+		sub.abandonTimer.Stop()
 	}
-	if f := sub.builder.take(); f != nil {
+	if f := sub.frameBuilder.take(); f != nil {
 		f.Release()
 	}
 }

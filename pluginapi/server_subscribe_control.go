@@ -60,7 +60,7 @@ func (sub *subscription) stopIntake() {
 		return
 	}
 	sub.intakeStopped = true
-	sub.stopTimer = time.AfterFunc(sub.server.options.AbandonTimeout, func() {
+	sub.abandonTimer = time.AfterFunc(sub.server.options.AbandonTimeout, func() {
 		sub.end(newFault(core.FaultTimeout, "transport did not return from Receive"))
 	})
 	if sub.cancelReceive != nil {
@@ -77,8 +77,8 @@ func (sub *subscription) end(fault *core.Fault) {
 		return
 	}
 	sub.hasEnded = true
-	if sub.stopTimer != nil {
-		sub.stopTimer.Stop()
+	if sub.abandonTimer != nil {
+		sub.abandonTimer.Stop()
 	}
 	sub.mu.Unlock()
 	if fault != nil {
@@ -88,28 +88,28 @@ func (sub *subscription) end(fault *core.Fault) {
 	close(sub.ended)
 }
 
-// queueVerdicts queues runs for the settler. It clones each Reason, which points into
-// the stream's read buffer.
+// queueVerdicts queues verdicts for the settler. It clones each Reason, which points
+// into the stream's read buffer.
 func (sub *subscription) queueVerdicts(runs []frame.VerdictRun) *core.Fault {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if len(sub.runs)+len(runs) > maxVerdictRuns {
+	if len(sub.queuedRuns)+len(runs) > maxVerdictRuns {
 		return newFault(core.FaultExhausted,
-			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(sub.runs))
+			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(sub.queuedRuns))
 	}
-	from := len(sub.runs)
-	sub.runs = append(sub.runs, runs...)
+	from := len(sub.queuedRuns)
+	sub.queuedRuns = append(sub.queuedRuns, runs...)
 	sub.runsQueued += uint64(len(runs))
-	for i := range sub.runs[from:] {
-		r := &sub.runs[from+i]
+	for i := range sub.queuedRuns[from:] {
+		r := &sub.queuedRuns[from+i]
 		r.Reason = strings.Clone(r.Reason)
 	}
 	wake(sub.wakeSettler)
 	return nil
 }
 
-// seekRequest is a queued seek. It waits until runsApplied reaches afterRuns, so that
-// earlier verdicts are applied first.
+// seekRequest is a queued seek. It must wait for the verdicts that were queued before
+// it, that is, until subscription.runsApplied reaches afterRuns.
 type seekRequest struct {
 	to        Position
 	afterRuns uint64

@@ -24,7 +24,8 @@ const maxMetadataBytes = 512 << 10
 const itemOverhead = 48
 
 // deliver sends as many deliveries as the window allows and buffers the rest. If any
-// are buffered, memory is never released.
+// are buffered, they still use the batch's Memory, so it is left to the garbage
+// collector instead of being released.
 func (r *receiver) deliver(ds []Delivery, memory Memory) {
 	for i := range ds {
 		if f := r.validateDelivery(&ds[i]); f != nil {
@@ -38,7 +39,7 @@ func (r *receiver) deliver(ds []Delivery, memory Memory) {
 		return
 	}
 	var ref *memoryRef
-	if memory != nil && r.sub.streamCopies {
+	if memory != nil && r.sub.sendCopiesData {
 		ref = &memoryRef{memory: memory}
 		ref.count.Add(1)
 	}
@@ -79,7 +80,7 @@ func (r *receiver) validateDelivery(d *Delivery) *core.Fault {
 	switch counts := sub.profiles[d.Profile].Counts == core.CountNative; {
 	case !counts:
 		d.Attempt = 0
-	case d.Attempt == 0: // the attempt limit would never be reached
+	case d.Attempt == 0: // with a count of 0, the attempt limit would never be reached
 		return contractFault(sub.label, "deliveries.attempt",
 			fmt.Sprintf("is 0, but profile %d declares a delivery count", d.Profile),
 			"set Attempt, starting at 1, or leave Counts at CountNone")
@@ -170,7 +171,7 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 		d := &ds[i]
 		bytes := int64(frame.Weight(&d.Message))
 		size := bytes + itemOverhead + int64(len(d.Message.Name)+len(d.Scope)+len(d.Identity)+len(d.Position)+len(d.Carry))
-		if !sub.builder.hasRoom(size) {
+		if !sub.frameBuilder.hasRoom(size) {
 			return i, true
 		}
 		id := sub.ledger.Add(ledger.Entry{Handle: d.Handle, Scope: d.Scope, Bytes: bytes, Profile: d.Profile})
@@ -181,10 +182,10 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 		if !d.PublishedAt.IsZero() {
 			item.PublishedAt = d.PublishedAt.UnixNano()
 		}
-		sub.builder.add(&item, size, len(ds)-i-1)
-		sub.builder.retain(ref)
+		sub.frameBuilder.add(&item, size, len(ds)-i-1)
+		sub.frameBuilder.retain(ref)
 	}
-	return len(ds), sub.builder.full()
+	return len(ds), sub.frameBuilder.full()
 }
 
 // applyVoid removes voided deliveries from the window and sends their ids to the host.
@@ -231,8 +232,9 @@ func (r *receiver) applyVoid(v *Void) {
 	}
 }
 
-// sendVoid sends ascending ids as runs of consecutive ids. Voiding by scope would be
-// less exact, because it could include deliveries whose verdict was already accepted.
+// sendVoid tells the host that the deliveries with these ascending ids are void, in one
+// message for each range of consecutive ids. It does not send a scope instead, because
+// that could include deliveries whose verdict was already accepted.
 func (r *receiver) sendVoid(ids []uint64, returns bool) {
 	for len(ids) > 0 {
 		n := 1
@@ -245,7 +247,7 @@ func (r *receiver) sendVoid(ids []uint64, returns bool) {
 }
 
 // voidMatcher returns a function that reports whether v selects a delivery.
-func voidMatcher(where string, v *Void) (func(handle any, scope string) bool, *core.Fault) {
+func voidMatcher(subject string, v *Void) (func(handle any, scope string) bool, *core.Fault) {
 	switch {
 	case v.All:
 		return func(any, string) bool { return true }, nil
@@ -255,7 +257,7 @@ func voidMatcher(where string, v *Void) (func(handle any, scope string) bool, *c
 	set := make(map[any]struct{}, len(v.Handles))
 	for _, h := range v.Handles {
 		if !reflect.ValueOf(h).Comparable() {
-			return nil, contractFault(where, "voids.handles", fmt.Sprintf("holds a %T, which cannot be compared", h),
+			return nil, contractFault(subject, "voids.handles", fmt.Sprintf("holds a %T, which cannot be compared", h),
 				"use pointers, numbers or strings as handles, or void by scope")
 		}
 		set[h] = struct{}{}

@@ -6,8 +6,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// features holds the optional interfaces that a Subscription implements. The others are
-// nil.
+// features holds the optional interfaces that a Subscription implements. A field is nil
+// if its interface is not implemented.
 type features struct {
 	seeker       Seeker
 	releaser     Releaser
@@ -19,15 +19,16 @@ type features struct {
 	checkWrapped func(where string) *core.Fault // validates the subscription inside a wrapper; call after Profiles
 }
 
-// deferredAccepter is a wrapper whose Settle may return resultDeferred. It later calls
-// accept with the delivery ids of those verdicts.
+// deferredAccepter is a wrapper, such as Held, whose Settle may return resultDeferred
+// to accept a verdict later. When it accepts such verdicts, it calls the accept
+// function with their delivery ids.
 type deferredAccepter interface {
 	setAcceptFunc(accept func(ids []uint64))
 }
 
-// wrapper is implemented by Held and Cumulative. They have forwarding methods whether
-// or not the wrapped subscription supports them, so type assertions cannot detect their
-// features.
+// wrapper is implemented by Held and Cumulative, which report their own features. A
+// type assertion would give the wrong answer, because they have methods such as Seek
+// even if the wrapped subscription does not.
 type wrapper interface {
 	features() features
 }

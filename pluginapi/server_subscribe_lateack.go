@@ -11,7 +11,7 @@ const maxLateAcks = 2048
 type lateAckTable struct {
 	enabled bool
 	handles map[uint64]any
-	order   []uint64 // ids, oldest first; taken ids stay here until evicted
+	order   []uint64 // ids, oldest first; may include ids that take has removed from handles
 }
 
 func (t *lateAckTable) add(id uint64, handle any) {

@@ -44,7 +44,7 @@ func serveWithMemory(t *testing.T, copies bool, credit frame.Credit, rest <-chan
 	}
 	s, x, _ := serveSlowStream(t, tr, frame.Credit{})
 	x.mu.Lock()
-	x.streamCopies = copies
+	x.sendCopiesData = copies
 	x.mu.Unlock()
 	s.in <- frame.SubscribeRequest{Credit: &credit}
 	return s, x, memory

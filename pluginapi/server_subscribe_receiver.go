@@ -16,8 +16,8 @@ import (
 
 const (
 	// creditGrace is how long the receiver waits for credit when the window is full,
-	// before it calls Receive with no room. A busy host grants credit sooner, which
-	// saves starting and canceling that call.
+	// before it calls Receive with no room. A busy host grants credit within this time,
+	// so that call need not be started and then canceled.
 	creditGrace = 5 * time.Millisecond
 	// emptyBackoff is the pause after Receive returns an empty batch instead of
 	// blocking.
@@ -25,8 +25,9 @@ const (
 	// seekTimeout limits a Seek, during which nothing is delivered. It is long because
 	// Seek may have to reconnect to the broker and retry.
 	seekTimeout = time.Minute
-	// maxEmptyBatches is how many consecutive empty batches trigger a warning and
-	// emptyBackoff. A call without room backs off immediately.
+	// maxEmptyBatches is how many consecutive empty batches Receive may return before
+	// the receiver logs a warning and starts to pause for emptyBackoff. If Receive was
+	// given no room, the pause starts with the first empty batch.
 	maxEmptyBatches = 100
 )
 
@@ -47,7 +48,7 @@ type receiver struct {
 	graceElapsed bool        // creditGrace has passed since the window filled
 	emptyBatches int         // consecutive empty batches
 
-	validNames [8]string // the last valid header name at each index
+	validNames [8]string // cache of header names known to be UTF-8, by position in the header list
 	timer      *time.Timer
 	ids        []uint64
 }
@@ -59,18 +60,18 @@ func (r *receiver) init(sub *subscription) {
 	r.timer.Stop()
 }
 
-// step is the receiver's next action.
-type step uint8
+// receiverStep is the receiver's next action.
+type receiverStep uint8
 
 const (
-	stepQuit step = iota
+	stepQuit receiverStep = iota
 	stepSeek
 	stepSendPending // send buffered deliveries
 	stepCaughtUp    // send CaughtUp
 	stepEnd
 	stepReceive
-	stepWait  // wait for a state change
-	stepGrace // wait for a state change, at most creditGrace
+	stepWait          // wait for a state change
+	stepWaitForCredit // wait for a state change, at most creditGrace
 )
 
 func (r *receiver) run() {
@@ -79,7 +80,7 @@ func (r *receiver) run() {
 	defer r.dropPending()
 	defer r.timer.Stop()
 	for {
-		next, room := r.next()
+		next, room := r.nextStep()
 		switch next {
 		case stepQuit:
 			return
@@ -99,14 +100,14 @@ func (r *receiver) run() {
 			r.receive(room)
 		case stepWait:
 			r.wait(0)
-		case stepGrace:
+		case stepWaitForCredit:
 			r.wait(creditGrace)
 			r.graceElapsed = true
 		}
 	}
 }
 
-func (r *receiver) next() (step, Room) {
+func (r *receiver) nextStep() (receiverStep, Room) {
 	sub := r.sub
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -138,7 +139,7 @@ func (r *receiver) next() (step, Room) {
 	case r.exceededRoom && len(r.pending) > 0:
 		return stepWait, room
 	case !r.graceElapsed:
-		return stepGrace, room
+		return stepWaitForCredit, room
 	}
 	return stepReceive, Room{}
 }
@@ -168,7 +169,7 @@ func (r *receiver) receive(room Room) {
 		batch Batch
 		err   error
 	)
-	panicked := recoverPanic(sub.log, "Receive", func() { batch, err = sub.source.Receive(r.ctx, room) })
+	panicFault := recoverPanic(sub.log, "Receive", func() { batch, err = sub.source.Receive(r.ctx, room) })
 	sub.mu.Lock()
 	sub.cancelReceive = nil
 	hasEnded := sub.hasEnded
@@ -183,8 +184,8 @@ func (r *receiver) receive(room Room) {
 	progressed := r.forwardBatch(&batch, room)
 	switch {
 	case r.ending: // the batch violated the contract
-	case panicked != nil:
-		r.ending, r.fault = true, panicked
+	case panicFault != nil:
+		r.ending, r.fault = true, panicFault
 	case err == nil || interrupted && errors.Is(err, context.Canceled):
 		r.throttleEmpty(progressed || interrupted, room)
 	case errors.Is(err, io.EOF):
@@ -337,8 +338,9 @@ func (r *receiver) seek() {
 	next := sub.ledger.Next()
 	sub.mu.Unlock()
 	r.pending, r.caughtUp = nil, false
-	// Only a seek to the beginning is certain to redeliver everything. Otherwise report
-	// that the deliveries may not return, because a duplicate is better than a loss.
+	// Only a seek to the beginning is certain to redeliver everything. After any other
+	// seek, report that the deliveries will not be redelivered. The host then retries
+	// failed ones itself, which risks a duplicate instead of a loss.
 	r.sendVoid(r.ids, to.Kind == PositionBeginning)
 	r.sub.sendOrFail(&frame.SubscribeResponse{Sought: &transportpb.Sought{Next: next}})
 }

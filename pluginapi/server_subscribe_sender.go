@@ -50,7 +50,8 @@ func (b *frameBuilder) hasRoom(n int64) bool {
 	return b.f == nil || len(b.f.Items) < frame.MaxItems && b.size+n <= frame.MaxBytes
 }
 
-// add appends a delivery. more is the number expected to follow, a capacity hint.
+// add appends a delivery. The last argument is the number of deliveries expected to
+// follow, which sizes a new frame.
 func (b *frameBuilder) add(d *frame.Delivery, size int64, more int) {
 	if b.f == nil {
 		b.f = frame.DeliveriesOf(min(max(more+1, b.lastLen), frame.MaxItems))
@@ -73,7 +74,7 @@ func (b *frameBuilder) take() *frame.Deliveries {
 }
 
 // takeWithRefs is like take but also returns the frame's memory references. The builder
-// reuses spare for the next frame's references.
+// reuses the spare slice for the next frame's references.
 func (b *frameBuilder) takeWithRefs(spare []*memoryRef) (*frame.Deliveries, []*memoryRef) {
 	refs := b.refs
 	f := b.take()
@@ -135,7 +136,7 @@ func (sub *subscription) send(r *frame.SubscribeResponse) error {
 func (sub *subscription) sendFrame() error {
 	sub.mu.Lock()
 	var f *frame.Deliveries
-	f, sub.sendingRefs = sub.builder.takeWithRefs(sub.sendingRefs)
+	f, sub.sendingRefs = sub.frameBuilder.takeWithRefs(sub.sendingRefs)
 	sub.mu.Unlock()
 	switch {
 	case f == nil:
@@ -144,8 +145,8 @@ func (sub *subscription) sendFrame() error {
 		f.Release()
 		return errStreamEnded
 	}
-	sub.frame = frame.SubscribeResponse{Deliveries: f}
-	if err := sub.stream.Send(&sub.frame); err != nil {
+	sub.deliveriesResponse = frame.SubscribeResponse{Deliveries: f}
+	if err := sub.stream.Send(&sub.deliveriesResponse); err != nil {
 		return err
 	}
 	for _, ref := range sub.sendingRefs {

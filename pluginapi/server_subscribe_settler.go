@@ -13,7 +13,8 @@ import (
 // maxResults is the maximum number of results in one frame.
 const maxResults = 1024
 
-// settler is the goroutine that applies verdicts. It expands runs into single verdicts,
+// settler is the goroutine that applies verdicts. The host sends them as runs, each a
+// verdict for a range of ids. The settler expands the runs into single verdicts,
 // validates them, calls Settle and sends the results. No other goroutine uses its
 // buffers.
 type settler struct {
@@ -21,30 +22,32 @@ type settler struct {
 	releaser  Releaser
 	lateAcker LateAcker
 
-	runs     []frame.VerdictRun
-	outcomes []outcome // in verdict order
-	verdicts []Verdict
-	lateAcks []any // handles for AckLate
-	released []any // handles for Release
-	results  []frame.SettleResult
-	ids      []uint64
-	stale    uint64 // total number of stale verdicts, logged at the end
+	runs           []frame.VerdictRun
+	pendingResults []pendingResult // in verdict order
+	verdicts       []Verdict
+	lateAcks       []any // handles for AckLate
+	released       []any // handles for Release
+	results        []frame.SettleResult
+	ids            []uint64
+	staleCount     uint64 // total number of stale verdicts, logged at the end
 }
 
-// outcome is the result of one verdict, or of a range of ids that are no longer
-// outstanding.
-type outcome struct {
+// pendingResult is the result, not yet sent, of one verdict or of a range of ids that
+// are no longer outstanding.
+type pendingResult struct {
 	id         uint64
 	count      uint64
 	kind       core.VerdictKind
 	origin     resultOrigin
 	wantResult bool
-	// status and fault are set up front for fromSDK, and otherwise by collect.
+	// If origin is fromSDK, status and fault are known from the start. Otherwise
+	// collectResults copies them from the transport's result.
 	status frame.SettleStatus
 	fault  *core.Fault
 }
 
-// resultOrigin identifies who supplies an outcome's status: the SDK, Settle or AckLate.
+// resultOrigin identifies who supplies a pendingResult's status: the SDK, Settle or
+// AckLate.
 type resultOrigin uint8
 
 const (
@@ -65,24 +68,24 @@ func (s *settler) init(sub *subscription) {
 func (s *settler) run() {
 	defer close(s.sub.settlerDone)
 	defer func() {
-		if s.stale > 0 {
-			s.sub.log.Info("verdicts arrived too late", "stale", s.stale)
+		if s.staleCount > 0 {
+			s.sub.log.Info("verdicts arrived too late", "stale", s.staleCount)
 		}
 	}()
-	for s.next() {
-		s.settle()
+	for s.waitForRuns() {
+		s.applyRuns()
 	}
 }
 
-// settle applies s.runs. It holds seekMu, so it never overlaps a seek.
-func (s *settler) settle() {
+// applyRuns applies s.runs. It holds seekMu, so it never overlaps a seek.
+func (s *settler) applyRuns() {
 	sub := s.sub
 	sub.seekMu.Lock()
 	defer sub.seekMu.Unlock()
 	for i := range s.runs {
-		s.expand(&s.runs[i])
+		s.expandRun(&s.runs[i])
 	}
-	s.apply()
+	s.applyBatch()
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.runsApplied += uint64(len(s.runs))
@@ -91,9 +94,9 @@ func (s *settler) settle() {
 	}
 }
 
-// next waits for verdicts and moves them to s.runs. It returns false when the stream
-// has ended.
-func (s *settler) next() bool {
+// waitForRuns waits for verdicts and moves them to s.runs. It returns false when the
+// stream has ended.
+func (s *settler) waitForRuns() bool {
 	sub := s.sub
 	for {
 		sub.mu.Lock()
@@ -101,8 +104,8 @@ func (s *settler) next() bool {
 			sub.mu.Unlock()
 			return false
 		}
-		if len(sub.runs) > 0 {
-			s.runs, sub.runs = sub.runs, s.runs[:0]
+		if len(sub.queuedRuns) > 0 {
+			s.runs, sub.queuedRuns = sub.queuedRuns, s.runs[:0]
 			sub.settling = true
 			sub.mu.Unlock()
 			return true
@@ -121,11 +124,11 @@ func (s *settler) next() bool {
 	}
 }
 
-// expand adds an outcome for each outstanding delivery in run, and a stale outcome for
-// each gap between them.
-func (s *settler) expand(run *frame.VerdictRun) {
+// expandRun adds a pending result for each outstanding delivery in the run's range of
+// ids, and a stale result for each gap between them.
+func (s *settler) expandRun(run *frame.VerdictRun) {
 	if s.releaser != nil && (run.Kind == core.VerdictRelease) != (len(s.released) > 0) {
-		s.apply() // keep releases in order with other verdicts
+		s.applyBatch() // keep releases in order with other verdicts
 	}
 	sub := s.sub
 	sub.mu.Lock()
@@ -152,10 +155,10 @@ func (s *settler) addStale(first, count uint64) {
 	if count == 0 {
 		return
 	}
-	if first > 0 { // the host sends id 0 as a barrier, to learn when earlier verdicts are done
-		s.stale += count
+	if first > 0 { // id 0 is not a delivery: the host sends it to learn when earlier verdicts are done
+		s.staleCount += count
 	}
-	s.outcomes = append(s.outcomes, outcome{id: first, count: count, status: frame.SettleStale})
+	s.pendingResults = append(s.pendingResults, pendingResult{id: first, count: count, status: frame.SettleStale})
 }
 
 // addVerdict validates the verdict for one delivery and adds it to the current batch.
@@ -170,7 +173,7 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 		s.addStale(id, 1)
 		return
 	}
-	out := outcome{id: id, count: 1, kind: run.Kind, wantResult: run.WantResult}
+	out := pendingResult{id: id, count: 1, kind: run.Kind, wantResult: run.WantResult}
 	switch f := checkVerdict(&sub.profiles[e.Profile], run); {
 	case f != nil && run.Kind == core.VerdictExtend:
 		out.status, out.fault = frame.SettleUnsupported, f
@@ -192,7 +195,7 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 			id: id,
 		})
 	}
-	s.outcomes = append(s.outcomes, out)
+	s.pendingResults = append(s.pendingResults, out)
 }
 
 func (s *settler) addRelease(handle any) {
@@ -210,11 +213,11 @@ func (s *settler) addLateAck(run *frame.VerdictRun, id uint64) {
 		return
 	}
 	s.lateAcks = append(s.lateAcks, handle)
-	s.outcomes = append(s.outcomes, outcome{id: id, count: 1, kind: run.Kind, origin: fromAckLate, wantResult: true})
+	s.pendingResults = append(s.pendingResults, pendingResult{id: id, count: 1, kind: run.Kind, origin: fromAckLate, wantResult: true})
 }
 
-// apply passes the current batch to the transport and sends the results.
-func (s *settler) apply() {
+// applyBatch passes the current batch to the transport and sends the results.
+func (s *settler) applyBatch() {
 	sub := s.sub
 	var settled, lateResults []Result
 	if len(s.verdicts) > 0 {
@@ -233,11 +236,11 @@ func (s *settler) apply() {
 	if len(s.released) > 0 {
 		_ = recoverPanic(sub.log, "Release", func() { s.releaser.Release(s.released) })
 	}
-	s.collect(settled, lateResults)
+	s.collectResults(settled, lateResults)
 	clear(s.verdicts)
 	clear(s.lateAcks)
 	clear(s.released)
-	s.outcomes, s.verdicts, s.lateAcks, s.released = s.outcomes[:0], s.verdicts[:0], s.lateAcks[:0], s.released[:0]
+	s.pendingResults, s.verdicts, s.lateAcks, s.released = s.pendingResults[:0], s.verdicts[:0], s.lateAcks[:0], s.released[:0]
 	s.sendResults()
 }
 
@@ -245,15 +248,15 @@ func failedResults(n int, f *core.Fault) []Result {
 	return slices.Repeat([]Result{{Status: ResultFailed, Fault: f}}, n)
 }
 
-// collect matches the transport's results to outcomes and removes settled deliveries
-// from the ledger, which frees their credit. It buffers the results that the host
-// needs.
-func (s *settler) collect(settled, lateResults []Result) {
+// collectResults copies the transport's results into s.pendingResults. It removes
+// settled deliveries from the ledger, which frees their credit, and buffers the results
+// that the host needs.
+func (s *settler) collectResults(settled, lateResults []Result) {
 	sub := s.sub
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	for i := range s.outcomes {
-		out := &s.outcomes[i]
+	for i := range s.pendingResults {
+		out := &s.pendingResults[i]
 		voided := false
 		switch out.origin {
 		case fromSettle:
@@ -282,7 +285,7 @@ func (s *settler) collect(settled, lateResults []Result) {
 			out.status, out.fault = resultToWire(r)
 		}
 		if out.origin != fromSDK && out.status == frame.SettleStale {
-			s.stale++
+			s.staleCount++
 		}
 		if out.status != frame.SettleDone || out.wantResult || voided {
 			s.appendResult(out)
@@ -344,7 +347,7 @@ func resultToWire(r Result) (frame.SettleStatus, *core.Fault) {
 
 // appendResult buffers a result. It extends the previous one if the ids are consecutive
 // and the status and fault are equal.
-func (s *settler) appendResult(out *outcome) {
+func (s *settler) appendResult(out *pendingResult) {
 	if n := len(s.results); n > 0 {
 		last := &s.results[n-1]
 		if out.id > last.First && last.First+last.Count == out.id && last.Status == out.status && last.Fault == out.fault {

@@ -14,8 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxQueuedEvents limits the link states, and Held's reports, that wait to be sent. The
-// oldest are dropped first, because the newest matter most.
+// maxQueuedEvents limits two queues that wait to be sent to the host: link states, and
+// Held's reports of failed requeues. The oldest entries are dropped first, because the
+// newest matter most.
 const maxQueuedEvents = 64
 
 // maxResume limits the size of resume state in bytes. The host keeps it in memory, and
@@ -34,14 +35,14 @@ type supervision struct {
 	wake chan struct{}
 	lost LossCounter
 
-	mu          sync.Mutex
-	open        bool
-	beatPending bool   // a heartbeat is waiting for its reply
-	beat        uint64 // the latest heartbeat; its reply covers earlier ones
-	links       []*transportpb.LinkState
-	last        *transportpb.LinkState // the latest link state, resent when a new stream opens
-	resume      []byte                 // the latest resume state
-	resumeSent  bool                   // the host has the latest resume state
+	mu               sync.Mutex
+	streamOpen       bool
+	heartbeatPending bool   // a heartbeat is waiting for its reply
+	heartbeat        uint64 // the latest heartbeat; its reply covers earlier ones
+	queuedLinks      []*transportpb.LinkState
+	lastLink         *transportpb.LinkState // the latest link state, resent when a new stream opens
+	resume           []byte                 // the latest resume state
+	resumeSent       bool                   // the host has the latest resume state
 }
 
 func (s *supervision) init(log *slog.Logger) {
@@ -59,10 +60,10 @@ func (s *supervision) signal() {
 func (s *supervision) reportLink(st LinkState) {
 	m := &transportpb.LinkState{Up: st.Up, Reason: convert.ValidUTF8(truncate(st.Reason, maxFieldText))}
 	s.mu.Lock()
-	s.last = m
-	s.links = append(s.links, m)
-	if len(s.links) > maxQueuedEvents {
-		s.links = s.links[1:]
+	s.lastLink = m
+	s.queuedLinks = append(s.queuedLinks, m)
+	if len(s.queuedLinks) > maxQueuedEvents {
+		s.queuedLinks = s.queuedLinks[1:]
 	}
 	s.mu.Unlock()
 	s.signal()
@@ -92,12 +93,12 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.beatPending:
-		s.beatPending = false
-		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: s.beat}}
-	case len(s.links) > 0:
-		m := s.links[0]
-		s.links = s.links[1:]
+	case s.heartbeatPending:
+		s.heartbeatPending = false
+		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: s.heartbeat}}
+	case len(s.queuedLinks) > 0:
+		m := s.queuedLinks[0]
+		s.queuedLinks = s.queuedLinks[1:]
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Link{Link: m}}
 	case s.resume != nil && !s.resumeSent:
 		s.resumeSent = true
@@ -111,13 +112,13 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 func (s *server) Supervise(stream link.ServerSuperviseStream) error {
 	sup := &s.supervision
 	sup.mu.Lock()
-	if sup.open {
+	if sup.streamOpen {
 		sup.mu.Unlock()
 		return outOfOrderFault("supervise", "the stream is already open")
 	}
-	sup.open = true
-	if len(sup.links) == 0 && sup.last != nil {
-		sup.links = append(sup.links, sup.last)
+	sup.streamOpen = true
+	if len(sup.queuedLinks) == 0 && sup.lastLink != nil {
+		sup.queuedLinks = append(sup.queuedLinks, sup.lastLink)
 	}
 	sup.mu.Unlock()
 	sup.signal()
@@ -129,7 +130,7 @@ func (s *server) Supervise(stream link.ServerSuperviseStream) error {
 	close(stop)
 	werr := <-done
 	sup.mu.Lock()
-	sup.open = false
+	sup.streamOpen = false
 	sup.mu.Unlock()
 	if errors.Is(err, io.EOF) {
 		return werr
@@ -149,7 +150,7 @@ func (s *server) readSupervise(stream link.ServerSuperviseStream) error {
 		switch p := r.GetPart().(type) {
 		case *transportpb.SuperviseRequest_Beat:
 			sup.mu.Lock()
-			sup.beatPending, sup.beat = true, p.Beat
+			sup.heartbeatPending, sup.heartbeat = true, p.Beat
 			sup.mu.Unlock()
 			sup.signal()
 		case *transportpb.SuperviseRequest_LogLevel:

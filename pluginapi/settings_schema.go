@@ -30,20 +30,21 @@ func AnySchema() Schema {
 //   - required: "true" if the field must be set
 //   - default: the value of an unset field; plain text for strings, durations and
 //     secrets, JSON for other types
-//   - min, max: bounds on a value, on the characters in a string, or on the entries
-//     in a slice or map
+//   - min, max: bounds on a value, on the characters in a string, or on the entries in
+//     a slice or map
 //   - enum: the allowed strings, separated by commas
 //
-// A blank field (_ struct{}) tagged unsupported and fix names a setting that users
-// may expect but that does not exist, and says what to use instead.
+// To reject a setting that users may expect but that does not exist, add a blank field
+// (_ struct{}). Its "unsupported" tag names the setting, and its "fix" tag says what to
+// use instead.
 //
 // Fields can be strings, booleans, numbers, [core.Duration], [core.Secret],
-// encoding.TextUnmarshaler implementations, nested structs, slices and maps with
-// string keys. Use a pointer to distinguish unset from zero. Unknown and duplicate
-// fields in the input are rejected.
+// encoding.TextUnmarshaler implementations, nested structs, slices and maps with string
+// keys. Use a pointer to distinguish unset from zero. Unknown and duplicate fields in
+// the input are rejected.
 //
-// SchemaOf panics on other types and on contradictory tags, since both are
-// programming errors.
+// SchemaOf panics on other types and on contradictory tags, since both are programming
+// errors.
 func SchemaOf[T any]() Schema {
 	t, err := schema.Of(reflect.TypeFor[T]())
 	if err != nil {

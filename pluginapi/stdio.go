@@ -68,7 +68,7 @@ func (r *StdioReader) Read(ctx context.Context, p []byte) (int, error) {
 			return 0, err
 		}
 		switch n, err := unix.Read(r.p.fd, p); {
-		case shouldRetry(err): // another reader was faster
+		case shouldRetry(err): // interrupted, or another process read the data first; wait again
 		case err != nil:
 			return 0, fmt.Errorf("read standard input: %w", err)
 		case n == 0:
@@ -148,11 +148,11 @@ func duplicate(f *os.File) (int, error) {
 		return -1, err
 	}
 	fd := -1
-	var dup error
+	var dupErr error
 	if err := c.Control(func(raw uintptr) {
-		fd, dup = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, 0)
+		fd, dupErr = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, 0)
 	}); err != nil {
 		return -1, err
 	}
-	return fd, dup
+	return fd, dupErr
 }

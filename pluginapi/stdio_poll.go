@@ -60,7 +60,7 @@ func (p *pollFD) wait(ctx context.Context, events int16) error {
 			return fmt.Errorf("poll: %w", err)
 		}
 		if fds[1].Revents != 0 {
-			p.waker.drain() // may be left over from an earlier wait; checkDone decides
+			p.waker.drain() // the wakeup may be meant for an earlier wait, so loop and check again
 		} else if fds[0].Revents != 0 {
 			return nil
 		}
@@ -94,7 +94,7 @@ func (p *pollFD) close() error {
 type wakePipe struct {
 	r, w    *os.File
 	fd      int         // r's descriptor
-	pending atomic.Bool // the pipe holds a byte; limiting it to one keeps the pipe from filling
+	pending atomic.Bool // the pipe holds a byte; wake writes no second one, so the pipe never fills
 }
 
 func newWakePipe() (*wakePipe, error) {

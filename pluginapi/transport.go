@@ -117,8 +117,8 @@ type LinkReporter interface {
 	ReportLink(report func(LinkState))
 }
 
-// Resumer is a [Conn] whose resume state changes while it runs. Call keep with each
-// new value, because Close is not called after a crash.
+// Resumer is a [Conn] whose resume state changes while it runs. Pass each new value to
+// the keep function, because Close is not called after a crash.
 type Resumer interface {
 	ReportResume(keep func(resume []byte))
 }
@@ -150,11 +150,14 @@ type Spec struct {
 	Publish      Schema // options of one message
 
 	// Ceilings are the widest capability sets that any subscription can have. Every
-	// profile must fit within one of them. A ceiling with single acks does not cover
-	// cumulative acks, or the reverse. The same applies to the two reject modes, and for
-	// the Unsettled values other than lost. A non-empty Address means that
-	// subscriptions may have their own address. Publishing is the ceiling for
-	// destinations.
+	// profile must fit within one of them. A non-empty Address means that subscriptions
+	// may have their own address.
+	//
+	// Some modes have no ranking, so a profile must use the ceiling's mode or the zero
+	// value. These are Ack, Reject and Unsettled. For example, a ceiling with single
+	// acks does not cover cumulative acks.
+	//
+	// Publishing is the ceiling for destinations.
 	Ceilings   []core.Capabilities
 	Publishing core.Publishing
 
@@ -171,7 +174,7 @@ type Usage struct {
 
 // Registration describes a subscription and its retry policy.
 type Registration struct {
-	ID         uint32 // index in Usage
+	ID         uint32 // index of this registration in Usage.Registrations
 	Name       string // what to read: a topic, key, queue or filter
 	Options    Options
 	Attempts   uint32        // attempt limit (MaxAttempts); 0 if none
@@ -179,8 +182,8 @@ type Registration struct {
 	RetryTo    string        // destination of retry copies, in the same form
 	Backoff    time.Duration // longest delay of the configured Backoff
 	Elapsed    time.Duration // time limit for retries (MaxElapsed); 0 if none
-	Batch      bool          // handled in batches
-	Decoded    bool          // handled with a codec
+	Batch      bool          // the handler takes messages in batches
+	Decoded    bool          // the host decodes payloads with a codec before it calls the handler
 }
 
 // Target is a destination that the host may publish to.
@@ -245,10 +248,10 @@ type Outgoing struct {
 	Options      Options
 }
 
-// ReceiptStatus is the outcome of a publish.
+// ReceiptStatus says whether a publish succeeded.
 type ReceiptStatus uint8
 
-// Publish outcomes.
+// The statuses of a receipt.
 const (
 	ReceiptUnspecified ReceiptStatus = iota
 	ReceiptConfirmed                 // the destination's Confirms guarantee is met
@@ -291,13 +294,14 @@ type Memory interface{ Release() }
 type Delivery struct {
 	Handle  any // any value unique to this delivery; returned in its Verdict
 	Message core.Message
-	// Attempt is the source's delivery count, starting at 1. If the profile declares a
-	// count, 0 ends the subscription with a fault. Otherwise Attempt is ignored.
+	// Attempt is the source's delivery count, starting at 1. It is required if the
+	// delivery's profile has [core.CountNative]: leaving it at 0 then ends the
+	// subscription with a fault. For other profiles it is ignored.
 	Attempt     uint32
 	Profile     uint32 // index into Profiles
 	Scope       string // partition or session; the unit of ordering, cumulative acks and voids
 	Identity    []byte // message id that is stable across redeliveries; optional
-	Position    []byte // for Seek
+	Position    []byte // the message's position at the source; can be passed to Seek
 	Carry       []byte // opaque data, returned with copies and dead letters
 	PublishedAt time.Time
 	// Undecodable is set if the transport could not parse the message.
@@ -323,22 +327,22 @@ type Report struct {
 type Verdict struct {
 	Handle any
 	Kind   core.VerdictKind
-	Delay  time.Duration // for a requeue
-	Hold   time.Duration // for an extend
-	Reason string        // for a reject
+	Delay  time.Duration // how long a requeue waits before redelivery
+	Hold   time.Duration // how long an extend keeps the delivery from timing out
+	Reason string        // why the message is rejected
 
 	id uint64 // delivery id; Held uses it to accept a deferred verdict
 }
 
-// ResultStatus is the outcome of a verdict.
+// ResultStatus says whether a verdict was applied.
 type ResultStatus uint8
 
 // The results of verdicts.
 const (
 	ResultUnspecified ResultStatus = iota
-	ResultDone                     // accepted
+	ResultDone                     // the transport accepted the verdict
 	ResultStale                    // the delivery is no longer outstanding
-	ResultUnsupported              // the capabilities do not allow it
+	ResultUnsupported              // the delivery's capabilities do not allow the verdict
 	ResultFailed                   // could not be applied; see Fault
 
 	// resultDeferred means that Held will accept the verdict later. See

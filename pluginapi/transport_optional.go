@@ -22,33 +22,34 @@ type LateAcker interface {
 	AckLate(ctx context.Context, handles []any) []Result
 }
 
-// IntakeStopper is a [Subscription] that is notified when Receive will not be
-// called again. That happens when the host stops or half-closes the stream, the
-// host exits, the endpoint closes, or Receive ends the subscription.
+// IntakeStopper is a [Subscription] that is notified when Receive will not be called
+// again. That happens when the host stops or half-closes the stream, the host exits,
+// the endpoint closes, or Receive ends the subscription.
 //
-// StopIntake is called at most once, on the Receive goroutine, after the last
-// Receive has returned. By then the last batch has been sent to the host or stays
-// unsettled. A running host learns that the subscription ended only afterwards, so
-// Settle may be called during or after StopIntake. StopIntake must not block.
+// StopIntake is called at most once, on the Receive goroutine, after the last Receive
+// has returned. By then each delivery of the last batch has either been sent to the
+// host or been left unsettled. The host is told that the subscription ended only after
+// StopIntake returns. Verdicts continue, so Settle may be called during or after
+// StopIntake. StopIntake must not block.
 //
 // It is not called if Receive fails to return within the SDK's timeout.
 type IntakeStopper interface {
 	StopIntake()
 }
 
-// Finisher is a [Subscription] that is notified of a graceful shutdown: the host
-// has half-closed the stream and all its verdicts have been applied.
+// Finisher is a [Subscription] that is notified of a graceful shutdown: the host has
+// half-closed the stream and all its verdicts have been applied.
 //
 // At that point, a delivery with neither a verdict nor a release never reached a
-// handler, or its handler postponed it. A source that counts deliveries need not
-// count these; all others count as usual. held lists the handles whose delayed
-// requeue is still waiting in [Held]. They do have a verdict, although Settle has
-// not seen it.
+// handler, or its handler postponed it. A source that counts deliveries may leave such
+// deliveries out of its count. The exceptions are the handles in the held argument,
+// which count as usual. The host requeued those with a delay, and the requeue is still
+// waiting in [Held], so Settle has not seen it.
 //
-// Finish is called at most once, after the last Receive and Settle and before
-// Close, and must return when ctx is done. It is not called if the stream was
-// canceled, the host exited, the endpoint closed first, or a call on the
-// subscription failed to return within the SDK's timeout.
+// Finish is called at most once, after the last Receive and Settle and before Close,
+// and must return when ctx is done. It is not called if the stream was canceled, the
+// host exited, the endpoint closed first, or a call on the subscription failed to
+// return within the SDK's timeout.
 type Finisher interface {
 	Finish(ctx context.Context, held []any)
 }

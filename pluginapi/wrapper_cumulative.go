@@ -24,14 +24,14 @@ import (
 // Handles must be comparable, and Receive must return the deliveries of a scope in
 // source order.
 func Cumulative(sub Subscription) Subscription {
-	return &cumulative{source: sub, inner: featuresOf(sub), scopes: make(map[string]*ackList), unsettled: make(map[any]*ackNode)}
+	return &cumulative{source: sub, sourceFeatures: featuresOf(sub), scopes: make(map[string]*ackList), unsettled: make(map[any]*ackNode)}
 }
 
 // cumulative is the Subscription that Cumulative returns. It keeps one ackList per
 // scope.
 type cumulative struct {
-	source Subscription
-	inner  features
+	source         Subscription
+	sourceFeatures features
 
 	mu        sync.Mutex
 	scopes    map[string]*ackList
@@ -43,7 +43,7 @@ type cumulative struct {
 // as the window.
 type ackList struct {
 	head, tail *ackNode
-	blocked    bool // the ack position cannot pass the tail, so new deliveries are not added
+	blocked    bool // an ack can never pass the tail node, so new deliveries are not added to the list
 }
 
 // ackNode is one delivery, or the last of several adjacent acked deliveries.
@@ -57,8 +57,8 @@ type ackNode struct {
 }
 
 func (c *cumulative) features() features {
-	f := features{releaser: c, stopper: c.inner.stopper, finisher: c.inner.finisher, checkWrapped: c.inner.checkWrapped}
-	if c.inner.seeker != nil {
+	f := features{releaser: c, stopper: c.sourceFeatures.stopper, finisher: c.sourceFeatures.finisher, checkWrapped: c.sourceFeatures.checkWrapped}
+	if c.sourceFeatures.seeker != nil {
 		f.seeker = c
 	}
 	return f
@@ -91,35 +91,35 @@ func (c *cumulative) track(d *Delivery) {
 	n := &ackNode{list: list, scope: d.Scope, handle: d.Handle}
 	c.unsettled[d.Handle] = n
 	if list.blocked {
-		return // Settle accepts its ack but never forwards it
+		return // the scope is blocked, so Settle will accept this delivery's ack but not forward it
 	}
 	list.push(n)
 }
 
 // forgetVoided stops tracking voided deliveries, so that they no longer hold back the
-// ack position. A delivery that is voided by handle and will be redelivered blocks its
-// scope instead, because a later cumulative ack would cover it. Voiding a whole scope
-// resets its list. The caller holds c.mu.
+// ack position. Voiding a whole scope resets its list. If a single delivery is voided
+// and will be redelivered, it blocks its scope instead. Otherwise a later cumulative
+// ack would also ack it. The caller holds c.mu.
 func (c *cumulative) forgetVoided(v *Void) {
 	match, fault := voidMatcher("cumulative subscription", v)
 	if fault != nil {
-		return // the receiver hits the same fault and ends the subscription
+		return // the SDK's receiver also finds this fault, and ends the subscription
 	}
-	single := !v.All && len(v.Handles) > 0
+	byHandle := !v.All && len(v.Handles) > 0
 	for handle, n := range c.unsettled {
 		if !match(handle, n.scope) {
 			continue
 		}
 		delete(c.unsettled, handle)
 		switch {
-		case !single:
+		case !byHandle:
 		case v.Returns:
 			c.blockAt(n)
 		default:
 			n.list.remove(n)
 		}
 	}
-	if single {
+	if byHandle {
 		return
 	}
 	for scope := range c.scopes {
@@ -165,8 +165,8 @@ func (c *cumulative) Settle(ctx context.Context, vs []Verdict) []Result {
 }
 
 // recordAcks records the acks in vs and returns the verdicts to forward to the source.
-// resultIndex[i] is the index in forward that determines the result of vs[i], or -1 if
-// out[i] already holds the result.
+// For each vs[i], resultIndex[i] is the index of the forwarded verdict that determines
+// its result. It is -1 if out[i] already holds the result.
 func (c *cumulative) recordAcks(vs []Verdict, out []Result) (forward []Verdict, resultIndex []int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,8 +205,8 @@ func (c *cumulative) recordAcks(vs []Verdict, out []Result) (forward []Verdict, 
 // Release blocks each released delivery's scope and notifies the source.
 func (c *cumulative) Release(handles []any) {
 	c.blockAll(handles)
-	if c.inner.releaser != nil {
-		c.inner.releaser.Release(handles)
+	if c.sourceFeatures.releaser != nil {
+		c.sourceFeatures.releaser.Release(handles)
 	}
 }
 
@@ -223,7 +223,7 @@ func (c *cumulative) blockAll(handles []any) {
 
 // Seek seeks the source and resets all scopes.
 func (c *cumulative) Seek(ctx context.Context, to Position) error {
-	if err := c.inner.seeker.Seek(ctx, to); err != nil {
+	if err := c.sourceFeatures.seeker.Seek(ctx, to); err != nil {
 		return err
 	}
 	c.mu.Lock()

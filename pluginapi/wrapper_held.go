@@ -28,31 +28,31 @@ func HeldCapabilities(c core.Capabilities) core.Capabilities {
 }
 
 // Held adds delayed requeues to a subscription that can only requeue immediately. A
-// delayed delivery stays unacked at the source until it is due. Deliveries are
-// requeued in order of due time.
+// delayed delivery stays unacked at the source until it is due. Deliveries are requeued
+// in order of due time.
 //
 // sub must report the source's own profiles. RequeueNow becomes RequeueDelayed, and
 // profiles without requeue are unchanged. A profile that already has RequeueDelayed
 // makes the subscription fail to open.
 //
-// While fewer than maxHeld deliveries are waiting, a requeue is accepted and
-// returns its credit immediately. Further requeues are also held, but are accepted
-// only as others leave. A maxHeld of 0 means [DefaultMaxHeld]. A sub that
-// implements [Holder] is notified of held deliveries.
+// While fewer than maxHeld deliveries are waiting, a requeue is accepted at once, which
+// frees its place in the window. Further requeues also wait for their delay, but keep
+// their place in the window until the number falls below maxHeld. A maxHeld of 0 means
+// [DefaultMaxHeld]. If sub implements [Holder], it is notified of held deliveries.
 //
-// Close requeues nothing. As after a crash, the source's Unsettled capability
-// decides what happens to held deliveries. A [Finisher] receives their handles.
+// Close requeues nothing. As after a crash, the source's Unsettled capability decides
+// what happens to held deliveries. A [Finisher] receives their handles.
 //
 // # Caveats
 //
-// Handles must be comparable. Held must be the outermost wrapper, or the SDK will
-// not recognize it.
+// Handles must be comparable. Held must be the outermost wrapper, or the SDK will not
+// recognize it.
 func Held(sub Subscription, maxHeld int) Subscription {
 	if maxHeld <= 0 {
 		maxHeld = DefaultMaxHeld
 	}
 	return &held{
-		source: sub, limit: maxHeld, inner: featuresOf(sub),
+		source: sub, limit: maxHeld, sourceFeatures: featuresOf(sub),
 		sourceLock: make(chan struct{}, 1),
 		dueChanged: make(chan struct{}, 1),
 		scopes:     make(map[any]string), delayedProfile: -1,
@@ -62,40 +62,40 @@ func Held(sub Subscription, maxHeld int) Subscription {
 // held is the Subscription that Held returns. It keeps delayed requeues in a heap, and
 // a goroutine sends them to the source when they are due.
 type held struct {
-	source Subscription
-	inner  features
-	limit  int
+	source         Subscription
+	sourceFeatures features
+	limit          int
 
 	sourceLock chan struct{} // serializes Settle, Hold, Release and AckLate on the source
 	dueChanged chan struct{} // wakes the requeue goroutine after the heap changes
 
 	mu             sync.Mutex
-	delayedProfile int // first source profile with RequeueDelayed; -1 if none
+	delayedProfile int // index of the first source profile with RequeueDelayed; -1 if none
 	heap           dueHeap
-	accepted       int            // number of accepted entries in the heap
-	waiting        []*heldEntry   // entries that are not accepted yet, oldest first
-	scopes         map[any]string // scope of each unsettled delivery that has one, by handle
+	acceptedCount  int            // entries in the heap whose verdict was accepted; at most limit
+	unaccepted     []*heldEntry   // entries over the limit, whose verdict is deferred; oldest first
+	scopes         map[any]string // scope of each unsettled delivery, by handle; empty scopes are omitted
 	reports        []Report
 	seq            uint64
 	accept         func(ids []uint64)
 	stop           context.CancelFunc // stops the requeue goroutine; nil until it starts
 	stopped        chan struct{}
 	closed         bool
-	leftover       []any // handles that were still held at shutdown
+	heldAtShutdown []any // handles that were still held at shutdown
 }
 
 func (h *held) features() features {
-	f := features{deferrer: h, stopper: h.inner.stopper, checkWrapped: h.checkWrapped}
-	if h.inner.seeker != nil {
+	f := features{deferrer: h, stopper: h.sourceFeatures.stopper, checkWrapped: h.checkWrapped}
+	if h.sourceFeatures.seeker != nil {
 		f.seeker = h
 	}
-	if h.inner.releaser != nil {
+	if h.sourceFeatures.releaser != nil {
 		f.releaser = h
 	}
-	if h.inner.lateAcker != nil {
+	if h.sourceFeatures.lateAcker != nil {
 		f.lateAcker = h
 	}
-	if h.inner.finisher != nil {
+	if h.sourceFeatures.finisher != nil {
 		f.finisher = h
 	}
 	return f
@@ -123,16 +123,16 @@ func (h *held) Profiles() []core.Capabilities {
 // checkWrapped returns a contract fault if a source profile already has delayed
 // requeues, because Held could not tell who should apply a delay. The usual cause is a
 // source that reports its HeldCapabilities instead of its own.
-func (h *held) checkWrapped(where string) *core.Fault {
+func (h *held) checkWrapped(subject string) *core.Fault {
 	h.mu.Lock()
 	i := h.delayedProfile
 	h.mu.Unlock()
 	switch {
 	case i >= 0:
-		return contractFault(where, fmt.Sprintf("profiles[%d].requeue", i), "is already delayed without Held",
+		return contractFault(subject, fmt.Sprintf("profiles[%d].requeue", i), "is already delayed without Held",
 			"report RequeueNow from the wrapped subscription and declare its HeldCapabilities, or remove Held")
-	case h.inner.checkWrapped != nil:
-		return h.inner.checkWrapped(where)
+	case h.sourceFeatures.checkWrapped != nil:
+		return h.sourceFeatures.checkWrapped(subject)
 	}
 	return nil
 }
@@ -140,13 +140,14 @@ func (h *held) checkWrapped(where string) *core.Fault {
 // Receive calls the source and drops held entries that the batch voids.
 func (h *held) Receive(ctx context.Context, room Room) (Batch, error) {
 	b, err := h.source.Receive(ctx, room)
-	h.notifyAccepted(h.observe(&b))
+	h.notifyAccepted(h.trackBatch(&b))
 	return b, err
 }
 
-// observe records the voids and scopes in b and appends queued reports to it. It
-// returns the ids of newly accepted verdicts.
-func (h *held) observe(b *Batch) []uint64 {
+// trackBatch drops the entries that b voids, records the scopes of its deliveries and
+// appends queued reports to it. It returns the ids of deferred verdicts that now fit
+// within the limit.
+func (h *held) trackBatch(b *Batch) []uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range b.Voids {
@@ -159,14 +160,14 @@ func (h *held) observe(b *Batch) []uint64 {
 	}
 	b.Reports = append(b.Reports, h.reports...)
 	h.reports = nil
-	return h.acceptWaiting()
+	return h.acceptUpToLimit()
 }
 
 // forgetVoided drops the entries and scopes that v selects. The caller holds h.mu.
 func (h *held) forgetVoided(v *Void) {
 	match, fault := voidMatcher("held subscription", v)
 	if fault != nil {
-		return // the receiver hits the same fault and ends the subscription
+		return // the SDK's receiver also finds this fault, and ends the subscription
 	}
 	for _, entry := range append([]*heldEntry(nil), h.heap...) {
 		if match(entry.verdict.Handle, entry.scope) {
@@ -180,30 +181,30 @@ func (h *held) forgetVoided(v *Void) {
 	}
 }
 
-// remove deletes entry from the heap and the waiting list. The caller holds h.mu.
+// remove deletes entry from the heap and from h.unaccepted. The caller holds h.mu.
 func (h *held) remove(entry *heldEntry) {
 	heap.Remove(&h.heap, entry.index)
 	if entry.accepted {
-		h.accepted--
+		h.acceptedCount--
 		return
 	}
-	for i, w := range h.waiting {
+	for i, w := range h.unaccepted {
 		if w == entry {
-			h.waiting = append(h.waiting[:i], h.waiting[i+1:]...)
+			h.unaccepted = append(h.unaccepted[:i], h.unaccepted[i+1:]...)
 			return
 		}
 	}
 }
 
-// acceptWaiting accepts waiting entries up to the limit and returns their ids. The
-// caller holds h.mu.
-func (h *held) acceptWaiting() []uint64 {
+// acceptUpToLimit accepts deferred verdicts, oldest first, until the limit is reached.
+// It returns their delivery ids. The caller holds h.mu.
+func (h *held) acceptUpToLimit() []uint64 {
 	var ids []uint64
-	for len(h.waiting) > 0 && h.accepted < h.limit {
-		entry := h.waiting[0]
-		h.waiting = h.waiting[1:]
+	for len(h.unaccepted) > 0 && h.acceptedCount < h.limit {
+		entry := h.unaccepted[0]
+		h.unaccepted = h.unaccepted[1:]
 		entry.accepted = true
-		h.accepted++
+		h.acceptedCount++
 		ids = append(ids, entry.verdict.id)
 	}
 	return ids
@@ -232,7 +233,7 @@ func (h *held) Settle(ctx context.Context, vs []Verdict) []Result {
 	}
 	defer h.unlockSource()
 	if len(heldHandles) > 0 {
-		h.inner.holder.Hold(heldHandles)
+		h.sourceFeatures.holder.Hold(heldHandles)
 	}
 	if len(forward) == 0 {
 		return out
@@ -272,7 +273,7 @@ func (h *held) splitDelayed(vs []Verdict, out []Result) (forward []Verdict, inde
 		}
 		if v.Kind == core.VerdictRequeue && v.Delay > 0 && !h.closed {
 			out[i] = h.hold(v, scope)
-			if h.inner.holder != nil {
+			if h.sourceFeatures.holder != nil {
 				heldHandles = append(heldHandles, v.Handle)
 			}
 			continue
@@ -295,12 +296,12 @@ func (h *held) hold(v Verdict, scope string) Result {
 		h.stopped = make(chan struct{})
 		go h.run(ctx)
 	}
-	if h.accepted < h.limit || h.accept == nil {
+	if h.acceptedCount < h.limit || h.accept == nil {
 		entry.accepted = true
-		h.accepted++
+		h.acceptedCount++
 		return Result{Status: ResultDone}
 	}
-	h.waiting = append(h.waiting, entry)
+	h.unaccepted = append(h.unaccepted, entry)
 	return Result{Status: resultDeferred}
 }
 
@@ -321,9 +322,9 @@ func (h *held) Finish(ctx context.Context, more []any) {
 		return
 	}
 	h.mu.Lock()
-	all := append(h.leftover, more...)
+	all := append(h.heldAtShutdown, more...)
 	h.mu.Unlock()
-	h.inner.finisher.Finish(ctx, all)
+	h.sourceFeatures.finisher.Finish(ctx, all)
 }
 
 // Close stops requeuing and closes the source.
@@ -334,7 +335,7 @@ func (h *held) Close(ctx context.Context) error {
 
 // Seek seeks the source and drops all held entries, which are now void.
 func (h *held) Seek(ctx context.Context, to Position) error {
-	if err := h.inner.seeker.Seek(ctx, to); err != nil {
+	if err := h.sourceFeatures.seeker.Seek(ctx, to); err != nil {
 		return err
 	}
 	h.mu.Lock()
@@ -345,17 +346,17 @@ func (h *held) Seek(ctx context.Context, to Position) error {
 
 // Release forwards to the source.
 func (h *held) Release(handles []any) {
-	h.forget(handles)
+	h.forgetScopes(handles)
 	h.sourceLock <- struct{}{}
 	defer h.unlockSource()
-	h.inner.releaser.Release(handles)
+	h.sourceFeatures.releaser.Release(handles)
 }
 
-func (h *held) forget(handles []any) {
+func (h *held) forgetScopes(handles []any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, entry := range handles {
-		delete(h.scopes, entry)
+	for _, handle := range handles {
+		delete(h.scopes, handle)
 	}
 }
 
@@ -365,5 +366,5 @@ func (h *held) AckLate(ctx context.Context, handles []any) []Result {
 		return failedResults(len(handles), toFault("settle", ctx.Err()))
 	}
 	defer h.unlockSource()
-	return h.inner.lateAcker.AckLate(ctx, handles)
+	return h.sourceFeatures.lateAcker.AckLate(ctx, handles)
 }

@@ -42,8 +42,8 @@ func (h *held) run(ctx context.Context) {
 func (h *held) stopHolding(ctx context.Context) bool {
 	h.mu.Lock()
 	h.closed = true
-	h.recordLeftover(h.heap...)
-	h.heap, h.waiting, h.accepted = nil, nil, 0
+	h.recordHeldAtShutdown(h.heap...)
+	h.heap, h.unaccepted, h.acceptedCount = nil, nil, 0
 	stop, stopped := h.stop, h.stopped
 	h.mu.Unlock()
 	if stop == nil {
@@ -58,11 +58,11 @@ func (h *held) stopHolding(ctx context.Context) bool {
 	}
 }
 
-// recordLeftover saves the handles of entries that will not be requeued, for Finish.
+// recordHeldAtShutdown saves the handles of entries that will not be requeued, for Finish.
 // The caller holds h.mu.
-func (h *held) recordLeftover(entries ...*heldEntry) {
+func (h *held) recordHeldAtShutdown(entries ...*heldEntry) {
 	for _, entry := range entries {
-		h.leftover = append(h.leftover, entry.verdict.Handle)
+		h.heldAtShutdown = append(h.heldAtShutdown, entry.verdict.Handle)
 	}
 }
 
@@ -88,7 +88,7 @@ func (h *held) popDue(now time.Time) ([]*heldEntry, time.Duration) {
 func (h *held) requeue(ctx context.Context, due []*heldEntry) {
 	if !h.lockSource(ctx) {
 		h.mu.Lock()
-		h.recordLeftover(due...)
+		h.recordHeldAtShutdown(due...)
 		h.mu.Unlock()
 		return
 	}
@@ -109,12 +109,12 @@ func (h *held) requeue(ctx context.Context, due []*heldEntry) {
 				ids = append(ids, entry.verdict.id)
 			}
 		case h.closed:
-			h.recordLeftover(entry)
+			h.recordHeldAtShutdown(entry)
 		default:
 			h.retryLater(entry, r)
 		}
 	}
-	ids = append(ids, h.acceptWaiting()...)
+	ids = append(ids, h.acceptUpToLimit()...)
 	h.mu.Unlock()
 	h.notifyAccepted(ids)
 }
@@ -133,8 +133,8 @@ func (h *held) retryLater(entry *heldEntry, r Result) {
 	entry.due = time.Now().Add(requeueRetryDelay)
 	heap.Push(&h.heap, entry)
 	if entry.accepted {
-		h.accepted++
+		h.acceptedCount++
 	} else {
-		h.waiting = append(h.waiting, entry)
+		h.unaccepted = append(h.unaccepted, entry)
 	}
 }

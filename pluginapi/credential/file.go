@@ -2,8 +2,8 @@
 
 // Package credential loads TLS files and secrets for transports and HTTP handlers.
 //
-// Nothing is cached. Load at startup to report mistakes, and again for each
-// connection, so that users can rotate the files without a restart. After the first
+// Nothing is cached. Load the files at startup to report mistakes. Load them again for
+// each connection, so that users can rotate them without a restart. After the first
 // connection, treat an error as temporary: a rotation may be half done.
 package credential
 
@@ -17,12 +17,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// maxFileSize is far above the largest CA bundles.
+// maxFileSize limits the size of a credential file. The largest CA bundles are far
+// smaller.
 const maxFileSize = 16 << 20
 
 // ReadFile returns the content of a token or password file, without a byte order mark
-// and final line breaks. An empty file is an error. Errors are of type [*core.Fault],
-// and name setting.
+// or trailing line breaks. An empty file is an error. Errors are of type [*core.Fault],
+// and report the setting argument as the invalid field.
 func ReadFile(setting, path string) ([]byte, error) {
 	data, err := readRegular(path)
 	if data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n"); err == nil && len(data) == 0 {
@@ -34,9 +35,10 @@ func ReadFile(setting, path string) ([]byte, error) {
 	return data, nil
 }
 
-// readRegular refuses pipes and devices, which could block or never end.
+// readRegular reads a regular file. It refuses pipes and devices, which could block or
+// never end.
 func readRegular(path string) ([]byte, error) {
-	if strings.Contains(path, "-----BEGIN") { // an error about the path would print a key
+	if strings.Contains(path, "-----BEGIN") { // the usual error quotes the path, which would reveal this key
 		return nil, errors.New("is the content of a PEM file instead of its path")
 	}
 	info, err := os.Stat(path)

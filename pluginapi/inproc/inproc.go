@@ -41,7 +41,8 @@ type Options struct {
 	Stdio      *pluginapi.Stdio // the host's stdin and stdout; optional
 }
 
-// Generation is one run of an in-process transport, from startup to exit.
+// Generation is one run of an in-process transport, from startup to exit. It is the
+// counterpart of one plugin process.
 type Generation struct {
 	instance    *pluginapi.Instance
 	link        *link.LocalLink

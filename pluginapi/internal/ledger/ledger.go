@@ -7,9 +7,9 @@ package ledger
 
 import "slices"
 
-// Size limits of the ring. An entry that is still unsettled when the ring wraps around
-// moves to the overflow map, so one slow delivery neither grows the ring nor delays
-// later ones.
+// Size limits of the ring buffer that holds a Ledger's entries. An entry that is still
+// unsettled when the ring wraps around moves to the overflow map, so one slow delivery
+// neither grows the ring nor delays later ones.
 const (
 	minRing = 64
 	maxRing = 1 << 16
@@ -23,9 +23,9 @@ type Entry struct {
 	Bytes         int64
 	Profile       uint32
 	Settling      bool // an ack, requeue or reject is being applied
-	Deferred      bool // Settle deferred the verdict's result
+	Deferred      bool // Settle has returned, but the Held wrapper will accept the verdict later
 	WantResult    bool // the host wants the deferred result even on success
-	AcceptedEarly bool // the verdict was accepted before Settle returned
+	AcceptedEarly bool // Held accepted the deferred verdict before its Settle call returned
 }
 
 // Ledger assigns ids starting at 1 and finds entries by id. It is not safe for
@@ -44,8 +44,8 @@ func New(window uint64) *Ledger {
 }
 
 // ringSize returns twice the window, rounded up to a power of two and clamped to the
-// limits. New ids run up to one window ahead of the oldest unsettled id, and further
-// when verdicts arrive out of order.
+// limits. It doubles the window because verdicts that arrive out of order spread the
+// unsettled ids over more than one window.
 func ringSize(window uint64) int {
 	size := minRing
 	for size < maxRing && uint64(size) < 2*min(window, maxRing) {

@@ -25,8 +25,9 @@ func (t *Type) Check(raw []byte) []core.Diagnostic {
 	return t.Bind(raw, reflect.New(t.Go).Elem())
 }
 
-// Bind decodes raw into the struct value into and applies defaults. If raw is invalid,
-// Bind leaves into unchanged and returns all problems in field order.
+// Bind decodes raw, applies defaults and stores the result in the given struct value.
+// If raw is invalid, Bind leaves the struct unchanged and returns all problems in field
+// order.
 func (t *Type) Bind(raw []byte, into reflect.Value) []core.Diagnostic {
 	v, diags := parse(raw)
 	if len(diags) > 0 {
@@ -142,7 +143,7 @@ func (b *binder) bindObject(path string, t *Type, m map[string]any, target refle
 			b.add(fieldPath(path, name), "is not supported", fix)
 			continue
 		}
-		b.add(fieldPath(path, name), "is not known", t.suggest(name))
+		b.add(fieldPath(path, name), "is not known", t.unknownFieldFix(name))
 	}
 }
 
@@ -166,7 +167,7 @@ func (t *Type) applyDefaults(target reflect.Value) {
 		f := &t.Fields[i]
 		switch {
 		case f.Default != nil:
-			bindDefault(f, f.valueIn(target)) // Of has validated the default
+			bindDefault(f, f.valueIn(target)) // cannot fail: the default was validated when the Type was derived
 		case f.Type.Kind == Object && !f.Pointer:
 			f.Type.applyDefaults(f.valueIn(target))
 		}
@@ -339,9 +340,9 @@ func (t *Type) unsupportedFix(name string) (fix string, ok bool) {
 	return "", false
 }
 
-// suggest returns the fix for an unknown field: the closest valid name, or else a list
+// unknownFieldFix returns the fix for an unknown field: the closest valid name, or else a list
 // of all of them.
-func (t *Type) suggest(name string) string {
+func (t *Type) unknownFieldFix(name string) string {
 	names := make([]string, len(t.Fields))
 	for i, f := range t.Fields {
 		names[i] = f.Name

@@ -95,7 +95,7 @@ func encodeText(v reflect.Value) (out any, ok bool, err error) {
 }
 
 func encodeStruct(path string, v reflect.Value, depth int) (any, error) {
-	fs, err := fields(v.Type(), nil, []reflect.Type{v.Type()})
+	fs, err := deriveFields(v.Type(), nil, []reflect.Type{v.Type()})
 	if err != nil {
 		return nil, fmt.Errorf("encode settings: %s: %w", path, err)
 	}

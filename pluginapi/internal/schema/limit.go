@@ -81,17 +81,17 @@ func (l *Limits) checkRange(k Kind, value *big.Rat) (message, fix string) {
 	}
 	if l.Min != nil && value.Cmp(l.Min.value) < 0 {
 		if unit != "" && value.Sign() == 0 {
-			return "is empty", "use at least " + plural(l.Min, unit)
+			return "is empty", "use at least " + formatBound(l.Min, unit)
 		}
-		return "is below " + plural(l.Min, unit), "use at least " + plural(l.Min, unit)
+		return "is below " + formatBound(l.Min, unit), "use at least " + formatBound(l.Min, unit)
 	}
 	if l.Max != nil && value.Cmp(l.Max.value) > 0 {
-		return "is above " + plural(l.Max, unit), "use at most " + plural(l.Max, unit)
+		return "is above " + formatBound(l.Max, unit), "use at most " + formatBound(l.Max, unit)
 	}
 	return "", ""
 }
 
-func plural(limit *bound, unit string) string {
+func formatBound(limit *bound, unit string) string {
 	switch {
 	case unit == "":
 		return limit.text

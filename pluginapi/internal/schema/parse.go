@@ -27,9 +27,9 @@ func parse(raw []byte) (any, []core.Diagnostic) {
 	}
 	p := parser{dec: json.NewDecoder(bytes.NewReader(raw))}
 	p.dec.UseNumber()
-	v, err := p.value("", 0)
+	v, err := p.parseValue("", 0)
 	if err == nil {
-		if _, more := p.dec.Token(); more != io.EOF {
+		if _, tokenErr := p.dec.Token(); tokenErr != io.EOF {
 			err = fmt.Errorf("unexpected data after the value")
 		}
 	}
@@ -60,7 +60,7 @@ type parser struct {
 	diags []core.Diagnostic
 }
 
-func (p *parser) value(path string, depth int) (any, error) {
+func (p *parser) parseValue(path string, depth int) (any, error) {
 	tok, err := p.dec.Token()
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (p *parser) value(path string, depth int) (any, error) {
 	if d == '[' {
 		list := []any{}
 		for p.dec.More() {
-			v, err := p.value(indexPath(path, len(list)), depth+1)
+			v, err := p.parseValue(indexPath(path, len(list)), depth+1)
 			if err != nil {
 				return nil, err
 			}
@@ -91,7 +91,7 @@ func (p *parser) value(path string, depth int) (any, error) {
 			return nil, err
 		}
 		name, _ := key.(string)
-		v, err := p.value(fieldPath(path, name), depth+1)
+		v, err := p.parseValue(fieldPath(path, name), depth+1)
 		if err != nil {
 			return nil, err
 		}

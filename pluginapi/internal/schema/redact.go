@@ -29,19 +29,19 @@ func (t *Type) redact(v any, placeholder string) any {
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for name, inner := range v {
-			out[name] = t.member(name).redact(inner, placeholder)
+			out[name] = t.memberType(name).redact(inner, placeholder)
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, inner := range v {
-			out[i] = t.elem().redact(inner, placeholder)
+			out[i] = t.elemType().redact(inner, placeholder)
 		}
 		return out
 	case nil:
 		return nil
 	case string:
-		if t == nil || t.Kind == Secret || t.Kind == Custom || v != "" && !t.isPrintable() {
+		if t == nil || t.Kind == Secret || t.Kind == Custom || v != "" && !t.isSafeToLog() {
 			return placeholder
 		}
 		return core.RedactURL(v)
@@ -53,11 +53,11 @@ func (t *Type) redact(v any, placeholder string) any {
 	}
 }
 
-// isPrintable reports whether string values of this type are safe to show.
-func (t *Type) isPrintable() bool { return t.Kind == String || t.Kind == Duration }
+// isSafeToLog reports whether string values of this type are safe to show.
+func (t *Type) isSafeToLog() bool { return t.Kind == String || t.Kind == Duration }
 
-// member returns the type of the named field, or nil if it is unknown.
-func (t *Type) member(name string) *Type {
+// memberType returns the type of the named field, or nil if it is unknown.
+func (t *Type) memberType(name string) *Type {
 	switch {
 	case t == nil:
 		return nil
@@ -73,7 +73,7 @@ func (t *Type) member(name string) *Type {
 	return nil
 }
 
-func (t *Type) elem() *Type {
+func (t *Type) elemType() *Type {
 	if t == nil || t.Kind != List {
 		return nil
 	}

@@ -35,10 +35,10 @@ const (
 // Type describes one value in the settings.
 type Type struct {
 	Kind        Kind
-	Go          reflect.Type  // the element type, for a pointer field
-	Fields      []Field       // for an Object
-	Unsupported []Unsupported // for an Object
-	Elem        *Type         // for a Map or List
+	Go          reflect.Type  // the Go type; for a pointer field, the type that it points to
+	Fields      []Field       // set if Kind is Object
+	Unsupported []Unsupported // set if Kind is Object
+	Elem        *Type         // the element type, if Kind is Map or List
 }
 
 // Field is one field of an object.
@@ -68,9 +68,9 @@ type Limits struct {
 
 // Types that are decoded from strings with their own syntax.
 var (
-	secretType   = reflect.TypeFor[core.Secret]()              //nolint:gochecknoglobals // a constant
-	durationType = reflect.TypeFor[core.Duration]()            //nolint:gochecknoglobals // a constant
-	textType     = reflect.TypeFor[encoding.TextUnmarshaler]() //nolint:gochecknoglobals // a constant
+	secretType          = reflect.TypeFor[core.Secret]()              //nolint:gochecknoglobals // a constant
+	durationType        = reflect.TypeFor[core.Duration]()            //nolint:gochecknoglobals // a constant
+	textUnmarshalerType = reflect.TypeFor[encoding.TextUnmarshaler]() //nolint:gochecknoglobals // a constant
 )
 
 // Of derives a Type from the struct type t. If a field has an unsupported type or
@@ -97,7 +97,7 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 	case t == durationType:
 		st.Kind = Duration
 		return st, nil
-	case reflect.PointerTo(t).Implements(textType):
+	case reflect.PointerTo(t).Implements(textUnmarshalerType):
 		st.Kind = Custom
 		return st, nil
 	}
@@ -110,7 +110,7 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 			}
 		}
 		st.Kind = Object
-		if st.Fields, err = fields(t, nil, append(parents, t)); err == nil {
+		if st.Fields, err = deriveFields(t, nil, append(parents, t)); err == nil {
 			st.Unsupported, err = unsupportedFields(t, st.Fields)
 		}
 	case reflect.Map:
@@ -140,8 +140,8 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 	return st, err
 }
 
-// fields returns the fields of a struct, flattening embedded structs.
-func fields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error) {
+// deriveFields returns the fields of a struct, flattening embedded structs.
+func deriveFields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error) {
 	var fs []Field
 	for sf := range t.Fields() {
 		fieldIndex := append(append([]int(nil), index...), sf.Index...)
@@ -150,14 +150,14 @@ func fields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error
 			continue
 		}
 		if sf.Anonymous && name == "" && sf.Type.Kind() == reflect.Struct {
-			inner, err := fields(sf.Type, fieldIndex, append(parents, sf.Type))
+			inner, err := deriveFields(sf.Type, fieldIndex, append(parents, sf.Type))
 			if err != nil {
 				return nil, err
 			}
 			fs = append(fs, inner...)
 			continue
 		}
-		f, err := field(sf, fieldIndex, name, parents)
+		f, err := deriveField(sf, fieldIndex, name, parents)
 		if err != nil {
 			return nil, fmt.Errorf("field %s: %w", sf.Name, err)
 		}
@@ -194,7 +194,7 @@ func unsupportedFields(t reflect.Type, supported []Field) ([]Unsupported, error)
 	return out, nil
 }
 
-func field(sf reflect.StructField, index []int, name string, parents []reflect.Type) (Field, error) {
+func deriveField(sf reflect.StructField, index []int, name string, parents []reflect.Type) (Field, error) {
 	f := Field{Name: name, Doc: sf.Tag.Get("doc"), Index: index}
 	if f.Name == "" {
 		f.Name = sf.Name
