@@ -39,7 +39,7 @@ type CountMode uint8
 
 // The count modes.
 const (
-	CountNone   CountMode = iota // not counted
+	CountNone   CountMode = iota // the source does not count deliveries
 	CountNative                  // the source counts every delivery, starting at 1
 )
 
@@ -60,9 +60,9 @@ type OrderMode uint8
 
 // The order modes.
 const (
-	OrderNone     OrderMode = iota // no order
+	OrderNone     OrderMode = iota // deliveries arrive in any order
 	OrderPerScope                  // in order within a partition or session
-	OrderTotal                     // in order
+	OrderTotal                     // all deliveries arrive in order
 )
 
 // Capabilities describes how a source settles messages. A zero mode is the
@@ -78,7 +78,7 @@ type Capabilities struct {
 	Reject    RejectMode
 	Counts    CountMode
 	Recounts  bool   // the delivery count is not persisted, so it may restart at 1 after a reconnect
-	Address   string // the name that publishes to this subscription on its endpoint; empty if there is none
+	Address   string // destination name that reaches this subscription on its endpoint; empty if none
 	Unsettled Unsettled
 	Durable   bool // unacked messages survive a broker restart
 	Order     OrderMode

@@ -4,9 +4,9 @@ package core
 
 import "time"
 
-// Wider returns the name of the first field in which c claims more than bound, or "" if
-// there is none. The Ack, Reject and Unsettled modes are not ordered, so any nonzero
-// mode that differs counts as wider.
+// Wider returns the name of the first field in which c claims more than bound does, or
+// "" if there is none. The Ack, Reject and Unsettled modes have no ranking, so a
+// nonzero mode counts as wider whenever it differs from bound's.
 func (c Capabilities) Wider(bound Capabilities) string {
 	switch {
 	case c.Ack != AckNone && c.Ack != bound.Ack:

@@ -11,12 +11,12 @@ import (
 // Declared holds the handler and host options that [Check] and [Explain] need in
 // addition to the [Policy].
 type Declared struct {
-	Cap            bool          // MaxAttempts is set, even to 0
+	Cap            bool          // MaxAttempts was set explicitly, possibly to 0
 	RetryTo        bool          // RetryTo or RetryToFunc is set
 	DeadLetter     bool          // DeadLetterTo is set
 	LongestBackoff time.Duration // maximum delay of the Backoff
 	MaxElapsed     time.Duration // time limit for retries, from the first failure; 0 = none
-	Floor          time.Duration // upper bound of the minimum retry delay; 0 = disabled
+	Floor          time.Duration // largest value that the minimum retry delay grows to; 0 = disabled
 	Forward        Route         // where messages are forwarded before the ack, if anywhere
 	Reply          Route         // where replies are sent before the ack, if anywhere
 	Publishes      []Route       // destinations of publishes that are deferred until the handler returns
@@ -25,12 +25,12 @@ type Declared struct {
 	Errors         []ErrorClass  // handler errors that have their own reaction
 	Snooze         Snooze
 	Journal        bool
-	Workers        int // 0 = 1
+	Workers        int // number of concurrent handler calls; 0 means 1
 	ByKey          bool
-	Batch          int  // maximum batch size; 0 = 1
+	Batch          int  // maximum batch size; 0 means 1
 	BatchJournal   bool // the journal is a host.BatchJournal
 	KeepOrder      bool // later messages of a key wait for one that is being retried
-	HoldKey        bool // later messages of a key also wait for its stored dead letter
+	HoldKey        bool // later messages of a key also wait while one is a stored dead letter
 	SharedJournal  bool // all replicas use one journal
 	Inbox          bool // the handler's work and publishes commit in one transaction
 }
@@ -181,8 +181,8 @@ func (c *checker) checkUnusedDelays() {
 	if !c.policy.DeadLetter || c.policy.hasLimit() || c.declared.Cap {
 		return
 	}
-	check := func(option string, delays bool) {
-		if delays {
+	check := func(option string, hasDelay bool) {
+		if hasDelay {
 			c.warn(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
 				"set MaxAttempts or MaxElapsed")
 		}
@@ -195,7 +195,8 @@ func (c *checker) checkUnusedDelays() {
 	}
 }
 
-// checkCopies checks that retry copies have a usable destination if source needs them.
+// checkCopies checks that retry copies have a usable destination, if retries on this
+// source are made by copying.
 func (c *checker) checkCopies(source *Capabilities) {
 	if c.dead.Store && !c.policy.hasLimit() && !c.declared.RetryTo {
 		return // the first failure is stored, so nothing is republished
@@ -216,20 +217,20 @@ func (c *checker) checkCopies(source *Capabilities) {
 	}
 }
 
-// checkBackoff checks that the maximum delay of a Backoff is achievable.
+// checkBackoff checks that the source can delay a retry by the Backoff's maximum delay.
 func (c *checker) checkBackoff(source *Capabilities) {
 	longest := c.declared.LongestBackoff
 	if longest <= 0 || !c.policy.hasLimit() && c.policy.DeadLetter {
 		return // without an attempt limit, the first failure is dead-lettered
 	}
-	counts := source.Counts == CountNative
-	copies := !counts && (c.retry.State != RouteNone || c.declared.RetryTo)
-	delay := source.Requeue == RequeueDelayed && belowLimit(longest, source.MaxDelay)
-	hold := source.Requeue != RequeueNone && (source.Extend || belowLimit(longest, source.MaxHold))
-	if copies || delay || hold {
+	sourceCounts := source.Counts == CountNative
+	canCopy := !sourceCounts && (c.retry.State != RouteNone || c.declared.RetryTo)
+	canDelay := source.Requeue == RequeueDelayed && belowLimit(longest, source.MaxDelay)
+	canHold := source.Requeue != RequeueNone && (source.Extend || belowLimit(longest, source.MaxHold))
+	if canCopy || canDelay || canHold {
 		return
 	}
-	if !counts && source.Requeue == RequeueNone {
+	if !sourceCounts && source.Requeue == RequeueNone {
 		return // checkCopies has already reported the missing retry destination
 	}
 	limit := "it cannot requeue messages"
@@ -243,8 +244,9 @@ func (c *checker) checkBackoff(source *Capabilities) {
 		"lower the maximum delay of Backoff, or raise the transport's limit")
 }
 
-// checkElapsed warns of a time limit that would be spent in a tight retry loop. Native
-// requeues are exempt, because the minimum retry delay spaces them out.
+// checkElapsed warns if MaxElapsed is set with no Backoff or attempt limit, which
+// retries a failing message in a tight loop. A source that counts deliveries is exempt:
+// it retries by requeuing, and requeues have a minimum delay.
 func (c *checker) checkElapsed(source *Capabilities) {
 	if c.policy.Elapsed && c.policy.MaxAttempts == 0 && !c.policy.Backoff && source.Counts == CountNone {
 		c.warn("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
@@ -254,8 +256,8 @@ func (c *checker) checkElapsed(source *Capabilities) {
 
 // checkRetries warns when failed messages cannot be retried.
 func (c *checker) checkRetries(source *Capabilities) {
-	timeout := source.Unsettled == UnsettledOnTimeout && source.Ack == AckSingle
-	if source.Requeue != RequeueNone || timeout {
+	redeliversOnTimeout := source.Unsettled == UnsettledOnTimeout && source.Ack == AckSingle
+	if source.Requeue != RequeueNone || redeliversOnTimeout {
 		return
 	}
 	switch {

@@ -23,11 +23,12 @@ func (c *checker) checkAckTimeout(source *Capabilities) {
 			shortDuration(longest), timeout), "lower the maximum delay of Backoff, "+fix)
 	case !attemptsFit && !elapsedFits:
 		c.warn("LocalRetries", fmt.Sprintf("a message stays unacked through its retries, which can outlast the ack timeout of %s; "+
-			"the transport then redelivers it, out of order and without the attempts made here", timeout), fix)
+			"the transport then redelivers it, out of order and without its local attempt count", timeout), fix)
 	}
 }
 
-// checkOrder warns when the source can spread a key over several replicas.
+// checkOrder warns if KeepOrder is set but the source can deliver one key's messages to
+// several replicas.
 func (c *checker) checkOrder(source *Capabilities) {
 	switch {
 	case !c.declared.KeepOrder:

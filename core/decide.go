@@ -4,9 +4,10 @@ package core
 
 import "time"
 
-// Number returns the attempt number, starting at 1. It is the source's delivery
-// count if the source has one, and otherwise a.Copies plus one, without overflow.
-// It is 0, meaning unknown, if the source does not count and copies is false.
+// Number returns the attempt number, starting at 1. If the source counts deliveries,
+// that count is the number. Otherwise copies says whether retries are published as
+// copies. If they are, the number is a.Copies plus one, saturating on overflow. If not,
+// it is 0, meaning unknown.
 func (a Attempt) Number(source Capabilities, copies bool) uint64 {
 	switch {
 	case source.Counts == CountNative:
@@ -40,14 +41,14 @@ func Decide(p *Policy, c *Case, into *Plan) {
 	if c.Void == VoidReturns {
 		return
 	}
-	pl := planner{plan: into, policy: p, c: c, acks: c.Source.Ack, voidGone: c.Void == VoidGone}
+	pl := planner{plan: into, policy: p, c: c, ackMode: c.Source.Ack, voidGone: c.Void == VoidGone}
 	if pl.voidGone {
-		pl.acks = AckNone
+		pl.ackMode = AckNone
 	}
 	if !Admit(p, c) {
 		into.Notes |= NoteOverCap
 		pl.add(Step{Do: ActNoRun})
-		pl.attemptsExhausted()
+		pl.planAttemptsExhausted()
 	} else {
 		pl.logCause()
 		pl.planOutcome()
@@ -82,23 +83,23 @@ func (pl *planner) planOutcome() {
 	}
 }
 
-// retry applies the policy. The attempt limit is checked first. With a dead-letter
-// destination and no limit, every failure is dead-lettered.
+// retry plans the steps for a retry outcome. It checks the attempt limit first. A
+// policy with a dead-letter destination and no limit dead-letters every failure.
 func (pl *planner) retry() {
 	p, c := pl.policy, pl.c
-	copies := c.Retry.State != RouteNone
-	n := c.Attempt.Number(c.Source, copies)
+	hasRetryRoute := c.Retry.State != RouteNone
+	n := c.Attempt.Number(c.Source, hasRetryRoute)
 	delayed := c.Outcome.Kind == OutcomeRetryAfter || p.Backoff
 	switch {
 	case c.Spent, p.MaxAttempts > 0 && n >= uint64(p.MaxAttempts):
-		pl.attemptsExhausted()
+		pl.planAttemptsExhausted()
 	case !p.hasLimit() && p.DeadLetter:
 		pl.deadLetter()
 	case p.Local && c.Retry.Local:
 		pl.localRetry(pl.localDelay(delayed))
 	case delayed:
 		pl.retryAfter(max(c.Outcome.After, 0))
-	case p.hasLimit() && copies && c.Source.Counts == CountNone:
+	case p.hasLimit() && hasRetryRoute && c.Source.Counts == CountNone:
 		pl.retryAfter(0)
 	case p.MaxAttempts > 0:
 		pl.requeueOrLog(0)
@@ -107,7 +108,7 @@ func (pl *planner) retry() {
 	}
 }
 
-func (pl *planner) attemptsExhausted() {
+func (pl *planner) planAttemptsExhausted() {
 	pl.plan.Notes |= NoteCap
 	pl.skipUnsettledLog = true
 	if pl.policy.DeadLetter {
@@ -132,12 +133,14 @@ func (pl *planner) deadLetter() {
 	pl.publish(TargetDead, 0, pl.c.Held)
 }
 
-// store moves the message into the journal and then settles it, logging a failed ack with
-// code. The host repeats a failed write until shutdown, so the failure branch must not ack.
-func (pl *planner) store(t Target, delay time.Duration, code LogCode) {
-	i := pl.add(pl.copyStep(ActStore, t, delay))
+// store moves the message into the journal and then acks it. A failed ack is logged
+// with the given code. The host repeats a failed journal write until shutdown. If the
+// write still fails, the message is not stored, so the plan releases it instead of
+// acking it.
+func (pl *planner) store(target Target, delay time.Duration, code LogCode) {
+	i := pl.add(pl.copyStep(ActStore, target, delay))
 	pl.addVerdict(pl.ackAction(), code)
-	pl.end()
+	pl.endBranch()
 	if pl.voidGone || pl.c.Source.Unsettled == UnsettledLost {
 		pl.plan.Steps[i].Else = pl.log(LevelError, LogLost)
 	} else {
@@ -152,20 +155,21 @@ func (pl *planner) dropUnroutable() {
 	pl.settle(pl.dropAction())
 }
 
-// requeueOrLog requeues the message after minDelay. If the source cannot requeue, it
-// logs that or relies on the ack timeout.
+// requeueOrLog requeues the message after minDelay. If the source cannot requeue but
+// redelivers after an ack timeout, the message is released and returns that way.
+// Otherwise the plan warns that the retry is not possible.
 func (pl *planner) requeueOrLog(minDelay time.Duration) {
 	source := &pl.c.Source
 	switch {
 	case pl.voidGone:
 		pl.logUnsettled()
-		pl.end()
+		pl.endBranch()
 	case source.Requeue != RequeueNone:
 		pl.requeueWithMinDelay(max(minDelay, 0))
 	case source.Ack == AckCumulative:
 		pl.logUnsettled()
 		pl.addVerdict(ActAck, LogNone)
-		pl.end()
+		pl.endBranch()
 	case source.Unsettled == UnsettledOnTimeout:
 		pl.release()
 	default:
@@ -178,13 +182,13 @@ func (pl *planner) requeueOrLog(minDelay time.Duration) {
 func (pl *planner) retryAfter(wait time.Duration) {
 	p, c := pl.policy, pl.c
 	source, to := &c.Source, &c.Retry
-	counts, copies := source.Counts == CountNative, to.State != RouteNone
-	native := !pl.voidGone && (counts || !copies ||
+	sourceCounts, hasRetryRoute := source.Counts == CountNative, to.State != RouteNone
+	preferRequeue := !pl.voidGone && (sourceCounts || !hasRetryRoute ||
 		!p.hasLimit() && source.Requeue == RequeueDelayed && belowLimit(wait, source.MaxDelay))
 	switch {
-	case native && source.Requeue != RequeueNone:
+	case preferRequeue && source.Requeue != RequeueNone:
 		pl.requeueLater(wait)
-	case counts || !copies:
+	case sourceCounts || !hasRetryRoute:
 		// Neither a copy nor a requeue is possible.
 		if wait > 0 && !pl.voidGone {
 			pl.logDelayIgnored()
@@ -199,13 +203,13 @@ func (pl *planner) retryAfter(wait time.Duration) {
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
 	case c.Full:
-		if held, ok := pl.holdForCopy(wait); ok {
-			pl.publish(TargetRetry, 0, held)
+		if age, ok := pl.holdBeforePublish(wait); ok {
+			pl.publish(TargetRetry, 0, age)
 		}
 	case c.Journal:
-		pl.storeAndWait(wait)
+		pl.storeThenPublishLater(wait)
 	default:
-		pl.settleAndWait(wait)
+		pl.ackThenPublishLater(wait)
 	}
 }
 

@@ -15,153 +15,156 @@ func (c *Case) route(t Target) *Route {
 	return &c.Retry
 }
 
-// keepsRow reports whether a stored copy's journal row is kept until the copy itself is
-// settled.
-func (r *Route) keepsRow() bool { return r.Returns || r.Caps.Retains == RetainProcess }
+// keepsJournalRow reports whether a copy sent to r stays in the journal until the copy
+// has been received and settled, not just until it is published.
+func (r *Route) keepsJournalRow() bool { return r.Returns || r.Caps.Retains == RetainProcess }
 
 // copyStep returns a step that publishes, stores or parks the copy for target t.
 func (pl *planner) copyStep(do Action, t Target, delay time.Duration) Step {
 	s := Step{Do: do, To: t, Count: increment(pl.c.Attempt.Copies), Delay: delay}
 	if (t == TargetDead || pl.c.Retry.Local) && pl.c.Source.Counts == CountNative {
-		// A dead letter or local retry records the attempts made, even if the source
-		// counted them. Deliveries beyond the limit do not count, because no handler
-		// ran.
+		// A dead letter or local retry must record the attempts made, so take the
+		// number from the source's delivery count. Deliveries beyond the attempt limit
+		// are excluded, because no handler ran for them.
 		attempts := min(pl.c.Attempt.Native, cmp.Or(pl.policy.MaxAttempts, math.MaxUint32))
 		s.Count = max(s.Count, uint64(attempts))
 	}
 	if do == ActPublish || do == ActPublishLater {
-		// For at-least-once delivery, repeat a publish whose result is unknown. This
-		// also applies without acks if there is a journal, because the message may have
-		// come from the journal.
-		s.Again = pl.acks != AckNone || pl.c.Journal || pl.c.route(t).Caps.Dedups
+		// At-least-once delivery requires repeating a publish whose result is unknown.
+		// With a journal, repeat it even if the source has no acks, because the message
+		// may have come from the journal. A repeat is also safe if the destination
+		// deduplicates.
+		s.Again = pl.ackMode != AckNone || pl.c.Journal || pl.c.route(t).Caps.Dedups
 	}
 	return s
 }
 
 func (pl *planner) forgetStep(t Target) Step {
 	do := ActForget
-	if pl.c.route(t).keepsRow() {
+	if pl.c.route(t).keepsJournalRow() {
 		do = ActForgetLater
 	}
 	return Step{Do: do, To: t}
 }
 
-// publish plans to publish a copy immediately and then ack the original. delay is
-// applied by the destination. held is the age of the delivery at that point. If the
-// destination only keeps messages in memory, the copy is first stored in the journal,
-// if there is one.
-func (pl *planner) publish(t Target, delay, held time.Duration) {
-	store := pl.c.Journal && pl.c.route(t).Caps.Retains == RetainProcess
-	if store {
-		i := pl.add(pl.copyStep(ActStore, t, delay))
+// publish plans to publish a copy immediately and then ack the original. The
+// destination applies delay. age is how long the host will have held the delivery by
+// then. If the destination keeps messages only in memory and a journal is configured,
+// the copy is stored in the journal first.
+func (pl *planner) publish(target Target, delay, age time.Duration) {
+	storeFirst := pl.c.Journal && pl.c.route(target).Caps.Retains == RetainProcess
+	if storeFirst {
+		i := pl.add(pl.copyStep(ActStore, target, delay))
 		pl.plan.Steps[i].Else = i + 1
 	}
-	i := pl.add(pl.copyStep(ActPublish, t, delay))
+	i := pl.add(pl.copyStep(ActPublish, target, delay))
 	pl.addVerdict(pl.ackAction(), LogDouble)
-	if store {
-		pl.add(pl.forgetStep(t))
+	if storeFirst {
+		pl.add(pl.forgetStep(target))
 	}
-	pl.end()
-	pl.plan.Steps[i].Else = pl.publishFallback(t, held)
+	pl.endBranch()
+	pl.plan.Steps[i].Else = pl.addPublishFallback(target, age)
 }
 
-// settleAndWait plans a delayed copy without a journal: it acks the original, and the
-// copy waits in memory.
-func (pl *planner) settleAndWait(wait time.Duration) {
+// ackThenPublishLater plans a delayed copy without a journal: it acks the original, and
+// the copy waits in memory.
+func (pl *planner) ackThenPublishLater(wait time.Duration) {
 	pl.plan.Notes |= NoteWindow
-	code := pl.unsettledCode()
+	code := pl.verdictFailureCode()
 	ack := pl.plan.N
-	if pl.acks == AckCumulative {
+	if pl.ackMode == AckCumulative {
 		code = LogNone
 	}
 	pl.addVerdict(pl.ackAction(), code)
-	pl.waitAndPublish(wait)
-	if pl.acks == AckCumulative {
+	pl.publishLater(wait)
+	if pl.ackMode == AckCumulative {
 		pl.plan.Steps[ack].Else = pl.log(LevelWarn, LogDouble)
-		pl.waitAndPublish(wait)
+		pl.publishLater(wait)
 	}
 }
 
-// waitAndPublish adds the delayed publish and ends the plan. With cumulative acks it
-// also runs after a failed ack, because the next ack covers this delivery and the
-// source may then discard it.
-func (pl *planner) waitAndPublish(wait time.Duration) {
+// publishLater adds the delayed publish and ends the branch. With cumulative acks, the
+// publish also runs after a failed ack: the next ack covers this delivery too, so the
+// source may never redeliver it.
+func (pl *planner) publishLater(wait time.Duration) {
 	i := pl.add(pl.copyStep(ActPublishLater, TargetRetry, wait))
-	pl.end()
+	pl.endBranch()
 	pl.plan.Steps[i].Else = pl.log(LevelError, LogLost)
-	pl.end()
+	pl.endBranch()
 }
 
-// storeAndWait plans a delayed copy with a journal: store the copy, ack the original,
-// publish the copy when it is due and delete its row. If the store fails, the delivery
-// is held instead, as when Case.Full is set.
-func (pl *planner) storeAndWait(wait time.Duration) {
+// storeThenPublishLater plans a delayed copy with a journal: store the copy, ack the
+// original, publish the copy when it is due and delete its row. If the store fails, the
+// original waits unacked instead, as it does when Case.Full is set.
+func (pl *planner) storeThenPublishLater(wait time.Duration) {
 	store := pl.add(pl.copyStep(ActStore, TargetRetry, wait))
 	ack := pl.plan.N
 	pl.addVerdict(pl.ackAction(), LogNone)
-	due := pl.add(pl.copyStep(ActPublishLater, TargetRetry, wait))
-	row := pl.add(pl.forgetStep(TargetRetry))
-	switch pl.acks {
+	publish := pl.add(pl.copyStep(ActPublishLater, TargetRetry, wait))
+	forget := pl.add(pl.forgetStep(TargetRetry))
+	switch pl.ackMode {
 	case AckNone:
 	case AckCumulative:
-		// The next ack covers a failed one, so keep the row and publish the copy.
-		pl.plan.Steps[ack].Else = due
+		// Even if this ack fails, the next one covers the delivery. So keep the row and
+		// publish the copy.
+		pl.plan.Steps[ack].Else = publish
 	default:
 		// After a failed ack the source still has the message, so delete the row.
-		pl.plan.Steps[ack].Else = row
+		pl.plan.Steps[ack].Else = forget
 		pl.logUnsettled()
 	}
-	pl.end()
+	pl.endBranch()
 
 	pl.plan.Steps[store].Else = pl.plan.N
-	held, ok := pl.holdForCopy(wait)
+	age, ok := pl.holdBeforePublish(wait)
 	if !ok {
-		pl.plan.Steps[due].Else = pl.publishFallback(TargetRetry, pl.c.Held)
+		pl.plan.Steps[publish].Else = pl.addPublishFallback(TargetRetry, pl.c.Held)
 		return
 	}
 	i := pl.add(pl.copyStep(ActPublish, TargetRetry, 0))
 	pl.addVerdict(pl.ackAction(), LogDouble)
-	pl.end()
-	pl.plan.Steps[i].Else = pl.publishFallback(TargetRetry, held)
-	pl.plan.Steps[due].Else = pl.plan.Steps[i].Else
+	pl.endBranch()
+	pl.plan.Steps[i].Else = pl.addPublishFallback(TargetRetry, age)
+	pl.plan.Steps[publish].Else = pl.plan.Steps[i].Else
 }
 
-// holdForCopy holds the unacked delivery for wait, instead of keeping a copy waiting.
-// It returns the delivery's age after the hold. It returns false and ends the plan if
-// the source would redeliver the message first.
-func (pl *planner) holdForCopy(wait time.Duration) (time.Duration, bool) {
-	held := pl.c.Held
-	if pl.canHold(held, wait) {
+// holdBeforePublish keeps the original unacked for the retry delay, so that no copy has
+// to wait in memory. It returns the delivery's age after that wait. If the source would
+// redeliver the message first, it ends the branch and returns false.
+func (pl *planner) holdBeforePublish(wait time.Duration) (time.Duration, bool) {
+	age := pl.c.Held
+	if pl.canHold(age, wait) {
 		pl.hold(wait, false)
-		return held + wait, true
+		return age + wait, true
 	}
 	pl.logDelayIgnored()
 	if pl.c.Source.Unsettled == UnsettledOnTimeout {
 		pl.release()
-		return held, false
+		return age, false
 	}
-	remaining := pl.remainingHold(held)
+	remaining := pl.remainingHold(age)
 	pl.hold(remaining, true)
-	return held + remaining, true
+	return age + remaining, true
 }
 
-// publishFallback adds the branch for a failed publish and returns its first index. It
-// uses the first option that the journal and source allow: park the copy, requeue the
-// original, release it, keep it, or log it as lost.
-func (pl *planner) publishFallback(t Target, held time.Duration) uint8 {
+// addPublishFallback adds the branch for a failed publish and returns the index of its
+// first step. It uses the first option that the journal and source allow: park the
+// copy, requeue the original, release the original, keep retrying the publish, or log
+// the message as lost.
+func (pl *planner) addPublishFallback(t Target, age time.Duration) uint8 {
 	source := &pl.c.Source
 	begin := pl.plan.N
 	if pl.c.Journal {
 		pl.log(LevelWarn, LogCopy)
 		parked := pl.add(pl.copyStep(ActPark, t, 0))
 		pl.addVerdict(pl.ackAction(), LogDouble)
-		pl.end()
+		pl.endBranch()
 		pl.plan.Steps[parked].Else = pl.plan.N
 	}
-	if pl.acks == AckNone {
+	if pl.ackMode == AckNone {
 		pl.log(LevelError, LogLost)
 		pl.addVerdict(pl.ackAction(), LogNone)
-		pl.end()
+		pl.endBranch()
 		return begin
 	}
 	if !pl.c.Journal {
@@ -169,24 +172,24 @@ func (pl *planner) publishFallback(t Target, held time.Duration) uint8 {
 	}
 	switch {
 	case pl.policy.Local && pl.c.Retry.Local && (source.MaxHold == 0 || source.Extend):
-		// A requeue would lose the message's attempt count and its order within its
-		// key.
+		// Keep the delivery, because a requeue would lose its attempt count and its
+		// place among the messages of its key.
 		pl.add(pl.copyStep(ActKeep, t, 0))
-		pl.end()
+		pl.endBranch()
 	case source.Requeue == RequeueDelayed:
 		pl.requeue(pl.maxRequeueDelay(), true, LogNack)
 	case source.Requeue == RequeueNow:
 		wait := minDelayCap
 		if source.MaxHold > 0 && !source.Extend {
 			// The failed publish attempts have used up part of the ack timeout.
-			wait = min(wait, pl.remainingHold(held))
+			wait = min(wait, pl.remainingHold(age))
 		}
 		pl.holdAndRequeue(wait, false)
 	case source.Unsettled == UnsettledOnTimeout:
 		pl.release()
 	default:
 		pl.add(pl.copyStep(ActKeep, t, 0))
-		pl.end()
+		pl.endBranch()
 	}
 	return begin
 }

@@ -27,16 +27,16 @@ func (c Cursor) On(p *Plan) Cursor {
 	return c
 }
 
-// Next takes the result of the previous step and returns the next step, or false
-// at the end of the plan. The first call ignores r.
+// Next takes the result of the previous step and returns the next step, or false at the
+// end of the plan. The first call ignores r.
 //
-// [ResultUnknown] repeats a step that has Again set. The caller limits the repeats
-// and then reports [ResultTransient].
+// If r is [ResultUnknown] and the step has Again set, Next returns the same step. The
+// caller must limit these repeats, and pass [ResultTransient] when it gives up.
 //
-// After [ResultStaleReturns] the source will redeliver the message, so no copy is
-// made. The remaining steps delete its journal row, or log [LogDouble] if a copy
-// may already be published. [ResultStaleGone] counts as success for an ack or
-// reject, and as failure for a requeue.
+// After [ResultStaleReturns] the source will redeliver the message, so no copy is made.
+// The remaining steps delete the copy's journal row, or log [LogDouble] if the copy may
+// already be published. [ResultStaleGone] counts as success for an ack or reject, and
+// as failure for a requeue.
 func (c *Cursor) Next(r Result) (Step, bool) {
 	if c.finished || c.plan == nil {
 		return Step{}, false
@@ -100,7 +100,8 @@ func (c *Cursor) recordResult(s *Step, r Result) bool {
 }
 
 // finishRedelivered finishes the plan of a message that the source will redeliver. It
-// deletes the row of an unpublished copy, or logs the duplicate.
+// skips to the step that deletes the copy's journal row, or that logs a duplicate if
+// the copy may already be published.
 func (c *Cursor) finishRedelivered(s *Step) (Step, bool) {
 	c.willRedeliver = true
 	from := c.current
@@ -139,8 +140,8 @@ func (c *Cursor) advanceTo(i uint8) (Step, bool) {
 }
 
 // shouldSkip reports whether earlier results have made s unnecessary. It skips a second
-// verdict and the deletion of a row that was not stored. It also skips a verdict's
-// failure log if the delivery was settled or will be redelivered.
+// verdict, and the deletion of a row that was never stored. It also skips the log step
+// for a failed verdict if the delivery was settled or will be redelivered.
 func (c *Cursor) shouldSkip(s *Step) bool {
 	if s.Do.isVerdict() {
 		return c.settled || c.willRedeliver

@@ -4,8 +4,9 @@ package core
 
 import "time"
 
-// localDelay returns the delay of a retry under Policy.Local. Without a requested delay
-// or an attempt limit, it applies the minimum retry delay to prevent a tight loop.
+// localDelay returns the delay of a retry under Policy.Local. If no delay was requested
+// and attempts are unlimited, it returns the minimum retry delay, which prevents a
+// tight loop.
 func (pl *planner) localDelay(requested bool) time.Duration {
 	switch {
 	case requested:
@@ -21,11 +22,11 @@ func (pl *planner) localDelay(requested bool) time.Duration {
 // memory.
 func (pl *planner) localRetry(wait time.Duration) {
 	if pl.c.Retry.Store {
-		pl.store(TargetRetry, wait, pl.unsettledCode())
+		pl.store(TargetRetry, wait, pl.verdictFailureCode())
 		return
 	}
 	if !pl.canHold(pl.c.Held, wait) {
-		pl.logDelayIgnored() // the ack timeout expires first
+		pl.logDelayIgnored() // the ack timeout expires before the delay does
 	}
 	pl.add(Step{Do: ActRedeliver, Delay: wait, End: true})
 }

@@ -87,7 +87,7 @@ func TestExplainTellsStoredRetriesFromDeadLetters(t *testing.T) {
 }
 
 func TestExplainNamesTheRisksOfCopies(t *testing.T) {
-	const multiply, drops, limited, undelayed = "multiply", "overflows", "limited rate", "without a delay"
+	const multiply, drops, limited, undelayed = "multiply", "overflows", "rate limited", "have no delay"
 	route := func(retains core.Retention, drops, returns bool) core.Route {
 		r := open
 		r.Caps.Retains, r.Drops, r.Returns = retains, drops, returns

@@ -22,12 +22,15 @@ type Route struct {
 	To       Destination
 	Caps     Publishing
 	State    RouteState
-	Restarts bool // its plugin is restarted after a crash
-	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
-	Store    bool // it is in the journal, so nothing is published: the dead-letter store, or stored local retries
-	Local    bool // the host delivers the message to its own subscription again, instead of a copy
-	Drops    bool // it can discard a confirmed message when a consumer falls behind
-	Returns  bool // Drops is set, but this host receives every copy; a stored copy keeps its journal row until the copy is settled
+	Restarts bool // the destination's plugin is restarted after a crash
+	Own      bool // the destination is on the subscription's endpoint, so both use one plugin and broker
+	Store    bool // messages are stored in the journal, as dead letters or local retries, and not published
+	Local    bool // the host redelivers the message to the subscription itself and publishes no copy
+	Drops    bool // the destination can discard a confirmed message when a consumer falls behind
+	// Returns means that Drops is set and that this host receives every copy sent here.
+	// The host can then detect a dropped copy, so a stored copy keeps its journal row
+	// until it has been received and settled.
+	Returns bool
 }
 
 // Case is the input to [Decide] for one delivery.
@@ -56,20 +59,21 @@ const (
 	ActRequeue             // send VerdictRequeue with Delay
 	ActReject              // send VerdictReject
 	ActRelease             // send VerdictRelease
-	ActHold                // keep unacked for Delay, freeing the worker but not the credit; at most 90% of a fixed MaxHold
+	ActHold                // keep unacked for Delay, at most 90% of a fixed MaxHold; frees the worker but not the credit
 	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
 	ActPublish             // publish to To now; the destination delays delivery by Delay
 	ActPublishLater        // wait Delay, then publish to To
-	ActStore               // store the copy or local retry in the journal, due in Delay, or in its dead-letter store
+	ActStore               // write to the journal: a copy or local retry that is due after Delay, or a dead letter
 	ActForget              // delete the journal row
 	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
-	ActPark                // store a message that could not be published in the journal
+	ActPark                // store a message in the journal after its publish failed
 	ActLog                 // log Code at Level
 	ActStop                // shut down the host with the failure
 	ActRedeliver           // keep unacked, and run the handler again after Delay
 )
 
-// isVerdict reports whether a ends the plan's dealings with the source.
+// isVerdict reports whether a decides what happens to the delivery at its source. At
+// most one such step takes effect in a plan.
 func (a Action) isVerdict() bool {
 	switch a {
 	case ActAck, ActReject, ActRequeue, ActRelease, ActKeep:
@@ -95,10 +99,10 @@ type LogLevel uint8
 // The levels of log steps.
 const (
 	LevelNone     LogLevel = iota
-	LevelInfo              // info
-	LevelWarn              // warn
+	LevelInfo              // logged at info level
+	LevelWarn              // logged at warn level
 	LevelWarnOnce          // logged once per subscription
-	LevelError             // error
+	LevelError             // logged at error level
 )
 
 // LogCode is the "code" attribute of a log record. See docs/log-codes.md.
@@ -135,7 +139,7 @@ const (
 	LogEarly             // L-EARLY: shutdown published waiting retries before they were due
 	LogReplay            // L-REPLAY: a replay of stored dead letters began, ended or was stopped
 	LogExpired           // L-EXPIRED: stored dead letters were deleted after their retention
-	LogCrash             // L-CRASH: the previous run crashed, or a message was found to cause that
+	LogCrash             // L-CRASH: the previous run crashed, or a message was identified as the cause of crashes
 )
 
 // Step is one step of a plan.
@@ -147,8 +151,8 @@ type Step struct {
 	Else  uint8  // index of the next step if this one fails; 0 = end the plan
 	Again bool   // repeat the publish if its result is unknown
 	End   bool   // the plan ends if this step succeeds
-	Max   bool   // Delay is the source's maximum; used only for printing
-	Count uint64 // the copy's CountHeader, for a publish, store or park
+	Max   bool   // Delay is the longest that the source allows; used only for printing
+	Count uint64 // value of the copy's CountHeader, for a publish, store or park
 	Delay time.Duration
 }
 
@@ -158,7 +162,7 @@ const MaxSteps = 16
 // Plan is the sequence of steps that settles one delivery. Plans are comparable.
 type Plan struct {
 	Steps [MaxSteps]Step
-	N     uint8 // steps in use
+	N     uint8 // number of entries of Steps in use
 	Notes Note
 }
 

@@ -8,19 +8,20 @@ const (
 	// minDelayStart is the minimum delay before the second redelivery. It doubles for
 	// each later one, up to minDelayCap.
 	minDelayStart = 50 * time.Millisecond
-	// minDelayCap is the largest minimum delay. It is also the hold before a requeue
-	// after a failed publish, if the source cannot delay requeues.
+	// minDelayCap is the largest minimum delay. It is also how long a delivery waits to
+	// be requeued after a failed publish, if the source cannot delay requeues itself.
 	minDelayCap = time.Second
-	// requeueDelayCap limits a requeue that uses the source's maximum delay.
+	// requeueDelayCap is the longest delay used when a plan asks for the source's
+	// maximum requeue delay.
 	requeueDelayCap = time.Minute
 	// marginDivisor leaves a tenth of a source's limit unused, so that the verdict
 	// arrives before the source's own timer fires.
 	marginDivisor = 10
 )
 
-// Floor returns the minimum delay before a requeue when there is no attempt limit:
-// 0 for the first redelivery, then 50ms, doubling up to 1s. returns is the number
-// of redeliveries, including the upcoming one.
+// Floor returns the minimum delay before a requeue when there is no attempt limit: 0
+// for the first redelivery, then 50ms, doubling up to 1s. The argument counts the
+// message's redeliveries, including the upcoming one.
 func Floor(returns uint32) time.Duration {
 	if returns < 2 {
 		return 0
@@ -36,12 +37,12 @@ type planner struct {
 	plan             *Plan
 	policy           *Policy
 	c                *Case
-	acks             AckMode // the source's ack mode, or AckNone if voidGone
+	ackMode          AckMode // the source's ack mode, or AckNone if voidGone
 	voidGone         bool    // the delivery is VoidGone, so no verdict is sent
 	skipUnsettledLog bool    // omit L-UNS, because a decode error or the attempt limit is already logged
 
-	// failureSteps lists, for each kind of failure, the verdict steps that jump to its
-	// log step. failureCounts holds the lengths of the lists.
+	// failureSteps lists, for each kind of failure, the indexes of the verdict steps
+	// that can fail that way. failureCounts holds the lengths of the lists.
 	failureSteps  [3][3]uint8
 	failureCounts [3]uint8
 }
@@ -68,8 +69,8 @@ func (pl *planner) logCause() {
 	o := &pl.c.Outcome
 	switch o.Cause {
 	case CauseError:
-		// An error from a handler that the host has canceled is not the handler's
-		// fault.
+		// OutcomeLeave means that the host canceled the handler, so its error is
+		// expected and is not logged.
 		if o.Kind != OutcomeLeave {
 			pl.log(LevelWarn, LogError)
 		}
@@ -89,7 +90,7 @@ func (pl *planner) logCause() {
 }
 
 func (pl *planner) logNoAcksOnce() {
-	if pl.acks == AckNone && !pl.voidGone && !pl.skipUnsettledLog {
+	if pl.ackMode == AckNone && !pl.voidGone && !pl.skipUnsettledLog {
 		pl.log(LevelWarnOnce, LogUnsettled)
 	}
 }
@@ -101,7 +102,7 @@ func (pl *planner) logUnsettled() {
 	}
 }
 
-func (pl *planner) unsettledCode() LogCode {
+func (pl *planner) verdictFailureCode() LogCode {
 	if pl.skipUnsettledLog {
 		return LogNone
 	}
@@ -115,7 +116,7 @@ func (pl *planner) logDelayIgnored() {
 
 // ackAction returns ActAck, or ActRelease if the source has no acks.
 func (pl *planner) ackAction() Action {
-	if pl.acks == AckNone {
+	if pl.ackMode == AckNone {
 		return ActRelease
 	}
 	return ActAck
@@ -123,7 +124,7 @@ func (pl *planner) ackAction() Action {
 
 // dropAction returns the verdict that discards a message without dead-lettering it.
 func (pl *planner) dropAction() Action {
-	if pl.acks != AckNone && pl.c.Source.Reject == RejectDrops {
+	if pl.ackMode != AckNone && pl.c.Source.Reject == RejectDrops {
 		return ActReject
 	}
 	return pl.ackAction()
@@ -132,7 +133,7 @@ func (pl *planner) dropAction() Action {
 // rejectAction returns the verdict that removes a message permanently. The source may
 // move it to its own dead-letter queue.
 func (pl *planner) rejectAction() Action {
-	if pl.acks != AckNone && pl.c.Source.Reject != RejectNone {
+	if pl.ackMode != AckNone && pl.c.Source.Reject != RejectNone {
 		return ActReject
 	}
 	return pl.ackAction()
@@ -140,79 +141,80 @@ func (pl *planner) rejectAction() Action {
 
 // settle adds a final verdict and the log step for its failure.
 func (pl *planner) settle(a Action) {
-	pl.addVerdict(a, pl.unsettledCode())
-	pl.end()
+	pl.addVerdict(a, pl.verdictFailureCode())
+	pl.endBranch()
 }
 
 func (pl *planner) release() {
 	pl.addVerdict(ActRelease, LogNone)
-	pl.end()
+	pl.endBranch()
 }
 
-// addVerdict adds a verdict whose failure is logged with code. It adds nothing for a
-// VoidGone delivery.
+// addVerdict adds a verdict step. If the verdict fails, the plan logs the given code. A
+// VoidGone delivery gets no verdict step.
 func (pl *planner) addVerdict(a Action, code LogCode) {
 	if pl.voidGone {
 		return
 	}
 	i := pl.add(Step{Do: a})
 	if a != ActRelease {
-		pl.onFailure(i, code)
+		pl.logOnFailure(i, code)
 	}
 }
 
-// end marks the most recent step as the end of its branch.
-func (pl *planner) end() {
+// endBranch marks the most recent step as the end of its branch.
+func (pl *planner) endBranch() {
 	if pl.plan.N > 0 {
 		pl.plan.Steps[pl.plan.N-1].End = true
 	}
 }
 
-// onFailure records that code must be logged if the verdict at index i fails. See
-// addFailureLogs.
-func (pl *planner) onFailure(i uint8, code LogCode) {
-	var t int
+// logOnFailure records that the given code must be logged if the verdict at index i
+// fails. See addFailureLogs.
+func (pl *planner) logOnFailure(i uint8, code LogCode) {
+	var kind int
 	switch code {
 	case LogUnsettled:
-		t = failureUnsettled
+		kind = failureUnsettled
 	case LogDouble:
-		t = failureDuplicate
+		kind = failureDuplicate
 	case LogNack:
-		t = failureNack
+		kind = failureNack
 	default:
 		return
 	}
-	pl.failureSteps[t][pl.failureCounts[t]] = i
-	pl.failureCounts[t]++
+	pl.failureSteps[kind][pl.failureCounts[kind]] = i
+	pl.failureCounts[kind]++
 }
 
-// addFailureLogs appends one log step for each kind of verdict failure, and points the
-// Else of those verdicts at it.
+// addFailureLogs appends one log step for each kind of verdict failure. It sets Else in
+// each verdict step that can fail that way to the index of the log step.
 func (pl *planner) addFailureLogs() {
-	for t, code := range [...]LogCode{LogUnsettled, LogDouble, LogNack} {
-		n := pl.failureCounts[t]
+	for kind, code := range [...]LogCode{LogUnsettled, LogDouble, LogNack} {
+		n := pl.failureCounts[kind]
 		if n == 0 {
 			continue
 		}
 		i := pl.log(LevelWarn, code)
 		pl.plan.Steps[i].End = true
-		for _, v := range pl.failureSteps[t][:n] {
+		for _, v := range pl.failureSteps[kind][:n] {
 			pl.plan.Steps[v].Else = i
 		}
 	}
 }
 
-// canHold reports whether a delivery of age held can stay unacked for wait longer.
-func (pl *planner) canHold(held, wait time.Duration) bool {
+// canHold reports whether a delivery of the given age can stay unacked for a further
+// wait without reaching the ack timeout.
+func (pl *planner) canHold(age, wait time.Duration) bool {
 	source := &pl.c.Source
-	return source.MaxHold == 0 || source.Extend || pl.voidGone || wait < source.MaxHold-held
+	return source.MaxHold == 0 || source.Extend || pl.voidGone || wait < source.MaxHold-age
 }
 
-// remainingHold returns how much longer a delivery of age held can stay unacked under a
-// fixed ack timeout.
-func (pl *planner) remainingHold(held time.Duration) time.Duration {
+// remainingHold returns how much longer a delivery of the given age can stay unacked,
+// if the ack timeout cannot be extended.
+func (pl *planner) remainingHold(age time.Duration) time.Duration {
 	source := &pl.c.Source
-	return max(withMargin(source.MaxHold)-held, 0)
+	return max(subtractMargin(source.MaxHold)-age, 0)
 }
 
 func (pl *planner) maxRequeueDelay() time.Duration {
@@ -220,9 +222,9 @@ func (pl *planner) maxRequeueDelay() time.Duration {
 	if m == 0 {
 		return requeueDelayCap
 	}
-	return min(withMargin(m), requeueDelayCap)
+	return min(subtractMargin(m), requeueDelayCap)
 }
 
-func withMargin(limit time.Duration) time.Duration {
+func subtractMargin(limit time.Duration) time.Duration {
 	return limit / marginDivisor * (marginDivisor - 1)
 }

@@ -65,11 +65,11 @@ func (pl *planner) requeue(delay time.Duration, isMax bool, code LogCode) {
 	pl.addVerdict(ActRequeue, code)
 	last := &pl.plan.Steps[pl.plan.N-1]
 	last.Delay, last.Max = delay, isMax
-	pl.end()
+	pl.endBranch()
 }
 
 func (pl *planner) requeueNow() {
-	pl.requeue(0, false, pl.unsettledCode())
+	pl.requeue(0, false, pl.verdictFailureCode())
 }
 
 func (pl *planner) holdAndRequeue(wait time.Duration, isMax bool) {

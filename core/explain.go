@@ -8,41 +8,41 @@ import (
 	"time"
 )
 
-// Explain describes how each handler outcome is settled under p, for each of a
-// source's capability sets. It calls [Decide] and [Fate], so it describes the
-// plans that the host executes. A retry destination that is computed per message
-// is represented by retry.
+// Explain describes how each handler outcome is settled under p, for each of a source's
+// capability sets. It calls [Decide] and [Fate], so it describes the plans that the
+// host executes. If the retry destination is computed per message, the retry route
+// stands in for every such destination.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
 	t := Table{
-		Policy:   policyText(&p, &retry, &dead, &d),
+		Policy:   describePolicy(&p, &retry, &dead, &d),
 		Findings: Check(p, profiles, retry, dead, d),
 	}
 	if d.Forward.State == RouteOpen {
-		t.Forward = routeText(&d.Forward, "")
+		t.Forward = describeRoute(&d.Forward, "")
 	}
 	if d.Reply.State == RouteOpen {
-		t.Reply = routeText(&d.Reply, "the address that the message names")
+		t.Reply = describeRoute(&d.Reply, "the message's reply-to address")
 	}
 	for i := range d.Publishes {
-		t.Publishes = append(t.Publishes, routeText(&d.Publishes[i], ""))
+		t.Publishes = append(t.Publishes, describeRoute(&d.Publishes[i], ""))
 	}
 	if p.DeadLetter {
-		t.DeadLetter = routeText(&dead, "no destination")
+		t.DeadLetter = describeRoute(&dead, "no destination")
 	}
 	for i := range profiles {
 		e := explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}
 		guarantees := e.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
 			Source:     profiles[i].String(),
-			Delivery:   profiles[i].deliveryText(),
-			Counts:     e.counterText(),
+			Delivery:   profiles[i].describeDeliveryGuarantee(),
+			Counts:     e.describeAttemptCounter(),
 			Rows:       e.rows(),
 			Name:       profileName(profiles, i),
 			Overview:   e.overview(guarantees),
 			Guarantees: guarantees,
 		})
 		if e.usesCopies && retry.State == RouteOpen && !retry.Local {
-			t.Copies = routeText(&retry, "the name computed for the delivery")
+			t.Copies = describeRoute(&retry, "a destination computed per message")
 		}
 	}
 	return t
@@ -65,7 +65,8 @@ type namedOutcome struct {
 	delayLabel  string // printed instead of Outcome.After, if set
 }
 
-// attemptClass is a sample attempt that represents a range, such as "below cap".
+// attemptClass is a range of attempts that share a plan, such as those below the
+// attempt limit. One sample attempt represents the range.
 type attemptClass struct {
 	name     string
 	attempt  Attempt
@@ -105,7 +106,8 @@ func (e *explainer) rows() []Row {
 
 func isRetryAfter(r *Row) bool { return strings.HasPrefix(r.Outcome, "retry-after") }
 
-// mergeRow appends r to rows, or adds its name to an equivalent row.
+// mergeRow appends r to rows. If an equivalent row exists, it appends r's label to that
+// row's label instead.
 func mergeRow(rows []Row, r Row, name func(*Row) *string) []Row {
 	for i := range rows {
 		if rows[i].sameAs(&r) {
@@ -124,7 +126,7 @@ func (r *Row) sameAs(o *Row) bool {
 
 // attemptClasses returns the classes of attempts whose plans can differ.
 func (e *explainer) attemptClasses() []attemptClass {
-	copies := e.retry.State != RouteNone
+	hasRetryRoute := e.retry.State != RouteNone
 	newClass := func(name string, n uint64) attemptClass {
 		c := attemptClass{name: name, attempt: Attempt{Copies: n - 1}}
 		if e.source.Counts == CountNative {
@@ -132,11 +134,11 @@ func (e *explainer) attemptClasses() []attemptClass {
 		}
 		return c
 	}
-	unknown := e.source.Counts == CountNone && !copies
+	uncounted := e.source.Counts == CountNone && !hasRetryRoute
 	limit := uint64(e.policy.MaxAttempts)
 	var out []attemptClass
 	switch {
-	case limit > 0 && unknown:
+	case limit > 0 && uncounted:
 		out = []attemptClass{{name: "unknown"}}
 	case limit > 0:
 		if limit > 1 {
@@ -148,7 +150,7 @@ func (e *explainer) attemptClasses() []attemptClass {
 		out = append(out, newClass("at cap", limit), newClass("over cap", limit+1))
 	default:
 		first, again := newClass("first", 1), newClass("again", 2)
-		if unknown {
+		if uncounted {
 			first, again = attemptClass{name: "unknown"}, attemptClass{name: "unknown, again"}
 		}
 		again.minDelay = e.declared.Floor
@@ -203,19 +205,19 @@ func (e *explainer) row(result namedOutcome, class attemptClass) Row {
 		Outcome: result.name,
 		Attempt: class.name,
 		Plan:    path.Text(names),
-		Order:   e.orderText(path),
-		Notes:   plan.Notes.sentences(),
+		Order:   e.describeOrder(path),
+		Notes:   plan.Notes.describe(),
 		Ends:    Fate(path, len(path), PartyNobody, &c),
 		Steps:   crashSteps(path, &c, names),
 	}
 	if e.declared.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
-		r.Notes = append(r.Notes, "the copy is published from the journal; later steps do not wait for that")
+		r.Notes = append(r.Notes, "the copy is published from the journal in the background, so later steps do not wait for it")
 	}
 	if e.retry.Returns && makesCopy(path) && path.has(ActForgetLater) {
-		r.Notes = append(r.Notes, "due copies go out a window at a time; each row stays until its copy is handled, and a missing copy is published again")
+		r.Notes = append(r.Notes, "due copies are published a limited number at a time; each stays in the journal until it is handled, and is published again if it does not arrive")
 	}
 	if e.retry.Local && makesCopy(path) {
-		r.Notes = append(r.Notes, "later attempts come from the journal, and update or remove its entry in place of an ack")
+		r.Notes = append(r.Notes, "later attempts are delivered from the journal; they update or delete the journal entry instead of sending an ack")
 	}
 	r.Failures = e.failures(&plan, path, names)
 	e.usesCopies = e.usesCopies || makesCopy(path)
@@ -286,10 +288,10 @@ func (e *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
 		e.usesCopies = e.usesCopies || makesCopy(failedPath)
 		then := failedPath[i+1:].Text(names)
 		if len(failedPath) == i+1 {
-			then = "nothing more"
+			then = "no further steps"
 		}
 		if e.declared.BatchJournal {
-			then = batchFallback(failedPath, i, then)
+			then = describeBatchJournalFallback(failedPath, i, then)
 		}
 		out = append(out, RowFailure{If: failedPath[i : i+1].Text(names), Then: then})
 	}

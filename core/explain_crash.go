@@ -13,8 +13,8 @@ type Done struct {
 	Result Result
 }
 
-// Party identifies a process that can crash. It is assumed to restart, except for
-// a plugin whose Route.Restarts is false.
+// Party identifies a process that can crash. A crashed process is assumed to restart,
+// unless it is a plugin whose Route.Restarts is false.
 type Party uint8
 
 // The parties.
@@ -71,16 +71,17 @@ func (e *Ending) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Fate returns what can happen to a message if one party, given by dies, crashes after
-// the first done steps of path. The path must come from the plan for c. A crash during
-// a step has the result of a crash just before or just after it.
+// Fate returns what can happen to a message if a process crashes partway through path,
+// which must come from the plan for c. The argument dies is the process that crashes,
+// and done is the number of steps completed by then. A crash during a step has the same
+// effect as a crash just before or just after it.
 //
 // A verdict takes effect when the plugin accepts it. A publish is as safe as its
 // destination's [Confirm] level. Before the first step the handler may still be
-// running, so the source's [Unsettled] mode decides.
+// running, so the result depends on the source's [Unsettled] mode.
 func Fate(path []Done, done int, dies Party, c *Case) Ending {
 	state := stateAfter(path, done, c)
-	crashed := crashSetOf(dies, state.to)
+	crashed := crashSetOf(dies, state.destination)
 	return state.ending(crashed)
 }
 
@@ -110,25 +111,25 @@ const (
 	duplicated                      // at the destination, and will be published again
 )
 
-// locateOriginal returns where the original may be after the crash. A present original
-// will be redelivered by the source.
+// locateOriginal returns where the original may be after the crash. If the result
+// includes present, the source may redeliver it.
 func (m *messageState) locateOriginal(crashed crashSet) location {
 	s := &m.c.Source
-	unsettled := present
+	ifUnsettled := present
 	if s.Unsettled == UnsettledLost {
-		unsettled = absent
+		ifUnsettled = absent
 	}
 	if crashed.sourceBroker && !s.Durable {
-		unsettled = absent
+		ifUnsettled = absent
 	}
 	switch m.verdict {
 	case verdictPending:
 		if crashed.sourcePlugin || crashed.sourceBroker {
-			return unsettled
+			return ifUnsettled
 		}
 		return pending
 	case verdictReleased:
-		return unsettled
+		return ifUnsettled
 	case verdictRequeued:
 		switch {
 		case crashed.sourceBroker && !s.Durable:
@@ -139,13 +140,13 @@ func (m *messageState) locateOriginal(crashed crashSet) location {
 		default:
 			return present
 		}
-	case verdictReturns:
+	case verdictVoidReturns:
 		if crashed.sourceBroker && !s.Durable {
 			return absent
 		}
 		return present
 	default: // verdictSettled or verdictGone
-		if m.inPlace && !crashed.host {
+		if m.retriesInMemory && !crashed.host {
 			return pending
 		}
 		return absent
@@ -153,63 +154,63 @@ func (m *messageState) locateOriginal(crashed crashSet) location {
 }
 
 func (m *messageState) locateCopy(crashed crashSet) location {
-	if m.to == nil {
+	if m.destination == nil {
 		return absent
 	}
 	hasRow := m.stored || m.parked
-	extra := duplicated
-	if m.to.Caps.Dedups {
-		extra = present
+	ifResent := duplicated
+	if m.destination.Caps.Dedups {
+		ifResent = present
 	}
 	if !m.sent {
 		p := m.locateUnsentCopy(crashed, hasRow)
-		if m.maybeSent && locatePublishedCopy(m.to, crashed)&present != 0 {
+		if m.maybeSent && locatePublishedCopy(m.destination, crashed)&present != 0 {
 			// The copy may have arrived. If it is still pending, it will also be sent
 			// again.
 			if p&pending != 0 {
-				p |= extra
+				p |= ifResent
 			} else {
 				p |= present
 			}
 		}
 		return p
 	}
-	p := locatePublishedCopy(m.to, crashed)
+	p := locatePublishedCopy(m.destination, crashed)
 	if m.maybeSent {
 		p |= absent
 	}
 	if m.resent && p&present != 0 {
-		p |= extra
+		p |= ifResent
 	}
-	if !hasRow || !crashed.host && !m.to.keepsRow() {
+	if !hasRow || !crashed.host && !m.destination.keepsJournalRow() {
 		// There is no journal row, or the surviving host deletes it next.
 		return p
 	}
-	all := p & duplicated
+	possible := p & duplicated
 	if p&absent != 0 {
-		all |= pending
+		possible |= pending
 	}
 	switch {
 	case p&present == 0:
 	case crashed.host:
-		all |= extra
+		possible |= ifResent
 	default:
-		all |= present
+		possible |= present
 	}
-	return all
+	return possible
 }
 
 func (m *messageState) locateUnsentCopy(crashed crashSet, hasRow bool) location {
 	switch {
-	case hasRow && m.to.Store:
+	case hasRow && m.destination.Store:
 		return present
 	case hasRow:
 		return pending
-	case crashed.host, m.lost, m.finished, m.failed && !m.c.Journal:
+	case crashed.host, m.lost, m.finished, m.publishFailed && !m.c.Journal:
 		return absent
-	case m.verdict != verdictSettled && m.verdict != verdictReleased && m.verdict != verdictGone:
-		return absent // the original has not been settled or released
-	case crashed.targetPlugin && !m.to.Restarts && !m.c.Journal:
+	case m.verdict != verdictSettled && m.verdict != verdictReleased && m.verdict != verdictVoidGone:
+		return absent // the host makes no copy until the original is settled or released
+	case crashed.targetPlugin && !m.destination.Restarts && !m.c.Journal:
 		return absent
 	default:
 		return pending // in the host's memory
@@ -250,13 +251,13 @@ func (m *messageState) ending(crashed crashSet) Ending {
 // original is redelivered.
 func (m *messageState) finalEnding(redelivered bool, copyAt location) Ending {
 	switch {
-	case !m.needsDelivery && redelivered:
+	case !m.needsAnotherDelivery && redelivered:
 		return EndingDoubled
-	case !m.needsDelivery:
+	case !m.needsAnotherDelivery:
 		return EndingDone
 	case redelivered && copyAt != absent, copyAt == duplicated:
 		return EndingDoubled
-	case redelivered && m.verdict == verdictRequeued && !m.failed:
+	case redelivered && m.verdict == verdictRequeued && !m.publishFailed:
 		return EndingDone
 	case redelivered, copyAt == pending:
 		return EndingKept
@@ -272,16 +273,16 @@ func (m *messageState) finalEnding(redelivered bool, copyAt location) Ending {
 func (m *messageState) pendingEnding(copyAt location, crashed crashSet) Ending {
 	s := &m.c.Source
 	switch {
-	case !m.needsDelivery:
+	case !m.needsAnotherDelivery:
 		return EndingDone
 	case m.sent:
 		return m.finalEnding(false, copyAt) // the original is settled next
-	case m.to == nil || copyAt == pending || m.c.Journal:
+	case m.destination == nil || copyAt == pending || m.c.Journal:
 		return EndingKept
-	case !m.failed && (!crashed.targetPlugin || m.to.Restarts):
+	case !m.publishFailed && (!crashed.targetPlugin || m.destination.Restarts):
 		return EndingKept
 	case s.Ack == AckNone:
-		return EndingLost // no fallback is left
+		return EndingLost // without acks, the source cannot redeliver the original
 	default:
 		return EndingKept
 	}

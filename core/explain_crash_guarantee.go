@@ -34,13 +34,13 @@ type Guarantee struct {
 	MayDuplicate bool  `json:"may_duplicate"`
 }
 
-// risks holds the possible endings of each stage, indexed by the party that
+// endingsByStage holds the possible endings of each stage, indexed by the party that
 // crashes.
-type risks map[Stage][PartyTargetBroker + 1]Ending
+type endingsByStage map[Stage][PartyTargetBroker + 1]Ending
 
 // guarantees simulates each party's crash after every step of every plan.
 func (e *explainer) guarantees() []Guarantee {
-	r := risks{}
+	r := endingsByStage{}
 	for _, result := range e.outcomes() {
 		for _, class := range e.attemptClasses() {
 			c, plan, _ := e.decide(result, class)
@@ -74,8 +74,8 @@ func (e *explainer) guarantees() []Guarantee {
 	return out
 }
 
-// stageAfter returns the stage of a message after the first done steps of path,
-// or false if the host has finished with it.
+// stageAfter returns the stage of a message once the given number of steps of path have
+// run. It returns false if the host has finished with the message.
 func stageAfter(path Path, done int) (Stage, bool) {
 	stage := StageInFlight
 	for _, d := range path[:done] {
@@ -93,46 +93,47 @@ func stageAfter(path Path, done int) (Stage, bool) {
 	return stage, true
 }
 
-// add records the effect of each party crashing after done steps of path.
-func (r risks) add(stage Stage, path Path, done int, c *Case) {
+// add records the effect of each party crashing once the given number of steps of path
+// have run.
+func (r endingsByStage) add(stage Stage, path Path, done int, c *Case) {
 	endings := r[stage]
 	state := stateAfter(path, done, c)
 	for party := PartyHost; party <= PartyTargetBroker; party++ {
-		crashed := crashSetOf(party, state.to)
-		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, crashed)
+		crashed := crashSetOf(party, state.destination)
+		endings[party] |= Fate(path, done, party, c) | state.riskAfterHandover(stage, crashed)
 		if done > 0 {
-			endings[party] |= state.withoutReceipt(path[done-1].Step, crashed)
+			endings[party] |= state.lostReceiptRisk(path[done-1].Step, crashed)
 		}
 	}
 	r[stage] = endings
 }
 
-// withoutReceipt returns the risk of the target crashing during step s, which
-// leaves the host unable to tell whether a publish succeeded.
-func (m *messageState) withoutReceipt(s Step, crashed crashSet) Ending {
+// lostReceiptRisk returns the possible ending if the destination's plugin or broker
+// crashes during step s. The host then cannot tell whether the publish succeeded.
+func (m *messageState) lostReceiptRisk(s Step, crashed crashSet) Ending {
 	publishes := s.Do == ActPublish || s.Do == ActPublishLater
 	switch {
 	case !publishes, crashed.host, !crashed.targetPlugin && !crashed.targetBroker:
 		return 0
 	case !s.Again:
 		return EndingLost
-	case m.to.Caps.Dedups:
+	case m.destination.Caps.Dedups:
 		return 0
 	default:
 		return EndingDoubled
 	}
 }
 
-// afterHandover returns the risks that remain after a requeue or a confirmed
-// publish, which is where Fate stops following a message.
-func (m *messageState) afterHandover(stage Stage, crashed crashSet) Ending {
+// riskAfterHandover returns the possible ending if the crash comes after a requeue or a
+// confirmed publish. Fate does not cover that period.
+func (m *messageState) riskAfterHandover(stage Stage, crashed crashSet) Ending {
 	s := &m.c.Source
 	retry := stage == StageRetrySent || stage == StageRetryWaiting
 	sourceForgets := s.Unsettled == UnsettledLost && (crashed.sourcePlugin || crashed.sourceBroker)
 	switch {
 	case m.verdict == verdictRequeued && sourceForgets:
 		return EndingLost
-	case m.stored && m.to.Local && crashed.host:
+	case m.stored && m.destination.Local && crashed.host:
 		return EndingDoubled // an attempt may have succeeded before its entry is removed
 	case !m.sent:
 		return 0
@@ -140,9 +141,9 @@ func (m *messageState) afterHandover(stage Stage, crashed crashSet) Ending {
 		return EndingDoubled // the copy may have been handled before its row is deleted
 	case m.stored:
 		return 0
-	case m.to.Own && crashed.sourceBroker && !s.Durable,
-		retry && m.to.Own && sourceForgets,
-		retry && m.to.Caps.Retains == RetainNothing && (crashed.targetPlugin || crashed.targetBroker):
+	case m.destination.Own && crashed.sourceBroker && !s.Durable,
+		retry && m.destination.Own && sourceForgets,
+		retry && m.destination.Caps.Retains == RetainNothing && (crashed.targetPlugin || crashed.targetBroker):
 		return EndingLost
 	default:
 		return 0

@@ -6,49 +6,49 @@ package core
 type verdictState uint8
 
 const (
-	verdictPending  verdictState = iota // no verdict yet
-	verdictSettled                      // acked or rejected
-	verdictRequeued                     // requeued
-	verdictReleased                     // released, or the verdict failed; Unsettled applies
-	verdictReturns                      // void, and will be redelivered
-	verdictGone                         // void, and will not be redelivered
+	verdictPending     verdictState = iota // no verdict yet
+	verdictSettled                         // acked or rejected
+	verdictRequeued                        // requeued at the source
+	verdictReleased                        // released, or the verdict failed; the source's Unsettled mode applies
+	verdictVoidReturns                     // void, and will be redelivered
+	verdictVoidGone                        // void, and will not be redelivered
 )
 
 // messageState is the state of a message after some steps of its plan.
 type messageState struct {
-	c             *Case
-	needsDelivery bool // the message must still be retried or dead-lettered
-	verdict       verdictState
-	delayed       bool   // the requeue has a delay
-	to            *Route // the copy's destination; nil if there is no copy
-	sent          bool   // the copy was published
-	maybeSent     bool   // a publish had an unknown result
-	resent        bool   // a publish succeeded after one with an unknown result
-	stored        bool   // the copy has a journal row
-	parked        bool
-	inPlace       bool // the host keeps the delivery for a local retry
-	failed        bool // the publish failed
-	lost          bool // the copy was logged as lost
-	finished      bool // all steps have run
+	c                    *Case
+	needsAnotherDelivery bool // the message must still be retried or dead-lettered
+	verdict              verdictState
+	delayed              bool   // the requeue has a delay
+	destination          *Route // the copy's destination; nil if there is no copy
+	sent                 bool   // the copy was published
+	maybeSent            bool   // a publish had an unknown result
+	resent               bool   // a publish succeeded after one with an unknown result
+	stored               bool   // the copy has a journal row
+	parked               bool
+	retriesInMemory      bool // the host keeps the delivery for a local retry
+	publishFailed        bool // the publish failed
+	lost                 bool // the copy was logged as lost
+	finished             bool // all steps have run
 }
 
-// stateAfter simulates the first done steps of path. It reads the remaining steps only
-// to find the copy's destination and the plan's intent.
+// stateAfter simulates the given number of steps of path. It reads the remaining steps
+// only to find the copy's destination and whether the message needs another delivery.
 func stateAfter(path []Done, done int, c *Case) *messageState {
-	m := &messageState{c: c, needsDelivery: needsDelivery(path, c), finished: done >= len(path)}
+	m := &messageState{c: c, needsAnotherDelivery: needsAnotherDelivery(path, c), finished: done >= len(path)}
 	switch c.Void {
 	case VoidReturns:
-		m.verdict = verdictReturns
+		m.verdict = verdictVoidReturns
 	case VoidGone:
-		m.verdict = verdictGone
+		m.verdict = verdictVoidGone
 	default:
 	}
 	for i := range path {
 		s := &path[i].Step
 		if s.To != TargetNone {
-			m.to = c.route(s.To)
+			m.destination = c.route(s.To)
 		}
-		m.inPlace = m.inPlace || s.Do == ActRedeliver
+		m.retriesInMemory = m.retriesInMemory || s.Do == ActRedeliver
 		if i < done {
 			m.applyStep(s, path[i].Result)
 		}
@@ -56,9 +56,9 @@ func stateAfter(path []Done, done int, c *Case) *messageState {
 	return m
 }
 
-// needsDelivery reports whether the message must be retried or dead-lettered. It checks
-// the steps first, because the policy can override the outcome.
-func needsDelivery(path []Done, c *Case) bool {
+// needsAnotherDelivery reports whether the message must be retried or dead-lettered. It
+// checks the steps before the outcome, because the policy can override the outcome.
+func needsAnotherDelivery(path []Done, c *Case) bool {
 	for i := range path {
 		s := &path[i].Step
 		switch {
@@ -78,7 +78,7 @@ func needsDelivery(path []Done, c *Case) bool {
 
 func (m *messageState) applyStep(s *Step, result Result) {
 	if result == ResultStaleReturns && m.verdict == verdictPending {
-		m.verdict = verdictReturns
+		m.verdict = verdictVoidReturns
 		return
 	}
 	done := result == ResultDone
@@ -94,7 +94,7 @@ func (m *messageState) applyStep(s *Step, result Result) {
 		case result == ResultUnknown:
 			m.maybeSent = true
 		default:
-			m.failed = true
+			m.publishFailed = true
 		}
 	case ActStore:
 		m.stored = done
@@ -118,7 +118,7 @@ func (m *messageState) applyVerdict(s *Step, result Result) {
 	case s.Do == ActRelease, result == ResultFailed, result == ResultCut:
 		m.verdict = verdictReleased
 	case result == ResultStaleGone:
-		m.verdict = verdictGone
+		m.verdict = verdictVoidGone
 	case s.Do == ActRequeue:
 		m.verdict, m.delayed = verdictRequeued, s.Delay > 0
 	default:

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// printable escapes control characters, so that a name cannot inject terminal escape
+// escapeUnprintable escapes control characters, so that a name cannot inject terminal escape
 // sequences.
-func printable(s string) string {
+func escapeUnprintable(s string) string {
 	var b strings.Builder
 	for _, r := range s {
 		if strconv.IsPrint(r) {
@@ -25,7 +25,7 @@ func printable(s string) string {
 // to differ at either end.
 func shorten(name string) string {
 	const keep, ellipsis = 24, "..."
-	r := []rune(printable(name))
+	r := []rune(escapeUnprintable(name))
 	if len(r) <= 2*keep+len(ellipsis) {
 		return string(r)
 	}
@@ -51,7 +51,7 @@ func displayWidth(s string) int {
 func wrap(s string, width int) []string {
 	var lines []string
 	line := ""
-	for word := range strings.FieldsSeq(printable(s)) {
+	for word := range strings.FieldsSeq(escapeUnprintable(s)) {
 		if line != "" && displayWidth(line)+1+displayWidth(word) > width {
 			lines, line = append(lines, line), ""
 		}

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// plainRetry is a retry without its own delay. A Backoff is shown at its maximum.
+// plainRetry returns a retry outcome for which the handler requested no delay. If a
+// Backoff is set, the outcome has the Backoff's maximum delay.
 func (e *explainer) plainRetry() namedOutcome {
 	retry := namedOutcome{outcome: Outcome{Kind: OutcomeRetry}}
 	if e.policy.Backoff {
@@ -46,8 +47,9 @@ func (e *explainer) outcomes() []namedOutcome {
 	)
 }
 
-// reaction returns the outcome that r maps a failure to. It returns fallback if r is
-// unset, and retry, which includes any Backoff, for a plain retry.
+// reaction returns the outcome that r assigns to a failure. If r is unset, it returns
+// fallback. If r asks for a retry without a delay, it returns the retry argument, which
+// includes any Backoff.
 func (e *explainer) reaction(r Reaction, fallback, retry namedOutcome) namedOutcome {
 	switch r.Outcome.Kind {
 	case OutcomeLeave:
@@ -62,8 +64,8 @@ func (e *explainer) reaction(r Reaction, fallback, retry namedOutcome) namedOutc
 	}
 }
 
-// delayOutcomes returns one retry-after outcome for each range of delays between the
-// limits of the source and the destination.
+// delayOutcomes splits all delays into ranges at the delay limits and ack timeout of
+// the source and the destination. It returns one retry-after outcome for each range.
 func (e *explainer) delayOutcomes() []namedOutcome {
 	var limits []time.Duration
 	add := func(d time.Duration) {
@@ -79,7 +81,7 @@ func (e *explainer) delayOutcomes() []namedOutcome {
 		add(e.retry.Caps.MaxDelay)
 	}
 	slices.Sort(limits)
-	const sample = time.Hour + 7 // an odd value that cannot match a delay the planner picks
+	const sample = time.Hour + 7 // an unusual value, so that it cannot equal a delay that the planner picks
 	newOutcome := func(name string, d time.Duration) namedOutcome {
 		return namedOutcome{name: name, outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, delayLabel: "d"}
 	}
@@ -131,24 +133,24 @@ func (e *explainer) snoozeRows() []Row {
 	names := Names{Delay: func(time.Duration) string { return "d" }}
 	c := Case{Source: *e.source, Retry: *e.retry, Dead: *e.dead, Outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, Journal: e.declared.Journal}
 	path := Path{{Step: Step{Do: ActHold, Delay: d}}}
-	limits := fmt.Sprintf("after %d times or %s in all", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
+	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
 	if e.source.MaxHold > 0 && !e.source.Extend {
-		limits += ", or where the hold would end first"
+		limits += ", or if the ack timeout would expire first"
 	}
-	order := "later ones pass it"
+	order := "later messages overtake it"
 	switch {
 	case e.declared.KeepOrder:
-		order = "later ones of its key wait behind it"
+		order = "later messages with the same key wait for it"
 	case e.source.Order == OrderNone:
-		order = "there is none"
+		order = "unordered"
 	}
 	return []Row{{
 		Outcome: name,
 		Attempt: "any",
-		Plan:    path.Text(names) + "; the handler again",
+		Plan:    path.Text(names) + "; run the handler again",
 		Order:   order,
 		Ends:    Fate(path, len(path), PartyNobody, &c),
-		Notes:   []string{"the attempt stays the same; " + limits + " it is retry-after d"},
+		Notes:   []string{"a snooze does not count as an attempt; it is treated as retry-after d " + limits},
 		Steps:   crashSteps(path, &c, names),
 	}}
 }

@@ -18,18 +18,18 @@ func (e *explainer) outputs() []output {
 	}
 	var out []output
 	if to := &e.declared.Forward; to.State == RouteOpen {
-		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "as an error"})
+		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "treated as a handler error"})
 	}
 	if to := &e.declared.Reply; to.State == RouteOpen {
-		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, "WARN(L-REPLY), then as a retry"})
+		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, "WARN(L-REPLY), then treated as a retry"})
 	}
 	for i := range e.declared.Publishes {
 		to := &e.declared.Publishes[i]
-		out = append(out, output{"SEND(" + routeName(to, "") + ")", to, "as an error"})
+		out = append(out, output{"SEND(" + routeName(to, "") + ")", to, "treated as a handler error"})
 	}
 	if len(out) > 1 {
 		for i := range out {
-			out[i].onFailure += "; what else was confirmed stays sent"
+			out[i].onFailure += "; outputs that were already confirmed are not undone"
 		}
 	}
 	return out
@@ -65,23 +65,23 @@ func (e *explainer) prependOutputs(r *Row, path Path, c Case, names Names) {
 	}
 }
 
-// mergeCrashSteps adds the crash results of output n to those of the earlier outputs.
-// It skips the steps before that output is published.
-func mergeCrashSteps(all, more []RowStep, n int) []RowStep {
-	if all == nil {
-		return more
+// mergeCrashSteps merges the crash results of output n into those of the earlier
+// outputs. It skips the steps that come before output n is published.
+func mergeCrashSteps(merged, added []RowStep, n int) []RowStep {
+	if merged == nil {
+		return added
 	}
-	all = slices.Clone(all)
-	for i := range all {
+	merged = slices.Clone(merged)
+	for i := range merged {
 		if i <= n {
 			continue
 		}
-		a, b := &all[i], &more[i]
+		a, b := &merged[i], &added[i]
 		a.Host |= b.Host
 		a.SourcePlugin |= b.SourcePlugin
 		a.SourceBroker |= b.SourceBroker
 		a.TargetPlugin |= b.TargetPlugin
 		a.TargetBroker |= b.TargetBroker
 	}
-	return all
+	return merged
 }

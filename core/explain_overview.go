@@ -13,7 +13,7 @@ import (
 // between releases; programs should read Profile.Rows and Profile.Guarantees.
 type Overview struct {
 	Capabilities string        `json:"capabilities"` // the capabilities that decide how retries work
-	Retries      string        `json:"retries"`      // the mechanism, the reason for it, and who counts attempts
+	Retries      string        `json:"retries"`      // how messages are retried and why, and who counts attempts
 	Results      []OverviewRow `json:"results"`
 	Crash        string        `json:"crash"` // the guarantees for a crash of the host
 	// Journal says what the journal does, or what shutdown does without one. It is
@@ -35,11 +35,11 @@ func (e *explainer) overview(guarantees []Guarantee) Overview {
 		Capabilities: fmt.Sprintf("acks: %s, nacks: %s, counts redeliveries: %s, own address: %s",
 			yesNo(e.source.Ack != AckNone), yesNo(e.source.Requeue != RequeueNone), yesNo(e.source.Counts == CountNative),
 			cmp.Or(shorten(e.source.Address), "none")),
-		Retries: e.retryMechanism(),
+		Retries: e.describeRetries(),
 		Results: e.results(),
-		Crash:   e.crashText(guarantees),
-		Journal: e.journalText(),
-		Copies:  e.copiesText(),
+		Crash:   e.describeHostCrash(guarantees),
+		Journal: e.describeJournal(),
+		Copies:  e.describeCopyRisks(),
 	}
 }
 
@@ -57,8 +57,8 @@ func profileName(profiles []Capabilities, i int) string {
 	}
 }
 
-// retryMechanism says how a first failure is retried, and why.
-func (e *explainer) retryMechanism() string {
+// describeRetries says how a first failure is retried, and why.
+func (e *explainer) describeRetries() string {
 	_, plan, _ := e.decide(e.plainRetry(), e.attemptClasses()[0])
 	path := plan.successPath()
 	counter := "attempts are not counted"
@@ -74,7 +74,7 @@ func (e *explainer) retryMechanism() string {
 	case plan.Notes&NoteCap != 0:
 		return "none, because the attempt limit is 1"
 	case e.retriesLocally(path):
-		return e.localMechanism()
+		return e.describeLocalRetries()
 	case makesCopy(path):
 		return "republished copies, because the transport " + e.copyReason() + "; " + counter
 	case path.has(ActRequeue):
@@ -104,7 +104,7 @@ func (e *explainer) copyReason() string {
 	}
 }
 
-func (e *explainer) crashText(guarantees []Guarantee) string {
+func (e *explainer) describeHostCrash(guarantees []Guarantee) string {
 	host := map[Stage]Guarantee{}
 	for _, g := range guarantees {
 		if g.Crash == PartyHost {
@@ -115,7 +115,7 @@ func (e *explainer) crashText(guarantees []Guarantee) string {
 	if host[StageInFlight].MayLose {
 		text = "In-flight messages are LOST."
 	}
-	longest := e.longestRetry()
+	longest := e.longestRetryPlan()
 	switch waiting, ok := host[StageRetryWaiting]; {
 	case !ok:
 	case waiting.MayLose && longest.Notes&NoteWindow != 0 && e.retry.Caps.MaxDelay > 0:
@@ -125,7 +125,7 @@ func (e *explainer) crashText(guarantees []Guarantee) string {
 	case waiting.MayLose && longest.successPath().has(ActRedeliver):
 		text += " Waiting retries are LOST without a journal."
 	case longest.successPath().has(ActRedeliver):
-		text += " Waiting retries come back at once, and their local attempts are forgotten."
+		text += " Waiting retries are redelivered at once and lose their local attempt count."
 	case waiting.MayLose:
 		text += " Waiting retries can be LOST."
 	case longest.successPath().has(ActStore):
@@ -149,8 +149,8 @@ func (e *explainer) crashText(guarantees []Guarantee) string {
 	return text
 }
 
-// longestRetry returns the plan for a first failure with the longest delay.
-func (e *explainer) longestRetry() Plan {
+// longestRetryPlan returns the plan for a first failure with the longest delay.
+func (e *explainer) longestRetryPlan() Plan {
 	delays := e.delayOutcomes()
 	_, plan, _ := e.decide(delays[len(delays)-1], e.attemptClasses()[0])
 	return plan

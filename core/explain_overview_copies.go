@@ -7,29 +7,32 @@ import (
 	"strings"
 )
 
-// copiesText returns Overview.Copies. A handler that asks for a delay can cause copies on
-// almost any subscription, so only the policy's own copies count.
-func (e *explainer) copiesText() string {
+// describeCopyRisks returns Overview.Copies. It ignores copies made because a handler
+// requests a delay. Those are possible on almost any subscription, so the warning would
+// always appear.
+func (e *explainer) describeCopyRisks() string {
 	to := e.retry
-	copies := slices.ContainsFunc(e.outcomes(), func(result namedOutcome) bool {
+	makesCopies := slices.ContainsFunc(e.outcomes(), func(result namedOutcome) bool {
 		_, plan, _ := e.decide(result, e.attemptClasses()[0])
 		return !strings.HasPrefix(result.name, "retry-after") && makesCopy(plan.successPath())
 	})
-	// Other kinds of destination give each message to only one reader.
+	// Several services can receive the same copy only if the destination is a broker
+	// that stores or broadcasts messages.
 	shared := to.Drops || to.Caps.Retains == RetainTransport
-	if !copies || to.Local || !shared {
+	if !makesCopies || to.Local || !shared {
 		return ""
 	}
-	// Keep this to one line, or a summary without a journal would not fit the screen.
+	// Keep this text to one line, so that the summary still fits on one screen when it
+	// also reports a missing journal.
 	const text = "They multiply if several services fail one message; use retry: local or LocalRetries."
-	longest := e.longestRetry()
+	longest := e.longestRetryPlan()
 	switch stored := e.declared.BatchJournal && longest.successPath().has(ActPublishLater); {
 	case !to.Drops, !e.declared.Journal, stored && to.Returns && e.policy.Backoff:
 		return text
 	case stored && to.Returns:
-		return text + " A full queue at the broker can also drop those sent without a delay."
+		return text + " A full broker queue can also drop copies that have no delay."
 	case stored:
-		return text + " Stored ones go out at a limited rate, but are LOST if a consumer's queue overflows."
+		return text + " Stored copies are rate limited, but are LOST if a consumer's queue overflows."
 	default:
 		return text + " They are also LOST if a consumer's queue overflows."
 	}

@@ -2,19 +2,19 @@
 
 package core
 
-func (e *explainer) journalText() string {
-	longest := e.longestRetry()
+func (e *explainer) describeJournal() string {
+	longest := e.longestRetryPlan()
 	path := longest.successPath()
 	if e.retriesLocally(path) {
-		return e.localJournalText()
+		return e.describeLocalJournal()
 	}
 	if longest.Notes&NoteWindow != 0 {
-		return "None. " + e.shutdownWithoutJournal() + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
+		return "None. " + e.describeShutdownWithoutJournal() + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 	}
 	if !e.declared.Journal || !makesCopy(path) && !e.policy.DeadLetter {
 		return ""
 	}
-	waiting := "Retries also wait in memory, within the waiting limits. Shutdown leaves them stored. "
+	waiting := "Retries also wait in memory, up to the waiting limits. Shutdown leaves them in the journal. "
 	failures := "Copies that cannot be published are parked and not tried again."
 	if e.declared.BatchJournal {
 		waiting = "Retries wait on disk, with no memory limit, and do not delay shutdown. "
@@ -35,7 +35,7 @@ func (e *explainer) journalText() string {
 	return failures
 }
 
-func (e *explainer) shutdownWithoutJournal() string {
+func (e *explainer) describeShutdownWithoutJournal() string {
 	switch e.retry.Caps.Retains {
 	case RetainProcess:
 		return "Shutdown loses waiting retries too."
@@ -46,17 +46,18 @@ func (e *explainer) shutdownWithoutJournal() string {
 	}
 }
 
-// batchFallback adds what a batch journal does by itself after step i of walk has
-// failed. then describes the remaining steps.
-func batchFallback(path Path, i int, then string) string {
+// describeBatchJournalFallback describes what follows when step i of path fails. It
+// extends remainingSteps, the text of the plan's own fallback, with the recovery that a
+// host.BatchJournal adds.
+func describeBatchJournalFallback(path Path, i int, remainingSteps string) string {
 	switch failed, rest := path[i].Step.Do, path[i+1:]; {
 	case failed == ActStore:
-		return "stay unacked and try again; during shutdown: " + then
+		return "stay unacked and try again; during shutdown: " + remainingSteps
 	case rest.has(ActPark):
-		return then + "; try again with backoff"
+		return remainingSteps + "; try again with backoff"
 	case failed == ActAck && rest.has(ActForget) && !rest.has(ActPublishLater):
-		return then + "; the row stays if the message has an identity"
+		return remainingSteps + "; the stored copy is kept if the transport gives the message an id"
 	default:
-		return then
+		return remainingSteps
 	}
 }

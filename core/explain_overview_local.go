@@ -2,10 +2,10 @@
 
 package core
 
-// localMechanism returns Overview.Retries for local retries.
-func (e *explainer) localMechanism() string {
+// describeLocalRetries returns Overview.Retries for local retries.
+func (e *explainer) describeLocalRetries() string {
 	text := "local, because the subscription has no address for copies"
-	order := "; at this instance, later"
+	order := "; within this instance, later"
 	switch {
 	case e.declared.SharedJournal:
 		text, order = "local, on any replica that shares the journal", "; later"
@@ -14,16 +14,16 @@ func (e *explainer) localMechanism() string {
 	}
 	text += "; nothing is published, and the host counts attempts"
 	if e.declared.KeepOrder {
-		text += order + " messages of a key wait behind a failed one"
+		text += order + " messages of a key wait for a failed one"
 	}
 	if e.declared.HoldKey {
-		text += ", and behind its dead letter until that is replayed or deleted"
+		text += ", and for its dead letter to be replayed or deleted"
 	}
 	return text
 }
 
-// localWords describes the wait of a local retry and what follows it.
-func (e *explainer) localWords(path Path, names Names) (words []string) {
+// describeLocalSteps describes the wait of a local retry and what follows it.
+func (e *explainer) describeLocalSteps(path Path, names Names) (words []string) {
 	for _, d := range path {
 		if d.Step.Delay == 0 {
 			continue
@@ -37,8 +37,8 @@ func (e *explainer) localWords(path Path, names Names) (words []string) {
 	return append(words, "run again")
 }
 
-// localJournalText returns Overview.Journal for local retries.
-func (e *explainer) localJournalText() string {
+// describeLocalJournal returns Overview.Journal for local retries.
+func (e *explainer) describeLocalJournal() string {
 	if e.retry.Store {
 		text := "Retries wait on disk, with no memory limit, and do not delay shutdown. If the journal fails, messages wait unacked."
 		if e.dead.Store {
@@ -46,9 +46,9 @@ func (e *explainer) localJournalText() string {
 		}
 		return text
 	}
-	text := "Waiting retries stay unacked, and intake stops when they fill the window."
+	text := "Waiting retries stay unacked, and receiving pauses when they fill the window."
 	if e.source.Ack == AckNone {
-		text = "Intake stops when waiting retries fill the window."
+		text = "Receiving pauses when waiting retries fill the window."
 	}
 	if e.source.Unsettled == UnsettledLost {
 		text += " Shutdown waits for them, and loses them at the drain limit."
@@ -59,8 +59,10 @@ func (e *explainer) localJournalText() string {
 	return "None. " + text + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 }
 
-// limitsRedeliveries reports whether the source's count can end a message without a handler
-// call. Stored local retries ignore that count, unless a fixed ack timeout can void their results.
+// limitsRedeliveries reports whether the host skips the handler once the source's
+// delivery count exceeds the attempt limit. Local retries in a journal ignore that
+// count. The exception is a source with a fixed ack timeout, which can expire before
+// the handler's result is stored.
 func (e *explainer) limitsRedeliveries() bool {
 	ignored := e.policy.Local && e.retry.Store && (e.source.MaxHold == 0 || e.source.Extend)
 	return e.source.Counts == CountNative && e.policy.MaxAttempts > 0 && !ignored

@@ -15,20 +15,20 @@ const ackStep = "ack"
 // resultGroup is a set of handler results that lead to the same steps.
 type resultGroup struct {
 	names []string
-	rows  []OverviewRow // Result holds the range of attempts
+	rows  []OverviewRow // one row for each range of attempts; Result labels the range
 }
 
 // results returns the overview's rows, the most important first.
 func (e *explainer) results() []OverviewRow {
-	var common, classes, delays []resultGroup
+	var common, errorClasses, delays []resultGroup
 	for _, result := range e.outcomes() {
-		g := resultGroup{[]string{resultName(result.name)}, e.byAttempt(result)}
+		g := resultGroup{[]string{resultName(result.name)}, e.rowsByAttempt(result)}
 		switch {
-		case result.name == "leave", result.name == "retry-after 0": // only in the full table
+		case result.name == "leave", result.name == "retry-after 0": // these appear only in the full table
 		case strings.HasPrefix(result.name, "error "):
-			classes = append(classes, g)
+			errorClasses = append(errorClasses, g)
 		case strings.HasPrefix(result.name, "retry-after"):
-			g.rows = g.rows[:1] // the last attempt ends like any other retry
+			g.rows = g.rows[:1] // omit the last attempt, which is the same as for a plain retry
 			if n := len(delays); n > 0 && g.sameSteps(delays[n-1]) {
 				delays[n-1].names[0] = joinDelays(delays[n-1].names[0], result.name)
 			} else {
@@ -46,7 +46,7 @@ func (e *explainer) results() []OverviewRow {
 		g.names[0] = strings.Replace(g.names[0], "retry-after", "retry after delay", 1)
 	}
 	var out []OverviewRow
-	for _, g := range slices.Concat(common, classes, delays) {
+	for _, g := range slices.Concat(common, errorClasses, delays) {
 		for _, r := range g.rows {
 			name := joinList(g.names, "or")
 			if r.Result != "" {
@@ -59,7 +59,7 @@ func (e *explainer) results() []OverviewRow {
 		out = append(out, OverviewRow{"snooze", []string{"wait", "run again without counting an attempt"}})
 	}
 	if limit := e.policy.MaxAttempts; e.limitsRedeliveries() && limit < math.MaxUint32 {
-		steps := e.stepWords(namedOutcome{}, attemptClass{attempt: Attempt{Native: limit + 1}})
+		steps := e.describeSteps(namedOutcome{}, attemptClass{attempt: Attempt{Native: limit + 1}})
 		out = append(out, OverviewRow{fmt.Sprintf("not run (redelivered after attempt %d)", limit), steps})
 	}
 	return out
@@ -83,11 +83,11 @@ func resultName(outcome string) string {
 	return shorten(outcome)
 }
 
-// byAttempt returns the steps for an outcome's early and late attempts, or a
-// single row if they are the same.
-func (e *explainer) byAttempt(result namedOutcome) []OverviewRow {
+// rowsByAttempt returns two rows for an outcome: the steps for early attempts and those
+// for the last. It returns one row if the steps are the same.
+func (e *explainer) rowsByAttempt(result namedOutcome) []OverviewRow {
 	classes := slices.DeleteFunc(e.attemptClasses(), func(c attemptClass) bool { return c.name == "over cap" })
-	first, last := e.stepWords(result, classes[0]), e.stepWords(result, classes[len(classes)-1])
+	first, last := e.describeSteps(result, classes[0]), e.describeSteps(result, classes[len(classes)-1])
 	if slices.Equal(first, last) {
 		return []OverviewRow{{Steps: first}}
 	}
@@ -104,28 +104,28 @@ func (e *explainer) byAttempt(result namedOutcome) []OverviewRow {
 		}
 	case e.policy.Elapsed:
 		early, late = "within "+elapsed, "after "+elapsed
-		first = e.stepWords(result, classes[1]) // includes the minimum retry delay
+		first = e.describeSteps(result, classes[1]) // use a repeated attempt, to show the minimum retry delay
 	}
 	return []OverviewRow{{early, first}, {late, last}}
 }
 
-// stepWords describes a plan's steps, without logging and bookkeeping.
-func (e *explainer) stepWords(result namedOutcome, class attemptClass) []string {
+// describeSteps describes a plan's steps, without logging and bookkeeping.
+func (e *explainer) describeSteps(result namedOutcome, class attemptClass) []string {
 	c, plan, names := e.decide(result, class)
 	path := plan.successPath()
 	var words []string
 	switch {
 	case result.name == "ack":
-		words = e.outputWords()
-	case c.Outcome.Kind != OutcomeAck && !needsDelivery(path, &c) && !path.has(ActReject):
+		words = e.describeOutputs()
+	case c.Outcome.Kind != OutcomeAck && !needsAnotherDelivery(path, &c) && !path.has(ActReject):
 		words = []string{"discard"}
 	}
 	for _, d := range path {
-		words = append(words, e.actionWords(d.Step, &c, names.Delay(d.Step.Delay))...)
+		words = append(words, e.describeAction(d.Step, &c, names.Delay(d.Step.Delay))...)
 	}
 	switch ending := Fate(path, len(path), PartyNobody, &c); {
 	case e.retriesLocally(path):
-		words = append(words, e.localWords(path, names)...)
+		words = append(words, e.describeLocalSteps(path, names)...)
 	case ending == EndingLost:
 		words = append(words, "the message is LOST")
 	case ending == EndingKept && path.has(ActRelease):
@@ -134,12 +134,12 @@ func (e *explainer) stepWords(result namedOutcome, class attemptClass) []string 
 	return words
 }
 
-func (e *explainer) actionWords(s Step, c *Case, delay string) []string {
+func (e *explainer) describeAction(s Step, c *Case, delay string) []string {
 	publish := "republish to "
 	if s.To == TargetDead {
 		publish = "publish to "
 	}
-	publish += placeName(c.route(s.To), "a computed destination")
+	publish += destinationLabel(c.route(s.To), "a computed destination")
 	delayed := ""
 	if s.Delay > 0 {
 		delayed = " with delay " + delay
@@ -172,8 +172,8 @@ func (e *explainer) actionWords(s Step, c *Case, delay string) []string {
 	}
 }
 
-// outputWords describes the publishes that precede the ack of a success.
-func (e *explainer) outputWords() []string {
+// describeOutputs describes the publishes that precede the ack of a success.
+func (e *explainer) describeOutputs() []string {
 	var words []string
 	if e.declared.Inbox {
 		words = append(words, "commit the inbox transaction")
@@ -186,7 +186,7 @@ func (e *explainer) outputWords() []string {
 		case &e.declared.Reply:
 			verb = "reply to "
 		}
-		words = append(words, verb+placeName(pub.to, "the sender"))
+		words = append(words, verb+destinationLabel(pub.to, "the sender"))
 	}
 	return words
 }
@@ -202,8 +202,8 @@ func (e *explainer) redeliveryEvent() string {
 	}
 }
 
-// placeName names a destination, with its endpoint if that is not the source's.
-func placeName(r *Route, unnamed string) string {
+// destinationLabel names a destination, with its endpoint if that is not the source's.
+func destinationLabel(r *Route, unnamed string) string {
 	switch {
 	case r.To.Name == "":
 		return unnamed

@@ -19,8 +19,8 @@ func TestExplainTimeoutsThatRewind(t *testing.T) {
 		source    string
 		leave     string
 	}{
-		{"timeout", core.UnsettledOnTimeout, 10 * time.Second, "a requeue or ack timeout rewinds the partition", "later ones pass it, until its scope goes back to it"},
-		{"none", core.UnsettledOnDisconnect, 0, "a requeue rewinds the partition", "later ones pass it"},
+		{"timeout", core.UnsettledOnTimeout, 10 * time.Second, "a requeue or ack timeout rewinds the partition", "later messages overtake it until the partition rewinds"},
+		{"none", core.UnsettledOnDisconnect, 0, "a requeue rewinds the partition", "later messages overtake it"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := core.Capabilities{

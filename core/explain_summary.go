@@ -14,10 +14,11 @@ const (
 	summaryLines   = 25
 	summaryColumns = 100
 	labelColumns   = len("On a crash")
-	resultColumns  = 42 // longer handler results wrap
+	resultColumns  = 42 // maximum width of the "Handler result" column; longer text wraps
 )
 
-// essentialRows covers success, drop, and an error before and at the attempt limit.
+// essentialRows is the number of leading result rows that have priorityEssential:
+// success, drop, and an error before and at the attempt limit.
 const essentialRows = 4
 
 // A summary that is too long drops its entries of the lowest priority first.
@@ -47,21 +48,21 @@ func (t Table) Summary() string {
 		first := &t.Profiles[0].Overview
 		blank := summaryEntry{priorityAlways, []string{""}}
 		entries = append(entries,
-			labeled(priorityAlways, "Transport", first.Capabilities),
-			labeled(priorityAlways, "Retries", first.Retries), blank)
+			labeledEntry(priorityAlways, "Transport", first.Capabilities),
+			labeledEntry(priorityAlways, "Retries", first.Retries), blank)
 		entries = append(entries, resultEntries(first.Results)...)
-		entries = append(entries, blank, labeled(priorityAlways, "On a crash", first.Crash))
+		entries = append(entries, blank, labeledEntry(priorityAlways, "On a crash", first.Crash))
 		for _, p := range t.Profiles[1:] {
-			entries = append(entries, labeled(priorityEssential, p.Name, p.Overview.differences(first)))
+			entries = append(entries, labeledEntry(priorityEssential, p.Name, p.Overview.describeDifferences(first)))
 		}
 		if t.Window != "" {
-			entries = append(entries, labeled(priorityEssential, "Window", t.Window))
+			entries = append(entries, labeledEntry(priorityEssential, "Window", t.Window))
 		}
 		if first.Copies != "" {
-			entries = append(entries, labeled(priorityJournal, "Copies", first.Copies))
+			entries = append(entries, labeledEntry(priorityJournal, "Copies", first.Copies))
 		}
 		if first.Journal != "" {
-			entries = append(entries, labeled(priorityJournal, "Journal", first.Journal))
+			entries = append(entries, labeledEntry(priorityJournal, "Journal", first.Journal))
 		}
 	}
 	for _, f := range t.Findings {
@@ -69,7 +70,7 @@ func (t Table) Summary() string {
 		if f.Warning {
 			label = "Warning"
 		}
-		entries = append(entries, labeled(priorityWarning, label, f.String()))
+		entries = append(entries, labeledEntry(priorityWarning, label, f.String()))
 	}
 	return fitScreen(entries)
 }
@@ -92,7 +93,7 @@ func (t *Table) summaryTitle() string {
 	return title
 }
 
-func labeled(priority int, label, text string) summaryEntry {
+func labeledEntry(priority int, label, text string) summaryEntry {
 	return summaryEntry{priority, twoColumns(label, labelColumns, text)}
 }
 
@@ -100,7 +101,7 @@ func resultEntries(rows []OverviewRow) []summaryEntry {
 	const heading = "Handler result"
 	width := len(heading)
 	for _, r := range rows {
-		width = min(max(width, displayWidth(printable(r.Result))), resultColumns)
+		width = min(max(width, displayWidth(escapeUnprintable(r.Result))), resultColumns)
 	}
 	entries := []summaryEntry{{priorityAlways, twoColumns(heading, width, "What happens")}}
 	for i, r := range rows {
@@ -108,17 +109,18 @@ func resultEntries(rows []OverviewRow) []summaryEntry {
 		if i < essentialRows {
 			priority = priorityEssential
 		}
-		entries = append(entries, summaryEntry{priority, twoColumns(r.Result, width, r.stepsText())})
+		entries = append(entries, summaryEntry{priority, twoColumns(r.Result, width, r.formatSteps())})
 	}
 	return entries
 }
 
-func (r OverviewRow) stepsText() string {
+func (r OverviewRow) formatSteps() string {
 	return cmp.Or(strings.Join(r.Steps, ", "), "done; there is no ack to send")
 }
 
-// differences describes o to a reader who has just read base.
-func (o *Overview) differences(base *Overview) string {
+// describeDifferences describes how o differs from base, which the summary has already
+// shown.
+func (o *Overview) describeDifferences(base *Overview) string {
 	acks := slices.ContainsFunc(o.Results, func(r OverviewRow) bool { return slices.Contains(r.Steps, ackStep) })
 	text := "As above."
 	if !acks {
@@ -133,7 +135,7 @@ func (o *Overview) differences(base *Overview) string {
 			return b.Result == r.Result && slices.Equal(steps, r.Steps)
 		})
 		if !shown {
-			text += " On " + r.Result + ": " + r.stepsText() + "."
+			text += " On " + r.Result + ": " + r.formatSteps() + "."
 		}
 	}
 	if o.Crash != base.Crash {
@@ -146,11 +148,11 @@ func (o *Overview) differences(base *Overview) string {
 func fitScreen(entries []summaryEntry) string {
 	for dropped := 0; ; dropped++ {
 		var lines []string
-		least := 0
+		leastImportant := 0
 		for i, e := range entries {
 			lines = append(lines, e.lines...)
-			if e.priority <= entries[least].priority {
-				least = i
+			if e.priority <= entries[leastImportant].priority {
+				leastImportant = i
 			}
 		}
 		if dropped > 0 {
@@ -159,6 +161,6 @@ func fitScreen(entries []summaryEntry) string {
 		if len(lines) <= summaryLines {
 			return strings.Join(lines, "\n") + "\n"
 		}
-		entries = slices.Delete(entries, least, least+1)
+		entries = slices.Delete(entries, leastImportant, leastImportant+1)
 	}
 }

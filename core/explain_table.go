@@ -46,7 +46,7 @@ type Row struct {
 	Plan     string       `json:"plan"`    // the steps, formatted by Path.Text
 	Copy     string       `json:"copy,omitempty"`
 	Order    string       `json:"order"`
-	Ends     Ending       `json:"ends"` // the result if no step fails
+	Ends     Ending       `json:"ends"` // the message's final state if no step fails
 	Notes    []string     `json:"notes,omitempty"`
 	Steps    []RowStep    `json:"steps"`
 	Failures []RowFailure `json:"failures,omitempty"`
@@ -131,8 +131,8 @@ func orDash(s string) string {
 	return s
 }
 
-// facts returns the label and value of each line below the table's title.
-func (t *Table) facts() [][2]string {
+// headerFields returns the label and value of each line below the table's title.
+func (t *Table) headerFields() [][2]string {
 	out := [][2]string{{"declared", t.Policy}}
 	if t.Forward != "" {
 		out = append(out, [2]string{"forwards to", t.Forward})
@@ -179,20 +179,20 @@ func (t *Table) title() string {
 }
 
 // String returns every step, crash result and fallback as aligned text.
-func (t Table) String() string { return t.text(false) }
+func (t Table) String() string { return t.formatText(false) }
 
 // Brief is like String, without the crash results, fallbacks and notes.
-func (t Table) Brief() string { return t.text(true) }
+func (t Table) Brief() string { return t.formatText(true) }
 
-func (t *Table) text(brief bool) string {
+func (t *Table) formatText(brief bool) string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s\n", printable(t.title()))
-	for _, f := range t.facts() {
-		fmt.Fprintf(&b, "  %s: %s\n", f[0], printable(f[1]))
+	fmt.Fprintf(&b, "%s\n", escapeUnprintable(t.title()))
+	for _, f := range t.headerFields() {
+		fmt.Fprintf(&b, "  %s: %s\n", f[0], escapeUnprintable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", printable(t.profileTitle(i)), printable(p.Source), p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", escapeUnprintable(t.profileTitle(i)), escapeUnprintable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 && brief {
 				break
@@ -219,7 +219,7 @@ func (g *grid) writeText(b *bytes.Buffer) {
 	w := tabwriter.NewWriter(&cells, 0, 0, 2, ' ', 0)
 	write := func(line []string) {
 		for i := range line {
-			line[i] = printable(line[i])
+			line[i] = escapeUnprintable(line[i])
 		}
 		// Writes to a bytes.Buffer cannot fail.
 		_, _ = fmt.Fprintf(w, "  %s\n", strings.Join(line, "\t"))
@@ -240,13 +240,13 @@ func (g *grid) writeText(b *bytes.Buffer) {
 // Markdown returns the table as Markdown.
 func (t Table) Markdown() string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## %s\n\n", printable(t.title()))
-	for _, f := range t.facts() {
-		fmt.Fprintf(&b, "- %s: %s\n", f[0], printable(f[1]))
+	fmt.Fprintf(&b, "## %s\n\n", escapeUnprintable(t.title()))
+	for _, f := range t.headerFields() {
+		fmt.Fprintf(&b, "- %s: %s\n", f[0], escapeUnprintable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", printable(capitalize(t.profileTitle(i))), printable(p.Source), p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", escapeUnprintable(capitalize(t.profileTitle(i))), escapeUnprintable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 {
 				fmt.Fprintf(&b, "\n#### %s\n\n", g.title)
@@ -262,7 +262,7 @@ func (t Table) Markdown() string {
 func (g *grid) writeMarkdown(b *bytes.Buffer) {
 	if g.header == nil {
 		for _, l := range g.rows {
-			fmt.Fprintf(b, "- %s\n", printable(strings.Join(l, " ")))
+			fmt.Fprintf(b, "- %s\n", escapeUnprintable(strings.Join(l, " ")))
 		}
 		return
 	}
@@ -271,7 +271,7 @@ func (g *grid) writeMarkdown(b *bytes.Buffer) {
 		for _, c := range line {
 			b.WriteString("| ")
 			if c != "" {
-				b.WriteString(printable(escape.Replace(c)))
+				b.WriteString(escapeUnprintable(escape.Replace(c)))
 				b.WriteByte(' ')
 			}
 		}

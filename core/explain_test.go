@@ -187,12 +187,12 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// A copy that only this process reads does not wait behind what others send: it
-// comes behind what is under way.
+// A copy that only this process reads does not wait for other producers' messages,
+// only for those in flight.
 func TestExplainOrderOfOwnCopies(t *testing.T) {
 	for retains, want := range map[core.Retention]string{
-		core.RetainProcess:   "the copy comes behind those under way",
-		core.RetainTransport: "the copy joins the tail of its destination",
+		core.RetainProcess:   "the copy arrives after the messages in flight",
+		core.RetainTransport: "the copy is queued last at its destination",
 	} {
 		own := core.Route{
 			To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true,

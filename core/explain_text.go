@@ -13,18 +13,19 @@ func (c Capabilities) String() string {
 		words := []string{"no acks"}
 		return strings.Join(append(words, c.commonPhrases()...), ", ")
 	}
-	words := []string{"acks " + c.Ack.String()}
+	words := []string{c.Ack.String() + " acks"}
 	switch c.Requeue {
 	case RequeueNone:
 		words = append(words, "cannot requeue")
 	case RequeueDelayed:
-		w := "requeues delayed"
+		w := "can delay a requeue"
 		if c.MaxDelay > 0 {
 			w += " by less than " + shortDuration(c.MaxDelay)
 		}
 		words = append(words, w)
+	case RequeueNow:
+		words = append(words, "requeues immediately")
 	default:
-		words = append(words, "requeues "+c.Requeue.String())
 	}
 	switch {
 	case c.Rewinds && c.Unsettled == UnsettledOnTimeout:
@@ -32,13 +33,17 @@ func (c Capabilities) String() string {
 	case c.Rewinds:
 		words = append(words, "a requeue rewinds the partition")
 	}
-	if c.Reject != RejectNone {
-		words = append(words, "a reject "+strings.ReplaceAll(c.Reject.String(), "-", " "))
+	switch c.Reject {
+	case RejectDrops:
+		words = append(words, "a reject discards the message")
+	case RejectDeadLetters:
+		words = append(words, "a reject dead-letters the message")
+	default:
 	}
 	if c.Counts == CountNative {
 		w := "counts deliveries"
 		if c.Recounts {
-			w += " in its memory"
+			w += " in memory only"
 		}
 		words = append(words, w)
 	}
@@ -52,8 +57,8 @@ func (c Capabilities) String() string {
 	return strings.Join(append(words, c.commonPhrases()...), ", ")
 }
 
-// deliveryText describes what a crash does to in-flight messages.
-func (c Capabilities) deliveryText() string {
+// describeDeliveryGuarantee describes what a crash does to in-flight messages.
+func (c Capabilities) describeDeliveryGuarantee() string {
 	switch {
 	case c.Unsettled == UnsettledLost:
 		return "a crash loses in-flight messages"
@@ -64,20 +69,25 @@ func (c Capabilities) deliveryText() string {
 	}
 }
 
-// commonPhrases returns the parts of the description that apply with or without acks.
+// commonPhrases returns the phrases of String that apply whether or not the source has
+// acks.
 func (c Capabilities) commonPhrases() []string {
 	var words []string
 	if c.Unsettled == UnsettledLost {
 		words = append(words, "unsettled deliveries are lost")
 	} else {
-		w := "unsettled deliveries return " + strings.ReplaceAll(c.Unsettled.String(), "-", " ")
+		w := "unsettled deliveries are redelivered " + strings.ReplaceAll(c.Unsettled.String(), "-", " ")
 		if !c.Durable {
 			w += " unless the source itself restarts"
 		}
 		words = append(words, w)
 	}
-	if c.Order != OrderNone {
-		words = append(words, "in order "+strings.ReplaceAll(c.Order.String(), "-", " "))
+	switch c.Order {
+	case OrderPerScope:
+		words = append(words, "ordered per partition or session")
+	case OrderTotal:
+		words = append(words, "totally ordered")
+	default:
 	}
 	if c.Address != "" {
 		words = append(words, "own address "+c.Address)
@@ -85,7 +95,7 @@ func (c Capabilities) commonPhrases() []string {
 	return words
 }
 
-func policyText(p *Policy, retry, dead *Route, d *Declared) string {
+func describePolicy(p *Policy, retry, dead *Route, d *Declared) string {
 	var words []string
 	if p.MaxAttempts > 0 {
 		words = append(words, fmt.Sprintf("at most %d attempts", p.MaxAttempts))
@@ -107,7 +117,7 @@ func policyText(p *Policy, retry, dead *Route, d *Declared) string {
 		words = append(words, "order kept per key")
 	}
 	if p.RetryTo || d.RetryTo {
-		words = append(words, "copies to "+routeName(retry, "a computed name"))
+		words = append(words, "copies to "+routeName(retry, "a computed destination"))
 	}
 	if p.DeadLetter {
 		words = append(words, "dead letters to "+routeName(dead, "nowhere"))
@@ -123,7 +133,7 @@ func policyText(p *Policy, retry, dead *Route, d *Declared) string {
 		words = append(words, fmt.Sprintf("batches of up to %d", d.Batch))
 	}
 	if len(words) == 0 {
-		words = append(words, "nothing")
+		words = append(words, "no retry policy")
 	}
 	if d.Journal {
 		words = append(words, "a journal is in use")
@@ -142,8 +152,8 @@ func routeName(r *Route, fallback string) string {
 	return r.To.String()
 }
 
-// routeText names a destination and describes what its receipts guarantee.
-func routeText(r *Route, fallback string) string {
+// describeRoute names a destination and describes what its receipts guarantee.
+func describeRoute(r *Route, fallback string) string {
 	s := routeName(r, fallback)
 	if r.State != RouteOpen {
 		return s
@@ -153,13 +163,13 @@ func routeText(r *Route, fallback string) string {
 	}
 	switch r.Caps.Confirms {
 	case ConfirmNothing:
-		s += "; a receipt promises nothing"
+		s += "; a confirmed publish guarantees nothing"
 	case ConfirmQueued:
-		s += "; a receipt means queued in the plugin"
+		s += "; confirmed once queued in the plugin"
 	case ConfirmHandedOver:
-		s += "; a receipt means handed over"
+		s += "; confirmed once handed to the operating system or a peer"
 	default:
-		s += "; a receipt means stored"
+		s += "; confirmed once stored"
 	}
 	switch r.Caps.Retains {
 	case RetainNothing:
@@ -169,12 +179,12 @@ func routeText(r *Route, fallback string) string {
 	default:
 	}
 	if r.Caps.Headers == HeadersNone {
-		s += "; it carries no headers"
+		s += "; headers are not supported"
 	}
 	return s
 }
 
-func (e *explainer) counterText() string {
+func (e *explainer) describeAttemptCounter() string {
 	switch {
 	case e.retry.Local && e.retry.Store && (e.policy.Local || e.source.Counts == CountNone):
 		return "the host, in the journal"
@@ -187,14 +197,14 @@ func (e *explainer) counterText() string {
 	case e.retry.State != RouteNone:
 		return "the host, in the header " + CountHeader
 	default:
-		return "nobody; the attempt is unknown"
+		return "nobody; the attempt number is unknown"
 	}
 }
 
-func (n Note) sentences() []string {
+func (n Note) describe() []string {
 	var out []string
 	if n&NoteWindow != 0 {
-		out = append(out, "loss window: the original is settled first, and the copy waits in memory")
+		out = append(out, "the original is settled first and the copy waits in memory, so a crash loses it")
 	}
 	if n&NoteDelay != 0 {
 		out = append(out, "the requested delay is not possible")
@@ -205,7 +215,7 @@ func (n Note) sentences() []string {
 	return out
 }
 
-func (e *explainer) orderText(path Path) string {
+func (e *explainer) describeOrder(path Path) string {
 	var copied, inProcess, requeued, waits, released bool
 	for i := range path {
 		switch s := &path[i].Step; s.Do {
@@ -224,36 +234,36 @@ func (e *explainer) orderText(path Path) string {
 	ordered := e.source.Order != OrderNone
 	switch {
 	case e.retriesLocally(path) && e.declared.KeepOrder:
-		return "later ones of its key wait behind it"
+		return "later messages with the same key wait for it"
 	case e.retriesLocally(path):
-		return "later ones pass it"
-	case copied && inProcess: // the copy stays in this process, so it does not queue behind other producers' messages
-		return "the copy comes behind those under way"
+		return "later messages overtake it"
+	case copied && inProcess: // the copy stays in this process, so it does not wait for other producers' messages
+		return "the copy arrives after the messages in flight"
 	case copied:
-		return "the copy joins the tail of its destination"
+		return "the copy is queued last at its destination"
 	case requeued && !ordered, released && e.source.Unsettled != UnsettledLost && e.source.Ack == AckSingle && !ordered:
-		return "comes back; there is no order"
+		return "redelivered in any order"
 	case requeued && e.source.Rewinds && waits:
-		return "later ones pass it, until its scope goes back to it"
+		return "later messages overtake it until the partition rewinds"
 	case requeued && e.source.Rewinds:
-		return "its scope goes back to it: those behind it come again"
+		return "the partition rewinds, so later messages are redelivered too"
 	case requeued && waits:
-		return "later ones pass it"
+		return "later messages overtake it"
 	case requeued:
-		return "comes back behind those under way"
+		return "redelivered after the messages in flight"
 	case released && e.source.Ack == AckCumulative:
-		return "nothing behind it in its scope is settled"
+		return "later messages of its partition or session stay unacked"
 	case released && e.source.Rewinds && e.source.Unsettled == UnsettledOnTimeout:
-		return "later ones pass it, until its scope goes back to it"
+		return "later messages overtake it until the partition rewinds"
 	case released && e.source.Unsettled != UnsettledLost:
-		return "later ones pass it"
+		return "later messages overtake it"
 	case ordered && e.declared.Workers > 1 && e.declared.ByKey:
-		return "kept within a key"
+		return "kept per key"
 	case ordered && e.declared.Workers > 1:
-		return "begun in order, ended in any"
+		return "handlers start in order but may finish out of order"
 	case ordered:
 		return "kept"
 	default:
-		return "there is none"
+		return "unordered"
 	}
 }

@@ -12,15 +12,15 @@ const (
 	FaultUnspecified FaultCode = iota // treated as internal, not transient
 	FaultInvalid                      // the request or a setting is wrong; see Diagnostics
 	FaultUnsupported                  // the transport does not support the operation
-	FaultNotFound                     // the named thing does not exist
+	FaultNotFound                     // the topic, queue or other resource does not exist
 	FaultDenied                       // authentication or authorization failed
 	FaultConflict                     // another client holds the resource
-	FaultTooLarge                     // over a size limit, named in the message
-	FaultUnavailable                  // temporarily unreachable
+	FaultTooLarge                     // a size limit was exceeded; Message says which
+	FaultUnavailable                  // the broker or peer is temporarily unreachable
 	FaultTimeout                      // the operation timed out
 	FaultCanceled                     // interrupted by shutdown or a canceled context
 	FaultExhausted                    // a queue or quota is full
-	FaultClosed                       // already closed
+	FaultClosed                       // the endpoint or subscription is already closed
 	FaultInternal                     // a bug
 )
 

@@ -13,8 +13,9 @@ const (
 	// decimal. On a dead letter it is the number of attempts made. The name is shared
 	// with RustStream for interoperability.
 	CountHeader = "x-ruststream-retry-count"
-	// JournalHeader holds a token for a copy's journal row. It is set on stored copies
-	// that return to this process, and removed before the handler runs.
+	// JournalHeader holds a token that identifies a copy's journal row. The host sets
+	// it on stored copies that it will receive itself, and removes it before the
+	// handler runs.
 	JournalHeader = "x-longshore-journal"
 )
 
@@ -51,30 +52,30 @@ func parseCount(v []byte) (uint64, bool) {
 	return n, true
 }
 
-// ForCopy appends the headers of a retry copy to into. It sets [CountHeader] to
-// count, in place if h has that header and last otherwise, and omits
-// [JournalHeader]. Values share memory with h.
+// ForCopy appends the headers of a retry copy to the list into, and returns the result.
+// It omits [JournalHeader] and sets [CountHeader] to count. An existing count header
+// keeps its position; a new one goes last. Values share memory with h.
 func (h Headers) ForCopy(into Headers, count uint64) Headers {
 	value := strconv.AppendUint(nil, count, 10)
-	done := false
+	replaced := false
 	for _, x := range h {
 		switch {
 		case sameName(x.Name, JournalHeader):
 		case !sameName(x.Name, CountHeader):
 			into = append(into, x)
-		case !done:
+		case !replaced:
 			into = append(into, Header{Name: CountHeader, Value: value})
-			done = true
+			replaced = true
 		}
 	}
-	if !done {
+	if !replaced {
 		into = append(into, Header{Name: CountHeader, Value: value})
 	}
 	return into
 }
 
-// ForForward appends the headers of a forwarded message to into. It omits
-// [CountHeader] and all x-longshore- headers.
+// ForForward appends the headers of a forwarded message to the list into, and returns
+// the result. It omits [CountHeader] and all x-longshore- headers.
 func (h Headers) ForForward(into Headers) Headers {
 	for _, x := range h {
 		if !sameName(x.Name, CountHeader) && !isReservedName(x.Name) {

@@ -13,27 +13,30 @@ import (
 // The headers added to a dead letter, besides [CountHeader]. Each value is one
 // line of printable text.
 const (
-	EndpointHeader     = "x-longshore-endpoint"      // the source endpoint
-	SubscriptionHeader = "x-longshore-subscription"  // the source subscription
-	AttemptsHeader     = "x-longshore-attempts"      // attempts made, decimal
-	TimeHeader         = "x-longshore-time"          // when it was dead-lettered, RFC 3339 in UTC
-	ErrorHeader        = "x-longshore-error"         // the error's type
-	ReasonHeader       = "x-longshore-reason"        // the error's message
-	StackHeader        = "x-longshore-stack"         // the stack of a panic
-	FirstFailureHeader = "x-longshore-first-failure" // RFC 3339 in UTC; set with MaxElapsed, also on retry copies
-	EncodedHeader      = "x-longshore-headers"       // the headers that the destination cannot carry
+	EndpointHeader     = "x-longshore-endpoint"     // the source endpoint
+	SubscriptionHeader = "x-longshore-subscription" // the source subscription
+	AttemptsHeader     = "x-longshore-attempts"     // attempts made, decimal
+	TimeHeader         = "x-longshore-time"         // when it was dead-lettered, RFC 3339 in UTC
+	ErrorHeader        = "x-longshore-error"        // the error's type
+	ReasonHeader       = "x-longshore-reason"       // the error's message
+	StackHeader        = "x-longshore-stack"        // the stack of a panic
+	// FirstFailureHeader is the time of the first failed attempt, RFC 3339 in UTC. It
+	// is set only with MaxElapsed, and retry copies have it too.
+	FirstFailureHeader = "x-longshore-first-failure"
+	EncodedHeader      = "x-longshore-headers" // the headers that the destination cannot carry; see DecodeHeaders
 )
 
 // Size limits of dead-letter headers, in bytes. Longer values are truncated and
 // end with an ellipsis.
 const (
-	MaxNameBytes   = 256  // endpoint, subscription, type of the error
-	MaxReasonBytes = 1024 // text of the error
-	MaxStackBytes  = 4096 // stack of a panic
+	MaxNameBytes   = 256  // limit for the endpoint, the subscription and the error's type
+	MaxReasonBytes = 1024 // limit for the error's message
+	MaxStackBytes  = 4096 // limit for the stack of a panic
 )
 
-// causeHeaders are the headers that describe a dead letter's cause. Old values are
-// removed even if there is no new one.
+// causeHeaders are the headers that describe why a message was dead-lettered. When a
+// message is dead-lettered again, all of them are removed first, so that no old value
+// remains.
 var causeHeaders = [...]string{
 	EndpointHeader, SubscriptionHeader, AttemptsHeader, TimeHeader,
 	ErrorHeader, ReasonHeader, StackHeader, FirstFailureHeader,
@@ -79,14 +82,14 @@ func (d *DeadLetter) appendHeaders(into Headers) Headers {
 // maxMessageBytes is the protocol's limit on payload plus headers.
 const maxMessageBytes = 64 << 20
 
-// ForDeadLetter returns the headers for dead-lettering a message with headers h
-// and a payload of the given size. They are the headers of a copy, plus those of
-// cause if it is not nil. Cause headers replace any earlier ones.
+// ForDeadLetter returns the headers for dead-lettering a message with headers h and a
+// payload of the given size. They are the result of [Headers.ForCopy], plus headers
+// that describe cause if it is not nil. These replace any earlier cause headers.
 //
-// Headers that the destination cannot send move into [EncodedHeader], so a header
-// never makes a dead letter fail. A destination without header support gets none.
-// If the message is too large, the stack is dropped first, then the reason, then
-// the other cause headers.
+// Headers that the destination cannot send move into [EncodedHeader], so a header never
+// makes a dead letter fail. A destination without header support gets none. If the
+// message is too large, the stack is dropped first, then the reason, then the other
+// cause headers.
 func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, payload int) Headers {
 	list := h.ForCopy(make(Headers, 0, len(h)+2+len(causeHeaders)), count)
 	if cause != nil {

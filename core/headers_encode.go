@@ -42,8 +42,9 @@ func isSingleLineText(s string) bool {
 	return strings.IndexFunc(s, unicode.IsControl) < 0
 }
 
-// adaptTo adapts h to the destination. Headers that it cannot send, because of their
-// name, value, repetition or number, move into EncodedHeader.
+// adaptTo returns h in a form that the destination can send. A header moves into
+// EncodedHeader if its name or value is not allowed, if it repeats a name and repeats
+// are not allowed, or if there are too many headers.
 func (h Headers) adaptTo(to Publishing) Headers {
 	if to.Headers == HeadersNone {
 		return nil
@@ -83,8 +84,9 @@ func (h Headers) adaptTo(to Publishing) Headers {
 	return append(out, Header{Name: EncodedHeader, Value: []byte(encoded.Encode())})
 }
 
-// nextToEncode returns the index of the next header to encode when there are too many.
-// Application headers go first, from the end, then longshore's, then the retry count.
+// nextToEncode returns the index of the next header to move into EncodedHeader when
+// there are too many. Application headers move first, starting with the last. Then come
+// longshore's own headers, and finally the retry count.
 func nextToEncode(h Headers) int {
 	at, rank := 0, -1
 	for i, x := range h {

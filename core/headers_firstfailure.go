@@ -8,9 +8,9 @@ import "time"
 // and a zone needs 35 bytes.
 const maxTimestampBytes = 64
 
-// FirstFailure returns the time in [FirstFailureHeader]. ok is false if the header
-// is missing or malformed, or if the message was dead-lettered since then: the
-// retry time limit starts over for a consumer of dead letters.
+// FirstFailure returns the time in [FirstFailureHeader]. ok is false if the header is
+// missing or malformed. It is also false if the message was dead-lettered after that
+// time, so that a consumer of dead letters gets a fresh retry time limit.
 func (h Headers) FirstFailure() (at time.Time, ok bool) {
 	at, ok = h.timestamp(FirstFailureHeader)
 	if !ok {
@@ -31,10 +31,13 @@ func (h Headers) timestamp(name string) (time.Time, bool) {
 	return at.UTC(), err == nil && !at.IsZero() // the zero time means unset
 }
 
-// WithFirstFailure returns the headers with [FirstFailureHeader] set to at and
-// placed last. It keeps nanoseconds so that rounding cannot change a short time
-// limit. It removes a [TimeHeader] that is not before at, which clock skew can
-// cause, because the time limit would otherwise restart on every attempt.
+// WithFirstFailure returns the headers with [FirstFailureHeader] set to the given time
+// and placed last. It keeps nanoseconds, so that rounding cannot distort a short time
+// limit.
+//
+// With clock skew, [TimeHeader] can be at or after the given time. WithFirstFailure
+// then removes it. Otherwise [Headers.FirstFailure] would ignore the new header, and
+// the time limit would restart on every attempt.
 func (h Headers) WithFirstFailure(at time.Time) Headers {
 	out := make(Headers, 0, len(h)+1)
 	deadAt, isDead := h.timestamp(TimeHeader)

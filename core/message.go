@@ -169,14 +169,14 @@ func sameName(a, b string) bool {
 		return false
 	}
 	for i := range len(a) {
-		if x, y := a[i], b[i]; x != y && lower(x) != lower(y) {
+		if x, y := a[i], b[i]; x != y && lowerASCII(x) != lowerASCII(y) {
 			return false
 		}
 	}
 	return true
 }
 
-func lower(c byte) byte {
+func lowerASCII(c byte) byte {
 	if 'A' <= c && c <= 'Z' {
 		return c + 'a' - 'A'
 	}

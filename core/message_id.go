@@ -22,14 +22,15 @@ const (
 // maxIDBytes keeps a producer's ID short enough for every log record.
 const maxIDBytes = 128
 
-// perDeliveryHeaders lists headers that the host or a transport adds or rewrites, so that they
-// differ between the deliveries of one message.
+// perDeliveryHeaders lists the headers that Message.ID does not hash. The host or a
+// transport adds or rewrites them, so they differ between the deliveries of one
+// message.
 var perDeliveryHeaders = []string{
 	CountHeader,
-	"stream-sequence", // files and pipes number every copy
-	"reply-to",        // ZeroMQ names the peer's connection
+	"stream-sequence", // the file and pipe transports give each published message a new number
+	"reply-to",        // the ZeroMQ transport sets it to the sender's connection
 	"mqtt-redelivered", "mqtt-retained",
-	"REAL_TOPIC", "ORIGIN_MESSAGE_ID", // Pulsar adds them to dead letters
+	"REAL_TOPIC", "ORIGIN_MESSAGE_ID", // Pulsar adds these to dead letters
 }
 
 // ID identifies a message in logs, spans and stored dead letters. It is the same for the

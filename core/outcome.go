@@ -18,12 +18,12 @@ const (
 	OutcomeFailFast                      // leave unacked and shut down the service
 )
 
-// Cause is the origin of an outcome. It selects the plan's first log message.
+// Cause is the origin of an outcome. It determines what the plan logs first.
 type Cause uint8
 
 // The causes.
 const (
-	CauseReturned    Cause = iota // the handler returned it; nothing is logged
+	CauseReturned    Cause = iota // the handler chose the outcome; nothing is logged
 	CauseError                    // the handler returned an error (L-ERR)
 	CausePanic                    // the handler panicked (L-PAN)
 	CauseUndecodable              // the message could not be decoded (L-DEC); the handler did not run

@@ -162,13 +162,13 @@ func TestExplainTellsThePolicy(t *testing.T) {
 		"panic any ERROR(L-PAN); ERROR(L-FF); RELEASE; STOP(the failure)",
 		"undecodable any NORUN; WARN(L-DEC); PUBLISH(dead@in,n); ACK",
 		"retry time up WARN(L-CAP-DL); PUBLISH(dead@in,n); ACK",
-		"snooze d any HOLD(d); the handler again",
+		"snooze d any HOLD(d); run the handler again",
 	} {
 		if !strings.Contains(text, w) {
 			t.Errorf("%q does not stand in:\n%s", w, tables[0].Brief())
 		}
 	}
-	if !strings.Contains(tables[0].String(), "after 3 times or 1m in all it is retry-after d") {
+	if !strings.Contains(tables[0].String(), "retry-after d after 3 snoozes or 1m in total") {
 		t.Errorf("the bounds of a snooze do not stand in:\n%s", tables[0])
 	}
 }

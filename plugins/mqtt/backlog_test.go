@@ -170,7 +170,7 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 0)
-	for group, want := range map[string]string{"": "until they are handled", "workers": "limited rate"} {
+	for group, want := range map[string]string{"": "until they are handled", "workers": "rate limited"} {
 		j := b.open()
 		s := servicetest.New(t, host.WithJournal(j))
 		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))

@@ -22,10 +22,10 @@ import (
 // Message a2 fails once while all messages are in flight. It returns where Explain says.
 func TestOrderOverPulsar(t *testing.T) {
 	t.Parallel()
-	const sent, rewinds = "a1 b1 a2 b2 a3 b3", "its scope goes back to it: those behind it come again"
+	const sent, rewinds = "a1 b1 a2 b2 a3 b3", "the partition rewinds, so later messages are redelivered too"
 	for kind, tt := range map[string]struct{ explained, want string }{
-		settings.TypeShared:    {"comes back; there is no order", sent + " a2"},
-		settings.TypeKeyShared: {"comes back behind those under way", sent + " a2"},
+		settings.TypeShared:    {"redelivered in any order", sent + " a2"},
+		settings.TypeKeyShared: {"redelivered after the messages in flight", sent + " a2"},
 		settings.TypeExclusive: {rewinds, "a1 b1 a2 b2 a2 b2 a3 b3"},
 		settings.TypeFailover:  {rewinds, "a1 b1 a2 b2 a2 b2 a3 b3"},
 	} {
