@@ -4,9 +4,11 @@ package reader
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
@@ -162,6 +164,24 @@ func TestTruncatedThenWritten(t *testing.T) {
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, 5))
 		})
+	}
+}
+
+// The file is cut and grows again between two reads, with records of the same size.
+func TestRewrittenTailIsNoticedWithTheLongestKey(t *testing.T) {
+	t.Parallel()
+	key, path := strings.Repeat("k", format.MaxKey), pathOf(t)
+	old, rewritten := newStream(1<<16, created), newStream(1<<16, created)
+	old.fill(key, 5, 300)
+	old.write(t, path)
+	live := cursor(t, open(t, path, Options{}), key, Start{}, false)
+	count(t, live, 5)
+	rewritten.fill(key, 2, 300)
+	rewritten.now++
+	rewritten.fill(key, 4, 300)
+	rewritten.write(t, path)
+	if g := count(t, live, 1); len(g.problems) == 0 || g.records[0].Sequence != 1 {
+		t.Errorf("got records %v and problems %v, want a report and the file from its start", g.sequences(), g.problems)
 	}
 }
 

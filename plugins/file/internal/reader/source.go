@@ -13,9 +13,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// anchorSize is the maximum length of an anchor. It includes the record's whole
-// timestamp only if the key has at most 71 bytes.
-const anchorSize = 96
+// anchorSize is the maximum length of an anchor. It covers a record's whole head even with the
+// longest key, because a rewritten record may differ only in its timestamp.
+const anchorSize = format.RecordOverhead + format.MaxKey
 
 // source is an open segment, shared by the cursors that read it.
 type source struct {
