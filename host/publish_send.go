@@ -42,7 +42,7 @@ func newPublisher(h *Host, to core.Destination, at location, opts []PublisherOpt
 
 // publishCall is the pooled state of one publish.
 type publishCall struct {
-	sendOptions
+	send
 	out frame.Outgoing
 	op  publishOp
 
@@ -80,7 +80,7 @@ func (p *publisher) newCall() *publishCall {
 
 // free returns c to the pool. Nothing else may refer to c or its publishOp.
 func (p *publisher) free(c *publishCall) {
-	c.sendOptions, c.out = sendOptions{}, frame.Outgoing{}
+	c.send, c.out = send{}, frame.Outgoing{}
 	if cap(c.bytes) > maxPooledBytes {
 		c.bytes = nil
 	}
@@ -94,7 +94,7 @@ func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption
 	c.timeout, c.contentType = p.timeout, ""
 	for _, opt := range opts {
 		if opt != nil {
-			opt(&c.sendOptions)
+			opt(&c.send)
 		}
 	}
 	dest := p.bound.Load()
@@ -106,7 +106,7 @@ func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption
 	case c.named:
 		dest = dest.renamed(c.name)
 	}
-	if err := buildOutgoing(&c.out, &c.sendOptions, dest, &p.host.options.codecs, p.contentType, v); err != nil {
+	if err := buildOutgoing(&c.out, &c.send, dest, &p.host.options.codecs, p.contentType, v); err != nil {
 		return nil, notSentError(dest.to, err)
 	}
 	return dest, nil
@@ -114,7 +114,7 @@ func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption
 
 // buildOutgoing encodes v and applies the send options to out. defaultType is the
 // content type if the options set none.
-func buildOutgoing[T any](out *frame.Outgoing, s *sendOptions, dest *boundDestination, cs *codecs, defaultType string, v *T) error {
+func buildOutgoing[T any](out *frame.Outgoing, s *send, dest *boundDestination, cs *codecs, defaultType string, v *T) error {
 	requested := s.contentType
 	if requested == "" {
 		requested = defaultType

@@ -12,10 +12,10 @@ import (
 )
 
 // SendOption configures one publish or [Request]. Options may be reused.
-type SendOption func(*sendOptions)
+type SendOption func(*send)
 
-// sendOptions holds the applied options of one publish.
-type sendOptions struct {
+// send holds the applied options of one publish. Its name is part of the exported SendOption.
+type send struct {
 	name        string
 	named       bool
 	headers     core.Headers
@@ -34,7 +34,7 @@ type sendOptions struct {
 // The name is used as is. Build names from untrusted text with
 // [github.com/longshore-go/longshore/host/naming].
 func WithName(name string) SendOption {
-	return func(s *sendOptions) {
+	return func(s *send) {
 		s.name, s.named = name, true
 		if name == "" || !utf8.ValidString(name) {
 			s.fail(newFault(core.FaultInvalid, "WithName: invalid name %.80q; use a non-empty UTF-8 string", name))
@@ -42,7 +42,7 @@ func WithName(name string) SendOption {
 	}
 }
 
-func (s *sendOptions) destination(d core.Destination) core.Destination {
+func (s *send) destination(d core.Destination) core.Destination {
 	if s.named {
 		d.Name = s.name
 	}
@@ -51,19 +51,19 @@ func (s *sendOptions) destination(d core.Destination) core.Destination {
 
 // WithHeader adds a header. If a name is repeated, all values are sent in order.
 func WithHeader(name, value string) SendOption {
-	return func(s *sendOptions) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
+	return func(s *send) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
 }
 
 // WithContentType sets the content-type header and selects the codec. A content
 // type without a codec works only with []byte and core.Message. By default the
 // header is set only on protobuf messages, and only if the destination supports
 // headers.
-func WithContentType(t string) SendOption { return func(s *sendOptions) { s.contentType = t } }
+func WithContentType(t string) SendOption { return func(s *send) { s.contentType = t } }
 
 // WithDedupID sets an ID that the destination uses to discard duplicates. It has no
 // effect unless the destination deduplicates; see core.Publishing.Dedups or
 // "longshore plugin describe".
-func WithDedupID(id string) SendOption { return func(s *sendOptions) { s.dedupID = id } }
+func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id } }
 
 // WithDelay delivers the message after d. If the destination cannot delay it that
 // long, the host stores it in the journal and publishes it, at least once, when it is
@@ -73,7 +73,7 @@ func WithDedupID(id string) SendOption { return func(s *sendOptions) { s.dedupID
 // If the transport later refuses the message, it is parked; see [WithJournal]. While a
 // [BatchJournal] is failing, the publish waits. If it is cancelled or times out with
 // [PublishError.MaybeSent] set, the message may still be stored.
-func WithDelay(d time.Duration) SendOption { return func(s *sendOptions) { s.delay = d } }
+func WithDelay(d time.Duration) SendOption { return func(s *send) { s.delay = d } }
 
 // WithTimeout limits how long a publish may take, including the wait for capacity.
 // The timeout restarts each time middleware calls next. On expiry the error wraps
@@ -83,7 +83,7 @@ func WithDelay(d time.Duration) SendOption { return func(s *sendOptions) { s.del
 // For [Request], it limits the time until the reply. [Publisher.PublishWith] does
 // not support it.
 func WithTimeout(d time.Duration) SendOption {
-	return func(s *sendOptions) {
+	return func(s *send) {
 		s.timeout = d
 		if d <= 0 {
 			s.fail(fmt.Errorf("WithTimeout: invalid timeout %v; use a positive duration", d))
@@ -99,7 +99,7 @@ func WithOptions(v any) SendOption {
 	if v == nil || string(options) == "null" {
 		options = nil
 	}
-	return func(s *sendOptions) {
+	return func(s *send) {
 		s.options = options
 		if err != nil {
 			s.fail(fmt.Errorf("encode options: %w", err))
@@ -108,7 +108,7 @@ func WithOptions(v any) SendOption {
 }
 
 // fail keeps the first error.
-func (s *sendOptions) fail(err error) {
+func (s *send) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}

@@ -66,7 +66,7 @@ func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOp
 // the service that owns the journal. v is encoded with the built-in codecs, no middleware runs,
 // and the destination's limits are not checked until the message is published.
 func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts ...SendOption) error {
-	var s sendOptions
+	var s send
 	for _, opt := range opts {
 		if opt != nil {
 			opt(&s)

@@ -69,7 +69,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	if h == nil {
 		panic("longshore: Request without a host; create one with New")
 	}
-	s := sendOptions{timeout: defaultRequestTimeout}
+	s := send{timeout: defaultRequestTimeout}
 	for _, o := range opts {
 		if o != nil {
 			o(&s)

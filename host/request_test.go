@@ -22,8 +22,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// classifyRequestError returns the *RequestError of an error.
-func classifyRequestError(t *testing.T, err error) *host.RequestError {
+// requestError returns the *RequestError of an error.
+func requestError(t *testing.T, err error) *host.RequestError {
 	t.Helper()
 	var e *host.RequestError
 	if !errors.As(err, &e) {
@@ -96,7 +96,7 @@ func TestRequestIsRefused(t *testing.T) {
 	})
 	x.Respond("json", func(memory.Message) memory.Message { return memory.Text("no JSON") })
 	without := attach(x.Host, "without", newQueues())
-	if _, err := request(t.Context(), x, "small", "m"); !errors.Is(classifyRequestError(t, err), host.ErrEndpointDown) || classifyRequestError(t, err).MaybeSent {
+	if _, err := request(t.Context(), x, "small", "m"); !errors.Is(requestError(t, err), host.ErrEndpointDown) || requestError(t, err).MaybeSent {
 		t.Errorf("before Run: %v", err)
 	}
 	x.serve(t)
@@ -134,7 +134,7 @@ func TestRequestIsRefused(t *testing.T) {
 			return err
 		}(), "encode float64", false, nil},
 	} {
-		e := classifyRequestError(t, c.err)
+		e := requestError(t, c.err)
 		if e.MaybeSent != c.sent || !strings.Contains(e.Error(), c.says) || c.is != nil && !errors.Is(e, c.is) {
 			t.Errorf("%s: got %v, want %q, MaybeSent %v", name, e, c.says, c.sent)
 		}
@@ -169,7 +169,7 @@ func TestRequestTimesOut(t *testing.T) {
 				}
 				began := time.Now()
 				_, err := request(ctx, x, "slow", "m", c.opts...)
-				if e := classifyRequestError(t, err); !e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) || time.Since(began) != c.after {
+				if e := requestError(t, err); !e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) || time.Since(began) != c.after {
 					t.Errorf("got %v after %v, want the end of its time after %v", e, time.Since(began), c.after)
 				}
 				close(release)
@@ -207,7 +207,7 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 	waittest.Until(t, "all are asked", func() bool { return asked.Load() == n })
 	b.must(t, c.Kill())
 	for range n {
-		e := classifyRequestError(t, waittest.Receive(t, errs))
+		e := requestError(t, waittest.Receive(t, errs))
 		if !e.MaybeSent || faultCode(t, e) != core.FaultUnavailable {
 			t.Fatalf("got %v", e)
 		}
@@ -242,7 +242,7 @@ func TestAStopWaitsForRequests(t *testing.T) {
 				waittest.Receive(t, asked)
 				x.stop()
 				if limit > 0 {
-					if e := classifyRequestError(t, waittest.Receive(t, errs)); !e.MaybeSent {
+					if e := requestError(t, waittest.Receive(t, errs)); !e.MaybeSent {
 						t.Errorf("got %v", e)
 					}
 					close(release)
@@ -256,7 +256,7 @@ func TestAStopWaitsForRequests(t *testing.T) {
 				if err := x.result(t); err != nil {
 					t.Error(err)
 				}
-				if _, err := request(t.Context(), x, "slow", "m"); !errors.Is(classifyRequestError(t, err), host.ErrEndpointDown) {
+				if _, err := request(t.Context(), x, "slow", "m"); !errors.Is(requestError(t, err), host.ErrEndpointDown) {
 					t.Errorf("after the end: %v", err)
 				}
 			})
@@ -292,7 +292,7 @@ func testRequestsWaitForRoom(t *testing.T) {
 	}
 	waittest.Until(t, "as many as may are asked", func() bool { return now.Load() == 1024 })
 	_, err := request(x.ctx, x, "slow", "m", host.WithTimeout(time.Millisecond))
-	if e := classifyRequestError(t, err); e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) {
+	if e := requestError(t, err); e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) {
 		t.Errorf("got %v", e)
 	}
 	close(release)
@@ -336,7 +336,7 @@ func TestRequestMiddlewareThatMisbehaves(t *testing.T) {
 				}
 				return
 			}
-			if e := classifyRequestError(t, err); e.MaybeSent != c.sent || e.Error() != c.says {
+			if e := requestError(t, err); e.MaybeSent != c.sent || e.Error() != c.says {
 				t.Errorf("got %v, want %s", e, c.says)
 			}
 		})

@@ -34,7 +34,7 @@ func (s *service) untilSignal(t *testing.T, signals ...os.Signal) {
 }
 
 // signal sends a signal to this process.
-func sendOptions(t *testing.T, sig syscall.Signal) {
+func send(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	if err := syscall.Kill(os.Getpid(), sig); err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestFirstSignalStopsInOrder(t *testing.T) {
 			})
 			s.untilSignal(t, c.signals...)
 			waittest.Receive(t, began)
-			sendOptions(t, c.signal)
+			send(t, c.signal)
 			waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
 			close(release)
 			if err := s.result(t); err != nil {
@@ -83,7 +83,7 @@ func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 		s.untilSignal(t)
 		waittest.Until(t, "the host is ready", s.Ready)
 		for _, sig := range sent {
-			sendOptions(t, sig)
+			send(t, sig)
 		}
 		if err := s.result(t); err != nil || len(s.log.lines("shutting down", "signal="+want.String())) != 1 {
 			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.log.text())
@@ -110,9 +110,9 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	})
 	s.untilSignal(t)
 	waittest.Receive(t, began)
-	sendOptions(t, syscall.SIGINT)
+	send(t, syscall.SIGINT)
 	waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
-	sendOptions(t, syscall.SIGTERM)
+	send(t, syscall.SIGTERM)
 	err := s.result(t)
 	var ended *host.SignalError
 	if !errors.As(err, &ended) || ended.Signal != syscall.SIGTERM || ended.ExitCode() != 143 {
@@ -188,7 +188,7 @@ func TestSignalDuringTheStart(t *testing.T) {
 	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
 	s.untilSignal(t)
 	waittest.Receive(t, connecting)
-	sendOptions(t, syscall.SIGTERM)
+	send(t, syscall.SIGTERM)
 	if err := s.result(t); err != nil {
 		t.Errorf("got %v", err)
 	}

@@ -41,8 +41,8 @@ func source(profiles ...core.Capabilities) settings.Source {
 	return src
 }
 
-// ifAnyProfile returns c as change leaves it.
-func ifAnyProfile(c core.Capabilities, change func(c *core.Capabilities)) core.Capabilities {
+// modified returns c as change leaves it.
+func modified(c core.Capabilities, change func(c *core.Capabilities)) core.Capabilities {
 	change(&c)
 	return c
 }
@@ -62,19 +62,19 @@ func sourceConfigs() []transportConfig {
 		return s
 	}
 	held := func(s *settings.Source) { s.Held = true }
-	extendable := ifAnyProfile(settings.Lease(), func(c *core.Capabilities) { c.Extend, c.Counts = true, core.CountNative })
+	extendable := modified(settings.Lease(), func(c *core.Capabilities) { c.Extend, c.Counts = true, core.CountNative })
 	return []transportConfig{
 		{name: "default", cases: "request/ seek/ unsettled/durable stop/ publish/confirms"},
 		{name: "immediate requeue", source: source(settings.Queue()), cases: "honesty/delay settle/requeue settle/reject unsettled/disconnect"},
-		{name: "delayed requeue", source: source(ifAnyProfile(settings.CountingTopic(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second })),
+		{name: "delayed requeue", source: source(modified(settings.CountingTopic(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second })),
 			cases: "settle/requeue honesty/max-delay honesty/reject unsettled/count"},
 		{name: "no identity", source: wrap(source(settings.DelayQueue()), func(s *settings.Source) { s.NoIdentity = true }), cases: "settle/identity settle/requeue"},
-		{name: "dead letters", source: source(ifAnyProfile(settings.CountingQueue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
+		{name: "dead letters", source: source(modified(settings.CountingQueue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
 		{name: "cumulative acks", source: source(settings.Log()),
 			cases: "settle/ack settle/random settle/cumulative settle/twice settle/re honesty/forgets honesty/requeue unsettled/ credit/release"},
 		{name: "cumulative acks without the SDK wrapper", source: wrap(source(settings.Log()), func(s *settings.Source) { s.Raw = true }),
 			cases: "settle/ack settle/cumulative honesty/forgets unsettled/settled"},
-		{name: "cumulative acks per scope", source: source(ifAnyProfile(settings.Log(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
+		{name: "cumulative acks per scope", source: source(modified(settings.Log(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
 			cases: "settle/cumulative settle/order settle/random"},
 		{name: "persistent session", source: source(settings.Session()), cases: "unsettled/ settle/release"},
 		{name: "short lease", source: source(leased(extendable, shortLease)), cases: "settle/extend settle/release unsettled/"},
@@ -83,7 +83,7 @@ func sourceConfigs() []transportConfig {
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnTimeout, MaxHold: longLease, MaxDelay: time.Second,
 		}), cases: "settle/requeue honesty/max-delay stop/under-load"},
 		{name: "no acks", source: source(settings.Stream()), cases: "honesty/ack honesty/forgets settle/twice settle/re unsettled/"},
-		{name: "no redelivery", source: source(ifAnyProfile(settings.CountingQueue(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cases: "unsettled/ settle/release"},
+		{name: "no redelivery", source: source(modified(settings.CountingQueue(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cases: "unsettled/ settle/release"},
 		{name: "delays held by the SDK", source: wrap(source(settings.CountingQueue()), held), cases: "settle/requeue unsettled/after-close unsettled/void"},
 		{name: "delays held within a lease", source: wrap(source(leased(settings.Queue(), longLease)), held), cases: "settle/requeue-delayed honesty/max-delay"},
 		{name: "late acks", source: wrap(source(settings.CountingQueue()), func(s *settings.Source) { s.LateAcks = true }), cases: "settle/twice settle/unknown unsettled/void"},

@@ -125,8 +125,8 @@ func (h handled) upTo(b *fixture, s pluginapi.Subscription, last string) bool {
 
 var lostRead = regexp.MustCompile(`messages are lost.* read=(\d+)`)
 
-// peerLostFault is how many messages readers have told to be lost.
-func peerLostFault(t testing.TB, log fmt.Stringer) (n int) {
+// reportedLost is how many messages readers have told to be lost.
+func reportedLost(t testing.TB, log fmt.Stringer) (n int) {
 	t.Helper()
 	for _, m := range lostRead.FindAllStringSubmatch(log.String(), -1) {
 		i, err := strconv.Atoi(m[1])
@@ -199,13 +199,13 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 			continue
 		}
 		reader.end()
-		told += peerLostFault(t, reader.log)
+		told += reportedLost(t, reader.log)
 		reader = open()
 	}
 	f.end()
 	last := reader.subscribe("jobs")
 	sent := len(f.receipts) - f.of(pluginapi.ReceiptRefused) - f.of(pluginapi.ReceiptUnknown)
-	for told += peerLostFault(t, reader.log); len(had)+told < sent; {
+	for told += reportedLost(t, reader.log); len(had)+told < sent; {
 		had.some(reader, last, 1)
 	}
 	waittest.Until(t, "every message has a receipt", func() bool { return f.of(0) == 0 })

@@ -91,7 +91,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}
 		reader.end()
-		told += peerLostFault(t, reader.log)
+		told += reportedLost(t, reader.log)
 		reader = open()
 	}
 	rest := reader.subscribe("jobs")

@@ -236,9 +236,8 @@ func (r Row) pulsarSources() ([]source, error) {
 
 // rowOutcome is a parsed entry of a row's outcome cell.
 type rowOutcome struct {
-	name     string
-	outcome  core.Outcome
-	minDelay time.Duration
+	name    string
+	outcome core.Outcome
 }
 
 var repeatCountRE = regexp.MustCompile(` ×\w+$`)

@@ -178,10 +178,6 @@ func newTrial(p alternative, s source, d declaration, o rowOutcome, a attempt) T
 	if d.backoff > 0 && c.Outcome.Kind == core.OutcomeRetry {
 		c.Outcome.Kind, c.Outcome.After = core.OutcomeRetryAfter, d.backoff
 	}
-	if o.minDelay > 0 {
-		// Test a delay such as "d or more" with its lower bound.
-		c.Outcome.After = o.minDelay
-	}
 	copies, _ := d.headers.Count()
 	switch {
 	case c.Source.Counts == core.CountNative:

@@ -39,8 +39,8 @@ func record(kind byte, size int) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(size)), bytes.Repeat([]byte{kind}, size)...)
 }
 
-// getSlab takes a record off b, nil = it has not arrived whole.
-func getSlab(b *slab.Buffer) []byte {
+// takeRecord takes a record off b, nil = it has not arrived whole.
+func takeRecord(b *slab.Buffer) []byte {
 	data := b.Bytes()
 	if len(data) < 4 {
 		return nil
@@ -57,7 +57,7 @@ func getSlab(b *slab.Buffer) []byte {
 // next takes the next record.
 func next(b *slab.Buffer) ([]byte, error) {
 	for {
-		if r := getSlab(b); r != nil {
+		if r := takeRecord(b); r != nil {
 			return r, nil
 		}
 		if err := b.Fill(); err != nil {
