@@ -121,7 +121,7 @@ vuln: ## run govulncheck, if its database is reachable
 	@./tools/vuln.sh $(call tool,govulncheck)
 
 .PHONY: generate
-generate: build ## regenerate protocol code, the schema and generated docs
+generate: ## regenerate protocol code and the service file schema
 	$(PURE) $(BUF) generate
 	$(PURE) $(GO) generate ./...
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # fresh.sh BUF fails if the generated protocol code is stale. Tests check the
-# generated docs and the schema.
+# the schema.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 made=$(mktemp -d)

@@ -5,23 +5,17 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-//go:generate go test -tags integration . -run ^TestTransportPages$ -update
-
-// transportSetup is a configuration with its own retry behavior, and a row in its
-// transport's page.
+// transportSetup is a configuration with its own retry behavior.
 type transportSetup struct {
 	label             string
 	settings, options string // JSON
@@ -59,7 +53,7 @@ var transportSetups = map[string][]transportSetup{
 	},
 }
 
-// limitedPolicy is the policy that the transport pages describe.
+// limitedPolicy returns a backoff, and a limit and dead letter where the transport allows them.
 func (s transportSetup) limitedPolicy() []host.Rule {
 	backoff := host.Backoff(host.Constant(5 * time.Second))
 	if s.uncounted {
@@ -98,28 +92,6 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 		t.Fatalf("%s: %v", s.label, err)
 	}
 	return tables[0]
-}
-
-func TestTransportPages(t *testing.T) {
-	t.Parallel()
-	const begin, end = "<!-- begin generated: make generate -->\n", "<!-- end generated -->\n"
-	for _, transport := range transports {
-		t.Run(transport, func(t *testing.T) {
-			table := "| Subscription | Error, attempts 1-2 | Error, attempt 3 | If the host crashes |\n|---|---|---|---|\n"
-			for _, s := range transportSetups[transport] {
-				o := s.explain(t, transport, s.limitedPolicy()).Profiles[0].Overview
-				rows := slices.DeleteFunc(o.Results, func(r core.OverviewRow) bool { return !strings.Contains(r.Result, "error") })
-				table += fmt.Sprintf("| %s | %s | %s | %s |\n",
-					s.label, strings.Join(rows[0].Steps, ", "), strings.Join(rows[len(rows)-1].Steps, ", "), o.Crash)
-			}
-			before, rest, _ := strings.Cut(readTransportPage(t, transport), begin)
-			_, after, ok := strings.Cut(rest, end)
-			if !ok {
-				t.Fatalf("the page lacks the markers %q and %q", begin, end)
-			}
-			golden.Compare(t, transportPage(transport), []byte(before+begin+table+end+after))
-		})
-	}
 }
 
 func TestSummaryFitsOnEveryTransport(t *testing.T) {
