@@ -53,6 +53,7 @@ const (
 	UnsettledOnResume                      // redelivered when the persistent session resumes
 	UnsettledOnDisconnect                  // redelivered when the connection closes
 	UnsettledOnTimeout                     // redelivered after the ack timeout, Capabilities.MaxHold
+	UnsettledOnRebalance                   // redelivered when the consumer leaves its group or loses the partition, but not after a reconnect
 )
 
 // OrderMode says in what order a source delivers.
@@ -86,6 +87,14 @@ type Capabilities struct {
 	// deliveries become void and are redelivered in order. With UnsettledOnTimeout, an
 	// ack timeout also rewinds.
 	Rewinds bool
+	// Overcounts means that the count includes prefetched messages that no handler started
+	// before a graceful shutdown. The host then runs a message once more, even over the limit.
+	Overcounts bool
+	// MaxDeliveries is the source's own limit: it discards a message after this many deliveries.
+	MaxDeliveries uint32
+	// FansOut means that a republished copy would also reach other consumer groups. The host
+	// retries locally instead.
+	FansOut bool
 }
 
 // Confirm says what a destination guarantees when it confirms a publish.
@@ -122,12 +131,13 @@ const (
 
 // Publishing describes the capabilities of a destination.
 type Publishing struct {
-	Confirms   Confirm
-	Retains    Retention
-	MaxDelay   time.Duration // exclusive limit on delayed delivery; 0 = not supported
-	Dedups     bool          // the destination deduplicates messages by id
-	Headers    HeaderMode
-	Repeats    bool  // header names may repeat
-	MaxBytes   int64 // largest payload plus headers; 0 = the protocol's own limit
-	MaxHeaders int   // maximum number of headers; 0 = no limit
+	Confirms    Confirm
+	Retains     Retention
+	MaxDelay    time.Duration // exclusive limit on delayed delivery; 0 = not supported
+	Dedups      bool          // the destination deduplicates messages by id
+	Headers     HeaderMode
+	Repeats     bool  // header names may repeat
+	MaxBytes    int64 // largest payload plus headers; 0 = the protocol's own limit
+	MaxHeaders  int   // maximum number of headers; 0 = no limit
+	HeaderOrder bool  // headers with different names keep their order
 }

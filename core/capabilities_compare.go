@@ -35,12 +35,16 @@ func (c Capabilities) Wider(bound Capabilities) string {
 		return "Order"
 	case c.Rewinds && !bound.Rewinds:
 		return "Rewinds"
+	case c.Counts != CountNone && !c.Overcounts && bound.Overcounts:
+		return "Overcounts"
+	case c.Counts != CountNone && exceedsLimit(c.MaxDeliveries, bound.MaxDeliveries):
+		return "MaxDeliveries"
 	}
 	return ""
 }
 
 // exceedsLimit reports whether limit allows more than bound. For both, 0 means no
 // limit.
-func exceedsLimit(limit, bound time.Duration) bool {
+func exceedsLimit[T time.Duration | uint32](limit, bound T) bool {
 	return bound != 0 && (limit == 0 || limit > bound)
 }

@@ -37,7 +37,7 @@ func (c Capabilities) checkModes() *CapabilityError {
 		{"Requeue", c.Requeue, c.Requeue <= RequeueDelayed},
 		{"Reject", c.Reject, c.Reject <= RejectDeadLetters},
 		{"Counts", c.Counts, c.Counts <= CountNative},
-		{"Unsettled", c.Unsettled, c.Unsettled <= UnsettledOnTimeout},
+		{"Unsettled", c.Unsettled, c.Unsettled <= UnsettledOnRebalance},
 		{"Order", c.Order, c.Order <= OrderTotal},
 	} {
 		if !m.ok {
@@ -56,6 +56,12 @@ func (c Capabilities) checkLimits() *CapabilityError {
 		return &CapabilityError{"MaxHold", "it is negative", "use 0 for no limit"}
 	case c.Recounts && c.Counts == CountNone:
 		return &CapabilityError{"Recounts", "Counts is none", "set it only if the source counts deliveries"}
+	case c.Overcounts && c.Counts == CountNone:
+		return &CapabilityError{"Overcounts", "Counts is none", "set it only if the source counts deliveries"}
+	case c.MaxDeliveries > 0 && c.Counts == CountNone:
+		return &CapabilityError{"MaxDeliveries", "Counts is none", "set it only if the source counts deliveries"}
+	case c.FansOut && c.Address != "":
+		return &CapabilityError{"Address", "FansOut is set, so copies would reach other groups", "leave it empty"}
 	case c.Rewinds && c.Requeue == RequeueNone:
 		return &CapabilityError{"Rewinds", "Requeue is none", "set it only if the source can requeue messages"}
 	case c.Rewinds && c.Order == OrderNone:

@@ -35,6 +35,9 @@ func TestCapabilitiesValid(t *testing.T) {
 		{"MaxDelay without a delay", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, MaxDelay: s}, "MaxDelay"},
 		{"a count in memory", core.Capabilities{Ack: core.AckSingle, Counts: core.CountNative, Recounts: true}, ""},
 		{"no count in memory", core.Capabilities{Ack: core.AckSingle, Recounts: true}, "Recounts"},
+		{"too high a count without one", core.Capabilities{Ack: core.AckSingle, Overcounts: true}, "Overcounts"},
+		{"a delivery limit without a count", core.Capabilities{Ack: core.AckSingle, MaxDeliveries: 21}, "MaxDeliveries"},
+		{"an own address that fans out", core.Capabilities{Address: "orders", FansOut: true}, "Address"},
 		{"a requeue that rewinds", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Order: core.OrderPerScope, Rewinds: true}, ""},
 		{"a delayed one, in order as a whole", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Order: core.OrderTotal, Rewinds: true}, ""},
 		{"a rewind without a requeue", core.Capabilities{Ack: core.AckSingle, Order: core.OrderPerScope, Rewinds: true}, "Rewinds"},
@@ -45,7 +48,7 @@ func TestCapabilitiesValid(t *testing.T) {
 		{"an unknown requeue mode", core.Capabilities{Ack: core.AckSingle, Requeue: 3}, "Requeue"},
 		{"an unknown reject mode", core.Capabilities{Ack: core.AckSingle, Reject: 3}, "Reject"},
 		{"an unknown count mode", core.Capabilities{Ack: core.AckSingle, Counts: 2}, "Counts"},
-		{"an unknown unsettled", core.Capabilities{Ack: core.AckSingle, Unsettled: 4}, "Unsettled"},
+		{"an unknown unsettled", core.Capabilities{Ack: core.AckSingle, Unsettled: 5}, "Unsettled"},
 		{"an unknown order", core.Capabilities{Ack: core.AckSingle, Order: 3}, "Order"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -102,6 +102,7 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 		c.checkBackoff(s)
 		c.checkElapsed(s)
 		c.checkRetries(s)
+		c.checkDeliveryLimit(s)
 	}
 	slices.SortStableFunc(c.findings, func(a, b Finding) int {
 		switch {
@@ -267,5 +268,18 @@ func (c *checker) checkRetries(source *Capabilities) {
 	case source.Counts == CountNative && c.policy.MaxAttempts != 1 && (c.policy.hasLimit() || !c.policy.DeadLetter):
 		c.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
 			"set DeadLetterTo, and remove MaxAttempts or set it to 1")
+	}
+}
+
+// checkDeliveryLimit checks that native retries end before the source discards the message.
+func (c *checker) checkDeliveryLimit(source *Capabilities) {
+	const fix = "set MaxAttempts to at most %d, raise the broker's limit, or use LocalRetries"
+	switch limit, p := source.MaxDeliveries, &c.policy; {
+	case limit == 0:
+	case p.MaxAttempts > limit:
+		c.reject("MaxAttempts", fmt.Sprintf("%d is more than the broker allows: it discards a message after %d deliveries", p.MaxAttempts, limit),
+			fmt.Sprintf(fix, limit))
+	case p.MaxAttempts == 0 && (p.Elapsed || !p.DeadLetter):
+		c.warn("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
 	}
 }

@@ -23,6 +23,8 @@ func TestCheck(t *testing.T) {
 	thriceLocally := core.Policy{MaxAttempts: 3, Backoff: true, Local: true}
 	limited := outcometable.Kinds()["C"]
 	limited.MaxHold = 30 * time.Second
+	quorum := outcometable.Kinds()["C"]
+	quorum.MaxDeliveries = 21
 	for _, tt := range []struct {
 		name        string
 		p           core.Policy
@@ -42,6 +44,10 @@ func TestCheck(t *testing.T) {
 		{name: "capabilities that contradict", s: core.Capabilities{Extend: true}, retry: open, refuses: "-"},
 		{name: "a count without a way back", p: core.Policy{MaxAttempts: 3}, s: counting, warns: "MaxAttempts"},
 		{name: "a count without a way back, one attempt", p: core.Policy{MaxAttempts: 1}, s: counting},
+		{name: "attempts up to the broker's limit", p: core.Policy{MaxAttempts: 21}, s: quorum},
+		{name: "attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22}, s: quorum, refuses: "MaxAttempts"},
+		{name: "local attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22, Local: true}, s: quorum, retry: localStored},
+		{name: "unlimited attempts under a broker's limit", s: quorum, warns: "MaxAttempts"},
 		{name: "backoff within a hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 29 * time.Second}},
 		{name: "backoff beyond the hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
 		{name: "backoff that a copy carries", p: core.Policy{Backoff: true}, s: a, retry: open, d: core.Declared{LongestBackoff: time.Hour}},

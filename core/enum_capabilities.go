@@ -64,7 +64,7 @@ func (v Unsettled) MarshalText() ([]byte, error) { return marshalEnum(v) }
 func (v *Unsettled) UnmarshalText(text []byte) error { return unmarshalEnum(v, text) }
 
 func (Unsettled) names() (string, []string) {
-	return "unsettled", []string{"lost", "on-resume", "on-disconnect", "on-timeout"}
+	return "unsettled", []string{"lost", "on-resume", "on-disconnect", "on-timeout", "on-rebalance"}
 }
 
 // String returns the name of v.

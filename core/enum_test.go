@@ -18,7 +18,7 @@ func TestWords(t *testing.T) {
 	testWords(t, core.RequeueMode(0), 3)
 	testWords(t, core.RejectMode(0), 3)
 	testWords(t, core.CountMode(0), 2)
-	testWords(t, core.Unsettled(0), 4)
+	testWords(t, core.Unsettled(0), 5)
 	testWords(t, core.OrderMode(0), 3)
 	testWords(t, core.Confirm(0), 4)
 	testWords(t, core.Retention(0), 3)

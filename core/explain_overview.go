@@ -65,6 +65,8 @@ func (e *explainer) describeRetries() string {
 	switch {
 	case e.source.Recounts:
 		counter = "the transport counts attempts, but a restart or reconnect can reset the count"
+	case e.source.Overcounts:
+		counter = "the transport counts attempts, and a restart counts one for each prefetched message"
 	case e.source.Counts == CountNative:
 		counter = "the transport counts attempts"
 	case makesCopy(path):

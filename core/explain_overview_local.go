@@ -9,6 +9,8 @@ func (e *explainer) describeLocalRetries() string {
 	switch {
 	case e.declared.SharedJournal:
 		text, order = "local, on any replica that shares the journal", "; later"
+	case e.source.FansOut:
+		text = "local, because a copy would reach other consumer groups"
 	case e.policy.Local && (e.source.Address != "" || e.source.Requeue != RequeueNone):
 		text = "local, as configured"
 	}

@@ -193,6 +193,8 @@ func (e *explainer) describeOutputs() []string {
 
 func (e *explainer) redeliveryEvent() string {
 	switch e.source.Unsettled {
+	case UnsettledOnRebalance:
+		return "the group rebalances"
 	case UnsettledOnResume:
 		return "the session resumes"
 	case UnsettledOnTimeout:

@@ -45,6 +45,12 @@ func (c Capabilities) String() string {
 		if c.Recounts {
 			w += " in memory only"
 		}
+		if c.Overcounts {
+			w += " including prefetched ones"
+		}
+		if c.MaxDeliveries > 0 {
+			w += fmt.Sprintf(", discards a message after %d", c.MaxDeliveries)
+		}
 		words = append(words, w)
 	}
 	if c.MaxHold > 0 {
@@ -91,6 +97,9 @@ func (c Capabilities) commonPhrases() []string {
 	}
 	if c.Address != "" {
 		words = append(words, "own address "+c.Address)
+	}
+	if c.FansOut {
+		words = append(words, "a copy would reach other consumer groups")
 	}
 	return words
 }

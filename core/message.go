@@ -104,6 +104,14 @@ type Message struct {
 // size limits use this value.
 func (m Message) Size() int { return len(m.Payload) + m.Headers.Size() }
 
+// NullHeader, with the value "true", marks a message whose value is null instead of empty,
+// such as a tombstone. A transport with null values sets it on them, and publishes a null
+// value in its place. Other transports carry it like any header.
+const NullHeader = "null-value"
+
+// IsNull reports whether m has [NullHeader] and no payload.
+func (m Message) IsNull() bool { return len(m.Payload) == 0 && m.Headers.Value(NullHeader) == "true" }
+
 // Clone returns a copy that shares no memory with m. A nil payload and nil
 // headers stay nil.
 func (m Message) Clone() Message {

@@ -86,6 +86,7 @@ type servedSubscription struct {
 	reopening           atomic.Bool
 	endedBeforeShutdown atomic.Bool   // the subscription had reached its end when shutdown began
 	fatalErr            error         // why it failed permanently; guarded by the endpoint's mu
+	uncommitted         atomic.Uint64 // Stats.Uncommitted, as last reported by the plugin
 	staleBefore         atomic.Uint64 // the value of Counters.Stale when the current generation came up
 }
 

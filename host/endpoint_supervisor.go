@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // The backoff for reopening a subscription after a transient fault. The fault's
@@ -38,7 +39,7 @@ func (a *attachedEndpoint) supervise(ctx, exitWait context.Context) {
 		Crashes: o.maxCrashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
 	}
 	supervisor := process.NewSupervisor(a.startGeneration, policy, process.Hooks{
-		Up: a.onUp, Down: a.onDown, State: a.onBreaker, Link: a.onLink, Lost: a.countLost,
+		Up: a.onUp, Down: a.onDown, State: a.onBreaker, Link: a.onLink, Lost: a.countLost, Stats: a.onStats,
 		Resume: func(_ process.Generation, resume []byte) { a.setResume(resume) },
 	})
 	supervisor.EndContext = exitWait
@@ -96,10 +97,20 @@ func (a *attachedEndpoint) reportOpened(err error) {
 	}
 }
 
+// onStats records the plugin's figures for a subscription.
+func (a *attachedEndpoint) onStats(stats *transportpb.SubscriptionStats) {
+	if id := stats.GetRegistration(); int(id) < len(a.subs) {
+		a.subs[id].uncommitted.Store(stats.GetUncommitted())
+	}
+}
+
 // onDown detaches a generation whose plugin has died.
 func (a *attachedEndpoint) onDown(g process.Generation, cause error) {
 	a.log.Warn("plugin is lost", "generation", g.Generation(), "error", cause)
 	a.setState(EndpointRestarting, cause)
+	for _, s := range a.subs {
+		s.uncommitted.Store(0) // the next process reports only changes
+	}
 	a.detach(cause)
 	a.run.notifyChanged()
 }

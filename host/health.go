@@ -141,6 +141,9 @@ type SubscriptionHealth struct {
 	// [KeepOrder]. Held counts the messages that wait behind them.
 	HeldKeys int `json:"held_keys,omitempty"`
 	Held     int `json:"held,omitempty"`
+	// Uncommitted counts the messages read beyond the last cumulative commit, if the transport
+	// reports it. A crash or a rebalance repeats them, even if they were acked.
+	Uncommitted int `json:"uncommitted,omitempty"`
 }
 
 // SubscriptionState is the status of a subscription.

@@ -26,7 +26,8 @@ type localRules struct {
 //
 // With such a journal, local retries are also the default for a subscription that has
 // no address for copies, unless it uses [HandleReply]. With a journal that replicas
-// share, local retries replace all copies, unless [RetryTo] is set.
+// share, local retries replace all copies, unless [RetryTo] is set. The same holds,
+// even without a journal, on a transport that declares core.Capabilities.FansOut.
 func LocalRetries() Rule {
 	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
 		s.local = true
@@ -60,12 +61,18 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 }
 
 // retriesLocally reports whether the subscription uses local retries, because of a rule
-// or because it has nowhere to send copies. HandleReply subscriptions do not fall back
+// or because it cannot use copies. HandleReply subscriptions do not fall back
 // to them for lack of an address: the requester has usually stopped waiting by the time
 // a stored retry runs.
 func (s *servedSubscription) retriesLocally() bool {
 	if rules := s.rules(); rules.local || rules.redirectsRetries() {
 		return rules.local
+	}
+	// Copies would reach other consumer groups. A source that requeues and counts needs none.
+	if slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
+		return c.FansOut && (c.Counts != core.CountNative || c.Requeue == core.RequeueNone)
+	}) {
+		return true
 	}
 	// Replicas avoid copies, because a copy can be stranded in the broker session of a
 	// replica that never returns.

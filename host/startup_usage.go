@@ -5,9 +5,11 @@ package host
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -96,6 +98,7 @@ func (s *servedSubscription) resolve(d core.Destination) core.Destination {
 func (s *servedSubscription) registration() *transportpb.Registration {
 	r := &transportpb.Registration{
 		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
+		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig()).Messages, math.MaxUint32)),
 	}
 	if rules := s.rules(); !rules.local {
 		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.formatDestination(rules.retryTo)

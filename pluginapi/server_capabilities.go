@@ -92,6 +92,8 @@ func widerPublishingField(p, bound core.Publishing) string {
 		return "dedups"
 	case p.Repeats && !bound.Repeats:
 		return "repeats"
+	case p.HeaderOrder && !bound.HeaderOrder:
+		return "header_order"
 	case !includesHeaderMode(bound.Headers, p.Headers):
 		return "headers"
 	case bound.MaxBytes != 0 && (p.MaxBytes == 0 || p.MaxBytes > bound.MaxBytes):

@@ -119,3 +119,16 @@ func TestWithinIsAnOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestProfileMustKeepTheCountLimitsOfItsCeiling(t *testing.T) {
+	ceiling := core.Capabilities{Ack: core.AckSingle, Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21}
+	for want, c := range map[string]core.Capabilities{
+		"":               {Ack: core.AckSingle},
+		"overcounts":     {Ack: core.AckSingle, Counts: core.CountNative, MaxDeliveries: 21},
+		"max_deliveries": {Ack: core.AckSingle, Counts: core.CountNative, Overcounts: true},
+	} {
+		if got := widerField(c, ceiling, false); got != want {
+			t.Errorf("%v: got wider field %q, want %q", c, got, want)
+		}
+	}
+}

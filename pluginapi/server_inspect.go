@@ -109,6 +109,8 @@ func (d *description) parseRegistration(p *transportpb.Registration) (Registrati
 		Elapsed:    time.Duration(p.GetElapsed()),
 		Batch:      p.GetBatch(),
 		Decoded:    p.GetDecoded(),
+		Workers:    int(p.GetWorkers()),
+		MaxWindow:  int(p.GetMaxWindow()),
 	}, diags
 }
 

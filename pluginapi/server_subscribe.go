@@ -112,6 +112,9 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 		return err
 	}
 	defer s.unregister(r.Start.GetRegistration().GetId(), sub)
+	if source := sub.features.stats; source != nil {
+		go s.supervision.watchStats(sub.ctx, r.Start.GetRegistration().GetId(), source)
+	}
 	return sub.run()
 }
 

@@ -15,6 +15,7 @@ type features struct {
 	stopper      IntakeStopper
 	finisher     Finisher
 	holder       Holder
+	stats        StatsReporter
 	deferrer     deferredAccepter
 	checkWrapped func(where string) *core.Fault // validates the subscription inside a wrapper; call after Profiles
 }
@@ -44,5 +45,6 @@ func featuresOf(s Subscription) features {
 	f.stopper, _ = s.(IntakeStopper)
 	f.finisher, _ = s.(Finisher)
 	f.holder, _ = s.(Holder)
+	f.stats, _ = s.(StatsReporter)
 	return f
 }

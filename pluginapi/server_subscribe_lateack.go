@@ -33,11 +33,18 @@ func (t *lateAckTable) add(id uint64, handle any) {
 // message that must now be redelivered.
 func (t *lateAckTable) clear() { t.handles, t.order = nil, nil }
 
-// appendRange appends the remembered ids from first to last, in the order they were
-// voided.
+// appendRange appends the remembered ids from first to last, in no fixed order.
 func (t *lateAckTable) appendRange(ids []uint64, first, last uint64) []uint64 {
-	for _, id := range t.order {
-		if _, ok := t.handles[id]; ok && id >= first && id <= last {
+	if last-first < uint64(len(t.handles)) {
+		for n := range last - first + 1 {
+			if _, ok := t.handles[first+n]; ok {
+				ids = append(ids, first+n)
+			}
+		}
+		return ids
+	}
+	for id := range t.handles {
+		if id >= first && id <= last {
 			ids = append(ids, id)
 		}
 	}

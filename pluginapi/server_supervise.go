@@ -3,6 +3,7 @@
 package pluginapi
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -27,8 +28,11 @@ const maxResume = 1 << 20
 // may discard every message.
 const lossInterval = 100 * time.Millisecond
 
+// statsInterval is how often a subscription is asked for its figures.
+const statsInterval = time.Second
+
 // supervision is the state of the Supervise stream: heartbeats, link states, resume
-// state and the loss count. The stream never calls the transport, so heartbeats are
+// state, figures and the loss count. The stream never calls the transport, so heartbeats are
 // answered even if the transport hangs.
 type supervision struct {
 	log  *slog.Logger
@@ -43,11 +47,13 @@ type supervision struct {
 	lastLink         *transportpb.LinkState // the latest link state, resent when a new stream opens
 	resume           []byte                 // the latest resume state
 	resumeSent       bool                   // the host has the latest resume state
+	stats            map[uint32]Stats       // unsent figures, by registration
 }
 
 func (s *supervision) init(log *slog.Logger) {
 	s.wake, s.log = make(chan struct{}, 1), log
 	s.lost.changed = make(chan struct{}, 1)
+	s.stats = make(map[uint32]Stats)
 }
 
 func (s *supervision) signal() {
@@ -81,6 +87,31 @@ func (s *supervision) reportResume(resume []byte) {
 	s.signal()
 }
 
+// watchStats reports each change in a subscription's figures, and zeros them when ctx ends.
+func (s *supervision) watchStats(ctx context.Context, registration uint32, source StatsReporter) {
+	var last Stats
+	report := func(now Stats) {
+		if now == last {
+			return
+		}
+		s.mu.Lock()
+		last, s.stats[registration] = now, now
+		s.mu.Unlock()
+		s.signal()
+	}
+	ticker := time.NewTicker(statsInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			_ = recoverPanic(s.log, "Stats", func() { report(source.Stats()) }) // a panic is logged
+		case <-ctx.Done():
+			report(Stats{})
+			return
+		}
+	}
+}
+
 // takeResume returns the current resume state and marks it as sent.
 func (s *supervision) takeResume() []byte {
 	s.mu.Lock()
@@ -103,6 +134,11 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 	case s.resume != nil && !s.resumeSent:
 		s.resumeSent = true
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Resume{Resume: s.resume}}
+	}
+	for id, stats := range s.stats {
+		delete(s.stats, id)
+		m := &transportpb.SubscriptionStats{Registration: id, Uncommitted: uint64(max(stats.Uncommitted, 0))}
+		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Stats{Stats: m}}
 	}
 	return nil
 }

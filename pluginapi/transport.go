@@ -184,6 +184,8 @@ type Registration struct {
 	Elapsed    time.Duration // time limit for retries (MaxElapsed); 0 if none
 	Batch      bool          // the handler takes messages in batches
 	Decoded    bool          // the host decodes payloads with a codec before it calls the handler
+	Workers    int           // how many handler calls run at once; 0 if the host does not say
+	MaxWindow  int           // the host's largest window, in messages; 0 if the host does not say
 }
 
 // Target is a destination that the host may publish to.

@@ -61,3 +61,16 @@ type Finisher interface {
 type Holder interface {
 	Hold(handles []any)
 }
+
+// StatsReporter is a [Subscription] with figures for the host's health and metrics. Stats is
+// called about once a second, concurrently with the other methods, and must not block.
+type StatsReporter interface {
+	Stats() Stats
+}
+
+// Stats holds the figures of a subscription.
+type Stats struct {
+	// Uncommitted counts the messages read beyond the last cumulative commit. A crash or a
+	// rebalance repeats them, even if they were acked.
+	Uncommitted int
+}

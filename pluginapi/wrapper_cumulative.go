@@ -57,7 +57,7 @@ type ackNode struct {
 }
 
 func (c *cumulative) features() features {
-	f := features{releaser: c, stopper: c.sourceFeatures.stopper, finisher: c.sourceFeatures.finisher, checkWrapped: c.sourceFeatures.checkWrapped}
+	f := features{releaser: c, stopper: c.sourceFeatures.stopper, stats: c.sourceFeatures.stats, finisher: c.sourceFeatures.finisher, checkWrapped: c.sourceFeatures.checkWrapped}
 	if c.sourceFeatures.seeker != nil {
 		f.seeker = c
 	}

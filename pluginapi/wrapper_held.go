@@ -85,7 +85,7 @@ type held struct {
 }
 
 func (h *held) features() features {
-	f := features{deferrer: h, stopper: h.sourceFeatures.stopper, checkWrapped: h.checkWrapped}
+	f := features{deferrer: h, stopper: h.sourceFeatures.stopper, stats: h.sourceFeatures.stats, checkWrapped: h.checkWrapped}
 	if h.sourceFeatures.seeker != nil {
 		f.seeker = h
 	}

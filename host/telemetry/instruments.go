@@ -37,6 +37,7 @@ var (
 	subscriptionState = instrument{"longshore.subscription.state", "", "1 for the subscription's current state, else 0."}
 	settlements       = instrument{"longshore.settlements", unitMessage, "Finished deliveries by result."}
 	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
+	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
 	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
@@ -99,6 +100,7 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
 	}
 	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
+	c.gauge(uncommitted, s.Uncommitted, endpoint, subscription)
 	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)
 	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
 	c.gauge(heldMessages, s.Held, endpoint, subscription)

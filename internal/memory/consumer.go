@@ -157,7 +157,7 @@ func (b *Broker) detach(c *consumer) {
 		switch profile := c.profiles[r.profile]; profile.Unsettled {
 		case core.UnsettledLost:
 			b.lose(r, "the connection closed")
-		case core.UnsettledOnDisconnect:
+		case core.UnsettledOnDisconnect, core.UnsettledOnRebalance:
 			b.requeue(r, profile.Order, 0)
 		case core.UnsettledOnResume:
 			r.consumer, r.session = nil, c.peer.session

@@ -51,6 +51,8 @@ type Hooks struct {
 	Resume func(g Generation, resume []byte)
 	// Lost reports the total number of messages that the generation has discarded.
 	Lost func(g Generation, total uint64)
+	// Stats forwards the latest figures of a subscription.
+	Stats func(*transportpb.SubscriptionStats)
 }
 
 // Supervisor keeps one endpoint's plugin running. It cannot be reused after Run.
@@ -261,6 +263,11 @@ func (s *Supervisor) forwardReports(g Generation, m *monitor) {
 	}
 	if total := m.discarded.Load(); total > 0 && s.hooks.Lost != nil {
 		s.hooks.Lost(g, total)
+	}
+	for _, stats := range m.takeStats() {
+		if s.hooks.Stats != nil {
+			s.hooks.Stats(stats)
+		}
 	}
 	s.forwardResume(g, m)
 }

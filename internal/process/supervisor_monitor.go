@@ -26,6 +26,7 @@ type monitor struct {
 
 	mu            sync.Mutex
 	link          *transportpb.LinkState
+	stats         map[uint32]*transportpb.SubscriptionStats // by registration
 	resume        []byte
 	resumePending bool // takeResume has not returned the latest state yet
 }
@@ -69,6 +70,9 @@ func (m *monitor) receive(stream link.SuperviseStream) {
 			m.notify()
 		case *transportpb.SuperviseResponse_Lost:
 			m.discarded.Store(part.Lost)
+			m.notify()
+		case *transportpb.SuperviseResponse_Stats:
+			m.putStats(part.Stats)
 			m.notify()
 		case *transportpb.SuperviseResponse_Resume:
 			m.mu.Lock()
@@ -163,4 +167,26 @@ func (m *monitor) waitForExit(g Generation) {
 	if isClosed(m.streamEnded) {
 		waitClosed(context.Background(), g.Done(), streamEndExitTimeout)
 	}
+}
+
+// maxStats bounds the figures that wait for the supervisor, whatever ids a faulty plugin sends.
+const maxStats = 1 << 16
+
+func (m *monitor) putStats(stats *transportpb.SubscriptionStats) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stats == nil {
+		m.stats = make(map[uint32]*transportpb.SubscriptionStats)
+	}
+	if id := stats.GetRegistration(); id < maxStats {
+		m.stats[id] = stats
+	}
+}
+
+func (m *monitor) takeStats() map[uint32]*transportpb.SubscriptionStats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	stats := m.stats
+	m.stats = nil
+	return stats
 }

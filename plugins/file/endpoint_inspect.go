@@ -147,7 +147,7 @@ func capabilities(address string, group bool) core.Capabilities {
 // publishing returns the capabilities that all destinations share.
 func publishing(fsync string) core.Publishing {
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true,
+		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
 		MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
 	}
 	if fsync == settings.FsyncEach {

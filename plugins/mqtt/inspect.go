@@ -178,7 +178,7 @@ func badPublishOptions(o *settings.PublishOptions) []core.Diagnostic {
 
 func (e *endpoint) publishing(r core.Retention) core.Publishing {
 	return core.Publishing{
-		Confirms: core.ConfirmStored, Retains: r, Headers: core.HeadersNativeText, Repeats: true,
+		Confirms: core.ConfirmStored, Retains: r, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 		MaxBytes: min(e.settings.MaxPacketSize-packetRoom, MaxMessage), MaxHeaders: min(int(e.settings.MaxPacketSize/headerRoom), MaxHeaders),
 	}
 }

@@ -57,7 +57,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 			acknowledged(core.AckCumulative, address, true, core.OrderTotal),
 		},
 		Publishing: core.Publishing{
-			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true,
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders,
 		},
 		Requests:   true,

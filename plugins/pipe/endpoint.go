@@ -80,14 +80,14 @@ func (e *endpoint) capabilities(key string) core.Capabilities {
 // messages never leave the process.
 func (e *endpoint) publishing(isLoopback bool) core.Publishing {
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true,
+		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
 		MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
 	}
 	switch {
 	case isLoopback:
 		p.Confirms, p.Retains = core.ConfirmQueued, core.RetainProcess
 	case e.settings.PlainOutput:
-		p.Headers, p.Repeats = core.HeadersNone, false
+		p.Headers, p.Repeats, p.HeaderOrder = core.HeadersNone, false, false
 	}
 	return p
 }

@@ -85,7 +85,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Ceilings:     []core.Capabilities{{Address: "the key, with loopback", Order: core.OrderTotal}},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmHandedOver, Retains: core.RetainProcess, Headers: core.HeadersEnveloped,
-			Repeats: true, MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
+			Repeats: true, HeaderOrder: true, MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,
 		},
 		LinkStates: true,
 	}

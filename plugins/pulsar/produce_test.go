@@ -58,7 +58,7 @@ func TestMessagesSurviveCompressionAndBatching(t *testing.T) {
 		for _, batching := range []bool{false, true} {
 			name := rand.Text()
 			sent := []pluginapi.Outgoing{
-				to(name, ""), to(name, "", "a", "1"), to(name, "", message.NullHeader, "true"),
+				to(name, ""), to(name, "", "a", "1"), to(name, "", core.NullHeader, "true", message.NullHeader, "true"),
 				to(name, "x", message.KeyHeader, "k", message.OrderingKeyHeader, "o", message.EventTimeHeader, "5", "a", "1", "b", ""),
 				to(name, strings.Repeat("y", 200_000)),
 			}

@@ -99,7 +99,7 @@ func checkName(name string) *refusal {
 // publishing returns the capabilities of a destination with the given route.
 func (e *endpoint) publishing(via route) core.Publishing {
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true,
+		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 		MaxBytes: e.settings.MaxMessage, MaxHeaders: MaxHeaders,
 	}
 	switch {
@@ -112,7 +112,7 @@ func (e *endpoint) publishing(via route) core.Publishing {
 		p.Confirms = core.ConfirmQueued
 	}
 	if via != routeLoopback && e.framing.Plain() {
-		p.Headers, p.Repeats = core.HeadersNone, false
+		p.Headers, p.Repeats, p.HeaderOrder = core.HeadersNone, false, false
 	}
 	return p
 }

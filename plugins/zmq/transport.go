@@ -67,7 +67,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Settings: pluginapi.SchemaOf[settings.Settings](),
 		Ceilings: []core.Capabilities{{Address: "the subscription's name, where it binds", Order: core.OrderTotal}},
 		Publishing: core.Publishing{
-			Confirms: core.ConfirmHandedOver, Retains: core.RetainProcess, Headers: core.HeadersNativeText, Repeats: true,
+			Confirms: core.ConfirmHandedOver, Retains: core.RetainProcess, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders,
 		},
 		Requests:   true,

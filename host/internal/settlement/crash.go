@@ -70,7 +70,19 @@ func (s *Settlement) crashPolicy() *core.Policy {
 	return &core.Policy{DeadLetter: true}
 }
 
-// correctCount corrects a broker's count, which includes deliveries that a crash ended before
+// overcountAllowance is how far over the attempt limit restarts may push a count. Without a
+// journal, only the count can stop a message that crashes the host.
+const overcountAllowance = 20
+
+// mayBeOvercounted reports whether graceful restarts could explain the delivery's count. The
+// source's last delivery never qualifies, because one more crash would lose the message.
+func (s *Settlement) mayBeOvercounted() bool {
+	c, count := &s.decision.Source, s.Delivery.Attempt.Native
+	return c.Overcounts && uint64(count) <= uint64(s.e.o.Policy.MaxAttempts)+overcountAllowance &&
+		(c.MaxDeliveries == 0 || count < c.MaxDeliveries)
+}
+
+// correctCount corrects a broker's count, which includes deliveries that a restart ended before
 // any handler saw them. A message is over the limit only if this run has made its last attempt.
 func (s *Settlement) correctCount() {
 	e, d := s.e, &s.Delivery

@@ -86,7 +86,7 @@ func (s *Settlement) Open() bool {
 	e.history.recallSpan(d)
 	if past := s.item.Past; past != nil {
 		s.recallPast(past)
-	} else if e.o.Crashes != nil && c.Source.Counts == core.CountNative && s.item.Local == nil {
+	} else if c.Source.Counts == core.CountNative && s.item.Local == nil && (e.o.Crashes != nil || s.mayBeOvercounted()) {
 		s.correctCount()
 	}
 	c.Attempt = d.Attempt

@@ -20,9 +20,13 @@ type Profile struct {
 	Reject    string        `json:"reject,omitempty" enum:"none,drops,dead-letters"`
 	Counts    string        `json:"counts,omitempty" enum:"none,native"`
 	Address   string        `json:"address,omitempty" doc:"Retry address; own means the subscription's name."`
-	Unsettled string        `json:"unsettled,omitempty" enum:"lost,on-resume,on-disconnect,on-timeout"`
+	Unsettled string        `json:"unsettled,omitempty" enum:"lost,on-resume,on-disconnect,on-timeout,on-rebalance"`
 	Durable   bool          `json:"durable,omitempty"`
 	Order     string        `json:"order,omitempty" enum:"none,per-scope,total"`
+
+	Overcounts    bool   `json:"overcounts,omitempty"`
+	MaxDeliveries uint32 `json:"max_deliveries,omitempty" doc:"Declared, but not enforced."`
+	FansOut       bool   `json:"fans_out,omitempty"`
 }
 
 // The names of the modes, indexed by core's constants.
@@ -31,7 +35,7 @@ var (
 	requeueModes   = [...]string{"none", "now", "delayed"}
 	rejectModes    = [...]string{"none", "drops", "dead-letters"}
 	countModes     = [...]string{"none", "native"}
-	unsettledModes = [...]string{"lost", "on-resume", "on-disconnect", "on-timeout"}
+	unsettledModes = [...]string{"lost", "on-resume", "on-disconnect", "on-timeout", "on-rebalance"}
 	orderModes     = [...]string{"none", "per-scope", "total"}
 	confirmModes   = [...]string{"nothing", "queued", "handed-over", "stored"}
 	retentionModes = [...]string{"nothing", "process", "transport"}
@@ -52,6 +56,8 @@ func ProfileOf(c core.Capabilities) Profile {
 		Unsettled: unsettledModes[c.Unsettled],
 		Durable:   c.Durable,
 		Order:     orderModes[c.Order],
+
+		Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
 	}
 }
 
@@ -71,6 +77,8 @@ func (p Profile) Capabilities(name, path string) (core.Capabilities, error) {
 		Unsettled: core.Unsettled(r.mode("unsettled", p.Unsettled, unsettledModes[:], 0)),
 		Durable:   p.Durable,
 		Order:     core.OrderMode(r.mode("order", p.Order, orderModes[:], 0)),
+
+		Overcounts: p.Overcounts, MaxDeliveries: p.MaxDeliveries, FansOut: p.FansOut,
 	}
 	if c.Address == Own {
 		c.Address = name

@@ -111,7 +111,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 func ceilings() []core.Capabilities {
 	const unlimited = 1 << 62
 	var cs []core.Capabilities
-	for _, u := range []core.Unsettled{core.UnsettledOnResume, core.UnsettledOnDisconnect, core.UnsettledOnTimeout} {
+	for _, u := range []core.Unsettled{core.UnsettledOnResume, core.UnsettledOnDisconnect, core.UnsettledOnTimeout, core.UnsettledOnRebalance} {
 		for _, reject := range []core.RejectMode{core.RejectDrops, core.RejectDeadLetters} {
 			for _, hold := range []bool{false, true} {
 				if u == core.UnsettledOnTimeout && !hold {

@@ -63,6 +63,10 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 		Durable:   c.Durable,
 		Order:     transportpb.OrderMode(c.Order),
 		Rewinds:   c.Rewinds,
+
+		Overcounts:    c.Overcounts,
+		MaxDeliveries: c.MaxDeliveries,
+		FansOut:       c.FansOut,
 	}
 }
 
@@ -78,10 +82,14 @@ func ToCapabilities(p *transportpb.Capabilities) core.Capabilities {
 		Counts:    knownEnum(p.GetCounts(), core.CountNative),
 		Recounts:  p.GetRecounts(),
 		Address:   p.GetAddress(),
-		Unsettled: knownEnum(p.GetUnsettled(), core.UnsettledOnTimeout),
+		Unsettled: knownEnum(p.GetUnsettled(), core.UnsettledOnRebalance),
 		Durable:   p.GetDurable(),
 		Order:     knownEnum(p.GetOrder(), core.OrderTotal),
 		Rewinds:   p.GetRewinds(),
+
+		Overcounts:    p.GetOvercounts(),
+		MaxDeliveries: p.GetMaxDeliveries(),
+		FansOut:       p.GetFansOut(),
 	}
 }
 
@@ -112,28 +120,30 @@ func ToProfiles(ps []*transportpb.Capabilities) []core.Capabilities {
 // FromPublishing converts p to protobuf.
 func FromPublishing(p core.Publishing) *transportpb.Publishing {
 	return &transportpb.Publishing{
-		Confirms:   transportpb.Confirm(p.Confirms),
-		Retains:    transportpb.Retention(p.Retains),
-		MaxDelay:   int64(p.MaxDelay),
-		Dedups:     p.Dedups,
-		Headers:    transportpb.HeaderMode(p.Headers),
-		MaxBytes:   p.MaxBytes,
-		MaxHeaders: clampInt32(p.MaxHeaders),
-		Repeats:    p.Repeats,
+		Confirms:    transportpb.Confirm(p.Confirms),
+		Retains:     transportpb.Retention(p.Retains),
+		MaxDelay:    int64(p.MaxDelay),
+		Dedups:      p.Dedups,
+		Headers:     transportpb.HeaderMode(p.Headers),
+		MaxBytes:    p.MaxBytes,
+		MaxHeaders:  clampInt32(p.MaxHeaders),
+		Repeats:     p.Repeats,
+		HeaderOrder: p.HeaderOrder,
 	}
 }
 
 // ToPublishing converts p from protobuf. A nil p yields the zero value.
 func ToPublishing(p *transportpb.Publishing) core.Publishing {
 	return core.Publishing{
-		Confirms:   knownEnum(p.GetConfirms(), core.ConfirmStored),
-		Retains:    knownEnum(p.GetRetains(), core.RetainTransport),
-		MaxDelay:   time.Duration(p.GetMaxDelay()),
-		Dedups:     p.GetDedups(),
-		Headers:    knownEnum(p.GetHeaders(), core.HeadersEnveloped),
-		MaxBytes:   p.GetMaxBytes(),
-		MaxHeaders: int(p.GetMaxHeaders()),
-		Repeats:    p.GetRepeats(),
+		Confirms:    knownEnum(p.GetConfirms(), core.ConfirmStored),
+		Retains:     knownEnum(p.GetRetains(), core.RetainTransport),
+		MaxDelay:    time.Duration(p.GetMaxDelay()),
+		Dedups:      p.GetDedups(),
+		Headers:     knownEnum(p.GetHeaders(), core.HeadersEnveloped),
+		MaxBytes:    p.GetMaxBytes(),
+		MaxHeaders:  int(p.GetMaxHeaders()),
+		Repeats:     p.GetRepeats(),
+		HeaderOrder: p.GetHeaderOrder(),
 	}
 }
 

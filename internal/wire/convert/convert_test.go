@@ -26,7 +26,7 @@ func full[T any](t *testing.T) T {
 			f.SetBool(true)
 		case reflect.String:
 			f.SetString("text")
-		case reflect.Uint8:
+		case reflect.Uint8, reflect.Uint32:
 			f.SetUint(1)
 		case reflect.Int, reflect.Int64:
 			f.SetInt(int64(i + 1))
@@ -80,7 +80,7 @@ func TestNumbersAreTheProtocols(t *testing.T) {
 		"requeue":   {int(core.RequeueDelayed), int(pb.RequeueMode_REQUEUE_MODE_DELAYED)},
 		"reject":    {int(core.RejectDeadLetters), int(pb.RejectMode_REJECT_MODE_DEAD_LETTERS)},
 		"counts":    {int(core.CountNative), int(pb.CountMode_COUNT_MODE_NATIVE)},
-		"unsettled": {int(core.UnsettledOnTimeout), int(pb.Unsettled_UNSETTLED_ON_TIMEOUT)},
+		"unsettled": {int(core.UnsettledOnRebalance), int(pb.Unsettled_UNSETTLED_ON_REBALANCE)},
 		"order":     {int(core.OrderTotal), int(pb.OrderMode_ORDER_MODE_TOTAL)},
 		"confirms":  {int(core.ConfirmStored), int(pb.Confirm_CONFIRM_STORED)},
 		"retains":   {int(core.RetainTransport), int(pb.Retention_RETENTION_TRANSPORT)},
@@ -96,7 +96,7 @@ func TestNumbersAreTheProtocols(t *testing.T) {
 	lasts := map[string][2]int{
 		"ack": {len(pb.AckMode_name), int(core.AckCumulative)}, "requeue": {len(pb.RequeueMode_name), int(core.RequeueDelayed)},
 		"reject": {len(pb.RejectMode_name), int(core.RejectDeadLetters)}, "counts": {len(pb.CountMode_name), int(core.CountNative)},
-		"unsettled": {len(pb.Unsettled_name), int(core.UnsettledOnTimeout)}, "order": {len(pb.OrderMode_name), int(core.OrderTotal)},
+		"unsettled": {len(pb.Unsettled_name), int(core.UnsettledOnRebalance)}, "order": {len(pb.OrderMode_name), int(core.OrderTotal)},
 		"confirms": {len(pb.Confirm_name), int(core.ConfirmStored)}, "retains": {len(pb.Retention_name), int(core.RetainTransport)},
 		"headers": {len(pb.HeaderMode_name), int(core.HeadersEnveloped)}, "fault": {len(pb.FaultCode_name), int(core.FaultInternal)},
 		"verdict": {len(pb.VerdictKind_name), int(core.VerdictExtend)},

@@ -246,6 +246,9 @@ const (
 	Unsettled_UNSETTLED_ON_DISCONNECT Unsettled = 2
 	// Redelivered when the lease (max_hold) expires.
 	Unsettled_UNSETTLED_ON_TIMEOUT Unsettled = 3
+	// Redelivered when the consumer leaves its group or loses the scope. A
+	// reconnect alone voids nothing.
+	Unsettled_UNSETTLED_ON_REBALANCE Unsettled = 4
 )
 
 // Enum value maps for Unsettled.
@@ -255,12 +258,14 @@ var (
 		1: "UNSETTLED_ON_RESUME",
 		2: "UNSETTLED_ON_DISCONNECT",
 		3: "UNSETTLED_ON_TIMEOUT",
+		4: "UNSETTLED_ON_REBALANCE",
 	}
 	Unsettled_value = map[string]int32{
 		"UNSETTLED_UNSPECIFIED":   0,
 		"UNSETTLED_ON_RESUME":     1,
 		"UNSETTLED_ON_DISCONNECT": 2,
 		"UNSETTLED_ON_TIMEOUT":    3,
+		"UNSETTLED_ON_REBALANCE":  4,
 	}
 )
 
@@ -1107,7 +1112,14 @@ type Capabilities struct {
 	Recounts bool `protobuf:"varint,12,opt,name=recounts,proto3" json:"recounts,omitempty"`
 	// A requeue rewinds the scope to that message. So does lease expiry with
 	// UNSETTLED_ON_TIMEOUT. Later deliveries are voided and redelivered in order.
-	Rewinds       bool `protobuf:"varint,13,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
+	Rewinds bool `protobuf:"varint,13,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
+	// The count also includes deliveries that no handler started before a
+	// graceful shutdown.
+	Overcounts bool `protobuf:"varint,14,opt,name=overcounts,proto3" json:"overcounts,omitempty"`
+	// The source discards a message after this many deliveries; 0 = no limit.
+	MaxDeliveries uint32 `protobuf:"varint,15,opt,name=max_deliveries,json=maxDeliveries,proto3" json:"max_deliveries,omitempty"`
+	// A republished copy would also reach other consumer groups.
+	FansOut       bool `protobuf:"varint,16,opt,name=fans_out,json=fansOut,proto3" json:"fans_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,6 +1245,27 @@ func (x *Capabilities) GetRewinds() bool {
 	return false
 }
 
+func (x *Capabilities) GetOvercounts() bool {
+	if x != nil {
+		return x.Overcounts
+	}
+	return false
+}
+
+func (x *Capabilities) GetMaxDeliveries() uint32 {
+	if x != nil {
+		return x.MaxDeliveries
+	}
+	return 0
+}
+
+func (x *Capabilities) GetFansOut() bool {
+	if x != nil {
+		return x.FansOut
+	}
+	return false
+}
+
 // Publishing describes the capabilities of a destination.
 type Publishing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1251,7 +1284,9 @@ type Publishing struct {
 	// Maximum number of headers; 0 = no limit.
 	MaxHeaders int32 `protobuf:"varint,7,opt,name=max_headers,json=maxHeaders,proto3" json:"max_headers,omitempty"`
 	// Header names may repeat.
-	Repeats       bool `protobuf:"varint,8,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	Repeats bool `protobuf:"varint,8,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	// Headers with different names keep their order.
+	HeaderOrder   bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1338,6 +1373,13 @@ func (x *Publishing) GetMaxHeaders() int32 {
 func (x *Publishing) GetRepeats() bool {
 	if x != nil {
 		return x.Repeats
+	}
+	return false
+}
+
+func (x *Publishing) GetHeaderOrder() bool {
+	if x != nil {
+		return x.HeaderOrder
 	}
 	return false
 }
@@ -1893,7 +1935,11 @@ type Registration struct {
 	// Handled with a codec.
 	Decoded bool `protobuf:"varint,9,opt,name=decoded,proto3" json:"decoded,omitempty"`
 	// Time limit for retries, nanoseconds; 0 = none.
-	Elapsed       int64 `protobuf:"varint,10,opt,name=elapsed,proto3" json:"elapsed,omitempty"`
+	Elapsed int64 `protobuf:"varint,10,opt,name=elapsed,proto3" json:"elapsed,omitempty"`
+	// How many handler calls run at once; 0 = unknown.
+	Workers uint32 `protobuf:"varint,11,opt,name=workers,proto3" json:"workers,omitempty"`
+	// The largest window that the host will grant, in messages; 0 = unknown.
+	MaxWindow     uint32 `protobuf:"varint,12,opt,name=max_window,json=maxWindow,proto3" json:"max_window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1994,6 +2040,20 @@ func (x *Registration) GetDecoded() bool {
 func (x *Registration) GetElapsed() int64 {
 	if x != nil {
 		return x.Elapsed
+	}
+	return 0
+}
+
+func (x *Registration) GetWorkers() uint32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *Registration) GetMaxWindow() uint32 {
+	if x != nil {
+		return x.MaxWindow
 	}
 	return 0
 }
@@ -4387,6 +4447,7 @@ type SuperviseResponse struct {
 	//	*SuperviseResponse_Link
 	//	*SuperviseResponse_Resume
 	//	*SuperviseResponse_Lost
+	//	*SuperviseResponse_Stats
 	Part          isSuperviseResponse_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4465,6 +4526,15 @@ func (x *SuperviseResponse) GetLost() uint64 {
 	return 0
 }
 
+func (x *SuperviseResponse) GetStats() *SubscriptionStats {
+	if x != nil {
+		if x, ok := x.Part.(*SuperviseResponse_Stats); ok {
+			return x.Stats
+		}
+	}
+	return nil
+}
+
 type isSuperviseResponse_Part interface {
 	isSuperviseResponse_Part()
 }
@@ -4489,6 +4559,11 @@ type SuperviseResponse_Lost struct {
 	Lost uint64 `protobuf:"varint,4,opt,name=lost,proto3,oneof"`
 }
 
+type SuperviseResponse_Stats struct {
+	// New figures for one subscription.
+	Stats *SubscriptionStats `protobuf:"bytes,5,opt,name=stats,proto3,oneof"`
+}
+
 func (*SuperviseResponse_Beat) isSuperviseResponse_Part() {}
 
 func (*SuperviseResponse_Link) isSuperviseResponse_Part() {}
@@ -4496,6 +4571,63 @@ func (*SuperviseResponse_Link) isSuperviseResponse_Part() {}
 func (*SuperviseResponse_Resume) isSuperviseResponse_Part() {}
 
 func (*SuperviseResponse_Lost) isSuperviseResponse_Part() {}
+
+func (*SuperviseResponse_Stats) isSuperviseResponse_Part() {}
+
+// SubscriptionStats holds a subscription's figures for health and metrics.
+type SubscriptionStats struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registration's id.
+	Registration uint32 `protobuf:"varint,1,opt,name=registration,proto3" json:"registration,omitempty"`
+	// Messages read beyond the last cumulative commit.
+	Uncommitted   uint64 `protobuf:"varint,2,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubscriptionStats) Reset() {
+	*x = SubscriptionStats{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubscriptionStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubscriptionStats) ProtoMessage() {}
+
+func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
+func (*SubscriptionStats) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *SubscriptionStats) GetRegistration() uint32 {
+	if x != nil {
+		return x.Registration
+	}
+	return 0
+}
+
+func (x *SubscriptionStats) GetUncommitted() uint64 {
+	if x != nil {
+		return x.Uncommitted
+	}
+	return 0
+}
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
 
@@ -4508,7 +4640,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aMessage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\aheaders\x18\x02 \x03(\v2\x1e.longshore.transport.v1.HeaderR\aheaders\x12\x18\n" +
-	"\apayload\x18\x03 \x01(\fR\apayload\"\xab\x04\n" +
+	"\apayload\x18\x03 \x01(\fR\apayload\"\x8d\x05\n" +
 	"\fCapabilities\x121\n" +
 	"\x03ack\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.AckModeR\x03ack\x12=\n" +
 	"\arequeue\x18\x02 \x01(\x0e2#.longshore.transport.v1.RequeueModeR\arequeue\x12\x1b\n" +
@@ -4523,7 +4655,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	" \x01(\bR\adurable\x127\n" +
 	"\x05order\x18\v \x01(\x0e2!.longshore.transport.v1.OrderModeR\x05order\x12\x1a\n" +
 	"\brecounts\x18\f \x01(\bR\brecounts\x12\x18\n" +
-	"\arewinds\x18\r \x01(\bR\arewinds\"\xd1\x02\n" +
+	"\arewinds\x18\r \x01(\bR\arewinds\x12\x1e\n" +
+	"\n" +
+	"overcounts\x18\x0e \x01(\bR\n" +
+	"overcounts\x12%\n" +
+	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
+	"\bfans_out\x18\x10 \x01(\bR\afansOut\"\xf4\x02\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -4534,7 +4671,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\tmax_bytes\x18\x06 \x01(\x03R\bmaxBytes\x12\x1f\n" +
 	"\vmax_headers\x18\a \x01(\x05R\n" +
 	"maxHeaders\x12\x18\n" +
-	"\arepeats\x18\b \x01(\bR\arepeats\"L\n" +
+	"\arepeats\x18\b \x01(\bR\arepeats\x12!\n" +
+	"\fheader_order\x18\t \x01(\bR\vheaderOrder\"L\n" +
 	"\n" +
 	"Diagnostic\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
@@ -4580,7 +4718,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\awarning\x18\x01 \x01(\bR\awarning\x12\x16\n" +
 	"\x06option\x18\x02 \x01(\tR\x06option\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x10\n" +
-	"\x03fix\x18\x04 \x01(\tR\x03fix\"\x88\x02\n" +
+	"\x03fix\x18\x04 \x01(\tR\x03fix\"\xc1\x02\n" +
 	"\fRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -4593,7 +4731,10 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05batch\x18\b \x01(\bR\x05batch\x12\x18\n" +
 	"\adecoded\x18\t \x01(\bR\adecoded\x12\x18\n" +
 	"\aelapsed\x18\n" +
-	" \x01(\x03R\aelapsed\"\x83\x01\n" +
+	" \x01(\x03R\aelapsed\x12\x18\n" +
+	"\aworkers\x18\v \x01(\rR\aworkers\x12\x1d\n" +
+	"\n" +
+	"max_window\x18\f \x01(\rR\tmaxWindow\"\x83\x01\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\apurpose\x18\x02 \x01(\x0e2\x1f.longshore.transport.v1.PurposeR\apurpose\x12\x10\n" +
@@ -4742,13 +4883,17 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04part\"3\n" +
 	"\tLinkState\x12\x0e\n" +
 	"\x02up\x18\x01 \x01(\bR\x02up\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xdd\x01\n" +
 	"\x11SuperviseResponse\x12\x14\n" +
 	"\x04beat\x18\x01 \x01(\x04H\x00R\x04beat\x127\n" +
 	"\x04link\x18\x02 \x01(\v2!.longshore.transport.v1.LinkStateH\x00R\x04link\x12\x18\n" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
-	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lostB\x06\n" +
-	"\x04part*Q\n" +
+	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
+	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
+	"\x04part\"Y\n" +
+	"\x11SubscriptionStats\x12\"\n" +
+	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
+	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted*Q\n" +
 	"\aAckMode\x12\x18\n" +
 	"\x14ACK_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fACK_MODE_SINGLE\x10\x01\x12\x17\n" +
@@ -4764,12 +4909,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x18REJECT_MODE_DEAD_LETTERS\x10\x02*>\n" +
 	"\tCountMode\x12\x1a\n" +
 	"\x16COUNT_MODE_UNSPECIFIED\x10\x00\x12\x15\n" +
-	"\x11COUNT_MODE_NATIVE\x10\x01*v\n" +
+	"\x11COUNT_MODE_NATIVE\x10\x01*\x92\x01\n" +
 	"\tUnsettled\x12\x19\n" +
 	"\x15UNSETTLED_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13UNSETTLED_ON_RESUME\x10\x01\x12\x1b\n" +
 	"\x17UNSETTLED_ON_DISCONNECT\x10\x02\x12\x18\n" +
-	"\x14UNSETTLED_ON_TIMEOUT\x10\x03*W\n" +
+	"\x14UNSETTLED_ON_TIMEOUT\x10\x03\x12\x1a\n" +
+	"\x16UNSETTLED_ON_REBALANCE\x10\x04*W\n" +
 	"\tOrderMode\x12\x1a\n" +
 	"\x16ORDER_MODE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ORDER_MODE_PER_SCOPE\x10\x01\x12\x14\n" +
@@ -4861,7 +5007,7 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(AckMode)(0),               // 0: longshore.transport.v1.AckMode
 	(RequeueMode)(0),           // 1: longshore.transport.v1.RequeueMode
@@ -4927,6 +5073,7 @@ var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(*SuperviseRequest)(nil),   // 61: longshore.transport.v1.SuperviseRequest
 	(*LinkState)(nil),          // 62: longshore.transport.v1.LinkState
 	(*SuperviseResponse)(nil),  // 63: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),  // 64: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
@@ -4991,29 +5138,30 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	53, // 59: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
 	17, // 60: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
 	62, // 61: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	22, // 62: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	24, // 63: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	29, // 64: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	33, // 65: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	35, // 66: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	54, // 67: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	57, // 68: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	59, // 69: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	61, // 70: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 71: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	25, // 72: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	32, // 73: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	34, // 74: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	42, // 75: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	56, // 76: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	58, // 77: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	60, // 78: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	63, // 79: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	71, // [71:80] is the sub-list for method output_type
-	62, // [62:71] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	64, // 62: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 63: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	24, // 64: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	29, // 65: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	33, // 66: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	35, // 67: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	54, // 68: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	57, // 69: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	59, // 70: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	61, // 71: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 72: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	25, // 73: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	32, // 74: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	34, // 75: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	42, // 76: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	56, // 77: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	58, // 78: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	60, // 79: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	63, // 80: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	72, // [72:81] is the sub-list for method output_type
+	63, // [63:72] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -5047,6 +5195,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
+		(*SuperviseResponse_Stats)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5054,7 +5203,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   48,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -51,6 +51,10 @@ type Source struct {
 	Durable    bool             `json:"durable"`
 	Order      core.OrderMode   `json:"order"`
 	Rewinds    bool             `json:"rewinds,omitempty"` // a requeue rewinds the partition to that message
+
+	Overcounts    bool   `json:"overcounts,omitempty"`     // the count includes prefetched messages
+	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many
+	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
 }
 
 // Destination is a set of publishing capabilities.
@@ -100,7 +104,7 @@ func source(c core.Capabilities) Source {
 	return Source{
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: formatLimit(c.MaxDelay), MaxHold: formatLimit(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, OwnAddress: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable,
-		Order: c.Order, Rewinds: c.Rewinds,
+		Order: c.Order, Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
 	}
 }
 

@@ -83,7 +83,16 @@ func (c Source) phrases() []string {
 		if c.Recounts {
 			counts += " in memory"
 		}
+		if c.Overcounts {
+			counts += " including prefetched ones"
+		}
 		phrases = append(phrases, counts)
+	}
+	if c.MaxDeliveries > 0 {
+		phrases = append(phrases, fmt.Sprintf("discards a message after %d deliveries", c.MaxDeliveries))
+	}
+	if c.FansOut {
+		phrases = append(phrases, "a copy would reach other consumer groups")
 	}
 	if c.MaxHold != "" {
 		phrases = append(phrases, "ack deadline: "+c.MaxHold)

@@ -46,6 +46,7 @@ func (s *Source) Decode(m lib.Message) pluginapi.Delivery {
 		add(EventTimeHeader, strconv.FormatInt(ms, 10))
 	}
 	if _, empty := m.Properties()[emptyProperty]; m.IsNullValue() && !empty {
+		add(core.NullHeader, "true")
 		add(NullHeader, "true")
 	}
 	fields := len(headers)

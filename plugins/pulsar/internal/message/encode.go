@@ -26,7 +26,7 @@ const (
 	OrderingKeyHeader       = "pulsar-ordering-key"
 	BinaryOrderingKeyHeader = "pulsar-ordering-key-base64" // for a key that is not UTF-8
 	EventTimeHeader         = "pulsar-event-time"          // Unix milliseconds
-	NullHeader              = "pulsar-null-value"          // "true" for a null value
+	NullHeader              = "pulsar-null-value"          // means the same as core.NullHeader
 )
 
 // Properties that Pulsar's clients add to dead letters.
@@ -98,7 +98,7 @@ func setHeader(out *lib.ProducerMessage, h core.Header) error {
 			return badHeader(h, "is not a time", "use a positive number of Unix milliseconds")
 		}
 		out.EventTime = time.UnixMilli(ms)
-	case is(h.Name, NullHeader):
+	case is(h.Name, NullHeader), is(h.Name, core.NullHeader) && value == "true" && len(out.Payload) == 0:
 		if value == "true" && len(out.Payload) == 0 {
 			out.Payload = nil
 		}
