@@ -29,9 +29,10 @@ ACK, REQUEUE, REJECT, RELEASE, EXTEND = range(1, 6)
 NOTHING = {"$schema": "https://json-schema.org/draft/2020-12/schema", "type": "object", "additionalProperties": False}
 SETTINGS = NOTHING | {"required": ["path"], "properties": {"path": {"type": "string", "minLength": 1, "description": "the database file"}}}
 PUBLISHING = pb.Publishing(confirms=pb.CONFIRM_STORED, retains=pb.RETENTION_TRANSPORT, max_delay=MAX_DELAY,
-                           headers=pb.HEADER_MODE_NATIVE_BYTES, max_bytes=MAX_BYTES, repeats=True)
+                           headers=pb.HEADER_MODE_NATIVE_BYTES, max_bytes=MAX_BYTES, repeats=True, header_order=True)
 PROFILE = {"ack": pb.ACK_MODE_SINGLE, "requeue": pb.REQUEUE_MODE_DELAYED, "max_delay": MAX_DELAY, "reject": pb.REJECT_MODE_DROPS,
-           "counts": pb.COUNT_MODE_NATIVE, "unsettled": pb.UNSETTLED_ON_DISCONNECT, "durable": True, "order": pb.ORDER_MODE_TOTAL}
+           "counts": pb.COUNT_MODE_NATIVE, "overcounts": True, "unsettled": pb.UNSETTLED_ON_DISCONNECT, "durable": True,
+           "order": pb.ORDER_MODE_TOTAL}
 class Fault(Exception):
     def __init__(self, code, message, **more):
         self.pb = pb.Fault(code="FAULT_CODE_" + code, message=message, **more)

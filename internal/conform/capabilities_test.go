@@ -28,6 +28,7 @@ type transportConfig struct {
 	inject      bool // feed messages past the plugin, with each profile in turn
 	collect     bool // read published messages past the plugin
 	shared      bool // all cases use one subscription name
+	idle        bool // a second consumer gets nothing, so a case waits for all of Subject.Late
 	// cases lists prefixes of the ids of the cases that this configuration affects.
 	cases string
 }
@@ -36,6 +37,7 @@ type transportConfig struct {
 func source(profiles ...core.Capabilities) settings.Source {
 	var src settings.Source
 	for _, c := range profiles {
+		c.Overcounts = c.Counts != core.CountNone // the memory broker counts every delivery
 		src.Profiles = append(src.Profiles, settings.ProfileOf(c))
 	}
 	return src
@@ -70,10 +72,8 @@ func sourceConfigs() []transportConfig {
 			cases: "settle/requeue honesty/max-delay honesty/reject unsettled/count"},
 		{name: "no identity", source: wrap(source(settings.DelayQueue()), func(s *settings.Source) { s.NoIdentity = true }), cases: "settle/identity settle/requeue"},
 		{name: "dead letters", source: source(modified(settings.CountingQueue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
-		{name: "cumulative acks", source: source(settings.Log()),
+		{name: "cumulative acks", source: source(settings.Log()), idle: true,
 			cases: "settle/ack settle/random settle/cumulative settle/twice settle/re honesty/forgets honesty/requeue unsettled/ credit/release"},
-		{name: "cumulative acks without the SDK wrapper", source: wrap(source(settings.Log()), func(s *settings.Source) { s.Raw = true }),
-			cases: "settle/ack settle/cumulative honesty/forgets unsettled/settled"},
 		{name: "cumulative acks per scope", source: source(modified(settings.Log(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
 			cases: "settle/cumulative settle/order settle/random"},
 		{name: "persistent session", source: source(settings.Session()), cases: "unsettled/ settle/release"},
@@ -146,6 +146,9 @@ func (k transportConfig) subject(b *memtest.Fixture) conform.Subject {
 			b.Restart()
 			return nil
 		},
+	}
+	if k.idle {
+		s.Late = s.Quiet
 	}
 	if k.shared {
 		s.Subscription = "shared"

@@ -17,7 +17,10 @@ type Case struct {
 	Exclusive bool // run with no other case in parallel
 	// ReadsBacklog is set if the case subscribes only after it has published.
 	ReadsBacklog bool
-	Run          func(t *Trial)
+	// Names returns the names that the case uses besides the subject's subscription and
+	// destination, for Subject.Create. It may be nil.
+	Names func(t *Trial) []string
+	Run   func(t *Trial)
 }
 
 // Cases returns all cases in report order.

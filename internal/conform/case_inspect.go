@@ -44,7 +44,7 @@ func inspectIndex(t *Trial) {
 	var registrations []*transportpb.Registration
 	var targets []*transportpb.Target
 	for i, name := range []string{t.Subscription(), t.Subscription() + other} {
-		registrations = append(registrations, &transportpb.Registration{Id: uint32(i), Name: name, Options: t.Options})
+		registrations = append(registrations, newRegistration(uint32(i), name, t.Options))
 	}
 	for i, name := range []string{t.Destination(), t.Destination() + other, t.Subscription() + other} {
 		purpose := transportpb.Purpose_PURPOSE_APPLICATION
@@ -58,7 +58,7 @@ func inspectIndex(t *Trial) {
 	reversed := &transportpb.InspectRequest{Registrations: slices.Clone(registrations), Destinations: slices.Clone(targets)}
 	last := uint32(len(registrations) - 1)
 	for i, r := range registrations {
-		reversed.Registrations[int(last)-i] = &transportpb.Registration{Id: last - uint32(i), Name: r.GetName(), Options: r.GetOptions()}
+		reversed.Registrations[int(last)-i] = newRegistration(last-uint32(i), r.GetName(), r.GetOptions())
 	}
 	slices.Reverse(reversed.Destinations)
 	for i, d := range reversed.GetDestinations() {
@@ -212,6 +212,8 @@ func widerPublishing(p, ceiling core.Publishing) string {
 		return "headers"
 	case p.Repeats && !ceiling.Repeats:
 		return "repeats"
+	case p.HeaderOrder && !ceiling.HeaderOrder:
+		return "header_order"
 	case exceeds(p.MaxBytes, ceiling.MaxBytes):
 		return "max_bytes"
 	case exceeds(int64(p.MaxHeaders), int64(ceiling.MaxHeaders)):

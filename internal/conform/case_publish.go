@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -53,7 +54,14 @@ func publishCases() []Case {
 				}
 				return ""
 			},
-			Run: publishStalled,
+			Names: func(t *Trial) []string { return []string{t.expand(t.Subject.Stalled)} },
+			Run:   publishStalled,
+		},
+		Case{
+			ID: "publish/invalid-name", Section: sectionPublishing,
+			Claim:   "A message with an invalid name that Inspect never saw gets a receipt, and affects neither the connection nor other messages.",
+			Fix:     "Check the name of every published message, and refuse only that message if the broker would not accept it.",
+			Applies: ifPublishes, Run: publishInvalidName,
 		},
 		Case{
 			ID: "publish/confirms", Section: sectionCapabilities,
@@ -224,6 +232,53 @@ func publishStalled(t *Trial) {
 	}
 	c.Stop()
 	p.Close() // the stalled messages end as UNKNOWN
+}
+
+// publishInvalidName publishes to names that most brokers reject, between valid messages
+// and while deliveries are unsettled. A transport may accept such names.
+func publishInvalidName(t *Trial) {
+	suffixes := []string{
+		strings.Repeat("n", 300),    // too long for an 8-bit length
+		strings.Repeat("n", 70<<10), // too long for a 16-bit length
+		" *>#+:?",                   // wildcards and separators
+		"\x00\r\n",
+	}
+	p := t.StartConnected()
+	tr := t.startTraffic(p)
+	var held []*Delivery
+	if keys := tr.send(2); tr.sub != nil {
+		held = tr.sub.awaitKeys(keys)
+	}
+	drops := p.connectionDrops()
+	ms := t.Messages(t.Destination(), 2*len(suffixes)+1, 0)
+	for i, suffix := range suffixes {
+		ms[2*i+1].Name += suffix
+	}
+	var valid []string
+	for _, s := range p.Publisher().PublishAndWait(Outgoing(ms...)...) {
+		if s.Message.Name != t.Destination() {
+			continue
+		}
+		valid = append(valid, keyOf(s.Message.Payload))
+		if r := s.Receipt; r.Status != frame.ReceiptConfirmed {
+			t.Fatalf("a valid message next to one with an invalid name got the receipt %s, want CONFIRMED%s", receiptName(r.Status), faultSuffix(r.Fault))
+		}
+	}
+	if t.Info.Loopback {
+		tr.receive(valid)
+	}
+	tr.roundTrip(2)
+	for _, d := range held {
+		if tr.sub.isVoid(d) && !d.mayHaveExpired() {
+			t.Fatalf("delivery %d was voided after a publish to an invalid name", d.ID)
+		}
+		tr.sub.expectSettles(d)
+	}
+	if p.Ping() && p.connectionDrops() > drops {
+		t.Errorf("the plugin reported a lost connection after a publish to an invalid name")
+	}
+	tr.stop()
+	p.Close()
 }
 
 // publishConfirms kills the plugin right after the last receipt, before it has read any

@@ -13,13 +13,13 @@ import (
 )
 
 // headerCases send headers that transports often corrupt. The headers must arrive byte
-// for byte and in order, or the publish must be refused.
+// for byte, or the publish must be refused.
 func headerCases() []Case {
 	newCase := func(id, claim string, sets func(t *Trial) []headerSet) Case {
 		return Case{
 			ID: "publish/headers-" + id, Section: sectionPublishing,
 			Claim:   claim + " arrive byte for byte, or the publish is refused.",
-			Fix:     "Pass headers through unchanged and refuse a message whose headers the transport cannot carry. Make headers, repeats and max_headers match what it can.",
+			Fix:     "Pass headers through unchanged and refuse a message whose headers the transport cannot carry. Make headers, repeats, header_order and max_headers match what it can.",
 			Applies: ifPublishes, Needs: needCollect,
 			Run: func(t *Trial) { t.checkHeaderSets(sets(t)) },
 		}
@@ -46,8 +46,9 @@ func headerCases() []Case {
 				requiredIn = nil
 			}
 			return []headerSet{
-				{name: "one name three times", requiredIn: requiredIn, headers: core.Headers{
+				{name: "repeated names", requiredIn: requiredIn, headers: core.Headers{
 					{Name: "x-tag", Value: []byte("b")}, {Name: "x-other", Value: []byte("1")}, {Name: "x-tag", Value: []byte("a")}, {Name: "x-tag", Value: []byte("b")},
+					{Name: "x-list", Value: []byte("2")}, {Name: "x-list", Value: []byte("1")},
 				}},
 				{name: "names that differ in case", requiredIn: requiredIn, headers: core.Headers{{Name: "X-Tag", Value: []byte("1")}, {Name: "x-tag", Value: []byte("2")}}},
 			}
@@ -159,7 +160,8 @@ func (t *Trial) withinLimits(m core.Message, hs core.Headers) bool {
 }
 
 // compareHeaders compares received headers with those sent. It ignores headers that the
-// transport added. It also ignores order unless the destination declares repeats.
+// transport added. It ignores the order of different names unless the destination
+// declares header_order.
 func (t *Trial) compareHeaders(what string, got, want core.Headers) {
 	sent := map[string]bool{}
 	for _, h := range want {
@@ -171,11 +173,7 @@ func (t *Trial) compareHeaders(what string, got, want core.Headers) {
 			own = append(own, h)
 		}
 	}
-	if !t.Info.Publishing.Repeats {
-		byName := func(a, b core.Header) int { return strings.Compare(a.Name, b.Name) }
-		want = slices.SortedStableFunc(slices.Values(want), byName)
-		slices.SortStableFunc(own, byName)
-	}
+	own, want = t.comparableHeaders(own), t.comparableHeaders(want)
 	for i, h := range want {
 		switch {
 		case i >= len(own):
@@ -191,4 +189,13 @@ func (t *Trial) compareHeaders(what string, got, want core.Headers) {
 	if len(own) > len(want) {
 		t.Errorf("headers with %s: %d arrived, want %d", what, len(own), len(want))
 	}
+}
+
+// comparableHeaders returns hs sorted by name, or unchanged if the destination declares
+// header_order. The values of a repeated name keep their order.
+func (t *Trial) comparableHeaders(hs core.Headers) core.Headers {
+	if p := t.Info.Publishing; p != nil && p.HeaderOrder {
+		return hs
+	}
+	return slices.SortedStableFunc(slices.Values(hs), func(a, b core.Header) int { return strings.Compare(a.Name, b.Name) })
 }

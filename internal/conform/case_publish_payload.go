@@ -37,6 +37,18 @@ func payloadCases() []Case {
 			}
 			return int(maxPayload(info)) + 1
 		}),
+		{
+			ID: "publish/payload-null", Section: sectionPublishing,
+			Claim: "A null value arrives with the header " + core.NullHeader + ", and an empty value arrives without it.",
+			Fix:   "If the broker has null values, convert between them and an empty payload with the header " + core.NullHeader + ": true. Otherwise pass that header through.",
+			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+				if info.Publishing.Headers == core.HeadersNone {
+					return "the destination has no headers"
+				}
+				return ""
+			}),
+			Needs: needCollect, Run: publishNull,
+		},
 	}
 }
 
@@ -70,7 +82,7 @@ func (t *Trial) checkPayloadSize(n int) {
 	if n == 1 {
 		payload[0] = 0xff
 	}
-	sent := pub.PublishAndWait(frame.Outgoing{Message: core.Message{Name: name, Payload: payload}})[0]
+	sent := pub.PublishAndWait(Outgoing(core.Message{Name: name, Payload: payload})...)[0]
 	followUp := t.Messages(name, 1, 0)
 	pub.MustPublish(Outgoing(followUp...)...)
 	tooLarge := int64(n) > maxPayload(t.Info)
@@ -104,6 +116,39 @@ func (t *Trial) checkPayloadSize(n int) {
 		t.reportDuplicate("%d messages arrived, want %d", len(got), want)
 	} else if len(got) < want {
 		t.Errorf("%d messages arrived, want %d", len(got), want)
+	}
+	c.Stop()
+	p.Close()
+}
+
+// publishNull publishes a null value and then an empty one. Neither can contain a key,
+// so it waits for each in turn.
+func publishNull(t *Trial) {
+	if t.Info.Loopback {
+		t.Subject.Collect = nil // test the plugin's deliveries too
+	}
+	p := t.StartConnected()
+	c := t.Collect(p)
+	for i, v := range []struct {
+		what    string
+		headers core.Headers
+	}{{"a null value", core.Headers{{Name: core.NullHeader, Value: []byte("true")}}}, {"an empty value", nil}} {
+		m := core.Message{Name: t.Destination(), Headers: v.headers}
+		r := p.Publisher().PublishAndWait(Outgoing(m)...)[0].Receipt
+		if r.Status == frame.ReceiptRefused && t.isClearRefusal(r.Fault) {
+			t.Notef("%s is refused: %v", v.what, r.Fault)
+			break
+		}
+		if r.Status != frame.ReceiptConfirmed {
+			t.Fatalf("%s got the receipt %s, want CONFIRMED%s", v.what, receiptName(r.Status), faultSuffix(r.Fault))
+		}
+		got := c.Arrivals(i + 1)
+		if len(got) <= i {
+			t.Fatalf("%s did not arrive within %v", v.what, t.Subject.Wait)
+		}
+		if a := got[i]; len(a.Payload) > 0 || a.IsNull() != m.IsNull() {
+			t.Errorf("%s arrived with %d bytes and the header %s=%q, want 0 bytes and %q", v.what, len(a.Payload), core.NullHeader, a.Headers.Value(core.NullHeader), m.Headers.Value(core.NullHeader))
+		}
 	}
 	c.Stop()
 	p.Close()

@@ -45,6 +45,7 @@ func roundTripCases() []Case {
 			Claim:   "Each request returns its own reply, including concurrent requests.",
 			Fix:     "Give each request its own correlation id, and match replies by it.",
 			Applies: requests, Needs: needEcho, Run: requestReply,
+			Names: func(t *Trial) []string { return []string{t.expand(t.Subject.Echo)} },
 		},
 		{
 			ID: "request/timeout", Section: sectionCalls,

@@ -237,7 +237,7 @@ func settingsOptions(t *Trial) {
 	}
 	if t.Info.whyCannotSubscribe() == "" {
 		try("subscription", d.GetSubscriptionSchema(), t.Options, func(req *transportpb.InspectRequest, second bool, options []byte) {
-			r := &transportpb.Registration{Id: uint32(len(req.GetRegistrations())), Name: t.Subscription(), Options: options}
+			r := newRegistration(uint32(len(req.GetRegistrations())), t.Subscription(), options)
 			if second {
 				r.Name += other
 			}

@@ -105,7 +105,7 @@ func settleRandomOrder(t *Trial) {
 	for i, r := range s.SettleAndWait(runs...) {
 		d := acked[i]
 		switch {
-		case r.Status == frame.SettleDone, r.Status == frame.SettleStale && acksCumulative(d.Caps):
+		case r.Status == frame.SettleDone:
 			settled = append(settled, d.Key)
 		case r.Status == frame.SettleStale && s.mayBeStale(d):
 		default:
@@ -286,7 +286,7 @@ func settleRuns(t *Trial) {
 			continue
 		}
 		id := s.verdictID(i, len(got))
-		if d := byID[id]; d != nil && got[i].Status == frame.SettleStale && (acksCumulative(d.Caps) || s.mayBeStale(d)) {
+		if d := byID[id]; d != nil && got[i].Status == frame.SettleStale && s.mayBeStale(d) {
 			continue
 		}
 		t.Errorf("%s returned %s instead of %s%s", labels[i], statusName(got[i].Status), statusName(want[i]), faultSuffix(got[i].Fault))

@@ -16,6 +16,10 @@ func concurrencyCases() []Case {
 			Claim:   "Two subscriptions have independent messages, ids and windows; a paused or ended one does not block the other.",
 			Fix:     "Keep delivery ids, credit and queues separately for each subscription.",
 			Applies: ifSubscribes, Needs: needs(needFeed, needSecondName), Run: settleTwoSubscriptions,
+			Names: func(t *Trial) []string {
+				second := t.newSecondSubscription()
+				return []string{second.name, second.destination}
+			},
 		},
 		{
 			ID: "settle/burst", Section: sectionDeliveries,
@@ -48,7 +52,7 @@ func (t *Trial) newSecondSubscription() *secondSubscription {
 }
 
 func (s *secondSubscription) registration() *transportpb.Registration {
-	return &transportpb.Registration{Id: 1, Name: s.name, Options: s.t.Options}
+	return newRegistration(1, s.name, s.t.Options)
 }
 
 // inspect calls Inspect for both subscriptions. It skips the case if the plugin rejects
@@ -167,7 +171,6 @@ func settleBurst(t *Trial) {
 				seen[d.Key]++
 			}
 		}
-		sortByID(ds) // for cumulative acks
 		s.Finish(ds...)
 	}
 	keys := wait()

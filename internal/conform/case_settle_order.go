@@ -4,18 +4,18 @@ package conform
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 func settleOrderCases() []Case {
 	return []Case{
 		{
 			ID: "settle/cumulative", Section: sectionVerdicts,
-			Claim:   "A cumulative ACK does not settle later deliveries or other scopes.",
-			Fix:     "Commit only up to the acked delivery, and only in its scope.",
+			Claim:   "A cumulative ACK is deferred until all earlier deliveries of its scope are acked, and settles no other delivery.",
+			Fix:     "Answer each ACK with DONE, but commit a scope only up to its first delivery that is not acked. In Go, use pluginapi/driver or pluginapi.Cumulative.",
 			Applies: applies(ifSubscribes, ifAnyProfile("cumulative acks", acksCumulative)), Needs: needFeed, Run: settleCumulative,
 		},
 		{
@@ -45,65 +45,64 @@ func settleOrderCases() []Case {
 	}
 }
 
-// settleCumulative acks the third delivery of a scope before the first two. After a
-// restart, it acks only the second delivery. Each time, all later messages must be
-// redelivered. The unacked first delivery is not checked, because the plugin may defer
-// a cumulative ack.
+// settleCumulative acks the first three deliveries of a scope out of order, which must
+// commit exactly those. It then leaves gaps before acked deliveries, once before a kill
+// and once before a graceful shutdown.
 func settleCumulative(t *Trial) {
-	_, s := t.startSubscribed()
-	ds := t.requireProfile(s.feedAndTake(12), "cumulative acks", acksCumulative)
-	firstScope := func(ds []*Delivery) (scope []*Delivery) {
-		for _, d := range ds {
-			if d.Scope == ds[0].Scope {
-				scope = append(scope, d)
-			}
-		}
-		return scope
-	}
-	scope := firstScope(ds)
-	if len(scope) < 3 {
-		t.Skipf("only %d of %d messages arrived in one scope", len(scope), len(ds))
-	}
-	acked := map[uint64]bool{}
-	for _, i := range []int{2, 0, 1} {
-		r := s.SettleOne(frame.VerdictRun{First: scope[i].ID, Kind: core.VerdictAck})
-		if acked[scope[i].ID] = true; r.Status != frame.SettleDone && (i == 2 || r.Status != frame.SettleStale) {
-			t.Errorf("ACK of delivery %d returned %s instead of DONE%s", scope[i].ID, statusName(r.Status), faultSuffix(r.Fault))
-		}
-	}
-	var unacked []*Delivery
-	for _, d := range ds {
-		if !acked[d.ID] && redelivers(d.Caps) {
-			unacked = append(unacked, d)
-		}
-	}
+	p, s := t.startSubscribed()
+	ds, scope := s.feedCumulative()
+	acked := keysOf(s.expectDone(core.VerdictAck, scope[2], scope[0], scope[1]))
+	unacked := slices.DeleteFunc(ds, func(d *Delivery) bool { return slices.Contains(scope[:3], d) || !redelivers(d.Caps) })
 	s.End()
-	s.p.Close()
+	p.Close()
+	p, s = t.startSubscribed()
+	s.expectRedelivery(unacked, acked, "they were acked before a graceful restart")
 
-	_, s = t.startSubscribed()
-	again := nonNil(s.expectRedelivery(unacked, keysOf(scope[:3]), "they were acked before a graceful restart"))
-	if len(again) < 4 {
-		s.shutDown()
-		return
-	}
-	scope = firstScope(again)
-	if len(scope) < 2 {
-		s.shutDown()
-		return
-	}
-	s.expectDone(core.VerdictAck, scope[1])
-	s.End()
-	s.p.Close()
-
-	_, s = t.startSubscribed()
-	unacked = nil
-	for _, d := range again {
-		if d != scope[0] && d != scope[1] {
-			unacked = append(unacked, d)
+	for _, kill := range []bool{true, false} {
+		if t.Failed() || !redelivers(scope[0].Caps) {
+			break
+		}
+		s.finishAll()
+		_, scope = s.feedCumulative()
+		gap, state := scope[1], "unsettled when the plugin was killed"
+		s.expectDone(core.VerdictAck, scope[0])
+		if !kill {
+			state = "released before a graceful shutdown"
+			s.expectDone(core.VerdictRelease, gap)
+		}
+		s.expectDone(core.VerdictAck, scope[2:]...)
+		if kill {
+			s.TakeAfter(t.Subject.Quiet) // time for a background commit
+			p.Kill()
+		} else {
+			s.End()
+			p.Close()
+		}
+		p, s = t.startSubscribed()
+		limit := t.redeliveryTimeout(scope)
+		if again, _ := s.awaitRedelivery([]*Delivery{gap}, limit); again[0] == nil {
+			t.Errorf("message %s was lost: it was %s, later messages of its scope were acked, and it was not redelivered within %v%s", gap.Key, state, limit, s.stateSuffix())
 		}
 	}
-	s.expectRedelivery(unacked, nil, "")
 	s.shutDown()
+}
+
+// feedCumulative feeds messages and returns their deliveries with cumulative acks. It
+// also returns those of the largest scope, oldest first, and skips the case unless there
+// are three.
+func (s *Sub) feedCumulative() (all, largest []*Delivery) {
+	all = s.t.requireProfile(s.feedAndTake(12), "cumulative acks", acksCumulative)
+	sortByID(all)
+	scopes := map[string][]*Delivery{}
+	for _, d := range all {
+		if scopes[d.Scope] = append(scopes[d.Scope], d); len(scopes[d.Scope]) > len(largest) {
+			largest = scopes[d.Scope]
+		}
+	}
+	if len(largest) < 3 {
+		s.t.Skipf("only %d of %d messages arrived in one scope", len(largest), len(all))
+	}
+	return all, largest
 }
 
 // settleOrder feeds more messages than fit in a frame and checks the order of first

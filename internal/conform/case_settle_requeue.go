@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -23,6 +24,12 @@ func requeueCases() []Case {
 			Claim:   "A delayed REQUEUE waits for its delay, returns credit immediately and does not block other messages.",
 			Fix:     "On a delayed REQUEUE, free the credit immediately and redeliver when the delay ends. The delay is in nanoseconds.",
 			Applies: applies(ifSubscribes, ifAnyProfile("a delayed requeue", canDelay)), Needs: needFeed, Run: settleDelayed,
+		},
+		{
+			ID: "settle/delivery-limit", Section: sectionCapabilities,
+			Claim:   "A message that is requeued repeatedly keeps being redelivered, up to max_deliveries if that is declared.",
+			Fix:     "Declare the broker's delivery limit as max_deliveries, or turn the limit off.",
+			Applies: applies(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: settleDeliveryLimit,
 		},
 		rewindCase(),
 		{
@@ -66,13 +73,16 @@ func (t *Trial) canAwaitExpiry(c core.Capabilities) bool {
 }
 
 func settleRequeue(t *Trial) {
-	const rounds = 3
+	rounds := uint32(3)
 	p, s := t.startSubscribed()
 	ms := t.messagesWithHeaders(4)
 	t.FeedMessages(p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "requeue support", canRequeue)
 	soonest, hold := t.Subject.Wait, time.Duration(0)
 	for _, d := range ds {
+		if limit := d.Caps.MaxDeliveries; limit > 0 {
+			rounds = min(rounds, limit-1)
+		}
 		if countsDeliveries(d.Caps) && !hasLease(d.Caps) && d.Attempt != 1 && !t.Info.SharedNames {
 			t.failf(fixAttempt, "the first delivery of message %s has attempt %d instead of 1", d.Key, d.Attempt)
 		}
@@ -93,6 +103,26 @@ func settleRequeue(t *Trial) {
 	}
 	done := s.expectDone(core.VerdictAck, ds...)
 	s.expectAbsent(keysOf(done), "their ACK returned DONE")
+	s.shutDown()
+}
+
+func settleDeliveryLimit(t *Trial) {
+	const (
+		undeclared = 25  // exceeds the default limits of common brokers
+		most       = 100 // keeps the case short if the declared limit is high
+	)
+	_, s := t.startSubscribed()
+	d := t.requireProfile(s.feedAndTake(len(t.Info.Profiles)), "requeue support", canRequeue)[0]
+	declared := d.Caps.MaxDeliveries
+	for n := uint32(1); n < min(cmp.Or(declared, undeclared), most); n++ {
+		s.expectDone(core.VerdictRequeue, d)
+		again, extra := s.awaitRedelivery([]*Delivery{d}, t.Subject.Wait)
+		if again[0] == nil {
+			t.Fatalf("message %s was not redelivered within %v after %d deliveries, but max_deliveries is %d%s", d.Key, t.Subject.Wait, n, declared, s.stateSuffix())
+		}
+		s.dismiss(extra...)
+		d = again[0]
+	}
 	s.shutDown()
 }
 

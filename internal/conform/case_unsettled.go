@@ -39,7 +39,7 @@ func unsettledCases() []Case {
 		},
 		{
 			ID: "unsettled/count-after-restart", Section: sectionCapabilities,
-			Claim:   "A native delivery count starts at 1 and rises across requeues, restarts and kills. Deliveries with no verdict at a graceful shutdown need not count.",
+			Claim:   "A native delivery count starts at 1 and rises across requeues, restarts and kills. Deliveries with no verdict at a graceful shutdown count only with overcounts.",
 			Fix:     fixAttempt,
 			Applies: applies(ifSubscribes, ifAnyProfile("a delivery count and redelivery", func(c core.Capabilities) bool { return countsDeliveries(c) && redelivers(c) })),
 			Needs:   needs(needFeed, needTimelyRedelivery), Run: unsettledCount,
@@ -285,20 +285,26 @@ func unsettledCount(t *Trial) {
 	next := func(old []*Delivery, cause redeliveryCause) []*Delivery {
 		again := s.expectRedelivery(old, nil, "")
 		s.checkRedeliveries(old, again, cause)
-		if cause == causeShutdown && slices.ContainsFunc(again, func(d *Delivery) bool {
-			return d != nil && slices.ContainsFunc(old, func(o *Delivery) bool { return o.Key == d.Key && o.Attempt == d.Attempt })
-		}) {
-			t.Notef("deliveries with no verdict at a graceful shutdown are not counted")
-		}
 		return nonNil(again)
 	}
 	if len(requeued) == len(ds) {
 		ds = next(s.expectDone(core.VerdictRequeue, requeued...), causeRequeue)
 	}
 	s.End()
+	uncounted := map[string]uint32{} // attempts that the shutdown must not raise, by key
+	for _, d := range ds {
+		if !d.Caps.Overcounts && !s.mayBeStale(d) {
+			uncounted[d.Key] = d.Attempt
+		}
+	}
 	p.Close()
 	p, s = t.startSubscribed()
 	ds = next(ds, causeShutdown)
+	for _, d := range ds {
+		if before, ok := uncounted[d.Key]; ok && d.Attempt > before {
+			t.failf(fixOvercounts, "a graceful shutdown raised the attempt from %d to %d for deliveries that had no verdict, but the profile does not declare overcounts", before, d.Attempt)
+		}
+	}
 	p.Kill()
 	_, s = t.startSubscribed()
 	next(ds, causeKill)

@@ -4,6 +4,7 @@ package conform
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -14,12 +15,10 @@ import (
 func secondConsumerCases() []Case {
 	return []Case{{
 		ID: "unsettled/living", Section: sectionCapabilities,
-		Claim: "A running plugin's unsettled deliveries go to no other consumer unless it voids them.",
-		Fix:   "Do not hand a running consumer's messages to another one. If the broker does so, void those deliveries.",
-		Applies: applies(ifSubscribes, ifAnyProfile("acks and redelivery", func(c core.Capabilities) bool {
-			return acksSingle(c) && redelivers(c)
-		})),
-		Needs: needFeed, Run: unsettledSecondConsumer,
+		Claim:   "A running plugin's unsettled deliveries go to no other consumer unless it voids them.",
+		Fix:     "Do not hand a running consumer's messages to another one. If the broker does so, as in a rebalance, void those deliveries before giving up their scope.",
+		Applies: applies(ifSubscribes, ifAnyProfile("acks and redelivery", redelivers)),
+		Needs:   needFeed, Run: unsettledSecondConsumer,
 	}}
 }
 
@@ -27,24 +26,33 @@ func secondConsumerCases() []Case {
 // may block it rather than reject it. It is scaled by load.
 const secondConnectTimeout = 2 * time.Second
 
+// mayRebalance reports whether a second consumer may take over scopes from the first.
+func mayRebalance(c core.Capabilities) bool { return acksCumulative(c) || survivesReconnect(c) }
+
 // unsettledSecondConsumer subscribes in a second process while the first has unsettled
 // deliveries.
 func unsettledSecondConsumer(t *Trial) {
-	const n = 6
-	_, s := t.startSubscribed()
+	p, s := t.startSubscribed()
+	rebalances := t.Info.Any(mayRebalance)
+	ms := t.Messages(t.feedName(), 6, 0)
+	if rebalances {
+		ms = t.messagesAcrossScopes()
+	}
 	start := time.Now()
-	ds := t.requireProfile(s.feedAndTake(n), "acks and redelivery", func(c core.Capabilities) bool {
-		return acksSingle(c) && redelivers(c)
-	})
+	t.FeedMessages(p, ms)
+	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "acks and redelivery", redelivers)
 	second, other := t.startSecondConsumer()
-	watchTime := t.Subject.Quiet
+	watchTime, rebalanceTime := t.Subject.Quiet, t.Subject.Late
 	for _, d := range ds {
 		if left := d.Caps.MaxHold/2 - time.Since(start); hasLease(d.Caps) {
-			watchTime = min(watchTime, left)
+			watchTime, rebalanceTime = min(watchTime, left), min(rebalanceTime, left-t.Subject.Quiet)
 		}
 	}
 	if watchTime <= 0 {
 		t.Skipf("max_hold expires before a second process can read")
+	}
+	if rebalances && !other.awaitDelivery(rebalanceTime) {
+		t.Notef("the second process received nothing, so voids at a rebalance were not tested; use several partitions, or raise --late")
 	}
 	taken := map[string]bool{}
 	more := other.TakeAfter(watchTime)
@@ -53,25 +61,38 @@ func unsettledSecondConsumer(t *Trial) {
 	}
 	voided := 0
 	for _, d := range ds {
-		if !taken[d.Key] {
+		switch {
+		case !taken[d.Key] && mayRebalance(d.Caps):
+			s.ackDuringOutage(d)
+		case !taken[d.Key]:
 			s.expectResult(d, frame.VerdictRun{Kind: core.VerdictAck}, frame.SettleDone)
-			continue
+		case s.waitUpTo(t.Subject.Quiet, func() bool { return d.void }):
+			voided++
+		default:
+			t.Fatalf("message %s was delivered to a second process while unsettled in the first, which did not void it", d.Key)
 		}
-		if !s.waitUpTo(t.Subject.Quiet, func() bool { return d.void }) {
-			t.Errorf("message %s was delivered to a second process while unsettled in the first, which did not void it", d.Key)
-			continue
-		}
-		voided++
 	}
-	if voided > 0 {
+	if voided > 0 && !rebalances {
 		t.Notef("a second process received %d of the first one's %d deliveries, and the first voided them: "+
-			"two services with these settings take messages from each other", voided, n)
+			"two services with these settings take messages from each other", voided, len(ds))
 	}
 	other.dismiss(more...)
 	other.Barrier()
 	other.HalfClose()
 	second.Close()
 	s.shutDown()
+}
+
+// messagesAcrossScopes creates messages with different partition keys, so that any
+// scope that moves is likely to contain one.
+func (t *Trial) messagesAcrossScopes() []core.Message {
+	ms := t.Messages(t.feedName(), 32, 0)
+	if p := t.Info.Publishing; p != nil && p.Headers != core.HeadersNone {
+		for i := range ms {
+			ms[i].Headers = core.Headers{{Name: "partition-key", Value: fmt.Appendf(nil, "key-%d", i)}}
+		}
+	}
+	return ms
 }
 
 // startSecondConsumer starts another plugin process on the same subscription. The case

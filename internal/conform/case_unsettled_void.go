@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -27,7 +28,7 @@ func unsettledVoidCases() []Case {
 		{
 			ID: "unsettled/disconnect", Section: sectionVoid,
 			Claim:   "After a reconnect, deliveries are voided before they are redelivered, and the subscription continues.",
-			Fix:     "When the connection drops, void the unsettled deliveries, with returns set if the profile declares redelivery. Then reconnect and resubscribe.",
+			Fix:     "When the connection drops, void the unsettled deliveries, with returns set if the profile declares redelivery. Then reconnect and resubscribe. With ON_REBALANCE, deliveries may stay valid instead, and their acks must still reach the source.",
 			Applies: ifSubscribes, Needs: needs(needFeed, needDisconnect), Exclusive: true, Run: unsettledDisconnect,
 		},
 	}
@@ -158,12 +159,14 @@ func unsettledVoid(t *Trial) {
 	s := p.Open(t.registration())
 	s.Credit(window, windowBytes)
 	ds := t.requireProfile(s.feedAndTake(window), "ack support", canAck)
+	timeout := t.longestLease(ds) + t.Subject.Late
 	if t.Subject.Disconnect != nil {
 		t.disconnect(p)
-		s.awaitVoid(ds, t.Subject.Wait)
-	} else {
-		s.awaitVoid(ds, t.longestLease(ds)+t.Subject.Late)
+		if timeout = t.Subject.Wait; t.Info.All(survivesReconnect) {
+			timeout = t.Subject.Quiet // a void is optional
+		}
 	}
+	s.awaitVoid(ds, timeout)
 	void := 0
 	for _, d := range ds {
 		if s.isVoid(d) {
@@ -179,7 +182,7 @@ func unsettledVoid(t *Trial) {
 		case d != nil:
 			s.expectSettles(d)
 		case !s.isVoid(ds[i]):
-			s.ackAfterDisconnect(ds[i])
+			s.ackDuringOutage(ds[i])
 		}
 	}
 	// The whole window is free again.
@@ -188,15 +191,17 @@ func unsettledVoid(t *Trial) {
 	s.shutDown()
 }
 
-// ackAfterDisconnect acks d and reports whether the result is DONE. STALE is allowed,
-// because the disconnect may void d first.
-func (s *Sub) ackAfterDisconnect(d *Delivery) bool {
+// ackDuringOutage acks d during a disconnect or rebalance, and reports whether the
+// result is DONE. It also allows STALE, because d may be voided first, and FAILED with a
+// transient fault.
+func (s *Sub) ackDuringOutage(d *Delivery) bool {
 	if s.isVoid(d) {
 		return false
 	}
 	r := s.SettleOne(frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
-	if r.Status != frame.SettleDone && r.Status != frame.SettleStale {
-		s.t.Errorf("ACK of delivery %d after a disconnect returned %s instead of DONE or STALE%s", d.ID, statusName(r.Status), faultSuffix(r.Fault))
+	transient := r.Status == frame.SettleFailed && r.Fault != nil && r.Fault.Transient
+	if r.Status != frame.SettleDone && r.Status != frame.SettleStale && !transient {
+		s.t.failf(fixOutage, "ACK of delivery %d during a disconnect or rebalance returned %s instead of DONE, STALE or a transient FAILED%s", d.ID, statusName(r.Status), faultSuffix(r.Fault))
 	}
 	return r.Status == frame.SettleDone
 }
@@ -239,14 +244,19 @@ func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
 }
 
 // unsettledDisconnect drops the connection while some deliveries are acked and others
-// are unsettled.
+// are unsettled. Acked messages may be redelivered, because DONE does not promise that
+// the ack has reached the source.
 func unsettledDisconnect(t *Trial) {
 	p, s := t.startSubscribed()
 	fate := s.feedAndAckSome(9)
 	t.disconnect(p)
+	if t.Info.All(survivesReconnect) {
+		s.checkSurvivors(fate.redelivered)
+		return
+	}
 	var mustVoid []*Delivery // the disconnect must void these
 	for _, d := range fate.redelivered {
-		if d.Caps.Unsettled != core.UnsettledOnTimeout {
+		if d.Caps.Unsettled != core.UnsettledOnTimeout && !survivesReconnect(d.Caps) {
 			mustVoid = append(mustVoid, d)
 		}
 	}
@@ -270,12 +280,43 @@ func unsettledDisconnect(t *Trial) {
 	s.checkRedeliveries(mustVoid, s.checkVoidPromises(mustVoid), causeOther)
 	var leased []*Delivery // could have survived the disconnect, but did not
 	for _, d := range fate.redelivered {
-		if d.Caps.Unsettled == core.UnsettledOnTimeout && !s.ackAfterDisconnect(d) {
+		if d.Caps.Unsettled == core.UnsettledOnTimeout && !s.ackDuringOutage(d) {
 			leased = append(leased, d)
 		}
 	}
-	s.checkRedeliveries(leased, s.expectRedelivery(leased, fate.forbiddenKeys(), noRedeliveryReason), causeOther)
+	s.checkRedeliveries(leased, s.expectRedelivery(leased, keysOf(fate.lost), noRedeliveryReason), causeOther)
 	s.Finish(s.awaitKeys(t.feedAfterDisconnect(p, 3))...)
-	s.forbidKeys(s.TakeAfter(t.Subject.Quiet), fate.forbiddenKeys(), noRedeliveryReason)
+	s.forbidKeys(s.TakeAfter(t.Subject.Quiet), keysOf(fate.lost), noRedeliveryReason)
+	s.shutDown()
+}
+
+// checkSurvivors continues after a disconnect that need not void ds, which are in id
+// order. Each delivery must either stay valid, or be voided and then redelivered. Once
+// messages flow again, acks must reach the source.
+func (s *Sub) checkSurvivors(ds []*Delivery) {
+	t := s.t
+	// A failed ack releases its delivery. Only the last one holds back no other ack.
+	s.ackDuringOutage(ds[len(ds)-1])
+	_, more := s.TakeKeys(t.feedAfterDisconnect(s.p, 3))
+	more = append(more, s.TakeAfter(t.Subject.Quiet)...)
+	var acked []*Delivery
+	for _, old := range ds[:len(ds)-1] {
+		isRedelivery := func(d *Delivery) bool { return d.Key == old.Key }
+		if s.isVoid(old) && !slices.ContainsFunc(more, isRedelivery) {
+			first, others := s.TakeKeys([]string{old.Key})
+			more = append(append(more, others...), first[old.Key])
+		}
+		d := old
+		if i := slices.IndexFunc(more, isRedelivery); i >= 0 {
+			d = more[i]
+			s.checkVoidedFirst([]*Delivery{old}, []*Delivery{d})
+			s.checkUnchanged(old, d)
+		}
+		acked = append(acked, s.expectDone(core.VerdictAck, d)...)
+	}
+	s.shutDown()
+	keys := keysOf(slices.DeleteFunc(acked, s.isVoid))
+	_, s = t.startSubscribed()
+	s.expectAbsent(keys, "they were acked after the reconnect and before a graceful restart")
 	s.shutDown()
 }

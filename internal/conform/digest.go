@@ -23,6 +23,9 @@ import (
 //	profile ack=single requeue=none max_delay=0 max_hold=0 extend=false reject=drops counts=none address=true unsettled=lost durable=false order=total
 //	publishing confirms=stored retains=transport max_delay=0 dedups=false headers=native-bytes repeats=true max_bytes=0 max_headers=0
 //
+// A profile line continues with recounts, rewinds, overcounts, max_deliveries and
+// fans_out, and the publishing line with header_order, each only if it is not zero.
+//
 // Profile lines are sorted and deduplicated, because their order has no meaning. Only
 // the presence of an address counts, because its value differs for each subscription.
 // If publishing is nil, the last line is "publishing none".
@@ -37,6 +40,15 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 		if c.Rewinds {
 			lines[i] += " rewinds=true"
 		}
+		if c.Overcounts {
+			lines[i] += " overcounts=true"
+		}
+		if c.MaxDeliveries > 0 {
+			lines[i] += fmt.Sprintf(" max_deliveries=%d", c.MaxDeliveries)
+		}
+		if c.FansOut {
+			lines[i] += " fans_out=true"
+		}
 	}
 	slices.Sort(lines)
 	lines = append([]string{"longshore capabilities 1"}, slices.Compact(lines)...)
@@ -45,6 +57,9 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 	} else {
 		lines = append(lines, fmt.Sprintf("publishing confirms=%v retains=%v max_delay=%d dedups=%t headers=%v repeats=%t max_bytes=%d max_headers=%d",
 			p.Confirms, p.Retains, p.MaxDelay.Nanoseconds(), p.Dedups, p.Headers, p.Repeats, p.MaxBytes, p.MaxHeaders))
+		if p.HeaderOrder {
+			lines[len(lines)-1] += " header_order=true"
+		}
 	}
 	sum := sha256.Sum256([]byte(strings.Join(lines, "\n") + "\n"))
 	return "sha256:" + hex.EncodeToString(sum[:])

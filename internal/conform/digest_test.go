@@ -59,7 +59,7 @@ func setNonzero(v reflect.Value) {
 		v.SetBool(true)
 	case reflect.String:
 		v.SetString("own")
-	case reflect.Uint8:
+	case reflect.Uint8, reflect.Uint32:
 		v.SetUint(1)
 	default:
 		v.SetInt(1)

@@ -115,19 +115,20 @@ func ifAnyProfileLacks(what string, f func(c core.Capabilities) bool) func(info 
 }
 
 // Predicates on a profile.
-func canAck(c core.Capabilities) bool           { return c.Ack != core.AckNone }
-func acksSingle(c core.Capabilities) bool       { return c.Ack == core.AckSingle }
-func acksCumulative(c core.Capabilities) bool   { return c.Ack == core.AckCumulative }
-func canRequeue(c core.Capabilities) bool       { return c.Requeue != core.RequeueNone }
-func canDelay(c core.Capabilities) bool         { return c.Requeue == core.RequeueDelayed }
-func rewinds(c core.Capabilities) bool          { return c.Rewinds }
-func canReject(c core.Capabilities) bool        { return c.Reject != core.RejectNone }
-func canExtend(c core.Capabilities) bool        { return c.Extend }
-func countsDeliveries(c core.Capabilities) bool { return c.Counts == core.CountNative }
-func hasAddress(c core.Capabilities) bool       { return c.Address != "" }
-func redelivers(c core.Capabilities) bool       { return c.Unsettled != core.UnsettledLost }
-func isOrdered(c core.Capabilities) bool        { return c.Order != core.OrderNone }
-func hasLease(c core.Capabilities) bool         { return c.MaxHold > 0 }
+func canAck(c core.Capabilities) bool            { return c.Ack != core.AckNone }
+func acksSingle(c core.Capabilities) bool        { return c.Ack == core.AckSingle }
+func acksCumulative(c core.Capabilities) bool    { return c.Ack == core.AckCumulative }
+func canRequeue(c core.Capabilities) bool        { return c.Requeue != core.RequeueNone }
+func canDelay(c core.Capabilities) bool          { return c.Requeue == core.RequeueDelayed }
+func rewinds(c core.Capabilities) bool           { return c.Rewinds }
+func canReject(c core.Capabilities) bool         { return c.Reject != core.RejectNone }
+func canExtend(c core.Capabilities) bool         { return c.Extend }
+func countsDeliveries(c core.Capabilities) bool  { return c.Counts == core.CountNative }
+func hasAddress(c core.Capabilities) bool        { return c.Address != "" }
+func redelivers(c core.Capabilities) bool        { return c.Unsettled != core.UnsettledLost }
+func survivesReconnect(c core.Capabilities) bool { return c.Unsettled == core.UnsettledOnRebalance }
+func isOrdered(c core.Capabilities) bool         { return c.Order != core.OrderNone }
+func hasLease(c core.Capabilities) bool          { return c.MaxHold > 0 }
 
 // needs combines conditions for Case.Needs, as applies does for Case.Applies.
 func needs(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {

@@ -175,7 +175,12 @@ func (t *Trial) InspectRequest() *transportpb.InspectRequest {
 }
 
 func (t *Trial) registration() *transportpb.Registration {
-	return &transportpb.Registration{Name: t.Subscription(), Options: t.Options}
+	return newRegistration(0, t.Subscription(), t.Options)
+}
+
+func newRegistration(id uint32, name string, options []byte) *transportpb.Registration {
+	const workers = 8 // arbitrary, because the suite runs no handlers
+	return &transportpb.Registration{Id: id, Name: name, Options: options, Workers: workers, MaxWindow: windowMessages}
 }
 
 // Inspect calls Inspect and checks the number of reports. A failure ends the case.

@@ -85,7 +85,8 @@ func (p *Process) sendHeartbeat() bool {
 	return hb.stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_Beat{Beat: n}}) == nil
 }
 
-// handleSupervise handles a heartbeat reply, a link state or resume state.
+// handleSupervise handles a heartbeat reply, a link state or resume state. It ignores
+// other messages, such as stats.
 func (p *Process) handleSupervise(r *transportpb.SuperviseResponse) {
 	hb := &p.heartbeats
 	switch part := r.GetPart().(type) {
@@ -160,4 +161,16 @@ func (p *Process) nextChange() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.changed
+}
+
+// connectionDrops counts the link states that reported a lost connection.
+func (p *Process) connectionDrops() (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, s := range p.linkStates {
+		if i > 0 && p.linkStates[i-1].GetUp() && !s.GetUp() {
+			n++
+		}
+	}
+	return n
 }

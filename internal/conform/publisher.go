@@ -156,9 +156,6 @@ func (pub *Publisher) sendFrame(out []frame.Outgoing) []*SentMessage {
 	pub.mu.Lock()
 	for i, o := range out {
 		o.ID = uint64(len(pub.sent)) + 1
-		if o.Purpose == 0 {
-			o.Purpose = uint8(transportpb.Purpose_PURPOSE_APPLICATION)
-		}
 		if o.Options == nil {
 			o.Options = pub.t.SendOptions
 		}
@@ -270,11 +267,11 @@ func (pub *Publisher) waitFor(ok func() bool) bool {
 	})
 }
 
-// Outgoing wraps messages for publishing.
+// Outgoing wraps messages for publishing as application messages.
 func Outgoing(ms ...core.Message) []frame.Outgoing {
 	out := make([]frame.Outgoing, len(ms))
 	for i, m := range ms {
-		out[i].Message = m
+		out[i] = frame.Outgoing{Message: m, Purpose: uint8(transportpb.Purpose_PURPOSE_APPLICATION)}
 	}
 	return out
 }

@@ -4,7 +4,7 @@ package conform
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// The window for cases that do not test credit.
+// The window for cases that do not test credit. No case grants a larger one.
 const (
 	windowMessages = 1024
 	windowBytes    = 8 << 20
@@ -105,7 +105,7 @@ func (p *Process) open(r *transportpb.Registration) (*Sub, error) {
 	}
 	if !s.waitFor(func() bool { return s.started || s.streamDone }) {
 		s.Cancel()
-		return nil, errors.New("the plugin did not send started")
+		return nil, fmt.Errorf("the plugin did not send started: %w", context.DeadlineExceeded)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -78,12 +78,11 @@ func (s *Sub) dismissUnexpected(ds []*Delivery) {
 	s.dismiss(ds...)
 }
 
-// dismiss returns the credit of ds without affecting other deliveries. It releases,
-// rather than acks, a cumulative delivery or one whose earlier lease expired, because
-// the case may depend on a message staying unacked.
+// dismiss returns the credit of ds. It releases, rather than acks, a delivery whose
+// earlier lease expired, because the case may depend on that message staying unacked.
 func (s *Sub) dismiss(ds ...*Delivery) {
 	for _, d := range ds {
-		if acksCumulative(d.Caps) || s.followsExpiry(d) {
+		if s.followsExpiry(d) {
 			s.Settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease})
 		} else {
 			s.Finish(d)
@@ -124,10 +123,13 @@ func (s *Sub) isVoid(d *Delivery) bool {
 }
 
 // mayBeStale reports whether d was voided or its lease may have expired. A verdict in
-// flight at expiry gets STALE without a void. The lease began before d arrived, so half
-// of it is allowed as a margin.
-func (s *Sub) mayBeStale(d *Delivery) bool {
-	return s.isVoid(d) || hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
+// flight at expiry gets STALE without a void.
+func (s *Sub) mayBeStale(d *Delivery) bool { return s.isVoid(d) || d.mayHaveExpired() }
+
+// mayHaveExpired reports whether d's lease may be over. The lease began before d
+// arrived, so half of it is allowed as a margin.
+func (d *Delivery) mayHaveExpired() bool {
+	return hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
 }
 
 // expectResult sends a verdict for d and reports whether the result is want. Any other

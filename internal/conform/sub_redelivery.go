@@ -83,7 +83,7 @@ func (s *Sub) checkUnchanged(old, d *Delivery) {
 	if !bytes.Equal(old.Message.Payload, d.Message.Payload) {
 		s.t.failf(fixPayload, "delivery %d of message %s has a different payload than delivery %d: got %d bytes, want the original %d", d.ID, d.Key, old.ID, len(d.Message.Payload), len(old.Message.Payload))
 	}
-	if before, after := formatTestHeaders(old.Message), formatTestHeaders(d.Message); before != after {
+	if before, after := s.t.formatTestHeaders(old.Message), s.t.formatTestHeaders(d.Message); before != after {
 		s.t.failf(fixPayload, "delivery %d of message %s has headers %s, but delivery %d had %s; they must not change on redelivery", d.ID, d.Key, after, old.ID, before)
 	}
 	if !bytes.Equal(old.Identity, d.Identity) {
@@ -92,10 +92,10 @@ func (s *Sub) checkUnchanged(old, d *Delivery) {
 }
 
 // formatTestHeaders formats the headers that the case added to m.
-func formatTestHeaders(m core.Message) string {
+func (t *Trial) formatTestHeaders(m core.Message) string {
 	var b strings.Builder
 	b.WriteByte('[')
-	for _, h := range m.Headers {
+	for _, h := range t.comparableHeaders(m.Headers) {
 		if strings.HasPrefix(strings.ToLower(h.Name), testHeaderPrefix) {
 			fmt.Fprintf(&b, "%q=%q ", h.Name, h.Value)
 		}

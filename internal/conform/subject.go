@@ -49,6 +49,10 @@ type Subject struct {
 	Destination string // name to publish to; defaults to Subscription
 	SendOptions any    // options for each published message
 
+	// Create creates the topic or queue at.Name unless it exists. It is called before
+	// each case, once for each name that the case uses, and may be called concurrently.
+	// Its time does not count against the case. It may be nil.
+	Create func(ctx context.Context, at Place) error
 	// Inject sends messages to the subscription in order, and returns once the
 	// transport has them. If it is nil, the suite publishes through the plugin, and
 	// Destination must route to Subscription.
@@ -72,7 +76,7 @@ type Subject struct {
 
 	Wait    time.Duration // timeout of each step; default 1 min
 	Quiet   time.Duration // how long to watch for unwanted messages; default 500 ms
-	Late    time.Duration // how late a delayed message may arrive; default 10 s
+	Late    time.Duration // how late a delayed message or a rebalance may be; default 10 s
 	MaxHold time.Duration // longest lease that a case waits out; default 1 min
 }
 

@@ -199,17 +199,14 @@ func (r *runner) runCase(c *Case) Result {
 }
 
 func (r *runner) runTrial(c *Case) Result {
-	ctx, cancel := context.WithTimeout(r.ctx, caseTimeoutFactor*r.info.Subject.Wait)
-	defer cancel()
-	t := newTrial(ctx, r.info.Subject, r.options, unsafeNameChars.ReplaceAllString(c.ID, "-")+"-"+r.runID)
+	t := newTrial(r.ctx, r.info.Subject, r.options, unsafeNameChars.ReplaceAllString(c.ID, "-")+"-"+r.runID)
 	t.Info = r.info
-	start := time.Now()
 	t.run(c)
-	return t.result(c, time.Since(start))
+	return t.result(c, time.Since(t.started))
 }
 
 func newTrial(ctx context.Context, s Subject, o Options, id string) *Trial {
-	return &Trial{Ctx: ctx, Subject: s, ID: id, options: o, log: newPluginLog(o.Logger), reported: map[string]bool{}}
+	return &Trial{Ctx: ctx, Subject: s, ID: id, options: o, started: time.Now(), log: newPluginLog(o.Logger), reported: map[string]bool{}}
 }
 
 // preflight starts the plugin, connects and subscribes once to learn its capabilities.
@@ -253,6 +250,9 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	}
 	if err := info.inspect(t, p); err != nil {
 		return nil, err
+	}
+	if err := t.create(nil); err != nil {
+		return nil, &SubjectError{Field: "create", Reason: err.Error(), Fix: "it must also succeed if the name exists"}
 	}
 	stepCtx, cancel := t.stepContext()
 	defer cancel()

@@ -47,26 +47,7 @@ func (tr *traffic) receive(keys []string) {
 	for _, d := range first {
 		more = append(more, d)
 	}
-	if tr.t.Info.Any(acksCumulative) {
-		more = lastPerScope(more)
-	}
 	tr.sub.Finish(more...)
-}
-
-// lastPerScope returns the last delivery of each scope. Its cumulative ack covers the
-// others.
-func lastPerScope(ds []*Delivery) []*Delivery {
-	last := map[string]*Delivery{}
-	for _, d := range ds {
-		if l := last[d.Scope]; l == nil || l.ID < d.ID {
-			last[d.Scope] = d
-		}
-	}
-	out := make([]*Delivery, 0, len(last))
-	for _, d := range last {
-		out = append(out, d)
-	}
-	return out
 }
 
 func (tr *traffic) stop() {

@@ -29,6 +29,7 @@ type Trial struct {
 	SendOptions []byte // message options, in the same form; may be nil
 
 	options      Options
+	started      time.Time
 	fix          string // the Fix of the running case
 	log          *pluginLog
 	messageCount atomic.Uint64 // numbers the test messages
@@ -164,10 +165,40 @@ func (t *Trial) run(c *Case) {
 	if err := t.expandSettings(); err != nil {
 		t.abortf(fixEnvironment, "the suite cannot prepare the case: %v", err)
 	}
+	if err := t.create(c.Names); err != nil {
+		t.abortf(fixTestSetup, "%v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Ctx, caseTimeoutFactor*t.Subject.Wait)
+	t.cleanup(cancel)
+	t.Ctx, t.started = ctx, time.Now()
 	if t.Info.SharedNames {
 		t.drainLeftovers()
 	}
 	c.Run(t)
+}
+
+// create calls Subject.Create for the subscription, the destination and any extra names.
+// Together, the calls have as much time as a case.
+func (t *Trial) create(extra func(t *Trial) []string) error {
+	if t.Subject.Create == nil {
+		return nil
+	}
+	names := []string{t.Destination()}
+	if !t.Subject.SendOnly {
+		names = append(names, t.Subscription())
+	}
+	if extra != nil {
+		names = append(names, extra(t)...)
+	}
+	slices.Sort(names)
+	ctx, cancel := context.WithTimeout(t.Ctx, caseTimeoutFactor*t.Subject.Wait)
+	defer cancel()
+	for _, name := range slices.Compact(names) {
+		if err := t.Subject.Create(ctx, t.place(nil, name)); err != nil {
+			return fmt.Errorf("could not create %s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // drainLeftovers acks messages that earlier cases left in a shared subscription.

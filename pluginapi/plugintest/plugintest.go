@@ -73,6 +73,11 @@ type Subject struct {
 	Destination string
 	SendOptions any
 
+	// Create creates the topic or queue at.Name unless it exists. It is called before
+	// each case, once for each name that the case uses, and may be called concurrently.
+	// Its time does not count against the case. Leave it nil if the broker creates
+	// names on first use.
+	Create func(ctx context.Context, at Place) error
 	// Inject sends messages to the subscription in order and returns once the broker
 	// has them. It may be called concurrently. If Inject is nil, the suite publishes
 	// through the plugin, and Inspect must list the subscription in the destination's
@@ -97,7 +102,7 @@ type Subject struct {
 
 	Wait    time.Duration // timeout for an expected event; default 1m
 	Quiet   time.Duration // how long to check that nothing arrives; default 500ms
-	Late    time.Duration // how late a delayed event may be; default 10s
+	Late    time.Duration // how late a delayed event or a rebalance may be; default 10s
 	MaxHold time.Duration // skip cases that wait for a longer lease; default 1m
 }
 
@@ -113,6 +118,9 @@ func (s Subject) toConform() conform.Subject {
 		c.Inject = func(ctx context.Context, at conform.Place, messages []core.Message) error {
 			return f(ctx, Place(at), messages)
 		}
+	}
+	if f := s.Create; f != nil {
+		c.Create = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }
 	}
 	if f := s.Disconnect; f != nil {
 		c.Disconnect = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }

@@ -86,6 +86,12 @@ func Collect(command []string) func(ctx context.Context, place conform.Place, re
 	}
 }
 
+// Create returns a function for conform.Subject that runs a command. The command must
+// exit with status 0 once the topic or queue exists.
+func Create(command []string) func(ctx context.Context, place conform.Place) error {
+	return runOnce("create command", command)
+}
+
 // Disconnect returns a function for conform.Subject that runs a command. The command
 // must exit with status 0 once it has cut the plugin's connection.
 func Disconnect(command []string) func(ctx context.Context, place conform.Place) error {

@@ -77,7 +77,11 @@ func (r *Report) writeCapabilities(b *strings.Builder) {
 	writeSeparator(b, 2)
 	writeRow(b, "a receipt means", p.Confirms.String())
 	writeRow(b, "retained by", p.Retains.String())
-	writeRow(b, "headers", p.Headers.String())
+	headers := p.Headers.String()
+	if p.HeaderOrder {
+		headers += ", in order"
+	}
+	writeRow(b, "headers", headers)
 	writeRow(b, "repeated headers", yesNo(p.Repeats))
 	writeRow(b, "delayed delivery", formatDelayLimit(p.MaxDelay, "no"))
 	writeRow(b, "deduplication", yesNo(p.Dedups))
@@ -108,8 +112,18 @@ func (r *Report) writeProfiles(b *strings.Builder) {
 		if p.Recounts {
 			counts += ", in memory"
 		}
+		if p.Overcounts {
+			counts += ", including prefetched messages"
+		}
+		if p.MaxDeliveries > 0 {
+			counts += fmt.Sprintf(", discards a message after %d", p.MaxDeliveries)
+		}
+		address := yesNo(p.Address)
+		if p.FansOut {
+			address += ", a copy would reach other consumer groups"
+		}
 		for j, text := range []string{
-			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, yesNo(p.Address), p.Unsettled.String(), yesNo(p.Durable), p.Order.String(),
+			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, address, p.Unsettled.String(), yesNo(p.Durable), p.Order.String(),
 		} {
 			lines[j] = append(lines[j], text)
 		}

@@ -69,18 +69,23 @@ type Profile struct {
 	Durable   bool             `json:"durable"`
 	Order     core.OrderMode   `json:"order"`
 	Rewinds   bool             `json:"rewinds,omitempty"` // a requeue also redelivers later messages of the scope
+
+	Overcounts    bool   `json:"overcounts,omitempty"`     // deliveries with no verdict at a graceful shutdown count too
+	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // inclusive
+	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
 }
 
 // Publishing holds the destination's capabilities.
 type Publishing struct {
-	Confirms   core.Confirm    `json:"confirms"`
-	Retains    core.Retention  `json:"retains"`
-	MaxDelay   core.Duration   `json:"max_delay,omitzero"` // 0 if delayed delivery is unsupported
-	Dedups     bool            `json:"dedups"`
-	Headers    core.HeaderMode `json:"headers"`
-	Repeats    bool            `json:"repeats"`
-	MaxBytes   int64           `json:"max_bytes,omitempty"`
-	MaxHeaders int             `json:"max_headers,omitempty"`
+	Confirms    core.Confirm    `json:"confirms"`
+	Retains     core.Retention  `json:"retains"`
+	MaxDelay    core.Duration   `json:"max_delay,omitzero"` // 0 if delayed delivery is unsupported
+	Dedups      bool            `json:"dedups"`
+	Headers     core.HeaderMode `json:"headers"`
+	Repeats     bool            `json:"repeats"`
+	HeaderOrder bool            `json:"header_order,omitempty"`
+	MaxBytes    int64           `json:"max_bytes,omitempty"`
+	MaxHeaders  int             `json:"max_headers,omitempty"`
 }
 
 // Run holds the timing and totals of a run.
@@ -137,7 +142,7 @@ func newProfile(c *core.Capabilities) Profile {
 	return Profile{
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: core.Duration(c.MaxDelay), MaxHold: core.Duration(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, Address: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable, Order: c.Order,
-		Rewinds: c.Rewinds,
+		Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
 	}
 }
 
@@ -147,7 +152,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 	}
 	return &Publishing{
 		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
-		Repeats: p.Repeats, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders,
+		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders,
 	}
 }
 

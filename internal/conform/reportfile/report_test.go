@@ -22,13 +22,13 @@ func fullReport() *conform.Report {
 		{
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: time.Hour, MaxHold: 30 * time.Second, Extend: true,
 			Reject: core.RejectDeadLetters, Counts: core.CountNative, Address: "conform-7", Unsettled: core.UnsettledOnTimeout,
-			Durable: true, Order: core.OrderPerScope,
+			Durable: true, Order: core.OrderPerScope, Overcounts: true, MaxDeliveries: 21,
 		},
-		{Unsettled: core.UnsettledLost},
+		{Unsettled: core.UnsettledLost, FansOut: true},
 	}
 	publishing := &core.Publishing{
 		Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: time.Minute, Dedups: true,
-		Headers: core.HeadersNativeText, Repeats: true, MaxBytes: 1 << 20, MaxHeaders: 100,
+		Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true, MaxBytes: 1 << 20, MaxHeaders: 100,
 	}
 	return &conform.Report{
 		Plugin: conform.Plugin{

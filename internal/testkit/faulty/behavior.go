@@ -17,6 +17,19 @@ type Behavior struct {
 	Delivering
 	Settling
 	Persistence
+	Group
+}
+
+// Group holds the consumer group mode and its defects. In this mode a queue is like a
+// log with one partition: acks are cumulative, a disconnect voids nothing, and the
+// newest process takes over.
+type Group struct {
+	InGroup             bool // turns the mode on; not a defect
+	VoidsOnDisconnect   bool // a disconnect voids and redelivers; not a defect
+	CommitsPastGaps     bool // commits each acked offset directly
+	CommitsPastReleased bool // a released delivery does not hold back the commit
+	StopsCommitting     bool // after a disconnect, answers DONE to acks but never commits
+	FailsPermanently    bool // an ack during a disconnect gets a permanent fault
 }
 
 // Process holds defects of the process lifecycle, logging and supervision.
@@ -64,18 +77,19 @@ type Calls struct {
 type Publishing struct {
 	// Store returns the message to store in place of o. If it returns nil, the message
 	// is confirmed and dropped.
-	Store            func(o *pb.Outgoing) *pb.Outgoing
-	NoLimits         bool          // a message over a limit is confirmed and dropped
-	NoDelays         bool          // deliver_after is ignored
-	NoDedup          bool          // dedup_id is ignored
-	Duplicates       int           // extra copies to store of each message
-	StoreDelay       time.Duration // time between confirming a message and storing it
-	LosesPending     bool          // drops confirmed messages that are not yet stored when the stream ends or at Close
-	StoresFirstOnly  bool          // stores only the first message of a frame, but confirms all
-	BlocksWhenUnread bool          // blocks while a queue has 500 unread messages
-	IgnoresHalfClose bool          // keeps the stream open after the host's half-close
-	StallsAll        bool          // a stalled destination blocks the others
-	Receipts         func(rs []*pb.Receipt) []*pb.Receipt
+	Store               func(o *pb.Outgoing) *pb.Outgoing
+	NoLimits            bool          // a message over a limit is confirmed and dropped
+	NoDelays            bool          // deliver_after is ignored
+	NoDedup             bool          // dedup_id is ignored
+	Duplicates          int           // extra copies to store of each message
+	StoreDelay          time.Duration // time between confirming a message and storing it
+	LosesPending        bool          // drops confirmed messages that are not yet stored when the stream ends or at Close
+	StoresFirstOnly     bool          // stores only the first message of a frame, but confirms all
+	BlocksWhenUnread    bool          // blocks while a queue has 500 unread messages
+	IgnoresHalfClose    bool          // keeps the stream open after the host's half-close
+	StallsAll           bool          // a stalled destination blocks the others
+	LongNameDisconnects bool          // a name over 255 bytes breaks the connection
+	Receipts            func(rs []*pb.Receipt) []*pb.Receipt
 }
 
 // Delivering holds defects in how messages are delivered.
@@ -85,6 +99,7 @@ type Delivering struct {
 	SendsAfterStop      bool // sends deliveries after Ended
 	NoEnded             bool // a stop is not answered with Ended
 	EndedFault          bool // Ended reports a fault after a normal stop
+	HangsOnLongName     bool // neither opens nor refuses a subscription whose name has over 255 bytes
 	OpensOnce           bool // a registration cannot be opened a second time
 	NoReopenAfterCancel bool // a registration whose stream was cancelled cannot be opened again
 	StopsAll            bool // stopping one subscription stops all others too
@@ -133,6 +148,7 @@ type Settling struct {
 	SameCount       bool           // REQUEUE does not raise the delivery count
 	NoRewind        bool           // REQUEUE does not void later deliveries
 	RewindsAll      bool           // REQUEUE voids earlier deliveries too
+	DiscardsAfter   uint32         // REQUEUE discards a message that had this many deliveries; 0 means never
 	VerdictOnClose  pb.VerdictKind // applied to unsettled deliveries at a clean shutdown, unless unspecified
 }
 

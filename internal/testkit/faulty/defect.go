@@ -21,17 +21,27 @@ type Defect struct {
 
 // Defects returns all defects.
 func Defects() []Defect {
-	return slices.Concat(processDefects(), callDefects(), publishDefects(), deliveryDefects(), settleDefects(), voidDefects(), leaseDefects(), rewindDefects(), capabilityDefects())
+	return slices.Concat(processDefects(), callDefects(), publishDefects(), deliveryDefects(), settleDefects(), voidDefects(), leaseDefects(), rewindDefects(), capabilityDefects(), groupDefects())
+}
+
+// variants returns correct plugins with other capabilities than the default one.
+func variants() []Defect {
+	return []Defect{
+		{Name: "group", apply: inGroup(func(*Behavior) {})},
+		{Name: "group-voids", apply: inGroup(func(c *Behavior) { c.VoidsOnDisconnect = true })},
+		{Name: "header-map", apply: func(c *Behavior) { c.Deliver, c.Inspect = sortHeaders, hideHeaderOrder }},
+		{Name: "delivery-limit", apply: limitDeliveries(3, 3)},
+	}
 }
 
 // Find returns the behavior of the named defect, and whether that defect exists. The
-// empty name selects correct behavior.
+// empty name and the names in variants select correct behavior.
 func Find(name string) (c *Behavior, ok bool) {
 	c = &Behavior{}
 	if name == "" {
 		return c, true
 	}
-	for _, d := range Defects() {
+	for _, d := range slices.Concat(Defects(), variants()) {
 		if d.Name == name {
 			d.apply(c)
 			return c, true

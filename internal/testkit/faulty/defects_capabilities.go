@@ -3,6 +3,8 @@
 package faulty
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -25,6 +27,32 @@ func editCapabilities(change func(p *pb.Capabilities)) func(c *Behavior) {
 			}
 		}
 	}
+}
+
+// limitDeliveries returns a behavior change that declares one delivery limit and
+// enforces another.
+func limitDeliveries(declared, actual uint32) func(c *Behavior) {
+	return func(c *Behavior) {
+		editCapabilities(func(p *pb.Capabilities) { p.MaxDeliveries = declared })(c)
+		c.DiscardsAfter = actual
+	}
+}
+
+func hideHeaderOrder(r *pb.InspectResponse) {
+	for _, d := range r.GetDestinations() {
+		d.GetPublishing().HeaderOrder = false
+	}
+}
+
+// sortHeaders imitates a client that keeps headers in a map. The order of names changes
+// with each attempt, and the values of one name keep their order.
+func sortHeaders(d *pb.Delivery) {
+	d.Headers = slices.SortedStableFunc(slices.Values(d.GetHeaders()), func(a, b *pb.Header) int {
+		if d.GetAttempt()%2 == 1 {
+			a, b = b, a
+		}
+		return strings.Compare(a.GetName(), b.GetName())
+	})
 }
 
 // capabilityDefects make the plugin's declarations invalid, or different from what it
@@ -55,6 +83,23 @@ func capabilityDefects() []Defect {
 			}},
 		{Name: "says-lost", Description: "declares that unsettled messages are lost, but redelivers them", Case: "unsettled/after-close",
 			apply: editCapabilities(func(p *pb.Capabilities) { p.Unsettled = pb.Unsettled_UNSETTLED_UNSPECIFIED })},
+		{Name: "hides-overcounts", Description: "counts prefetched deliveries without declaring it", Case: "unsettled/count-after-restart",
+			apply: editCapabilities(func(p *pb.Capabilities) { p.Overcounts = false })},
+		{Name: "hides-delivery-limit", Description: "discards a message after 21 deliveries without declaring it", Case: "settle/delivery-limit",
+			apply: limitDeliveries(0, 21)},
+		{Name: "discards-early", Description: "discards a message one delivery before its declared limit", Case: "settle/delivery-limit",
+			apply: limitDeliveries(30, 29)},
+		{Name: "claims-header-order", Description: "declares header order but keeps headers in a map", Case: "settle/requeue",
+			apply: func(c *Behavior) { c.Deliver = sortHeaders }},
+		{Name: "reverses-repeats", Description: "declares repeats but reverses the values of one name", Case: "publish/headers-repeats",
+			apply: func(c *Behavior) {
+				c.Inspect = hideHeaderOrder
+				editStored(func(o *pb.Outgoing) { slices.Reverse(o.GetHeaders()) })(c)
+			}},
+		{Name: "order-beyond-ceiling", Description: "declares header order in Inspect but not in Describe", Case: "inspect/ceilings",
+			apply: func(c *Behavior) {
+				c.Describe = func(r *pb.DescribeResponse, _ int) { r.GetPublishing().HeaderOrder = false }
+			}},
 		{Name: "steals", Description: "delivers the unsettled messages of another running process", Case: "unsettled/living",
 			apply: func(c *Behavior) { c.NoLock = true }},
 		{Name: "beyond-ceilings", Description: "promises more in Inspect than in Describe", Case: "inspect/ceilings",

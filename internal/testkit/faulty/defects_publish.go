@@ -102,6 +102,35 @@ func publishDefects() []Defect {
 					return o
 				}
 			}},
+		{Name: "needs-purpose", Description: "misroutes messages with an unspecified purpose", Case: "copy/carry",
+			apply: editStored(func(o *pb.Outgoing) {
+				if o.GetPurpose() == pb.Purpose_PURPOSE_UNSPECIFIED {
+					o.Name = "nowhere"
+				}
+			})},
+		{Name: "null-as-empty", Description: "turns a null value into an empty one", Case: "publish/payload-null",
+			apply: editStored(func(o *pb.Outgoing) { o.Headers = nil })},
+		{Name: "empty-as-null", Description: "turns an empty value into a null one", Case: "publish/payload-null",
+			apply: editStored(func(o *pb.Outgoing) { o.Headers = []*pb.Header{{Name: "null-value", Value: []byte("true")}} })},
+		{Name: "long-name-disconnects", Description: "loses its connection when it publishes to a long name", Case: "publish/invalid-name",
+			apply: func(c *Behavior) { c.LongNameDisconnects = true }},
+		{Name: "long-name-fails-frame", Description: "refuses the valid messages next to an invalid one", Case: "publish/invalid-name",
+			apply: func(c *Behavior) {
+				failed := false
+				c.Store = func(o *pb.Outgoing) *pb.Outgoing {
+					failed = failed || len(o.GetName()) > 255
+					return o
+				}
+				c.Receipts = func(rs []*pb.Receipt) []*pb.Receipt {
+					if failed {
+						for _, r := range rs {
+							r.Status = pb.ReceiptStatus_RECEIPT_STATUS_REFUSED
+						}
+					}
+					failed = false
+					return rs
+				}
+			}},
 		{Name: "waits-for-readers", Description: "blocks publishes to a queue that nobody reads", Case: "publish/unread",
 			apply: func(c *Behavior) { c.BlocksWhenUnread = true }},
 		{Name: "hangs-half", Description: "keeps the publish stream open after the host's half-close", Case: "publish/half-close",

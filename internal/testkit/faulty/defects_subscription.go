@@ -55,6 +55,8 @@ func deliveryDefects() []Defect {
 			apply: func(c *Behavior) { c.EndedFault = true }},
 		{Name: "opens-once", Description: "cannot reopen a registration", Case: "stop/reopen",
 			apply: func(c *Behavior) { c.OpensOnce = true }},
+		{Name: "hangs-on-long-name", Description: "neither opens nor refuses a subscription with a long name", Case: "process/long-log-line",
+			apply: func(c *Behavior) { c.HangsOnLongName = true }},
 		{Name: "spends-cancelled", Description: "cannot reopen a registration whose stream was cancelled", Case: "stop/during-subscribe",
 			apply: func(c *Behavior) { c.NoReopenAfterCancel = true }},
 		{Name: "seconds", Description: "reports publish times in seconds", Case: "settle/published-at",

@@ -6,9 +6,12 @@ package faulty_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -103,6 +106,51 @@ func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 	passes(t, faulty.Defect{NeedsRewind: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
 }
 
+func TestCorrectVariantsPass(t *testing.T) {
+	t.Parallel()
+	for name, cases := range map[string][]string{
+		"group": {
+			"inspect/ceilings", "settle/cumulative", "settle/random-order", "settle/results-in-order", "settle/release",
+			"unsettled/living", "unsettled/disconnect", "unsettled/void", "unsettled/after-cancel", "kill/plugin",
+		},
+		"group-voids":    {"unsettled/disconnect"},
+		"header-map":     {"publish/headers-repeats", "publish/headers-many", "settle/requeue", "unsettled/after-close"},
+		"delivery-limit": {"inspect/ceilings", "settle/requeue", "settle/delivery-limit"},
+	} {
+		t.Run(name, func(t *testing.T) { passes(t, faulty.Defect{Name: name, NeedsDisconnect: true}, cases...) })
+	}
+}
+
+func TestCreateGetsEveryName(t *testing.T) {
+	t.Parallel()
+	s := subject(t, faulty.Defect{})
+	var mu sync.Mutex
+	var got []string
+	s.Subscription = "{case}"
+	s.Create = func(_ context.Context, at conform.Place) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if name := runID.ReplaceAllString(at.Name, ""); !strings.HasPrefix(name, "probe") {
+			got = append(got, name)
+		}
+		if at.Name == "wall" {
+			return errors.New("no permission")
+		}
+		return nil
+	}
+	rs := run(t, s, func() {}, "settle/beside", "publish/stalled")
+	slices.Sort(got)
+	if want := []string{"preflight", "publish-stalled", "settle-beside", "settle-beside-beside", "wall"}; !slices.Equal(got, want) {
+		t.Errorf("got names %q, want %q", got, want)
+	}
+	if rs[0].Status != conform.Passed || !strings.Contains(strings.Join(rs[1].Faults, ""), "could not create wall: no permission") {
+		t.Errorf("got %v and %q, want a pass and the error from Create", rs[0].Status, rs[1].Faults)
+	}
+}
+
+// runID matches the random part of a case's names.
+var runID = regexp.MustCompile(`-[0-9a-f]{8}`)
+
 func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 	t.Parallel()
 	// Many faults show only as a timeout, so many runs overlap. They start one at a
@@ -119,7 +167,7 @@ func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 			t.Run(defect.Name, func(t *testing.T) {
 				s := subject(t, defect)
 				s.Wait, s.Late = 10*time.Second, 5*time.Second
-				if defect.Case == "unsettled/living" {
+				if defect.Name == "steals" {
 					s.Quiet = 2 * time.Second // a second process must get its first delivery in this time
 				}
 				if r := run(t, s, prepared, defect.Case)[0]; r.Status != conform.Failed {

@@ -52,6 +52,10 @@ this format:
 If the plugin uses standard input and output, these commands get the other end
 as file descriptor 3.
 
+If topics or queues must exist before they are used, --create runs before each
+case, once for each name, with the same variables. It must also exit with 0 if
+the name exists.
+
 ` + conformStatuses,
 		Example: `  longshore conform ./longshore-transport-mine --settings mine.yaml --card mine.md
   longshore conform ./longshore-transport-mine --inject './put.py -v' --collect ./get.py --run '^credit/'`,

@@ -22,7 +22,7 @@ type conformFlags struct {
 	settings, options                    string
 	subscription, to                     string
 	inject, collect, disconnect, restart string
-	stalled, echo                        string
+	create, stalled, echo                string
 	env, reportPaths                     []string
 	pattern                              string
 	parallel                             int
@@ -41,6 +41,7 @@ func (f *conformFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "topic, key or queue to subscribe to")
 	flags.StringVar(&f.options, "options", "", "YAML or JSON file with subscription options")
 	flags.StringVar(&f.to, "to", "", "topic, key or queue to publish to (default: same as --subscription)")
+	flags.StringVar(&f.create, "create", "", "command that creates a topic or queue before a case uses it")
 	flags.StringVar(&f.inject, "inject", "", "command that sends messages to the subscription")
 	flags.StringVar(&f.collect, "collect", "", "command that reads published messages")
 	flags.StringVar(&f.disconnect, "disconnect", "", "command that breaks the plugin's connection")
@@ -54,7 +55,7 @@ func (f *conformFlags) register(cmd *cobra.Command) {
 	flags.IntVar(&f.parallel, "parallel", defaultParallel, "number of cases to run in parallel")
 	durationFlag(cmd, &f.wait, "wait", conform.DefaultWait, "timeout for each step of a case")
 	durationFlag(cmd, &f.quiet, "quiet", conform.DefaultQuiet, "how long to watch for messages that must not arrive")
-	durationFlag(cmd, &f.late, "late", conform.DefaultLate, "how late a delayed message may arrive")
+	durationFlag(cmd, &f.late, "late", conform.DefaultLate, "how late a delayed message or a rebalance may be")
 	durationFlag(cmd, &f.maxHold, "max-hold", conform.DefaultMaxHold, "skip cases that would wait for an ack timeout longer than this")
 	flags.BoolVar(&f.list, "list", false, "list the cases without running them")
 	outputFlag(cmd, &f.output, "text", "json", "markdown")
@@ -130,12 +131,13 @@ func (f *conformFlags) newSuiteRun(path string, lookup func(string) (string, boo
 	return run, nil
 }
 
-// setCommands parses --inject, --collect, --disconnect and --restart into s.
+// setCommands parses --create, --inject, --collect, --disconnect and --restart into s.
 func (f *conformFlags) setCommands(s *conform.Subject) error {
 	for _, c := range []struct {
 		flag, line string
 		use        func(command []string)
 	}{
+		{"--create", f.create, func(command []string) { s.Create = external.Create(command) }},
 		{"--inject", f.inject, func(command []string) { s.Inject = external.Inject(command) }},
 		{"--collect", f.collect, func(command []string) { s.Collect = external.Collect(command) }},
 		{"--disconnect", f.disconnect, func(command []string) { s.Disconnect = external.Disconnect(command) }},

@@ -23,31 +23,41 @@ const (
 // non-empty address declares that queues have one.
 func capabilities(address string, hold time.Duration, rewinds bool) []*pb.Capabilities {
 	return []*pb.Capabilities{{
-		MaxHold:   int64(hold),
-		Extend:    hold > 0,
-		Ack:       pb.AckMode_ACK_MODE_SINGLE,
-		Requeue:   pb.RequeueMode_REQUEUE_MODE_DELAYED,
-		MaxDelay:  int64(maxDelay),
-		Reject:    pb.RejectMode_REJECT_MODE_DROPS,
-		Counts:    pb.CountMode_COUNT_MODE_NATIVE,
-		Address:   address,
-		Unsettled: pb.Unsettled_UNSETTLED_ON_DISCONNECT,
-		Durable:   true,
-		Order:     pb.OrderMode_ORDER_MODE_TOTAL,
-		Rewinds:   rewinds,
+		MaxHold:    int64(hold),
+		Extend:     hold > 0,
+		Ack:        pb.AckMode_ACK_MODE_SINGLE,
+		Requeue:    pb.RequeueMode_REQUEUE_MODE_DELAYED,
+		MaxDelay:   int64(maxDelay),
+		Reject:     pb.RejectMode_REJECT_MODE_DROPS,
+		Counts:     pb.CountMode_COUNT_MODE_NATIVE,
+		Overcounts: true,
+		Address:    address,
+		Unsettled:  pb.Unsettled_UNSETTLED_ON_DISCONNECT,
+		Durable:    true,
+		Order:      pb.OrderMode_ORDER_MODE_TOTAL,
+		Rewinds:    rewinds,
 	}}
+}
+
+// profiles returns the capabilities of the named queue with the plugin's settings.
+func (p *plugin) profiles(name string) []*pb.Capabilities {
+	if p.behavior.Load().InGroup {
+		return groupCapabilities()
+	}
+	return capabilities(name, p.hold(), p.rewinds())
 }
 
 func publishing() *pb.Publishing {
 	return &pb.Publishing{
-		Confirms:   pb.Confirm_CONFIRM_STORED,
-		Retains:    pb.Retention_RETENTION_TRANSPORT,
-		MaxDelay:   int64(maxDelay),
-		Dedups:     true,
-		Headers:    pb.HeaderMode_HEADER_MODE_NATIVE_BYTES,
-		Repeats:    true,
-		MaxBytes:   maxBytes,
-		MaxHeaders: maxHeaders,
+		Confirms:    pb.Confirm_CONFIRM_STORED,
+		Retains:     pb.Retention_RETENTION_TRANSPORT,
+		MaxDelay:    int64(maxDelay),
+		Dedups:      true,
+		Headers:     pb.HeaderMode_HEADER_MODE_NATIVE_BYTES,
+		Repeats:     true,
+		HeaderOrder: true,
+		MaxBytes:    maxBytes,
+		MaxHeaders:  maxHeaders,
 	}
 }
 
@@ -67,6 +77,9 @@ func (p *plugin) describe(context.Context, *pb.DescribeRequest) (*pb.DescribeRes
 		Ceilings:           append(capabilities("a queue's name", 0, true), capabilities("a queue's name", maxHold, true)...),
 		Publishing:         publishing(),
 		LinkStates:         true,
+	}
+	if behavior.InGroup {
+		r.Ceilings = groupCapabilities()
 	}
 	if behavior.Describe != nil {
 		behavior.Describe(r, calls)
@@ -88,7 +101,7 @@ func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectRe
 	}
 	for _, g := range r.GetRegistrations() {
 		out.Registrations = append(out.Registrations, &pb.RegistrationReport{
-			Profiles: capabilities(g.GetName(), p.hold(), p.rewinds()),
+			Profiles: p.profiles(g.GetName()),
 			Shares:   withoutID(readers[g.GetName()], g.GetId()),
 			Findings: checkName("a subscription", g.GetName(), g.GetOptions()),
 		})

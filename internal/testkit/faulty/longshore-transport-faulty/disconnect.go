@@ -13,18 +13,12 @@ const disconnectPollInterval = 10 * time.Millisecond
 
 // watchDisconnectFile simulates a broker disconnect whenever the file's size changes.
 func (p *plugin) watchDisconnectFile(path string) {
-	size := func() int64 {
-		if info, err := os.Stat(path); err == nil {
-			return info.Size()
-		}
-		return 0
-	}
-	last := size() // before returning, so that no later change is missed
+	last := fileSize(path) // before returning, so that no later change is missed
 	go func() {
 		ticker := time.NewTicker(disconnectPollInterval)
 		defer ticker.Stop()
 		for range ticker.C {
-			if now := size(); now != last {
+			if now := fileSize(path); now != last {
 				last = now
 				p.disconnect()
 			}
@@ -32,25 +26,29 @@ func (p *plugin) watchDisconnectFile(path string) {
 	}()
 }
 
+func fileSize(path string) int64 {
+	if info, err := os.Stat(path); err == nil {
+		return info.Size()
+	}
+	return 0
+}
+
 // disconnect simulates losing and restoring the connection. All unsettled messages are
-// redelivered.
+// redelivered, except in group mode.
 func (p *plugin) disconnect() {
 	p.link.set(&pb.LinkState{Reason: "the connection was cut"})
-	p.mu.Lock()
-	subs := make([]*subscription, 0, len(p.subs))
-	for _, s := range p.subs {
-		subs = append(subs, s)
-	}
-	p.mu.Unlock()
-	for _, s := range subs {
-		s.disconnect()
+	if b := p.behavior.Load(); !b.InGroup || b.VoidsOnDisconnect {
+		for _, s := range p.subscriptions() {
+			s.q.mu.Lock()
+			s.voidAll()
+			s.q.mu.Unlock()
+		}
 	}
 	p.link.set(&pb.LinkState{Up: true})
 }
 
-func (s *subscription) disconnect() {
-	s.q.mu.Lock()
-	defer s.q.mu.Unlock()
+// voidAll voids and requeues all deliveries. The caller holds the queue's lock.
+func (s *subscription) voidAll() {
 	if s.finished {
 		return
 	}

@@ -34,6 +34,8 @@ type plugin struct {
 	link     *link
 	idleSubs atomic.Int32 // subscriptions that wait for messages
 
+	tookOver atomic.Bool // in group mode: another process had the queues at Connect
+
 	mu            sync.Mutex
 	describeCalls int
 	state         state
@@ -140,7 +142,12 @@ func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.Connect
 	s := p.settings
 	p.mu.Unlock()
 
-	f := p.store.open(ctx, s.dir, &behavior.Persistence)
+	var f *pb.Fault
+	if behavior.InGroup {
+		f = p.joinGroup(ctx)
+	} else {
+		f = p.store.open(ctx, s.dir, &behavior.Persistence)
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -48,6 +48,9 @@ func (pub *publisher) accept(o *pb.Outgoing) *pb.Receipt {
 			return confirmed
 		}
 	}
+	if pub.behavior.LongNameDisconnects && len(o.GetName()) > longName {
+		pub.p.disconnect()
+	}
 	q, ok := pub.queues[o.GetName()]
 	if !ok {
 		var f *pb.Fault

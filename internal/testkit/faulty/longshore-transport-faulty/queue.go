@@ -30,6 +30,7 @@ type entry struct {
 	due      int64  // earliest delivery in Unix nanoseconds; 0 means now
 	count    uint32 // deliveries so far
 	leaseEnd time.Time
+	acked    bool // in group mode: acked, but not yet committed
 }
 
 // queue holds the messages published to one name, in publish order. A requeued message

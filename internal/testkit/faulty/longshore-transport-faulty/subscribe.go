@@ -18,6 +18,9 @@ import (
 // maxEntries limits the verdict runs, results or receipts in one frame.
 const maxEntries = 4096
 
+// longName is the length in bytes above which a name triggers some defects.
+const longName = 255
+
 // subscription serves one Subscribe stream. readLoop handles the host's requests in its
 // own goroutine. Only the RPC's goroutine sends, because gRPC forbids concurrent sends.
 type subscription struct {
@@ -43,6 +46,7 @@ type subscription struct {
 	finished   bool
 	hold       time.Duration // lease duration; 0 means unlimited
 	lastRead   time.Time     // when the host's last request arrived
+	member     member        // used only in group mode
 }
 
 func (p *plugin) subscribe(stream grpc.ServerStream) error {
@@ -56,12 +60,16 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 	if first.GetStart() == nil {
 		return asError(fault(conflict, "subscribe: the first message has to be start"))
 	}
+	if p.behavior.Load().HangsOnLongName && len(first.GetStart().GetRegistration().GetName()) > longName {
+		<-stream.Context().Done()
+		return nil
+	}
 	s, err := p.open(stream, first.GetStart().GetRegistration())
 	if err != nil {
 		return err
 	}
 	defer s.finish()
-	started := &pb.Started{Profiles: capabilities(s.q.name, p.hold(), p.rewinds())}
+	started := &pb.Started{Profiles: p.profiles(s.q.name)}
 	if s.behavior.Started != nil {
 		s.behavior.Started(started)
 	}
@@ -89,6 +97,9 @@ func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscripti
 	}
 	s := &subscription{p: p, stream: stream, q: q, behavior: p.behavior.Load(), done: make(chan struct{}),
 		unsettled: map[uint64]*entry{}, nextID: 1, hold: p.hold(), lastRead: time.Now()}
+	if s.behavior.InGroup {
+		s.join(r)
+	}
 	if err := p.register(stream.Context(), r.GetId(), s); err != nil {
 		p.store.release(q)
 		return nil, err
@@ -175,7 +186,7 @@ func (s *subscription) requeueUnsettled(lost bool) {
 	}
 	for _, e := range s.released {
 		if !lost {
-			e.due = 0
+			e.due, e.acked = 0, false
 			s.q.enqueue(e)
 			if cancelled && s.behavior.DuplicatesOnCancel {
 				duplicate := *e
@@ -213,11 +224,14 @@ func (s *subscription) settleOnClose() {
 	}
 }
 
-func (p *plugin) stopAll() {
+func (p *plugin) subscriptions() []*subscription {
 	p.mu.Lock()
-	subs := slices.Collect(maps.Values(p.subs))
-	p.mu.Unlock()
-	for _, s := range subs {
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Values(p.subs))
+}
+
+func (p *plugin) stopAll() {
+	for _, s := range p.subscriptions() {
 		s.stop()
 	}
 }

@@ -50,6 +50,9 @@ func (s *subscription) handleRequest(r *pb.SubscribeRequest) error {
 	case *pb.SubscribeRequest_Start:
 		return asError(fault(invalid, "subscribe: start came twice"))
 	case *pb.SubscribeRequest_Credit:
+		if s.behavior.InGroup && part.Credit.GetMessages() > s.member.maxWindow {
+			return asError(fault(invalid, "subscribe: the window exceeds max_window"))
+		}
 		s.window = part.Credit
 		if s.behavior.Window != nil {
 			s.window = s.behavior.Window(part.Credit)

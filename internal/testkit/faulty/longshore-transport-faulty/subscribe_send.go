@@ -96,7 +96,7 @@ func (s *subscription) endIntake(f *pb.Fault) {
 
 func (s *subscription) canDeliver() bool {
 	ignoresStop := s.behavior.SendsAfterStop && s.ended && !s.halfClosed
-	return (!s.stopped || ignoresStop) && s.hasCredit(0, 0)
+	return (!s.stopped || ignoresStop) && !s.member.joining && s.hasCredit(0, 0)
 }
 
 // hasCredit reports whether credit would remain after sending this many more messages

@@ -31,6 +31,9 @@ func (s *subscription) applyVerdict(id uint64, run *pb.VerdictRun) (pb.SettleSta
 	if s.behavior.Effect != nil {
 		kind = s.behavior.Effect(kind)
 	}
+	if s.behavior.InGroup {
+		return s.applyInGroup(e, kind)
+	}
 	var err error
 	switch kind {
 	case pb.VerdictKind_VERDICT_KIND_ACK:
@@ -53,6 +56,10 @@ func (s *subscription) applyVerdict(id uint64, run *pb.VerdictRun) (pb.SettleSta
 			delay = 0
 		case s.behavior.DelayFactor > 0:
 			delay *= s.behavior.DelayFactor
+		}
+		if limit := s.behavior.DiscardsAfter; limit > 0 && e.count >= limit {
+			err = s.q.remove(e)
+			break
 		}
 		if s.behavior.SameCount {
 			e.count--
