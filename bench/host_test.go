@@ -76,6 +76,20 @@ func BenchmarkHost(b *testing.B) {
 	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
 }
 
+// BenchmarkDriver runs the same source on the SDK's interfaces and on package driver.
+func BenchmarkDriver(b *testing.B) {
+	both := func(f func(*service)) []variant {
+		return []variant{
+			{"sdk", func(s *sample) { f(s.synthetic()) }},
+			{"driver", func(s *sample) {
+				f(s.service(host.Plugin{Name: "benchdriver", Path: programtest.Path(s, "./bench/longshore-transport-benchdriver")}, nil))
+			}},
+		}
+	}
+	compare(b, "raw", 600_000, both(handle[[]byte](source.Options{Size: payloadSize}))...)
+	compare(b, "publish", 300_000, both(func(s *service) { s.publish("orders") })...)
+}
+
 // watermill runs the program in the directory of that name.
 func watermill(s *sample) {
 	cmd := exec.CommandContext(s.ctx, "go", "run", "-C", "watermill", ".", "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))

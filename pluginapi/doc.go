@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pluginapi is the SDK for writing transport plugins.
+// Package pluginapi is the SDK for writing transport plugins. Most transports should
+// use package [github.com/longshore-go/longshore/pluginapi/driver], which implements
+// the interfaces below.
 //
 // A [Transport] is configured into an [Endpoint], which connects to give a [Conn],
 // which opens each [Subscription]. Pass the Transport to [Serve] in main.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package pluginapi_test
+package driver_test
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestGuideQuotesTheRunnableExample(t *testing.T) {
-	guide, err := os.ReadFile("../docs/writing-a-transport.md")
+	guide, err := os.ReadFile("../../docs/writing-a-transport.md")
 	if err != nil {
 		t.Fatal(err)
 	}

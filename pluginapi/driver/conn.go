@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// catalog validates names and returns their capabilities.
+type catalog interface {
+	source(r pluginapi.Registration) (Source, error)
+	destination(name string) (core.Publishing, error)
+}
+
+// conn is the SDK's Conn. It outlives the sessions of its link.
+type conn struct {
+	catalog catalog
+	link    *link
+	lost    *pluginapi.LossCounter
+
+	reading     context.Context //nolint:containedctx // ends every Read at Close
+	stopReading context.CancelFunc
+	mu          sync.Mutex // keeps a new reader from starting during Close
+	readers     sync.WaitGroup
+}
+
+func newConn(catalog catalog, link *link, lost *pluginapi.LossCounter) *conn {
+	c := &conn{catalog: catalog, link: link, lost: lost}
+	c.reading, c.stopReading = context.WithCancel(context.Background())
+	return c
+}
+
+func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.link.health.reportTo(report) }
+
+func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
+	source, err := c.catalog.source(r)
+	if err != nil {
+		return nil, err
+	}
+	reader := newReader(c.reading, c.link, r, source.Capabilities)
+	c.mu.Lock()
+	if c.reading.Err() != nil {
+		c.mu.Unlock()
+		return nil, errClosed
+	}
+	c.readers.Go(reader.run)
+	c.mu.Unlock()
+	select {
+	case err = <-reader.opened:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		reader.stop()
+		return nil, toFault(err)
+	}
+	stream := &stream{reader: reader, lost: c.lost}
+	var sub pluginapi.Subscription = stream
+	if reader.leased() {
+		sub = leasedStream{stream}
+	}
+	switch {
+	case reader.inbox.caps.Ack == core.AckCumulative:
+		sub = pluginapi.Cumulative(sub)
+	case reader.inbox.caps.Requeue == core.RequeueNow:
+		sub = pluginapi.Held(sub, 0)
+	}
+	return sub, nil
+}
+
+// Publish refuses invalid messages one by one, and sends the runs between them.
+func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	var (
+		caps    core.Publishing
+		badName error
+		first   int // of the current run
+	)
+	for i := range msgs {
+		m := &msgs[i].Message
+		if i == 0 || m.Name != msgs[i-1].Message.Name {
+			caps, badName = c.catalog.destination(m.Name)
+		}
+		err := badName
+		if err == nil {
+			err = checkMessage(m, &caps)
+		}
+		if err != nil {
+			c.send(ctx, msgs[first:i], first, done)
+			done(i, Receipt(err))
+			first = i + 1
+		}
+	}
+	c.send(ctx, msgs[first:], first, done)
+}
+
+// send passes a run of messages to the session. offset is its index in the SDK's call.
+func (c *conn) send(ctx context.Context, msgs []pluginapi.Outgoing, offset int, done func(int, pluginapi.Receipt)) {
+	if len(msgs) == 0 {
+		return
+	}
+	s, err := c.link.acquireSoon(ctx)
+	if err != nil {
+		for i := range msgs {
+			done(offset+i, Receipt(err))
+		}
+		return
+	}
+	defer s.release()
+	s.send(msgs, func(i int, r pluginapi.Receipt) { done(offset+i, r) })
+}
+
+func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message, error) {
+	caps, err := c.catalog.destination(m.Message.Name)
+	if err == nil {
+		err = checkMessage(&m.Message, &caps)
+	}
+	if err != nil {
+		return core.Message{}, err
+	}
+	s, err := c.link.acquireSoon(ctx)
+	if err != nil {
+		return core.Message{}, err
+	}
+	defer s.release()
+	requester, ok := s.Session.(pluginapi.Requester)
+	if !ok {
+		return core.Message{}, &core.Fault{Code: core.FaultInternal, Message: "the session has no Request method: add one, or leave Driver.Requests false"}
+	}
+	reply, err := requester.Request(ctx, m)
+	if err != nil && !isFault(err) && ctx.Err() == nil {
+		s.fail(err)
+		err = toFault(err)
+	}
+	return reply, err
+}
+
+// Close lets every Read finish while the connection is still open, so that it can commit and
+// leave its group.
+func (c *conn) Close(ctx context.Context) ([]byte, error) {
+	c.mu.Lock()
+	c.stopReading()
+	c.mu.Unlock()
+	wait(ctx, c.readers.Wait)
+	return nil, c.link.close(ctx)
+}
+
+// checkMessage returns a fault if the destination cannot represent m.
+func checkMessage(m *core.Message, caps *core.Publishing) error {
+	refuse := func(code core.FaultCode, format string, args ...any) error {
+		return &core.Fault{Code: code, Message: fmt.Sprintf("publish to %.80q: ", m.Name) + fmt.Sprintf(format, args...)}
+	}
+	switch {
+	case caps.MaxBytes > 0 && int64(m.Size()) > caps.MaxBytes:
+		return refuse(core.FaultTooLarge, "%d bytes of payload and headers, the limit is %d", m.Size(), caps.MaxBytes)
+	case caps.MaxHeaders > 0 && len(m.Headers) > caps.MaxHeaders:
+		return refuse(core.FaultTooLarge, "%d headers, the limit is %d", len(m.Headers), caps.MaxHeaders)
+	case caps.Headers == core.HeadersNone && len(m.Headers) > 0:
+		return refuse(core.FaultUnsupported, "the destination does not support headers; remove them")
+	}
+	seen := make(map[string]bool)
+	for _, h := range m.Headers {
+		if caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) {
+			return refuse(core.FaultInvalid, "the value of header %.80q is not UTF-8; encode it as text", h.Name)
+		}
+		if caps.Repeats {
+			continue
+		}
+		name := strings.ToLower(h.Name)
+		if seen[name] {
+			return refuse(core.FaultInvalid, "header %.80q repeats, which the destination does not support; set it once", h.Name)
+		}
+		seen[name] = true
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package driver is the short way to write a transport. Declare the settings and
+// capabilities in a [Driver], write its Dial function and the four methods of [Session], and
+// pass [Driver.Transport] to [pluginapi.Serve].
+//
+// The package does the rest: Inspect, flow control, buffering, delayed requeues, cumulative
+// commits, lease expiry, voids, reconnects with backoff, flushing at shutdown, and checks of
+// names and headers.
+//
+// # The path of a message
+//
+//  1. Session.Read opens a consumer and calls [Subscription.Poll] with a fetch function.
+//  2. When the host has room, Poll calls that function. It passes messages from the broker
+//     to [Subscription.Put], each with a handle of its choice.
+//  3. A handler runs, and Session.Settle gets the verdict with that handle.
+//
+// # Errors
+//
+// The type of an error from a Session says how much has failed:
+//
+//   - A plain error means that the connection is broken. The session is closed, Dial is
+//     called until it succeeds, and Read starts again for each subscription.
+//   - A [*pluginapi.Fault] means that one operation failed and had no effect. With the code
+//     FaultTimeout, its effect is unknown instead. If a fault comes from Read and is Transient
+//     or FaultDenied, only that Read starts again. Any other fault from Read ends the
+//     subscription.
+//
+// The endpoint is unready meanwhile, with the error as the reason. Errors of the first Dial,
+// and of a subscription's first Read before it calls Poll, go to the host instead.
+//
+// When Read ends, its unsettled deliveries become void and never reach Settle. The next
+// Read must get them again, for example by starting at the last commit. With
+// [core.UnsettledOnTimeout] they instead stay valid until their lease expires, and can be settled
+// through a later session.
+//
+// # Caveats
+//
+// A subscription has one capability set. Several sets, Rewinds, cumulative acks with
+// UnsettledOnTimeout, listening addresses and stdio need the interfaces of [pluginapi].
+package driver

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// Driver describes a transport. S is the struct of its settings; see [pluginapi.SchemaOf]
+// for the tags. Name, Version and Dial are required.
+type Driver[S any] struct {
+	Name    string // the <name> in longshore-transport-<name>
+	Version string
+
+	// Capabilities are the broker's own, and the widest that any subscription has.
+	// RequeueNow is enough for delayed requeues, which this package adds. A non-empty
+	// Address stands for each subscription's name.
+	Capabilities core.Capabilities
+	// Publishing is the widest that any destination has.
+	Publishing core.Publishing
+
+	SubscriptionOptions pluginapi.Schema // of Registration.Options
+	PublishOptions      pluginapi.Schema // of Outgoing.Options
+
+	Seeks    bool // Read calls Subscription.OnSeek
+	Requests bool // the Session is a pluginapi.Requester
+
+	// Dial connects to the broker. ctx limits only the call. Read credentials from files
+	// here, so that a reconnect picks up rotated ones.
+	Dial func(ctx context.Context, e Endpoint[S]) (Session, error)
+
+	// CheckSettings runs checks that tags cannot express. The three Check functions must
+	// not do I/O. Return a *pluginapi.Fault with diagnostics to name a field and a fix.
+	CheckSettings func(settings *S) error
+	// CheckSource validates a subscription, and may narrow source.
+	CheckSource func(settings *S, r pluginapi.Registration, source *Source) error
+	// CheckDestination validates a name to publish to, and may narrow p. It runs at startup,
+	// and again before Send, because a handler can publish to any name.
+	CheckDestination func(settings *S, name string, p *core.Publishing) error
+}
+
+// Endpoint is the input to Dial.
+type Endpoint[S any] struct {
+	Settings *S
+	Logger   *slog.Logger // writes to the host's log
+}
+
+// Source describes what one subscription reads.
+type Source struct {
+	// Capabilities start as those of the Driver.
+	Capabilities core.Capabilities
+	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
+	Group string
+	// Matches reports whether a subscription to a pattern receives messages published to
+	// name. Leave it nil for a subscription to one exact name.
+	Matches func(name string) bool
+}
+
+// Session is a connection to the broker. Its methods run concurrently with each other. The
+// package overview explains how their errors are handled.
+type Session interface {
+	// Read runs one subscription. It opens a consumer, returns the result of
+	// [Subscription.Poll], and closes the consumer in a deferred call. ctx ends after
+	// the last verdict, or when the session fails.
+	Read(ctx context.Context, sub *Subscription) error
+
+	// Settle applies one subscription's verdicts in order. They are of the kinds that its
+	// capabilities allow, and carry the handles given to Put. With cumulative acks, Settle
+	// gets only the last delivery of a scope that has no unacked delivery before it.
+	//
+	// Before it returns, Settle calls fail for each verdict that did not succeed. Pass
+	// [ErrStale] if the broker no longer has the delivery. A nil error is ignored.
+	Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(i int, err error))
+
+	// Send publishes msgs in order and calls done once for each, from any goroutine, before
+	// or after it returns. See [Receipt]. Calls never overlap, so Send must not wait for a
+	// blocked destination. A message's byte slices are valid until done or Close returns.
+	Send(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt))
+
+	// Close closes the connection, and makes calls that are blocked on it return. It must not
+	// settle anything. At shutdown it runs after the last receipt, or when time runs out.
+	Close(ctx context.Context) error
+}
+
+// Pinger is a [Session] that can check its connection. Ping is called once a second. A plain
+// error causes a reconnect. A fault only makes the endpoint unready until Ping succeeds,
+// which suits a client that reconnects by itself.
+type Pinger interface {
+	Ping(ctx context.Context) error
+}
+
+// Transport returns the transport to pass to [pluginapi.Serve].
+func (d Driver[S]) Transport() pluginapi.Transport { return transport[S]{&d} }

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// ErrStale reports from [Session.Settle] that a delivery was already settled or given to
+// another consumer.
+var ErrStale = errors.New("delivery is no longer outstanding")
+
+// Receipt returns the receipt for the result of a publish. nil confirms the message, and a
+// [*pluginapi.Fault] says that it was not sent. After a timeout or a plain error it may have
+// been sent.
+func Receipt(err error) pluginapi.Receipt {
+	switch {
+	case err == nil:
+		return pluginapi.Confirmed()
+	case isRefusal(err):
+		return pluginapi.Refused(toFault(err))
+	}
+	return pluginapi.Unknown(toFault(err))
+}
+
+// isRefusal reports whether err says that an operation certainly had no effect.
+func isRefusal(err error) bool {
+	f, ok := errors.AsType[*core.Fault](err)
+	return ok && f.Code != core.FaultTimeout
+}
+
+func isFault(err error) bool {
+	_, ok := errors.AsType[*core.Fault](err)
+	return ok
+}
+
+// toFault returns a copy of the fault in err, or a transient fault for a plain error.
+func toFault(err error) *core.Fault {
+	if f, ok := errors.AsType[*core.Fault](err); ok {
+		c := *f
+		if len(c.Diagnostics) == 0 {
+			c.Message = err.Error() // keeps the text that wraps the fault
+		}
+		return &c
+	}
+	return &core.Fault{Code: core.FaultUnavailable, Message: err.Error(), Transient: true}
+}
+
+// invalid returns the fault for an error from a Check function.
+func invalid(err error) *core.Fault {
+	if isFault(err) {
+		return toFault(err)
+	}
+	return &core.Fault{Code: core.FaultInvalid, Message: err.Error()}
+}
+
+// protect turns a panic in the driver's code into a fault. The SDK does the same for calls
+// on its own goroutines.
+func protect(log *slog.Logger, method string, call func() error) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			log.Error("transport panicked", "in", method, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+			err = &core.Fault{Code: core.FaultInternal, Message: fmt.Sprintf("%s panicked: %v; the plugin's log has the stack", method, v)}
+		}
+	}()
+	return call()
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"sync"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+var transport = driver.Driver[struct{}]{
+	Name: "chan", Version: "0.1.0",
+	Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow},
+	Publishing:   core.Publishing{Confirms: core.ConfirmQueued, Retains: core.RetainProcess, Headers: core.HeadersNativeBytes},
+	Dial:         func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return new(session), nil },
+}
+
+type session struct{ queues sync.Map } // a real one holds the broker's client
+
+func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
+	return sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
+		select {
+		case m := <-s.queue(sub.Name):
+			sub.Put(pluginapi.Delivery{Handle: m, Message: m})
+		case <-ctx.Done():
+		}
+		return nil
+	})
+}
+
+func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	for i, v := range verdicts {
+		if v.Kind == core.VerdictRequeue {
+			fail(i, s.add(v.Handle.(core.Message))) // nil is not a failure
+		}
+	}
+}
+
+func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	for i, m := range msgs {
+		done(i, driver.Receipt(s.add(m.Message.Clone())))
+	}
+}
+
+func (s *session) Close(context.Context) error { return nil }
+
+func (s *session) queue(name string) chan core.Message {
+	q, ok := s.queues.Load(name)
+	if !ok {
+		q, _ = s.queues.LoadOrStore(name, make(chan core.Message, 10_000))
+	}
+	return q.(chan core.Message)
+}
+
+func (s *session) add(m core.Message) error {
+	select {
+	case s.queue(m.Name) <- m:
+		return nil
+	default:
+		return &pluginapi.Fault{Code: core.FaultExhausted, Transient: true, Message: "the queue is full"}
+	}
+}
+
+// This transport keeps its queues in channels. A plugin's main function would call
+// pluginapi.Serve(transport.Transport()); here it runs inside the host.
+func Example() {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)))
+	queues := h.Endpoint("queues", host.Plugin{Name: "chan", InProcess: transport.Transport()}, nil)
+	jobs := host.To[[]byte](h, queues.To("jobs"))
+	failed := false
+	host.Handle(queues.Subscription("jobs"), func(_ context.Context, m *host.Message[[]byte]) error {
+		if !failed {
+			failed = true
+			fmt.Printf("%s failed\n", m.Value)
+			return host.Retry(nil)
+		}
+		fmt.Printf("%s done\n", m.Value)
+		stop()
+		return nil
+	})
+	go func() {
+		if h.WaitReady(ctx) == nil {
+			_, _ = jobs.Publish(ctx, []byte("job 1")) // the output shows that it arrived
+		}
+	}()
+	if err := h.Run(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// job 1 failed
+	// job 1 done
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+)
+
+const (
+	pingInterval = time.Second
+	// reconnectGrace is how long after a failure calls wait for the next session, so that a
+	// quick reconnect fails none of them.
+	reconnectGrace = 2 * time.Second
+	// callTimeout limits Settle, Ping, and the Close and Dial of a reconnect.
+	callTimeout = 30 * time.Second
+)
+
+// retryDelays spaces out calls of Dial, and of Read after a failure.
+var retryDelays = backoff.Sequence{First: 50 * time.Millisecond, Limit: 2 * time.Second, Jitter: 0.5, Stable: 10 * time.Second}
+
+var errClosed = &core.Fault{Code: core.FaultClosed, Message: "the endpoint is closed"}
+
+// link keeps one session open, and replaces it when it fails.
+type link struct {
+	log    *slog.Logger
+	dial   func(context.Context) (Session, error)
+	health health
+
+	stop    context.CancelFunc
+	stopped chan struct{}
+
+	mu       sync.Mutex
+	session  *session      // nil while disconnected
+	outage   *core.Fault   // why session is nil
+	failedAt time.Time     // when the last session failed
+	changed  chan struct{} // closed and replaced when session changes
+}
+
+// connect dials the first session.
+func connect(ctx context.Context, log *slog.Logger, dial func(context.Context) (Session, error)) (*link, error) {
+	l := &link{log: log, dial: dial, stopped: make(chan struct{}), changed: make(chan struct{})}
+	s, err := l.open(ctx)
+	if err != nil {
+		return nil, toFault(err)
+	}
+	ctx, l.stop = context.WithCancel(context.Background())
+	go l.run(ctx, s)
+	return l, nil
+}
+
+func (l *link) open(ctx context.Context) (*session, error) {
+	var dialed Session
+	err := protect(l.log, "Dial", func() (err error) {
+		dialed, err = l.dial(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := newSession(dialed, l.log)
+	l.set(s, nil)
+	return s, nil
+}
+
+// run replaces failed sessions until ctx ends. It leaves the last one open for close.
+func (l *link) run(ctx context.Context, s *session) {
+	defer close(l.stopped)
+	delays := retryDelays
+	for s != nil {
+		connected := time.Now()
+		l.watch(ctx, s)
+		if ctx.Err() != nil {
+			return
+		}
+		l.set(nil, context.Cause(s.ctx))
+		closing, cancel := context.WithTimeout(ctx, callTimeout)
+		if err := s.close(closing); err != nil {
+			l.log.Debug("close a failed connection", "error", err)
+		}
+		cancel()
+		delays.ResetIfStable(time.Since(connected))
+		s = l.redial(ctx, &delays)
+	}
+}
+
+// watch pings s until it fails or ctx ends.
+func (l *link) watch(ctx context.Context, s *session) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	pinger, ok := s.Session.(Pinger)
+	for ok && sleep(ctx, pingInterval) {
+		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		err := protect(l.log, "Ping", func() error { return pinger.Ping(limited) })
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+		case err == nil || isFault(err):
+			l.health.set(l, err)
+		default:
+			s.fail(err)
+			return
+		}
+	}
+	<-ctx.Done()
+}
+
+// redial returns a new session, or nil if ctx ends first. The settings worked once, so even
+// a refused login counts as temporary.
+func (l *link) redial(ctx context.Context, delays *backoff.Sequence) *session {
+	for sleep(ctx, delays.Next()) {
+		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		s, err := l.open(limited)
+		cancel()
+		if err == nil {
+			return s
+		}
+		if ctx.Err() == nil {
+			l.set(nil, err)
+		}
+	}
+	return nil
+}
+
+// set makes s the current session. If s is nil, cause says why.
+func (l *link) set(s *session, cause error) {
+	l.mu.Lock()
+	if l.session != nil {
+		l.failedAt = time.Now()
+	}
+	l.session = s
+	if cause != nil {
+		l.outage = toFault(cause)
+		l.outage.Transient = true
+	}
+	close(l.changed)
+	l.changed = make(chan struct{})
+	l.mu.Unlock()
+	l.health.set(l, cause)
+}
+
+// acquire returns the current session, which the caller must release, or a transient fault.
+func (l *link) acquire() (*session, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch s := l.session; {
+	case s == nil:
+		return nil, l.outage
+	case s.ctx.Err() != nil: // run has not noticed yet
+		return nil, toFault(context.Cause(s.ctx))
+	default:
+		s.calls.Add(1)
+		return s, nil
+	}
+}
+
+// acquireSoon is like acquire, but waits for a reconnect that has just begun.
+func (l *link) acquireSoon(ctx context.Context) (*session, error) {
+	if s, err := l.acquire(); err == nil {
+		return s, nil
+	}
+	l.mu.Lock()
+	since := l.failedAt
+	if l.session != nil {
+		since = time.Now()
+	}
+	l.mu.Unlock()
+	ctx, cancel := context.WithDeadline(ctx, since.Add(reconnectGrace))
+	defer cancel()
+	if s := l.await(ctx); s != nil {
+		return s, nil
+	}
+	return l.acquire()
+}
+
+// await is like acquire, but waits for a session. It returns nil if ctx ends first.
+func (l *link) await(ctx context.Context) *session {
+	for ctx.Err() == nil {
+		l.mu.Lock()
+		changed := l.changed
+		l.mu.Unlock()
+		if s, err := l.acquire(); err == nil {
+			return s
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// close waits for outstanding receipts and closes the session.
+func (l *link) close(ctx context.Context) error {
+	l.stop()
+	select {
+	case <-l.stopped:
+	case <-ctx.Done():
+	}
+	l.mu.Lock()
+	s := l.session
+	l.session, l.outage = nil, errClosed
+	l.mu.Unlock()
+	if s == nil {
+		return ctx.Err()
+	}
+	s.flush(ctx)
+	return s.close(ctx)
+}
+
+// sleep waits for d, and reports false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// wait runs a blocking function, and reports false if ctx ended before it returned.
+func wait(ctx context.Context, block func()) bool {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		block()
+	}()
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

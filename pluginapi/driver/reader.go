@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// reader runs Session.Read for one registration, and starts it again after a temporary failure.
+type reader struct {
+	link         *link
+	registration pluginapi.Registration
+	inspected    core.Capabilities
+
+	ctx     context.Context //nolint:containedctx // ends when the subscription closes
+	stop    context.CancelFunc
+	stopped chan struct{}
+	opened  chan error // gets nil at the first Poll, or else the error of the first Read
+
+	inbox   *inbox                       // set by the first Poll
+	current atomic.Pointer[Subscription] // the one in Poll, or nil
+	mu      sync.Mutex                   // guards the first write of inbox, and orders changes of health
+}
+
+func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
+	r := &reader{link: l, registration: reg, inspected: caps, stopped: make(chan struct{}), opened: make(chan error, 1)}
+	r.ctx, r.stop = context.WithCancel(ctx)
+	return r
+}
+
+func (r *reader) run() {
+	defer close(r.stopped)
+	defer r.link.health.set(r, nil)
+	s, err := r.link.acquire()
+	if err != nil {
+		r.opened <- err
+		return
+	}
+	for delays := retryDelays; s != nil; s = r.link.await(r.ctx) {
+		began := time.Now()
+		err := r.read(s)
+		switch {
+		case r.inbox == nil:
+			r.opened <- err
+			return
+		case r.ctx.Err() != nil:
+			return
+		case !temporary(err):
+			r.inbox.end(toFault(err))
+			return
+		case isFault(err): // the link reports and paces other errors
+			r.mu.Lock()
+			r.link.health.set(r, fmt.Errorf("read %s: %w", r.registration.Name, err))
+			r.mu.Unlock()
+			delays.ResetIfStable(time.Since(began))
+			sleep(r.ctx, delays.Next())
+		}
+	}
+}
+
+// read calls Read once and releases s. It never returns nil.
+func (r *reader) read(s *session) error {
+	defer s.release()
+	sub := &Subscription{Registration: r.registration, Capabilities: r.inspected, reader: r, session: s}
+	sub.ctx, sub.cancel = context.WithCancelCause(r.ctx)
+	defer sub.cancel(nil)
+	defer context.AfterFunc(s.ctx, func() { sub.cancel(context.Cause(s.ctx)) })()
+	err := protect(r.link.log, "Read", func() error { return s.Read(sub.ctx, sub) })
+	if cause := context.Cause(sub.ctx); cause != nil && !errors.Is(cause, errFetchFailed) {
+		err = cause // Read's own error is only an effect of the cancellation
+	} else if err == nil {
+		err = errReadReturned
+	}
+	if !isFault(err) && r.ctx.Err() == nil {
+		s.fail(err)
+	}
+	return err
+}
+
+var errFetchFailed = errors.New("fetch failed")
+
+var errReadReturned = &core.Fault{Code: core.FaultInternal, Message: "Read returned without an error: return the result of Subscription.Poll"}
+
+// temporary reports whether Read should start again after err. The credentials were accepted
+// once, so a denial is likely a rotation in progress.
+func temporary(err error) bool {
+	f := toFault(err)
+	return f.Transient || f.Code == core.FaultDenied
+}
+
+// leased reports whether deliveries stay valid without their consumer, until a timeout.
+func (r *reader) leased() bool { return r.inbox.caps.Unsettled == core.UnsettledOnTimeout }
+
+// attach starts the Poll of sub. Call detach when no fetch is running any more.
+func (r *reader) attach(sub *Subscription) (detach func()) {
+	r.mu.Lock()
+	first := r.inbox == nil
+	if first {
+		r.inbox = newInbox(sub.Capabilities, r.registration, r.link.log)
+	}
+	r.mu.Unlock()
+	r.current.Store(sub)
+	if first {
+		r.opened <- nil
+	}
+	void := func() {
+		if !r.leased() {
+			r.inbox.revokeAll(r.inbox.caps.Unsettled != core.UnsettledLost)
+		}
+	}
+	// The host learns of a failure at once, even if fetch is slow to return.
+	voided := make(chan struct{})
+	context.AfterFunc(sub.ctx, func() { void(); close(voided) })
+	return func() {
+		sub.cancel(errFetchFailed)
+		<-voided
+		void() // what the last fetch has added since
+		r.current.Store(nil)
+	}
+}
+
+// recovered clears the reader's problem, unless sub has failed too.
+func (r *reader) recovered(sub *Subscription) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if sub.ctx.Err() == nil {
+		r.link.health.set(r, nil)
+	}
+}

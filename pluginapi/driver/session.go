@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// session wraps a Session. It tracks the calls in progress and the missing receipts.
+type session struct {
+	Session
+	log   *slog.Logger
+	ctx   context.Context //nolint:containedctx // ends when the session fails or closes
+	fail  context.CancelCauseFunc
+	calls sync.WaitGroup // see link.acquire
+
+	mu      sync.Mutex
+	sends   map[*sendCall]struct{} // those with missing receipts
+	flushed chan struct{}          // signaled when sends becomes empty
+}
+
+// sendCall is one call of Send.
+type sendCall struct {
+	done     func(int, pluginapi.Receipt)
+	answered []bool
+	missing  int
+}
+
+func newSession(dialed Session, log *slog.Logger) *session {
+	s := &session{Session: dialed, log: log, sends: make(map[*sendCall]struct{}), flushed: make(chan struct{}, 1)}
+	s.ctx, s.fail = context.WithCancelCause(context.Background())
+	return s
+}
+
+func (s *session) release() { s.calls.Done() }
+
+func (s *session) send(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	call := &sendCall{done: done, answered: make([]bool, len(msgs)), missing: len(msgs)}
+	s.mu.Lock()
+	s.sends[call] = struct{}{}
+	s.mu.Unlock()
+	if err := protect(s.log, "Send", func() error {
+		s.Send(s.ctx, msgs, func(i int, r pluginapi.Receipt) { s.receive(call, i, r) })
+		return nil
+	}); err != nil {
+		s.fail(errors.New(err.Error())) // closing the session answers the call's messages
+	}
+}
+
+// receive takes a receipt from the driver.
+func (s *session) receive(call *sendCall, i int, r pluginapi.Receipt) {
+	if r.Status == pluginapi.ReceiptUnknown && r.Fault != nil && r.Fault.Code == core.FaultUnavailable {
+		s.fail(errors.New(r.Fault.Error()))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i >= 0 && i < len(call.answered) {
+		s.answer(call, i, r)
+	}
+}
+
+// answer passes on the first receipt of a message. s.mu is held, so that flush returns only
+// after the SDK has the receipt.
+func (s *session) answer(call *sendCall, i int, r pluginapi.Receipt) {
+	if call.answered[i] {
+		return
+	}
+	call.answered[i] = true
+	call.done(i, r)
+	if call.missing--; call.missing > 0 {
+		return
+	}
+	if delete(s.sends, call); len(s.sends) == 0 {
+		signal(s.flushed)
+	}
+}
+
+// flush waits for the missing receipts, unless ctx ends or the session fails.
+func (s *session) flush(ctx context.Context) {
+	for {
+		s.mu.Lock()
+		missing := len(s.sends)
+		s.mu.Unlock()
+		if missing == 0 {
+			return
+		}
+		select {
+		case <-s.flushed:
+		case <-s.ctx.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// close closes the connection and reports the missing receipts as unknown. That must come last,
+// because the SDK reuses a message's memory after its receipt.
+func (s *session) close(ctx context.Context) error {
+	s.fail(errors.New("the connection was closed"))
+	err := protect(s.log, "Close", func() error { return s.Close(ctx) })
+	idle := wait(ctx, s.calls.Wait)
+	if !idle {
+		go func() {
+			s.calls.Wait()
+			s.abandonSends()
+		}()
+		return cmp.Or(err, ctx.Err())
+	}
+	s.abandonSends()
+	return err
+}
+
+func (s *session) abandonSends() {
+	unknown := pluginapi.Unknown(toFault(context.Cause(s.ctx)))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for call := range s.sends {
+		for i := range call.answered {
+			s.answer(call, i, unknown)
+		}
+	}
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

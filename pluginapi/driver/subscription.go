@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	// emptyFetchInterval is the least time between fetches that find nothing, so that a client
+	// that cannot block does not spin.
+	emptyFetchInterval = 5 * time.Millisecond
+	// recoveryTime is how long Poll must last before an idle subscription counts as healthy again.
+	recoveryTime = 500 * time.Millisecond
+)
+
+// Subscription is the input to one call of [Session.Read].
+type Subscription struct {
+	pluginapi.Registration
+	// Capabilities are those from CheckSource. The first Read may narrow them before it calls
+	// Poll, to match what it has learned from the broker.
+	Capabilities core.Capabilities
+
+	reader  *reader
+	session *session
+	ctx     context.Context //nolint:containedctx // of the Read call
+	cancel  context.CancelCauseFunc
+	seek    func(context.Context, pluginapi.Position) error
+}
+
+// Poll tells the host that the subscription is open, and then calls fetch whenever the host
+// has room. It returns the first error of fetch, or the reason why Read's context ended.
+// By then Settle has seen the last verdict that needs the consumer. Call it once.
+//
+// fetch waits for messages and passes them to Put. It should return as soon as it has any,
+// and stay within room, although the excess is buffered. It may return with none. Its
+// context ends when the host wants no more messages for now; its error is then ignored.
+func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room) error) error {
+	r := s.reader
+	defer r.attach(s)()
+	in := r.inbox
+	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
+	defer recovered.Stop()
+	for {
+		ctx, room, ok := in.beginFetch(s.ctx)
+		if !ok {
+			return context.Cause(s.ctx)
+		}
+		began := time.Now()
+		err := protect(r.link.log, "Read", func() error { return fetch(ctx, room) })
+		canceled := ctx.Err() != nil
+		switch found := in.endFetch(); {
+		case canceled:
+		case err != nil:
+			return err
+		case !found:
+			sleep(s.ctx, emptyFetchInterval-time.Since(began))
+		case recovered.Stop():
+			r.recovered(s)
+		}
+	}
+}
+
+// Put passes messages to the host, in order. Call it only from fetch. The slice may be reused,
+// but not the payloads and headers.
+//
+// Handle is any value that Settle needs. Set Scope for cumulative acks and for Revoke. With
+// [core.UnsettledOnTimeout], a lease of MaxHold starts now. Set Identity there, so that
+// a redelivery voids the earlier delivery.
+func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.inbox.put(deliveries) }
+
+// Revoke voids the deliveries of a scope that the broker is taking away, as in a rebalance.
+// Once it returns, no verdict for them reaches Settle, and fetch must not Put messages that it
+// read from the scope earlier. It may be called from any goroutine, but not from Settle.
+func (s *Subscription) Revoke(scope string) {
+	if s.reader.current.Load() == s {
+		s.reader.inbox.revoke(scope)
+	}
+}
+
+// SourceLost voids all deliveries, and tells the host that they will not come again. Call it on
+// finding that the broker has lost the queue or group, before Fail or returning an error.
+// It may be called from any goroutine, but not from Settle.
+func (s *Subscription) SourceLost() {
+	s.reader.mu.Lock()
+	in := s.reader.inbox
+	s.reader.mu.Unlock()
+	if in != nil && s.ctx.Err() == nil {
+		in.revokeAll(false)
+	}
+}
+
+// Fail ends Poll with err. Use it for failures that the client reports in a callback, which
+// fetch would not notice while the host has no room. It may be called from any goroutine.
+func (s *Subscription) Fail(err error) { s.cancel(err) }
+
+// Report tells the host of an error that concerns no delivery. Call it only from fetch.
+func (s *Subscription) Report(r pluginapi.Report) { s.reader.inbox.report(r) }
+
+// CaughtUp tells the host that the backlog is empty. It is optional. Call it only from fetch.
+func (s *Subscription) CaughtUp() { s.reader.inbox.markCaughtUp() }
+
+// OnSeek sets the function that moves the consumer's position. Call it before Poll, and set
+// Driver.Seeks. seek never overlaps fetch. If it succeeds, all earlier deliveries
+// become void. See [pluginapi.Seeker] for its errors.
+func (s *Subscription) OnSeek(seek func(ctx context.Context, to pluginapi.Position) error) {
+	s.seek = seek
+}

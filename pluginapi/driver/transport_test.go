@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
+	d := transport
+	d.Capabilities.Address = "any"
+	d.CheckSource = func(_ *struct{}, r pluginapi.Registration, s *driver.Source) error {
+		if prefix, ok := strings.CutSuffix(r.Name, "*"); ok {
+			s.Capabilities.Address, s.Matches = "", func(name string) bool { return strings.HasPrefix(name, prefix) }
+		}
+		if s.Group = r.Options.String(); r.Name == "bad" {
+			return &core.Fault{Diagnostics: []core.Diagnostic{{Path: "name", Message: "is bad", Fix: "rename it"}}}
+		}
+		return nil
+	}
+	e, err := d.Transport().Configure(pluginapi.Settings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := e.Inspect(pluginapi.Usage{
+		Registrations: []pluginapi.Registration{
+			{ID: 0, Name: "ab"}, {ID: 1, Name: "ab"}, {ID: 2, Name: "ab", Options: pluginapi.NewOptions([]byte(`{"group":"other"}`))},
+			{ID: 3, Name: "a*"}, {ID: 4, Name: "bad"},
+		},
+		Destinations: []pluginapi.Target{{Name: "ab"}, {Name: "unread"}},
+	})
+	at := func(address string) []core.Capabilities {
+		return []core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Address: address}}
+	}
+	want := pluginapi.Inspection{
+		Registrations: []pluginapi.RegistrationReport{
+			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")}, {Profiles: at("")},
+			{Findings: []pluginapi.Finding{{Option: "name", Message: "is bad", Fix: "rename it"}}},
+		},
+		Destinations: []pluginapi.TargetReport{
+			{Publishing: d.Publishing, ReturnsTo: []uint32{0, 1, 2, 3}, Exactly: []uint32{0, 1, 2}},
+			{Publishing: d.Publishing, Findings: []pluginapi.Finding{{
+				Message: "only this process can read it, and no subscription does", Fix: "subscribe to it, or use another endpoint",
+			}}},
+		},
+	}
+	if diff := cmp.Diff(got, want); diff != "" {
+		t.Errorf("Inspect (-got +want):\n%s", diff)
+	}
+}
+
+// serve runs a host on the broker until the test ends.
+func serve(t *testing.T, d driver.Driver[struct{}], s driver.Session, register func(*host.Host, *host.Endpoint)) *host.Host {
+	d.Name, d.Version = "test", "1"
+	d.Dial = func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return s, nil }
+	h := host.New(hosttest.Logger(t))
+	register(h, h.Endpoint("e", host.Plugin{Name: "test", InProcess: d.Transport()}, nil))
+	ended := make(chan error, 1)
+	go func() { ended <- h.Run(t.Context()) }()
+	if err := h.WaitReady(t.Context()); err != nil {
+		t.Fatal(<-ended)
+	}
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return h
+}
+
+func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &broker{t: t, fetches: make(chan fetch, 1)}
+		h := serve(t, driver.Driver[struct{}]{Capabilities: group}, b, func(_ *host.Host, e *host.Endpoint) {
+			host.Handle(e.Subscription("in"), func(_ context.Context, m *host.Message[[]byte]) error {
+				if string(m.Value) == "a1" && m.Attempt() == 1 {
+					return host.RetryAfter(time.Minute, errors.New("busy"))
+				}
+				return nil
+			}, host.Workers(3))
+		})
+		uncommitted := func() int { return h.Health().Endpoints[0].Subscriptions[0].Uncommitted }
+		if r := b.reading.Registration; r.Workers != 3 || r.MaxWindow != 1024 {
+			t.Errorf("got %d workers and a window of up to %d, want 3 and 1024", r.Workers, r.MaxWindow)
+		}
+		b.fetches <- put("a1", "a2", "a3")
+		time.Sleep(30 * time.Second)
+		if b.wantCalls("read"); uncommitted() != 3 {
+			t.Errorf("got %d uncommitted messages during the retry delay, want 3", uncommitted())
+		}
+		time.Sleep(time.Minute)
+		if b.wantCalls("ack a3"); uncommitted() != 0 {
+			t.Errorf("got %d uncommitted messages after the retry, want 0", uncommitted())
+		}
+	})
+}
+
+// echo is a session that answers requests.
+type echo struct{ session }
+
+func (*echo) Request(_ context.Context, m pluginapi.Outgoing) (core.Message, error) {
+	return m.Message.Clone(), nil
+}
+
+func TestRequestsReachTheSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var to core.Destination
+		d := driver.Driver[struct{}]{Requests: true, Publishing: core.Publishing{Headers: core.HeadersNativeBytes}}
+		h := serve(t, d, new(echo), func(_ *host.Host, e *host.Endpoint) { to = e.To("echo") })
+		if got, err := host.Request[[]byte, []byte](t.Context(), h, to, []byte("ping")); err != nil || string(got) != "ping" {
+			t.Errorf("got %v, %v, want ping", got, err)
+		}
+	})
+}
