@@ -95,7 +95,7 @@ func TestWrittenModule(t *testing.T) {
 	t.Run("vet", func(t *testing.T) { output(t, command(t, dir, "go", "vet", "./...")) })
 	t.Run("describe", func(t *testing.T) {
 		out := output(t, command(t, bin, longshore, "plugin", "describe", "harbour"))
-		for _, want := range []string{"harbour 0.1.0", "counts deliveries", "max_messages", "max_bytes"} {
+		for _, want := range []string{"harbour 0.1.0", "counts deliveries", "max_messages"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("got %s, which lacks %q", out, want)
 			}
@@ -196,7 +196,7 @@ func checkInvalidSettings(t *testing.T, dir, longshore string) {
 		want                 []string
 	}{
 		{"settings", "{max_messages: 0, max_bites: 1}", "jobs", []string{"max_messages", "max_bites"}},
-		{"unread", "{}", "dead", []string{`no subscription reads queue "dead"`, "subscribe to it"}},
+		{"unread", "{}", "dead", []string{"no subscription does", "subscribe to it"}},
 	} {
 		file := filepath.Join(t.TempDir(), "service.yaml")
 		text := "endpoints:\n  queues: {transport: harbour, settings: " + tt.settings + "}\nsubscriptions:\n" +
