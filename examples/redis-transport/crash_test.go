@@ -7,6 +7,7 @@ package main
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -52,7 +53,7 @@ func TestServerIsKilled(t *testing.T) {
 	s := startServer(t, "--appendonly", "yes")
 	c := s.connect(`, "durable": true`)
 	states := make(chan pluginapi.LinkState, 100)
-	c.ReportLink(func(st pluginapi.LinkState) { states <- st })
+	c.(pluginapi.LinkReporter).ReportLink(func(st pluginapi.LinkState) { states <- st })
 	if st := <-states; !st.Up {
 		t.Fatalf("state %+v, want up", st)
 	}
@@ -84,8 +85,8 @@ func TestServerIsKilled(t *testing.T) {
 	}
 }
 
-// If the server loses its data, the subscription ends with a transient fault so that the
-// host reopens it.
+// If the server loses its data, the deliveries are voided permanently and the group is
+// recreated.
 func TestServerForgets(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "durable": true`)
@@ -97,18 +98,13 @@ func TestServerForgets(t *testing.T) {
 	d := r.next()
 	s.kill()
 	s.start()
-	var err error
-	s.until("the deliveries are voided", func() bool { err = r.receive(time.Second, wide); return len(r.void) > 0 })
-	f, ok := errors.AsType[*core.Fault](err)
-	if !ok || f.Code != core.FaultNotFound || !f.Transient || !r.void[0].All || r.void[0].Returns {
-		t.Errorf("%v and voids %+v", err, r.void)
+	s.until("the deliveries are voided", func() bool { r.receive(time.Second, wide); return len(r.void) > 0 })
+	if !r.void[0].All || r.void[0].Returns {
+		t.Errorf("got voids %+v, want all, permanently", r.void)
 	}
-	if got := r.AckLate(t.Context(), []any{d.Handle}); got[0].Status != pluginapi.ResultStale {
-		t.Errorf("ack of what is gone: %+v", got)
-	}
-	again := s.subscribe(c, "s", "{}")
+	r.ackLate(d, pluginapi.ResultStale)
 	publish(c, text("s", "y"))
-	if d := again.next(); string(d.Message.Payload) != "y" || d.Attempt != 1 {
+	if d := r.next(); string(d.Message.Payload) != "y" || d.Attempt != 1 {
 		t.Errorf("%q, attempt %d", d.Message.Payload, d.Attempt)
 	}
 }
@@ -161,15 +157,17 @@ func TestConsumersLeave(t *testing.T) {
 	live := s.connect(`, "hold": "10m"`)
 	next := s.subscribe(live, "s", "{}")
 	want := map[string]uint32{"x": 2, "y": 3}
+	var claimer string
 	for range want {
 		d := next.next()
+		claimer = next.pending(d).Consumer
 		if d.Attempt != want[string(d.Message.Payload)] {
 			t.Errorf("%s: attempt %d, want %d", d.Message.Payload, d.Attempt, want[string(d.Message.Payload)])
 		}
 		next.ack(d, pluginapi.ResultDone)
 	}
-	if got := consumers(t, s, "s"); len(got) != 1 || got[next.consumer] != 0 {
-		t.Errorf("consumers %v, want %s alone", got, next.consumer)
+	if got := consumers(t, s, "s"); !maps.Equal(got, map[string]int64{claimer: 0}) {
+		t.Errorf("consumers %v, want %s alone", got, claimer)
 	}
 	if _, err := live.Close(t.Context()); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 
 // bakery is a service in Go: the wiring of service.yaml.
 func bakery(h *host.Host, address string) {
-	shop := h.Endpoint("shop", host.Plugin{Name: "redis", InProcess: transport{}},
+	shop := h.Endpoint("shop", host.Plugin{Name: "redis", InProcess: transport.Transport()},
 		map[string]any{"address": address, "group": "bakery", "hold": "10s"})
 	host.Handle(shop.Subscription("orders", host.Options(map[string]any{"start": "beginning"})), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "no bread" {

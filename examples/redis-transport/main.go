@@ -14,7 +14,7 @@ import (
 
 func main() {
 	redis.SetLogger(quiet{})
-	pluginapi.Serve(transport{})
+	pluginapi.Serve(transport.Transport())
 }
 
 // quiet discards the client's logs. The same failures are returned as errors, and

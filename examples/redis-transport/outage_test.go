@@ -39,7 +39,7 @@ func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 			s.do("ACL SETUSER app on >old allkeys +@all")
 			conn := s.connect(c.settings)
 			var state atomic.Pointer[pluginapi.LinkState]
-			conn.ReportLink(func(now pluginapi.LinkState) { state.Store(&now) })
+			conn.(pluginapi.LinkReporter).ReportLink(func(now pluginapi.LinkState) { state.Store(&now) })
 			r := s.subscribe(conn, "s", "{}")
 			receiveUntil := func(what string, so func() bool) {
 				s.until(what, func() bool {

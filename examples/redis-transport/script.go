@@ -46,38 +46,27 @@ type taken struct {
 }
 
 // runTake runs take.lua.
-func (s *subscription) runTake(ctx context.Context, room pluginapi.Room, due bool) (t taken, err error) {
-	res, err := takeScript.Run(ctx, s.conn.client, []string{s.stream},
-		s.group, s.consumer, s.hold.Milliseconds(), min(room.Messages, maxTake), room.Bytes, due).Slice()
+func (c *consumer) runTake(ctx context.Context, room pluginapi.Room, due bool) (t taken, err error) {
+	res, err := takeScript.Run(ctx, c.session.client, []string{c.stream},
+		c.group, c.name, c.hold.Milliseconds(), min(room.Messages, maxTake), room.Bytes, due).Slice()
 	if err != nil {
 		return t, err
 	}
 	if len(res) != 3 {
-		return t, errAnswer
+		return t, errReply
 	}
 	t.full = res[2] == int64(1)
 	if t.entries, err = entriesOf(res[0]); err == nil {
-		t.deleted, err = textsOf(res[1])
+		t.deleted, err = listOf[string](res[1])
 	}
 	return t, err
 }
 
-// runSettle runs settle.lua; steps are three arguments each.
-func (s *subscription) runSettle(ctx context.Context, steps []any) ([]int64, error) {
-	args := append([]any{s.group, s.consumer, s.conn.endpoint.settings.DeleteAcked}, steps...)
-	return settleScript.Run(ctx, s.conn.client, []string{s.stream}, args...).Int64Slice()
-}
-
-// runLeave runs leave.lua.
-func (s *subscription) runLeave(ctx context.Context) error {
-	return leaveScript.Run(ctx, s.conn.client, []string{s.stream}, s.group, s.consumer).Err()
-}
-
 // readNew blocks up to limit for one new entry. It avoids the client's typed call,
 // which returns fields as a map and loses their order and repeats.
-func (s *subscription) readNew(ctx context.Context, limit time.Duration) ([]entry, error) {
-	res, err := s.waiter.Do(ctx, "XREADGROUP", "GROUP", s.group, s.consumer, "COUNT", 1,
-		"BLOCK", max(limit.Milliseconds(), 1), "STREAMS", s.stream, ">").Slice()
+func (c *consumer) readNew(ctx context.Context, limit time.Duration) ([]entry, error) {
+	res, err := c.waiter.Do(ctx, "XREADGROUP", "GROUP", c.group, c.name, "COUNT", 1,
+		"BLOCK", max(limit.Milliseconds(), 1), "STREAMS", c.stream, ">").Slice()
 	if errors.Is(err, redis.Nil) {
 		return nil, nil
 	}
@@ -85,58 +74,47 @@ func (s *subscription) readNew(ctx context.Context, limit time.Duration) ([]entr
 		return nil, err
 	}
 	if len(res) != 1 {
-		return nil, errAnswer
+		return nil, errReply
 	}
 	stream, ok := res[0].([]any) // its name and its entries
 	if !ok || len(stream) != 2 {
-		return nil, errAnswer
+		return nil, errReply
 	}
 	return entriesOf(stream[1])
 }
 
-// errAnswer reports a reply with an unexpected shape.
-var errAnswer = errors.New("unexpected reply from the server")
+// errReply reports a reply with an unexpected shape.
+var errReply = errors.New("unexpected reply from the server")
 
 // entriesOf parses entries: an id, fields and, for redeliveries, a count.
-func entriesOf(x any) ([]entry, error) {
-	list, ok := x.([]any)
-	if !ok {
-		return nil, errAnswer
-	}
+func entriesOf(reply any) ([]entry, error) {
+	list, err := listOf[[]any](reply)
 	entries := make([]entry, len(list))
-	for i := range list {
-		parts, ok := list[i].([]any)
-		if !ok || len(parts) < 2 {
-			return nil, errAnswer
+	for i, parts := range list {
+		if len(parts) < 2 {
+			return nil, errReply
 		}
-		e := entry{count: 1}
-		if e.id, ok = parts[0].(string); !ok {
-			return nil, errAnswer
+		e := &entries[i]
+		e.id, _ = parts[0].(string)
+		if e.count = 1; len(parts) > 2 {
+			e.count, _ = parts[2].(int64)
 		}
-		var err error
-		if e.fields, err = textsOf(parts[1]); err != nil {
-			return nil, err
+		if e.fields, err = listOf[string](parts[1]); err != nil || e.id == "" || e.count == 0 {
+			return nil, errReply
 		}
-		if len(parts) > 2 {
-			if e.count, ok = parts[2].(int64); !ok {
-				return nil, errAnswer
-			}
-		}
-		entries[i] = e
 	}
-	return entries, nil
+	return entries, err
 }
 
-func textsOf(x any) ([]string, error) {
-	list, ok := x.([]any)
+// listOf converts an array reply.
+func listOf[T any](reply any) ([]T, error) {
+	list, ok := reply.([]any)
+	values := make([]T, len(list))
+	for i := 0; ok && i < len(list); i++ {
+		values[i], ok = list[i].(T)
+	}
 	if !ok {
-		return nil, errAnswer
+		return nil, errReply
 	}
-	texts := make([]string, len(list))
-	for i := range list {
-		if texts[i], ok = list[i].(string); !ok {
-			return nil, errAnswer
-		}
-	}
-	return texts, nil
+	return values, nil
 }

@@ -105,7 +105,7 @@ func (s *server) until(what string, so func() bool) {
 func (s *server) configure(more string) pluginapi.Endpoint {
 	s.t.Helper()
 	raw := `{"address": "` + s.address() + `"` + more + `}`
-	e, err := transport{}.Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(raw))})
+	e, err := transport.Transport().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(raw))})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func (s *server) configure(more string) pluginapi.Endpoint {
 }
 
 // connect returns a connection that is closed with the test.
-func (s *server) connect(more string) *conn {
+func (s *server) connect(more string) pluginapi.Conn {
 	s.t.Helper()
 	c, err := s.configure(more).Connect(s.t.Context(), nil)
 	if err != nil {
@@ -124,25 +124,27 @@ func (s *server) connect(more string) *conn {
 		defer cancel()
 		c.Close(ctx)
 	})
-	return c.(*conn)
+	return c
 }
 
 // reader is a subscription as the SDK calls it.
 type reader struct {
-	*subscription
-	t    *testing.T
-	held []pluginapi.Delivery // received and not taken yet
-	void []pluginapi.Void
-	said []pluginapi.Report
+	pluginapi.Subscription
+	server *server
+	stream string
+	t      *testing.T
+	held   []pluginapi.Delivery // received and not taken yet
+	void   []pluginapi.Void
+	said   []pluginapi.Report
 }
 
-func (s *server) subscribe(c *conn, stream, opts string) *reader {
+func (s *server) subscribe(c pluginapi.Conn, stream, opts string) *reader {
 	s.t.Helper()
 	sub, err := c.Subscribe(s.t.Context(), pluginapi.Registration{Name: stream, Options: pluginapi.NewOptions([]byte(opts))})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return &reader{subscription: sub.(*subscription), t: s.t}
+	return &reader{Subscription: sub, server: s, stream: stream, t: s.t}
 }
 
 // receive calls Receive once, for at most d, and keeps what comes.
@@ -185,21 +187,36 @@ func (r *reader) none(d time.Duration) {
 	}
 }
 
-// expire ends the hold of a delivery, on the server and in the subscription.
-func (r *reader) expire(d pluginapi.Delivery) {
+// pending returns the server's record of a delivery in the default group.
+func (r *reader) pending(d pluginapi.Delivery) redis.XPendingExt {
 	r.t.Helper()
-	x := d.Handle.(*lease)
-	err := r.conn.client.Do(r.t.Context(), "XCLAIM", r.stream, r.group, r.consumer, 0, x.id, "IDLE", r.hold.Milliseconds(), "JUSTID").Err()
-	if err != nil {
-		r.t.Fatal(err)
+	id := string(d.Identity)
+	list, err := r.server.client.XPendingExt(r.t.Context(), &redis.XPendingExtArgs{Stream: r.stream, Group: "longshore", Start: id, End: id, Count: 1}).Result()
+	if err != nil || len(list) != 1 {
+		r.t.Fatalf("got pending entries %v, %v, want %s", list, err, id)
 	}
-	r.leases.move(x, time.Now(), true)
+	return list[0]
 }
 
-// block starts a Receive that does not poll, and waits until it blocks on the server.
+// expire ends the hold of a delivery on the server.
+func (r *reader) expire(d pluginapi.Delivery) {
+	r.t.Helper()
+	p := r.pending(d)
+	if err := r.server.client.Do(r.t.Context(), "XCLAIM", r.stream, "longshore", p.Consumer, 0, p.ID, "IDLE", time.Hour.Milliseconds(), "JUSTID").Err(); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *reader) ackLate(d pluginapi.Delivery, want pluginapi.ResultStatus) {
+	r.t.Helper()
+	if got := r.Subscription.(pluginapi.LateAcker).AckLate(r.t.Context(), []any{d.Handle}); got[0].Status != want {
+		r.t.Errorf("late ack: got %+v, want %v", got, want)
+	}
+}
+
+// block starts a Receive, and waits until it blocks on the server.
 func (s *server) block(ctx context.Context, r *reader) <-chan pluginapi.Batch {
 	s.t.Helper()
-	r.look = time.Now().Add(time.Hour)
 	received := make(chan pluginapi.Batch, 1)
 	go func() {
 		b, _ := r.Receive(ctx, wide)
@@ -225,7 +242,7 @@ func (r *reader) ack(d pluginapi.Delivery, want pluginapi.ResultStatus) {
 }
 
 // publish publishes messages and returns their receipts.
-func publish(c *conn, msgs ...core.Message) []pluginapi.Receipt {
+func publish(c pluginapi.Conn, msgs ...core.Message) []pluginapi.Receipt {
 	out := make([]pluginapi.Outgoing, len(msgs))
 	for i := range msgs {
 		out[i].Message = msgs[i]

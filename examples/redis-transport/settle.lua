@@ -1,12 +1,11 @@
--- Carries out verdicts, in order.
+-- Applies verdicts in order.
 --
 -- KEYS: the stream
--- ARGV: group, consumer, whether to delete what is acked, then for each verdict
--- the entry's id, the count it was delivered with, and the idle time in ms that
--- it gets, or 'ack'
--- returns for each whether the entry was there
-local stream, group, me, delete = KEYS[1], ARGV[1], ARGV[2], ARGV[3] == '1'
-local there = {}
+-- ARGV: group, whether to delete acked entries, then for each verdict the consumer,
+-- the entry's id, its delivery count, and its new idle time in ms or 'ack'
+-- Returns for each verdict whether the entry was found.
+local stream, group, delete = KEYS[1], ARGV[1], ARGV[2] == '1'
+local found = {}
 
 local function ack(id)
   local n = redis.call('XACK', stream, group, id)
@@ -17,7 +16,7 @@ local function ack(id)
 end
 
 -- Skip entries that have since been redelivered, to this consumer or another.
-local function move(id, count, idle)
+local function move(me, id, count, idle)
   local p = redis.call('XPENDING', stream, group, id, id, 1)[1]
   if not p or p[2] ~= me or p[4] ~= count then
     return 0
@@ -25,8 +24,8 @@ local function move(id, count, idle)
   return #redis.call('XCLAIM', stream, group, me, 0, id, 'IDLE', idle, 'JUSTID')
 end
 
-for i = 4, #ARGV, 3 do
-  local id, count, idle = ARGV[i], tonumber(ARGV[i + 1]), ARGV[i + 2]
-  there[#there + 1] = idle == 'ack' and ack(id) or idle ~= 'ack' and move(id, count, idle)
+for i = 3, #ARGV, 4 do
+  local me, id, count, idle = ARGV[i], ARGV[i + 1], tonumber(ARGV[i + 2]), ARGV[i + 3]
+  found[#found + 1] = idle == 'ack' and ack(id) or idle ~= 'ack' and move(me, id, count, idle)
 end
-return there
+return found

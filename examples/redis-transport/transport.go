@@ -3,13 +3,14 @@
 package main
 
 import (
-	"log/slog"
+	"cmp"
 	"net"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
 // maxMessage limits payload plus headers. Redis accepts more, but blocks while copying
@@ -36,81 +37,57 @@ type options struct {
 	Start string `json:"start" doc:"Start position of a new group." enum:"beginning,end" default:"beginning"`
 }
 
-// transport is Redis Streams. It has no state.
-type transport struct{}
-
-// Describe reports the widest capabilities that any settings allow.
-func (transport) Describe() pluginapi.Spec {
-	ceiling := capabilities("the stream", 24*time.Hour, true)
-	return pluginapi.Spec{
-		Name:         "redis",
-		Version:      "0.1.0",
-		Settings:     pluginapi.SchemaOf[settings](),
-		Subscription: pluginapi.SchemaOf[options](),
-		Ceilings:     []core.Capabilities{ceiling},
-		Publishing:   publishing,
-		LinkStates:   true,
-	}
-}
-
-// capabilities returns a stream's capabilities:
+// transport declares the widest capabilities that any settings allow:
 //
 //   - Requeue, MaxDelay: setting the idle time to hold-d makes an entry due after d.
 //   - MaxHold, Unsettled: any consumer can claim an entry that was idle for hold.
 //   - Extend: resets the idle time.
-//   - Counts: the group counts the deliveries of each pending entry.
+//   - Counts, Overcounts: the group counts every delivery of an entry, handled or not.
 //   - No Reject: only an ack removes a pending entry.
 //   - No Order: consumers take turns, and redeliveries arrive late.
-//   - Durable: from the settings, if the server confirms it (see conn.go).
-func capabilities(stream string, hold time.Duration, durable bool) core.Capabilities {
-	return core.Capabilities{
-		Ack:       core.AckSingle,
-		Requeue:   core.RequeueDelayed,
-		MaxDelay:  hold,
-		MaxHold:   hold,
-		Extend:    true,
-		Counts:    core.CountNative,
-		Address:   stream,
-		Unsettled: core.UnsettledOnTimeout,
-		Durable:   durable,
-	}
+var transport = driver.Driver[settings]{
+	Name:    "redis",
+	Version: "0.1.0",
+	Capabilities: core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 24 * time.Hour,
+		MaxHold: 24 * time.Hour, Extend: true, Unsettled: core.UnsettledOnTimeout,
+		Counts: core.CountNative, Overcounts: true, Address: "the stream", Durable: true,
+	},
+	// XADD replies once the entry is stored. Whether it survives a crash depends on the
+	// server's persistence settings.
+	Publishing: core.Publishing{
+		Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: maxMessage,
+		Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true,
+	},
+	SubscriptionOptions: pluginapi.SchemaOf[options](),
+	CheckSettings:       checkSettings,
+	CheckSource:         checkSource,
+	Dial:                dial,
 }
 
-// publishing describes every stream. XADD replies once the entry is stored. Whether it
-// survives a crash depends on the server's persistence settings.
-var publishing = core.Publishing{
-	Confirms: core.ConfirmStored,
-	Retains:  core.RetainTransport,
-	Headers:  core.HeadersNativeBytes,
-	Repeats:  true,
-	MaxBytes: maxMessage,
+// checkSettings does not look the host up, because it must not do I/O.
+func checkSettings(s *settings) error {
+	path, unix := strings.CutPrefix(s.Address, "unix:")
+	if _, port, _ := net.SplitHostPort(s.Address); unix && path != "" || !unix && port != "" {
+		return nil
+	}
+	return &core.Fault{Code: core.FaultInvalid, Message: "configure redis", Diagnostics: []core.Diagnostic{{
+		Path: "address", Message: "is neither host:port nor unix:/path", Fix: `use an address such as "127.0.0.1:6379"`,
+	}}}
 }
 
-// Configure binds the settings and runs the checks that the schema cannot express.
-func (transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	e := &endpoint{log: s.Logger}
-	if e.log == nil {
-		e.log = slog.New(slog.DiscardHandler)
-	}
-	if err := s.Bind(&e.settings); err != nil {
-		return nil, err
-	}
-	if !validAddress(e.settings.Address) {
-		return nil, &core.Fault{
-			Code: core.FaultInvalid, Message: "configure redis",
-			Diagnostics: []core.Diagnostic{{
-				Path: "address", Message: "is neither host:port nor unix:/path", Fix: `use an address such as "127.0.0.1:6379"`,
-			}},
-		}
-	}
-	return e, nil
+// checkSource narrows the capabilities to the settings. Any stream name is valid.
+func checkSource(s *settings, r pluginapi.Registration, source *driver.Source) error {
+	o, err := s.options(r)
+	source.Group = o.Group
+	c := &source.Capabilities
+	c.MaxDelay, c.MaxHold, c.Durable = time.Duration(s.Hold), time.Duration(s.Hold), s.Durable
+	return err
 }
 
-// validAddress does not look the host up: Configure does no I/O.
-func validAddress(address string) bool {
-	if path, ok := strings.CutPrefix(address, "unix:"); ok {
-		return path != ""
-	}
-	_, port, err := net.SplitHostPort(address)
-	return err == nil && port != ""
+// options returns a subscription's options, with defaults from the endpoint.
+func (s *settings) options(r pluginapi.Registration) (o options, err error) {
+	err = r.Options.Bind(&o)
+	o.Group = cmp.Or(o.Group, s.Group)
+	return o, err
 }

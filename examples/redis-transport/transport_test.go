@@ -126,20 +126,12 @@ func TestHoldEndsElsewhere(t *testing.T) {
 	if second.Attempt != 2 {
 		t.Errorf("attempt %d, want 2", second.Attempt)
 	}
-	s.until("the delivery is voided", func() bool { ra.receive(100*time.Millisecond, pluginapi.Room{}); return len(ra.void) > 0 })
-	if diff := cmp.Diff([]pluginapi.Void{{Handles: []any{first.Handle}, Returns: true}}, ra.void, cmp.Comparer(same)); diff != "" {
-		t.Errorf("voids (-want +got):\n%s", diff)
-	}
 	ra.settle(first, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultStale)
 	ra.settle(first, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: time.Millisecond}, pluginapi.ResultStale)
-	if got := ra.AckLate(t.Context(), []any{first.Handle}); got[0].Status != pluginapi.ResultDone {
-		t.Errorf("late ack: %+v", got)
-	}
+	ra.ack(first, pluginapi.ResultDone)
 	rb.ack(second, pluginapi.ResultStale)
 	rb.none(50 * time.Millisecond)
 }
-
-func same(a, b *lease) bool { return a == b }
 
 // Within one process, a redelivery voids the old delivery, and a late ack voids the new
 // one.
@@ -155,12 +147,12 @@ func TestHoldEndsHere(t *testing.T) {
 		t.Fatalf("voids %+v and attempt %d, want the first delivery's and 2", r.void, second.Attempt)
 	}
 	r.void = nil
-	r.AckLate(t.Context(), []any{first.Handle})
+	r.ackLate(first, pluginapi.ResultDone)
 	if err := r.receive(limit, pluginapi.Room{}); err != nil {
 		t.Fatal(err)
 	}
 	if len(r.void) != 1 || r.void[0].Handles[0] != second.Handle || r.void[0].Returns {
-		t.Errorf("voids %+v, want the second delivery's, for good", r.void)
+		t.Errorf("voids %+v, want the second delivery's, permanently", r.void)
 	}
 	r.none(50 * time.Millisecond)
 }
@@ -173,16 +165,13 @@ func TestExtendProlongs(t *testing.T) {
 	d := r.next()
 	r.expire(d)
 	r.settle(d, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: 4 * time.Minute}, pluginapi.ResultDone)
-	r.look = time.Time{} // scan for expired holds now
-	r.none(50 * time.Millisecond)
-	pending := s.client.XPendingExt(t.Context(), &redis.XPendingExtArgs{Stream: "s", Group: r.group, Start: "-", End: "+", Count: 1}).Val()
-	if len(r.void) > 0 || len(pending) != 1 || pending[0].Idle < 6*time.Minute {
-		t.Errorf("got voids %v and pending entries %+v, want one entry that is due within 4m", r.void, pending)
+	if idle := r.pending(d).Idle; idle < 6*time.Minute || idle >= 10*time.Minute {
+		t.Errorf("got an idle time of %v, want an entry that is due within 4m", idle)
 	}
 }
 
-// A cancelled Receive neither loses messages nor counts them twice.
-func TestCancelledReceiveKeepsItsConnectionAndMessages(t *testing.T) {
+// An interrupted fetch neither loses messages nor counts them twice.
+func TestInterruptedFetchKeepsItsMessages(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "timeout": "1m"`)
 	r := s.subscribe(c, "s", "{}")
@@ -190,9 +179,12 @@ func TestCancelledReceiveKeepsItsConnectionAndMessages(t *testing.T) {
 	defer cancel()
 	received := s.block(ctx, r)
 	cancel()
-	if <-received; r.waiterID.Load() == 0 {
-		t.Error("the read timed out instead of being unblocked")
-	}
+	<-received
+	s.until("the read is unblocked", func() bool {
+		r.receive(time.Millisecond, wide)
+		r.receive(time.Millisecond, pluginapi.Room{}) // interrupts the fetch
+		return strings.Contains(s.client.Info(t.Context(), "commandstats").Val(), "cmdstat_client|unblock")
+	})
 	const n = 200
 	published := make(chan struct{})
 	go func() {
@@ -201,7 +193,11 @@ func TestCancelledReceiveKeepsItsConnectionAndMessages(t *testing.T) {
 			publish(c, text("s", fmt.Sprint(i)))
 		}
 	}()
-	s.until("all messages are delivered", func() bool { r.receive(time.Millisecond, wide); return len(r.held) >= n })
+	s.until("all messages are delivered", func() bool {
+		r.receive(time.Millisecond, wide)
+		r.receive(time.Millisecond, pluginapi.Room{})
+		return len(r.held) >= n
+	})
 	<-published
 	for i, d := range r.held {
 		if string(d.Message.Payload) != fmt.Sprint(i) || d.Attempt != 1 {
