@@ -121,7 +121,7 @@ func TestInspect(t *testing.T) {
 		}
 	}
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true,
+		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
 		MaxBytes: 64<<20 - 35, MaxHeaders: 1<<16 - 1,
 	}
 	want := []pluginapi.TargetReport{

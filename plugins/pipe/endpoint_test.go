@@ -73,12 +73,12 @@ func TestInspect(t *testing.T) {
 		},
 	}
 	printed := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true, MaxBytes: 64<<20 - 35, MaxHeaders: 1<<16 - 1,
+		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true, MaxBytes: 64<<20 - 35, MaxHeaders: 1<<16 - 1,
 	}
 	looped := printed
 	looped.Confirms, looped.Retains = core.ConfirmQueued, core.RetainProcess
 	plain := printed
-	plain.Headers, plain.Repeats = core.HeadersNone, false
+	plain.Headers, plain.Repeats, plain.HeaderOrder = core.HeadersNone, false, false
 	for _, tt := range []struct {
 		name          string
 		set           settings.Settings

@@ -59,7 +59,7 @@ func publishers() []who {
 // publishes is what a destination of the table can do.
 func (w who) publishes() core.Publishing {
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true, MaxBytes: 64 << 20, MaxHeaders: 1 << 16,
+		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true, MaxBytes: 64 << 20, MaxHeaders: 1 << 16,
 	}
 	switch {
 	case w.own:
