@@ -32,7 +32,7 @@
 // When Read ends, its unsettled deliveries become void and never reach Settle. The next
 // Read must get them again, for example by starting at the last commit. With
 // [core.UnsettledOnTimeout] they instead stay valid until their lease expires, and can be settled
-// through a later session.
+// through a later session. An error from Settle then restarts nothing.
 //
 // # Caveats
 //

@@ -86,9 +86,9 @@ type Session interface {
 	Close(ctx context.Context) error
 }
 
-// Pinger is a [Session] that can check its connection. Ping is called once a second. A plain
-// error causes a reconnect. A fault only makes the endpoint unready until Ping succeeds,
-// which suits a client that reconnects by itself.
+// Pinger is a [Session] that can check its connection. Ping is called once a second, with a
+// timeout of ten. A plain error causes a reconnect. A fault only makes the endpoint unready
+// until Ping succeeds, which suits a client that reconnects by itself.
 type Pinger interface {
 	Ping(ctx context.Context) error
 }

@@ -14,10 +14,11 @@ import (
 
 const (
 	pingInterval = time.Second
+	pingTimeout  = 10 * time.Second
 	// reconnectGrace is how long after a failure calls wait for the next session, so that a
 	// quick reconnect fails none of them.
 	reconnectGrace = 2 * time.Second
-	// callTimeout limits Settle, Ping, and the Close and Dial of a reconnect.
+	// callTimeout limits Settle, and the Close and Dial of a reconnect.
 	callTimeout = 30 * time.Second
 )
 
@@ -96,7 +97,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 	defer context.AfterFunc(s.ctx, cancel)()
 	pinger, ok := s.Session.(Pinger)
 	for ok && sleep(ctx, pingInterval) {
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		limited, cancel := context.WithTimeout(ctx, pingTimeout)
 		err := protect(l.log, "Ping", func() error { return pinger.Ping(limited) })
 		cancel()
 		switch {

@@ -3,18 +3,26 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 )
+
+// commitGrace is how long transient failures of a commit are left to the next one, which covers
+// it. Starting Read again for each would cause a rebalance.
+const commitGrace = 30 * time.Second
 
 // stream is the SDK's Subscription. It passes deliveries from the inbox to the host, and
 // verdicts to the session.
 type stream struct {
 	*reader
 	lost *pluginapi.LossCounter
+
+	failingSince time.Time // since when every call of Settle has had a failure; zero if the last had none
 
 	// Buffers that Settle reuses.
 	results  []pluginapi.Result
@@ -68,8 +76,11 @@ func (s *stream) apply(ctx context.Context) {
 	defer session.release()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout) // a revoke may be waiting for this call
 	defer cancel()
+	failingSince := cmp.Or(s.failingSince, time.Now())
+	s.failingSince = time.Time{}
 	fail := func(i int, err error) {
 		if err != nil {
+			s.failingSince = failingSince
 			s.results[s.indexes[i]] = s.failure(s.verdicts[i].Kind, err)
 			s.recoverFrom(err, session)
 		}
@@ -94,15 +105,16 @@ func (s *stream) failure(kind core.VerdictKind, err error) pluginapi.Result {
 	return pluginapi.Result{Status: pluginapi.ResultFailed, Fault: toFault(err)}
 }
 
-// recoverFrom reconnects, or starts Read again, after a failed verdict. Without a lease, nothing
-// else would bring the message back.
+// recoverFrom reconnects, or starts Read again, if nothing else would bring a message back
+// after its verdict failed.
 func (s *stream) recoverFrom(err error, session *session) {
-	switch sub := s.current.Load(); {
+	switch sub, cause := s.current.Load(), toFault(err); {
 	case errors.Is(err, ErrStale), s.ctx.Err() != nil:
+	case s.leased(): // the handle may belong to an earlier session, so this one can be healthy
 	case !isFault(err):
 		session.fail(err)
-	case sub != nil && !s.leased():
-		cause := toFault(err)
+	case cause.Transient && s.inbox.caps.Ack == core.AckCumulative && time.Since(s.failingSince) < commitGrace:
+	case sub != nil:
 		cause.Transient = true
 		sub.Fail(cause)
 	}

@@ -188,14 +188,15 @@ func TestSettleErrors(t *testing.T) {
 		want    pluginapi.ResultStatus
 		calls   []string
 	}{
-		"timeout is unknown, but keeps the session": {leased, ack, &core.Fault{Code: core.FaultTimeout}, done, nil},
-		"a later commit may cover a stale one":      {group, ack, driver.ErrStale, done, nil},
-		"refused commit starts Read again":          {group, ack, refusal, done, []string{"read"}},
-		"stale":                                     {queue, ack, driver.ErrStale, stale, nil},
-		"ack that may have arrived is done":         {queue, ack, errBroken, done, []string{"close", "dial", "read"}},
-		"requeue that may have arrived fails":       {queue, requeue, errBroken, failed, []string{"close", "dial", "read"}},
-		"refusal gets the message back with Read":   {queue, ack, refusal, failed, []string{"read"}},
-		"refusal leaves the message to its lease":   {leased, ack, refusal, failed, nil},
+		"ack that timed out is done":                  {leased, ack, &core.Fault{Code: core.FaultTimeout}, done, nil},
+		"handle of an earlier session breaks nothing": {leased, requeue, errBroken, failed, nil},
+		"a later commit may cover a stale one":        {group, ack, driver.ErrStale, done, nil},
+		"refused commit starts Read again":            {group, ack, refusal, done, []string{"read"}},
+		"stale":                                       {queue, ack, driver.ErrStale, stale, nil},
+		"ack that may have arrived is done":           {queue, ack, errBroken, done, []string{"close", "dial", "read"}},
+		"requeue that may have arrived fails":         {queue, requeue, errBroken, failed, []string{"close", "dial", "read"}},
+		"refusal gets the message back with Read":     {queue, ack, refusal, failed, []string{"read"}},
+		"refusal leaves the message to its lease":     {leased, ack, refusal, failed, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, tt.caps, func(t *testing.T, b *broker) {
@@ -208,6 +209,20 @@ func TestSettleErrors(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCommitsThatKeepFailingStartReadAgain(t *testing.T) {
+	run(t, group, func(t *testing.T, b *broker) {
+		b.deliver("a1", "a2", "a3")
+		b.set(&b.settleErr, &core.Fault{Transient: true})
+		b.settle(ack, "a1", done)
+		time.Sleep(29 * time.Second)
+		b.settle(ack, "a2", done)
+		time.Sleep(time.Second)
+		b.wantCalls("ack a1", "ack a2")
+		b.settle(ack, "a3", done)
+		b.wantCalls("ack a3", "read ends")
+	})
 }
 
 func TestSeekDropsBufferedMessages(t *testing.T) {
