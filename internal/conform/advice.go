@@ -32,21 +32,21 @@ const (
 	fixUnknownID  = "Answer verdicts for unknown ids, including 0, with STALE and keep the stream open."
 	fixReceipts   = "Send exactly one receipt for each published message, with that message's id."
 
-	// These failures are not the plugin's fault.
+	// Advice for failures that are not the plugin's fault.
 	fixTestSetup   = "Check the injector, collector or broker command given to the suite."
 	fixEnvironment = "Check the suite's settings and the machine's temporary directory and process limits."
 	fixSuite       = "Report this as a bug in longshore."
 )
 
-// Advice that follows Case.Fix, for failures whose cause may or may not be specific to
-// the case.
+// Advice to append to Case.Fix when a failure may have a general cause, such as a
+// crash, rather than one that is specific to the case.
 const (
 	fixIfManyMiss = "If many cases miss messages, first check that the plugin delivers at all, or raise --wait."
 	fixIfManyFail = "If many cases fail this way, first check the plugin's log for a crash or an error."
 )
 
-// caseFixAnd returns the running case's Fix followed by general.
-func (t *Trial) caseFixAnd(general string) string {
+// withCaseFix returns the running case's Fix with the general advice appended.
+func (t *Trial) withCaseFix(general string) string {
 	if t.fix == "" {
 		return general
 	}

@@ -11,14 +11,14 @@ type Case struct {
 	// Applies returns "" if the case applies to the plugin, or else the reason why it
 	// does not. If Applies is nil, the case always applies.
 	Applies func(info *PluginInfo) string
-	// Needs names a part of the test setup that the case requires and the subject
-	// lacks. It returns "" if the case can run.
+	// Needs returns "" if the case can run. Otherwise it names the missing part of the
+	// test setup, such as an injector.
 	Needs     func(info *PluginInfo) string
-	Exclusive bool // run with no other case in parallel
+	Exclusive bool // the case must not run in parallel with any other
 	// ReadsBacklog is set if the case subscribes only after it has published.
 	ReadsBacklog bool
-	// Names returns the names that the case uses besides the subject's subscription and
-	// destination, for Subject.Create. It may be nil.
+	// Names returns any extra topic or queue names that the case uses, so that
+	// Subject.Create can create them. It may be nil.
 	Names func(t *Trial) []string
 	Run   func(t *Trial)
 }
@@ -27,7 +27,7 @@ type Case struct {
 func Cases() []Case {
 	var all []Case
 	for _, area := range [][]Case{
-		lifecycleCases(), settingsCases(), processCases(), creditCases(), settleCases(), honestyCases(),
+		lifecycleCases(), settingsCases(), processCases(), creditCases(), settleCases(), unsupportedCases(),
 		publishCases(), roundTripCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
 	} {
 		all = append(all, area...)

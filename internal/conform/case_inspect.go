@@ -19,26 +19,26 @@ func inspectCases() []Case {
 			ID: "inspect/index", Section: sectionCalls,
 			Claim: "Inspect returns one report per registration and destination, in order, and is repeatable.",
 			Fix:   "Build each report from its own request entry, return the reports in request order, and keep no state between calls.",
-			Run:   inspectIndex,
+			Run:   caseInspectReportOrder,
 		},
 		{
 			ID: "inspect/ceilings", Section: sectionCapabilities,
 			Claim: "Capabilities from Inspect are consistent and within the ceilings from Describe.",
 			Fix:   "Declare the widest capabilities of any settings in Describe, and return only consistent subsets of them from Inspect.",
-			Run:   inspectCeilings,
+			Run:   caseInspectWithinCeilings,
 		},
 		{
 			ID: "inspect/started-narrows", Section: sectionCapabilities,
 			Claim:   "Capabilities in the started message are no wider than those from Inspect.",
 			Fix:     "Send the profiles from Inspect, or narrower ones, in the started message.",
-			Applies: ifSubscribes, Run: inspectStarted,
+			Applies: ifSubscribes, Run: caseStartedWithinInspect,
 		},
 	}
 }
 
-// inspectIndex inspects several names in forward and reverse order. Only the order of
-// the reports may differ.
-func inspectIndex(t *Trial) {
+// caseInspectReportOrder inspects several names in forward and reverse order. The two
+// responses may differ only in the order of their reports.
+func caseInspectReportOrder(t *Trial) {
 	const other = "-other"
 	p := t.StartConfigured()
 	var registrations []*transportpb.Registration
@@ -67,13 +67,13 @@ func inspectIndex(t *Trial) {
 			reversed.Destinations[i].For[j] = last - id
 		}
 	}
-	first, again, mirrored := p.Inspect(forward), p.Inspect(forward), p.Inspect(reversed)
-	if !proto.Equal(first, again) {
-		t.Errorf("Inspect returned different results for the same request, in these fields: %s", differingFields(first, again))
+	first, repeated, mirrored := p.Inspect(forward), p.Inspect(forward), p.Inspect(reversed)
+	if !proto.Equal(first, repeated) {
+		t.Errorf("Inspect returned different results for the same request, in these fields: %s", differingFields(first, repeated))
 	}
 	for i, r := range first.GetRegistrations() {
 		m := proto.CloneOf(mirrored.GetRegistrations()[int(last)-i])
-		if m.Shares = mirrorIDs(m.GetShares(), last); !eitherRejected(r, m) && !sameRegistrationReport(r, m) {
+		if m.Shares = reversedIDs(m.GetShares(), last); !eitherRejected(r, m) && !sameRegistrationReport(r, m) {
 			t.Errorf("Inspect's report for subscription %s depends on its position in the request, in these fields: %s",
 				registrations[i].GetName(), differingFields(r, m))
 		}
@@ -81,7 +81,7 @@ func inspectIndex(t *Trial) {
 	}
 	for i, r := range first.GetDestinations() {
 		m := proto.CloneOf(mirrored.GetDestinations()[len(targets)-1-i])
-		m.ReturnsTo, m.Exactly = mirrorIDs(m.GetReturnsTo(), last), mirrorIDs(m.GetExactly(), last)
+		m.ReturnsTo, m.Exactly = reversedIDs(m.GetReturnsTo(), last), reversedIDs(m.GetExactly(), last)
 		if !eitherRejected(r, m) && !sameTargetReport(r, m) {
 			t.Errorf("Inspect's report for destination %s depends on its position in the request, in these fields: %s",
 				targets[i].GetName(), differingFields(r, m))
@@ -113,8 +113,8 @@ func (t *Trial) checkRegistrationIDs(field string, ids []uint32, last uint32) {
 	}
 }
 
-// mirrorIDs maps registration ids to their ids in the reversed request.
-func mirrorIDs(ids []uint32, last uint32) []uint32 {
+// reversedIDs maps registration ids to their ids in the reversed request.
+func reversedIDs(ids []uint32, last uint32) []uint32 {
 	out := make([]uint32, 0, len(ids))
 	for _, id := range ids {
 		out = append(out, last-min(id, last))
@@ -140,7 +140,7 @@ func sameTargetReport(a, b *transportpb.TargetReport) bool {
 	return proto.Equal(a, b)
 }
 
-func inspectCeilings(t *Trial) {
+func caseInspectWithinCeilings(t *Trial) {
 	p := t.StartConfigured()
 	in := p.Inspect(t.InspectRequest())
 	ceilings := convert.ToProfiles(p.Description().GetCeilings())
@@ -156,7 +156,7 @@ func inspectCeilings(t *Trial) {
 				t.Errorf("profile %d of the subscription is inconsistent: %v", i, err)
 			}
 			c.Address = normalizeAddress(c.Address)
-			if field := widerThanAll(c, ceilings); field != "" {
+			if field := fieldWiderThanAll(c, ceilings); field != "" {
 				t.Errorf("profile %d of the subscription is wider than every ceiling from Describe: %s (%v)", i, field, c)
 			}
 		}
@@ -168,7 +168,7 @@ func inspectCeilings(t *Trial) {
 		if problem := publishingProblem(r.GetPublishing()); problem != "" {
 			t.Errorf("Inspect's destination report: %s", problem)
 		}
-		if field := widerPublishing(convert.ToPublishing(r.GetPublishing()), convert.ToPublishing(p.Description().GetPublishing())); field != "" {
+		if field := widerPublishingField(convert.ToPublishing(r.GetPublishing()), convert.ToPublishing(p.Description().GetPublishing())); field != "" {
 			t.Errorf("the destination's capabilities are wider than Describe declared: %s", field)
 		}
 	}
@@ -184,9 +184,9 @@ func normalizeAddress(address string) string {
 	return ""
 }
 
-// widerThanAll returns "" if c fits within one of others. Otherwise it names a field in
-// which c is wider.
-func widerThanAll(c core.Capabilities, others []core.Capabilities) string {
+// fieldWiderThanAll returns "" if c promises no more than at least one of the other
+// profiles. Otherwise it names a field in which c promises more.
+func fieldWiderThanAll(c core.Capabilities, others []core.Capabilities) string {
 	field := "none was declared"
 	for _, o := range others {
 		if field = c.Wider(o); field == "" {
@@ -196,8 +196,8 @@ func widerThanAll(c core.Capabilities, others []core.Capabilities) string {
 	return field
 }
 
-// widerPublishing names the first field in which p exceeds ceiling, or returns "".
-func widerPublishing(p, ceiling core.Publishing) string {
+// widerPublishingField names the first field in which p exceeds ceiling, or returns "".
+func widerPublishingField(p, ceiling core.Publishing) string {
 	exceeds := func(limit, than int64) bool { return than != 0 && (limit == 0 || limit > than) }
 	switch {
 	case p.Confirms > ceiling.Confirms:
@@ -222,7 +222,7 @@ func widerPublishing(p, ceiling core.Publishing) string {
 	return ""
 }
 
-func inspectStarted(t *Trial) {
+func caseStartedWithinInspect(t *Trial) {
 	p := t.StartConfigured()
 	in := p.Inspect(t.InspectRequest())
 	p.Connect()
@@ -232,7 +232,7 @@ func inspectStarted(t *Trial) {
 		if err := c.Valid(); err != nil {
 			t.Errorf("profile %d in the started message is inconsistent: %v", i, err)
 		}
-		if field := widerThanAll(c, inspected); field != "" {
+		if field := fieldWiderThanAll(c, inspected); field != "" {
 			t.Errorf("profile %d in the started message is wider than Inspect declared: %s (%v)", i, field, c)
 		}
 	}

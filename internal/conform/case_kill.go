@@ -13,7 +13,7 @@ func killCases() []Case {
 			ID: "kill/plugin", Section: sectionSupervision,
 			Claim:   "After SIGKILL under load, a new process resumes; every message is settled or redelivered unless the profile allows loss.",
 			Fix:     "Ack a message at the source only after the host's ACK, or declare that unsettled messages are lost.",
-			Applies: ifSubscribes, Needs: needFeed, Run: killPlugin,
+			Applies: ifSubscribes, Needs: needFeed, Run: casePluginKilledUnderLoad,
 		},
 		{
 			ID: "kill/host", Section: sectionParentExit,
@@ -29,14 +29,14 @@ func killCases() []Case {
 				}
 				return ""
 			},
-			Run: killHost,
+			Run: casePluginExitsWithHost,
 		},
 	}
 }
 
-// killPlugin repeatedly kills the plugin while messages flow, then checks that none was
-// lost.
-func killPlugin(t *Trial) {
+// casePluginKilledUnderLoad repeatedly kills the plugin while messages flow, then
+// checks that none was lost.
+func casePluginKilledUnderLoad(t *Trial) {
 	const kills, batch = 3, 60
 	fed, settled, seen := []string{}, map[string]bool{}, map[string]int{}
 	lost := 0 // upper bound on the messages that the profile may lose
@@ -93,17 +93,18 @@ func killPlugin(t *Trial) {
 	p.Close()
 }
 
-// killHost kills a separate host process that has unsettled deliveries.
-func killHost(t *Trial) {
+// casePluginExitsWithHost kills a separate host process that has unsettled deliveries.
+// It checks that the plugin exits and that the messages are redelivered.
+func casePluginExitsWithHost(t *Trial) {
 	if t.options.Host == nil {
 		t.Skipf("no test host command is available")
 	}
 	const messages = 12
-	settle := 0
+	acks := 0
 	if t.Info.All(acksSingle) {
-		settle = messages / 3
+		acks = messages / 3
 	}
-	host := t.startTestHost(messages, settle)
+	host := t.startTestHost(messages, acks)
 	host.nextStatus()
 	if t.Subject.Inject != nil {
 		t.Feed(nil, messages)
@@ -139,8 +140,8 @@ func killHost(t *Trial) {
 	p.Close()
 }
 
-// expectExit waits for the processes to exit within exitTimeout of since. It reports
-// and kills any that remain.
+// expectExit checks that the processes exit within exitTimeout, counted from the given
+// time. It fails the case and kills them if they do not.
 func (t *Trial) expectExit(pids []int, since time.Time) {
 	const pollInterval = 5 * time.Millisecond
 	tick := time.NewTicker(pollInterval)

@@ -10,40 +10,44 @@ func leakCases() []Case {
 		Claim:     "Opening and then closing or canceling 200 subscriptions leaks no descriptors, threads, processes or memory.",
 		Fix:       "Free a subscription's connections, files, threads and buffers when its stream ends, including when it is canceled.",
 		Applies:   ifSubscribes,
-		Needs:     func(*PluginInfo) string { return missingProcfs() },
-		Exclusive: true, Run: leakSubscribeClose,
+		Needs:     func(*PluginInfo) string { return whyNoProcfs() },
+		Exclusive: true, Run: caseNoSubscriptionLeak,
 	}}
 }
 
 const (
 	// The warm-up rounds fill caches and pools before the measured rounds.
 	leakWarmupRounds, leakRounds = 20, 200
-	// In every leakPeriod rounds, one delivers a message and another is canceled.
+	// Out of every leakPeriod subscriptions, one receives a message and another is
+	// canceled.
 	leakPeriod = 10
 
-	// Allowances for normal variation in a language runtime.
+	// Growth up to these amounts is normal for a language runtime and does not count as
+	// a leak.
 	fdSlack     = 2
 	threadSlack = 4
 	memorySlack = 16 << 20
 
-	// releaseTimeout is how long background cleanup may take. It is scaled by load.
-	releaseTimeout = 2 * time.Second
+	// resourceCleanupTimeout is how long a plugin may take to free resources in the
+	// background. It is extended on a busy machine.
+	resourceCleanupTimeout = 2 * time.Second
 )
 
-// leakSubscribeClose compares resource usage before and after many subscriptions.
-func leakSubscribeClose(t *Trial) {
+// caseNoSubscriptionLeak compares resource usage before and after many subscriptions.
+func caseNoSubscriptionLeak(t *Trial) {
 	p := t.StartConnected()
 	feed := t.Info.whyCannotFeed() == ""
 	if feed && t.Subject.Inject == nil {
 		p.Publisher() // open the stream before measuring
 	}
-	before := t.subscribeCycles(p, leakWarmupRounds, feed)
+	before := t.runSubscribeCycles(p, leakWarmupRounds, feed)
 	warmThreads := before.threads
-	after := t.awaitRelease(p, before, t.subscribeCycles(p, leakRounds, feed))
+	after := t.awaitResourcesFreed(p, before, t.runSubscribeCycles(p, leakRounds, feed))
 	if after.rss > before.rss+memorySlack {
-		// Uncollected garbage grows memory once, but a leak grows it every time.
+		// Measure a second time. Uncollected garbage grows memory only once, but a leak
+		// grows it again.
 		before.rss = after.rss
-		after = t.awaitRelease(p, before, t.subscribeCycles(p, leakRounds, feed))
+		after = t.awaitResourcesFreed(p, before, t.runSubscribeCycles(p, leakRounds, feed))
 	}
 	if growth := after.fds - before.fds; growth > fdSlack {
 		t.Errorf("%d subscribe cycles leaked %d descriptors: %d before, %d after", leakRounds, growth, before.fds, after.fds)
@@ -62,21 +66,22 @@ func leakSubscribeClose(t *Trial) {
 	p.Close()
 }
 
-// awaitRelease polls until descriptors and memory are back near before, or until
-// releaseTimeout. It returns now with the latest readings.
-func (t *Trial) awaitRelease(p *Process, before, now resourceUsage) resourceUsage {
-	for retry := t.poller(scaleByLoad(releaseTimeout)); ; {
-		h := readUsage(p.PID())
-		now.fds, now.rss, now.children = h.fds, h.rss, h.children
-		if now.fds <= before.fds+fdSlack && now.rss <= before.rss+memorySlack || !retry() {
-			return now
+// awaitResourcesFreed polls until descriptor and memory usage are close to the earlier
+// snapshot, for at most resourceCleanupTimeout. It returns the later snapshot, updated
+// with the last readings.
+func (t *Trial) awaitResourcesFreed(p *Process, before, after resourceUsage) resourceUsage {
+	for retry := t.poller(scaleByLoad(resourceCleanupTimeout)); ; {
+		usage := readUsage(p.PID())
+		after.fds, after.rss, after.children = usage.fds, usage.rss, usage.children
+		if after.fds <= before.fds+fdSlack && after.rss <= before.rss+memorySlack || !retry() {
+			return after
 		}
 	}
 }
 
-// subscribeCycles opens and closes n subscriptions. It returns the final resource
+// runSubscribeCycles opens and closes n subscriptions. It returns the final resource
 // usage, with the peak thread count.
-func (t *Trial) subscribeCycles(p *Process, n int, feed bool) resourceUsage {
+func (t *Trial) runSubscribeCycles(p *Process, n int, feed bool) resourceUsage {
 	threads := 0
 	for i := range n {
 		s := p.resubscribe() // the previous stream may still be closing
@@ -93,7 +98,7 @@ func (t *Trial) subscribeCycles(p *Process, n int, feed bool) resourceUsage {
 		s.End()
 		p.forgetSub(s)
 	}
-	h := readUsage(p.PID())
-	h.threads = max(h.threads, threads)
-	return h
+	usage := readUsage(p.PID())
+	usage.threads = max(usage.threads, threads)
+	return usage
 }

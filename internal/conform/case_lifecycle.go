@@ -23,31 +23,31 @@ func lifecycleCases() []Case {
 			ID: "describe/stable", Section: sectionCalls,
 			Claim: "Describe returns the same result at every lifecycle stage and in every process.",
 			Fix:   "Return a constant response from Describe that does not depend on settings, time or connection state.",
-			Run:   describeStable,
+			Run:   caseDescribeIsStable,
 		},
 		{
 			ID: "describe/valid", Section: sectionCalls,
 			Claim: "Describe returns a version, valid schemas and consistent ceilings.",
 			Fix:   "Correct that field of the Describe response. The section Capabilities in docs/protocol.md lists the valid combinations.",
-			Run:   describeValid,
+			Run:   caseDescribeIsValid,
 		},
 		{
 			ID: "setup/no-io", Section: sectionCalls,
 			Claim: "Describe, Configure and Inspect open no sockets or files, start no processes, and each return within a second.",
 			Fix:   "Move network, file and process operations to Connect.",
-			Needs: func(*PluginInfo) string { return missingProcfs() },
-			Run:   setupNoIO,
+			Needs: func(*PluginInfo) string { return whyNoProcfs() },
+			Run:   caseNoIOBeforeConnect,
 		},
 		{
 			ID: "setup/order", Section: sectionCalls,
 			Claim: "Out-of-order calls fail and name the missing call; repeated calls return CONFLICT; calls after Close return CLOSED.",
 			Fix:   "Track which calls have succeeded and which streams are open, and check that at the start of every call.",
-			Run:   setupOrder,
+			Run:   caseOutOfOrderCalls,
 		},
 	}, inspectCases()...)
 }
 
-// describe calls Describe again.
+// describe calls Describe, instead of using the response cached at startup.
 func (p *Process) describe() *transportpb.DescribeResponse {
 	ctx, cancel := p.t.stepContext()
 	defer cancel()
@@ -58,8 +58,9 @@ func (p *Process) describe() *transportpb.DescribeResponse {
 	return r
 }
 
-// describeStable compares Describe at each stage with the response from preflight.
-func describeStable(t *Trial) {
+// caseDescribeIsStable calls Describe at each lifecycle stage, and compares the
+// response with the one recorded before the first case.
+func caseDescribeIsStable(t *Trial) {
 	same := func(when string, r *transportpb.DescribeResponse) {
 		if !proto.Equal(r, t.Info.Describe) {
 			t.Errorf("Describe returned a different result %s, in these fields: %s", when, differingFields(r, t.Info.Describe))
@@ -105,7 +106,7 @@ func differingFields(got, want proto.Message) string {
 	return strings.Join(names, ", ")
 }
 
-func describeValid(t *Trial) {
+func caseDescribeIsValid(t *Trial) {
 	d := t.Start().Description()
 	if d.GetVersion() == "" {
 		t.Errorf("Describe returned no version")
@@ -178,15 +179,15 @@ func publishingProblem(p *transportpb.Publishing) string {
 }
 
 const (
-	// Calls without I/O must return within noIOTimeout. The fastest of noIOTries calls
-	// counts, because the machine may be busy.
+	// A call that does no I/O must return within noIOTimeout. The machine may be busy,
+	// so each call is made noIOTries times and only the fastest is checked.
 	noIOTimeout = time.Second
 	noIOTries   = 3
 )
 
-// setupNoIO compares resource usage before and after the calls, and samples sockets and
-// child processes during them.
-func setupNoIO(t *Trial) {
+// caseNoIOBeforeConnect compares resource usage before and after Describe, Configure
+// and Inspect. It also samples sockets and child processes during those calls.
+func caseNoIOBeforeConnect(t *Trial) {
 	p := t.Start()
 	before := readUsage(p.PID())
 	stop, sampled := make(chan struct{}), make(chan resourceUsage)
@@ -215,11 +216,11 @@ func setupNoIO(t *Trial) {
 	close(stop)
 	peak := <-sampled
 	after := readUsage(p.PID())
-	if fastest["Configure"] > noIOTimeout { // Configure succeeds only once per process
+	if fastest["Configure"] > noIOTimeout { // Configure succeeds only once, so retry it in new processes
 		for range noIOTries - 1 {
-			again := t.Start()
-			timed("Configure", func() { _ = again.Configure(t.Settings) }) // only the duration matters
-			again.CloseStdin()
+			fresh := t.Start()
+			timed("Configure", func() { _ = fresh.Configure(t.Settings) }) // only the duration matters
+			fresh.CloseStdin()
 		}
 	}
 	for _, call := range []string{"Describe", "Configure", "Inspect"} {
@@ -247,10 +248,10 @@ func peakUsage(pid int, stop <-chan struct{}) resourceUsage {
 	defer tick.Stop()
 	var peak resourceUsage
 	for {
-		h := readUsage(pid)
-		peak.sockets = max(peak.sockets, h.sockets)
-		if len(h.children) > len(peak.children) {
-			peak.children = h.children
+		usage := readUsage(pid)
+		peak.sockets = max(peak.sockets, usage.sockets)
+		if len(usage.children) > len(peak.children) {
+			peak.children = usage.children
 		}
 		select {
 		case <-stop:

@@ -22,8 +22,8 @@ type callOrderTest struct {
 	p *Process
 }
 
-// setupOrder makes each call too early, twice, or after Close.
-func setupOrder(t *Trial) {
+// caseOutOfOrderCalls makes each call too early, twice, or after Close.
+func caseOutOfOrderCalls(t *Trial) {
 	order := &callOrderTest{t, t.Start()}
 	p := order.p
 	for _, call := range []string{"Inspect", "Connect"} {
@@ -182,8 +182,8 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 	return err
 }
 
-// closeAndDrain calls the functions in before, half-closes the stream and reads it to
-// the end.
+// closeAndDrain runs the optional before callbacks, half-closes the stream and reads it
+// to the end.
 func closeAndDrain(halfClose, recv func() error, before ...func() error) error {
 	for _, f := range append(before, halfClose) {
 		if err := f(); err != nil {

@@ -23,43 +23,43 @@ func processCases() []Case {
 			ID: "process/cookie", Section: sectionEnvironment,
 			Claim: "Without the handshake cookie, the plugin prints an explanation and exits with status 1.",
 			Fix:   "Check LONGSHORE_PLUGIN at startup. If it is wrong, print one line of explanation and exit with status 1.",
-			Run:   processCookie,
+			Run:   caseWrongCookie,
 		},
 		{
 			ID: "process/protocol-older", Section: sectionHandshake,
 			Claim: "If the host supports only older protocols, the plugin prints an explanation and exits with status 1.",
 			Fix:   "Check that PLUGIN_PROTOCOL_VERSIONS includes 1. If not, print one line of explanation and exit with status 1.",
-			Run:   processOlderProtocol,
+			Run:   caseOlderHostProtocol,
 		},
 		{
 			ID: "process/protocol-newer", Section: sectionHandshake,
 			Claim: "If the host also supports newer protocols, the plugin selects version 1 and a Unix socket in the host's directory.",
 			Fix:   "Read PLUGIN_PROTOCOL_VERSIONS as a comma-separated list, listen in PLUGIN_UNIX_SOCKET_DIR, and print 1|1|unix|<socket>|grpc|.",
-			Run:   processNewerProtocol,
+			Run:   caseNewerHostProtocol,
 		},
 		{
 			ID: "process/stdout", Section: sectionHandshake,
 			Claim: "The plugin prints nothing to stdout after the handshake.",
 			Fix:   "Write all logs to stderr, including those of client libraries.",
-			Run:   processStdout,
+			Run:   caseNoStdoutAfterHandshake,
 		},
 		{
 			ID: "process/long-log-line", Section: sectionLog,
 			Claim: "Settings, names and reasons of 100 KiB do not crash or hang the plugin, or break its log records.",
 			Fix:   "Accept or refuse long strings without crashing, and shorten log values before encoding the record as JSON.",
-			Run:   processLongStrings,
+			Run:   caseLongStrings,
 		},
 		{
 			ID: "process/signals", Section: sectionSignals,
 			Claim: "The plugin ignores SIGINT, SIGTERM, SIGHUP and SIGPIPE while stdin is open.",
 			Fix:   "Ignore SIGINT, SIGTERM, SIGHUP and SIGPIPE from startup, and exit only when stdin reaches EOF.",
-			Run:   processSignals,
+			Run:   caseIgnoresSignals,
 		},
 		{
 			ID: "process/beats", Section: sectionSupervision,
 			Claim: "Heartbeats are answered while idle, during calls and under load.",
 			Fix:   fixHeartbeat,
-			Run:   processHeartbeats,
+			Run:   caseAnswersHeartbeats,
 		},
 		{
 			ID: "process/link", Section: sectionSupervision,
@@ -71,7 +71,7 @@ func processCases() []Case {
 				}
 				return ""
 			},
-			Run: processLink,
+			Run: caseReportsLinkUp,
 		},
 		{
 			ID: "process/stdio-flags", Section: sectionStdio,
@@ -83,29 +83,29 @@ func processCases() []Case {
 				}
 				return ""
 			},
-			Needs: func(*PluginInfo) string { return missingProcfs() },
-			Run:   processStdioFlags,
+			Needs: func(*PluginInfo) string { return whyNoProcfs() },
+			Run:   caseStdioStaysBlocking,
 		},
 	}, parentExitCases()...)
 }
 
-// rejectHostTimeout is how long a plugin may take to exit after a failed handshake
-// check.
-const rejectHostTimeout = 5 * time.Second
+// startupRefusalTimeout is how long a plugin may take to exit when the host's cookie or
+// protocol version is wrong.
+const startupRefusalTimeout = 5 * time.Second
 
-func processCookie(t *Trial) {
+func caseWrongCookie(t *Trial) {
 	t.expectStartupRefusal("with a wrong cookie", t.startRaw("conform", "1"))
 	t.expectStartupRefusal("with an empty cookie", t.startRaw("", "1"))
 }
 
-func processOlderProtocol(t *Trial) {
+func caseOlderHostProtocol(t *Trial) {
 	t.expectStartupRefusal("for a host that speaks protocol version 0 only", t.startRaw(handshake.CookieValue, "0"))
 }
 
 // expectStartupRefusal checks that the plugin prints an explanation, but no handshake,
 // and exits with status 1.
 func (t *Trial) expectStartupRefusal(how string, raw *rawProcess) {
-	if limit := scaleByLoad(rejectHostTimeout); !raw.waitExit(limit) {
+	if limit := scaleByLoad(startupRefusalTimeout); !raw.waitExit(limit) {
 		t.Errorf("when started %s, the plugin did not exit within %v; %s", how, limit, raw.describeOutput())
 		raw.checkExitOnEOF()
 		return
@@ -125,8 +125,9 @@ func (t *Trial) expectStartupRefusal(how string, raw *rawProcess) {
 	}
 }
 
-// processNewerProtocol starts the plugin as a host that also supports protocol version 2.
-func processNewerProtocol(t *Trial) {
+// caseNewerHostProtocol starts the plugin as if the host supported protocol versions 1
+// and 2. The plugin must select version 1.
+func caseNewerHostProtocol(t *Trial) {
 	for _, versions := range []string{"1,2", "2,1"} {
 		raw := t.startRaw(handshake.CookieValue, versions)
 		fields := raw.awaitHandshake()
@@ -151,8 +152,9 @@ func processNewerProtocol(t *Trial) {
 	}
 }
 
-// processStdout watches stdout from startup to shutdown, with debug logging on.
-func processStdout(t *Trial) {
+// caseNoStdoutAfterHandshake watches stdout from startup to shutdown, with debug
+// logging on.
+func caseNoStdoutAfterHandshake(t *Trial) {
 	const rounds, messages = 3, 20
 	defer func() { // also runs if the case ends early
 		if lines := t.log.stdoutLines(); len(lines) > 0 {
@@ -169,9 +171,9 @@ func processStdout(t *Trial) {
 	p.Close()
 }
 
-// processStdioFlags checks descriptors 3 and 4 after startup, after Connect and after
-// traffic.
-func processStdioFlags(t *Trial) {
+// caseStdioStaysBlocking checks that descriptors 3 and 4 are in blocking mode after
+// startup, after Connect and after traffic.
+func caseStdioStaysBlocking(t *Trial) {
 	check := func(p *Process, when string) {
 		for fd, name := range map[int]string{handshake.StdinFD: "input", handshake.StdoutFD: "output"} {
 			if set, known := isNonblocking(p.PID(), fd); known && set {
@@ -191,8 +193,8 @@ func processStdioFlags(t *Trial) {
 	p.Close()
 }
 
-// processSignals sends each signal in the middle of traffic.
-func processSignals(t *Trial) {
+// caseIgnoresSignals sends each signal in the middle of traffic.
+func caseIgnoresSignals(t *Trial) {
 	const messages = 20
 	p := t.StartConnected()
 	tr := t.startTraffic(p)
@@ -215,8 +217,8 @@ func processSignals(t *Trial) {
 	p.Close()
 }
 
-// signal signals the plugin's process group. A stdio plugin shares the suite's group,
-// so only its process is signaled.
+// signal sends s to the plugin's process group. A plugin that uses the host's stdin and
+// stdout shares the suite's group, so only its own process is signaled.
 func (p *Process) signal(s syscall.Signal) error {
 	if p.stdio != nil {
 		return syscall.Kill(p.PID(), s)
@@ -224,8 +226,8 @@ func (p *Process) signal(s syscall.Signal) error {
 	return syscall.Kill(-p.PID(), s)
 }
 
-// processHeartbeats sends a heartbeat at each stage of the plugin's lifecycle.
-func processHeartbeats(t *Trial) {
+// caseAnswersHeartbeats sends a heartbeat at each stage of the plugin's lifecycle.
+func caseAnswersHeartbeats(t *Trial) {
 	const messages = 500
 	p := t.StartConfigured()
 	ping := func(when string) {
@@ -256,7 +258,7 @@ func processHeartbeats(t *Trial) {
 		if !s.waitFor(func() bool { return s.started || s.streamDone }) || !s.started {
 			t.abortf(fixStarted, "the plugin did not answer Subscribe with a started message%s", s.stateSuffix())
 		}
-		s.Credit(windowMessages, windowBytes)
+		s.Credit(defaultWindowMessages, defaultWindowBytes)
 		opened = s
 		ping("while a subscription was waiting for messages")
 	}
@@ -271,7 +273,7 @@ func processHeartbeats(t *Trial) {
 	ping("while a subscription was idle after its backlog")
 	wait := func() []string { return nil }
 	if tr.sub != nil {
-		wait = t.feedAsync(p, t.Messages(t.feedName(), messages, 0))
+		wait = t.feedAsync(p, t.Messages(t.feedTarget(), messages, 0))
 	}
 	ping("during a burst of messages")
 	keys := wait()
@@ -285,7 +287,7 @@ func processHeartbeats(t *Trial) {
 	p.Close()
 }
 
-func processLink(t *Trial) {
+func caseReportsLinkUp(t *Trial) {
 	p := t.StartConnected()
 	ctx, cancel := t.stepContext()
 	defer cancel()
@@ -307,11 +309,11 @@ func processLink(t *Trial) {
 // longStringSize exceeds the usual size of a line buffer.
 const longStringSize = 100 << 10
 
-// processLongStrings sends very long setting names, subscription and destination names,
+// caseLongStrings sends very long setting names, subscription and destination names,
 // and reject reasons.
-func processLongStrings(t *Trial) {
+func caseLongStrings(t *Trial) {
 	for _, prefix := range []string{`{"@`, `{ "@`, `{"level`, `{"message`} {
-		t.log.forbid(process.RawStderrMessage + " line=" + prefix) // the host logs unparsable records this way
+		t.log.forbid(process.RawStderrMessage + " line=" + prefix) // the host logs a line that is not valid JSON with this prefix
 	}
 	long := strings.Repeat("long", longStringSize/len("long"))
 	p := t.Start()

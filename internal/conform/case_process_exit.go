@@ -14,20 +14,20 @@ func parentExitCases() []Case {
 			ID: "process/leash", Section: sectionParentExit,
 			Claim: "When stdin closes, the plugin stops settling, removes its directory and exits within two seconds, leaving no children.",
 			Fix:   "When stdin reaches EOF, exit without acking the unsettled deliveries.",
-			Run:   processExitsOnEOF,
+			Run:   caseExitsOnStdinEOF,
 		},
 		{
 			ID: "process/stays", Section: sectionParentExit,
 			Claim: "The plugin keeps running until stdin closes, even after Close.",
 			Fix:   "After Close, keep the process running until stdin reaches EOF.",
-			Run:   processOutlivesClose,
+			Run:   caseKeepsRunningAfterClose,
 		},
 	}
 }
 
-// processExitsOnEOF closes the stdin of a plugin that has only printed its handshake, and
-// then of one with unsettled deliveries.
-func processExitsOnEOF(t *Trial) {
+// caseExitsOnStdinEOF checks that the plugin exits when its stdin closes. It tests a
+// process right after the handshake, and then a process with unsettled deliveries.
+func caseExitsOnStdinEOF(t *Trial) {
 	raw := t.startRaw(handshake.CookieValue, "1")
 	if raw.awaitHandshake() == nil {
 		t.abortf(fixStart, "the plugin printed no handshake; %s", raw.describeOutput())
@@ -39,13 +39,13 @@ func processExitsOnEOF(t *Trial) {
 	tr := t.startTraffic(p)
 	tr.roundTrip(messages)
 	tr.send(messages)
-	var open []*Delivery
+	var unsettled []*Delivery
 	if tr.sub != nil {
-		open = tr.sub.Take(messages)
+		unsettled = tr.sub.Take(messages)
 	}
 	p.checkExitOnEOF()
-	if len(open) > 0 && redeliversSoon(t.Info) {
-		t.expectRedeliveryAfterRestart(open, nil)
+	if len(unsettled) > 0 && redeliversSoon(t.Info) {
+		t.expectRedeliveryAfterRestart(unsettled, nil)
 	}
 }
 
@@ -57,8 +57,8 @@ func (p *Process) checkExitOnEOF() {
 	p.t.expectExit(pids, since)
 }
 
-// expectRedeliveryAfterRestart starts a new process and checks that it redelivers
-// unsettled, but none of the forbidden keys.
+// expectRedeliveryAfterRestart starts a new plugin process and checks that it
+// redelivers the unsettled messages. A message with a forbidden key must not arrive.
 func (t *Trial) expectRedeliveryAfterRestart(unsettled []*Delivery, forbidden []string) {
 	p, s := t.startSubscribed()
 	for _, d := range s.expectRedelivery(unsettled, forbidden, "they were settled") {
@@ -71,7 +71,7 @@ func (t *Trial) expectRedeliveryAfterRestart(unsettled []*Delivery, forbidden []
 	p.Close()
 }
 
-func processOutlivesClose(t *Trial) {
+func caseKeepsRunningAfterClose(t *Trial) {
 	p := t.StartConnected()
 	tr := t.startTraffic(p)
 	tr.roundTrip(1)

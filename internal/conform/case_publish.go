@@ -18,7 +18,7 @@ func publishCases() []Case {
 		return info.whyCannotCollect()
 	}
 	ifRetained := func(info *PluginInfo) string {
-		if !info.outlivesProcess() {
+		if !info.messagesOutliveProcess() {
 			return "the destination does not retain messages for another process"
 		}
 		return ""
@@ -29,19 +29,19 @@ func publishCases() []Case {
 			ID: "publish/receipts", Section: sectionPublishing,
 			Claim:   "Each message gets exactly one receipt, however messages are split into frames.",
 			Fix:     "Publish every message of each frame once, and send one receipt for each.",
-			Applies: ifPublishes, Needs: needReadBack, Run: publishReceipts,
+			Applies: ifPublishes, Needs: needReadBack, Run: caseOneReceiptPerMessage,
 		},
 		Case{
 			ID: "publish/order", Section: sectionPublishing,
 			Claim:   "On an ordered source, messages arrive in publish order.",
 			Fix:     "Publish the messages for one destination in id order, or declare a weaker order.",
-			Applies: applies(ifPublishes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needReadBack, Run: publishOrder,
+			Applies: allConditions(ifPublishes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needReadBack, Run: casePublishOrder,
 		},
 		Case{
 			ID: "publish/unread", Section: sectionPublishing,
 			Claim:   "Publishes to a subscription's own address are confirmed even while it has no credit.",
 			Fix:     "Send receipts without waiting for the subscription to read the messages.",
-			Applies: applies(ifPublishes, ifAnyProfile("its own address", hasAddress), ifLoopback), Run: publishWithoutCredit,
+			Applies: allConditions(ifPublishes, ifAnyProfile("its own address", hasAddress), ifLoopback), Run: casePublishWithoutCredit,
 		},
 		Case{
 			ID: "publish/stalled", Section: sectionPublishing,
@@ -55,81 +55,81 @@ func publishCases() []Case {
 				return ""
 			},
 			Names: func(t *Trial) []string { return []string{t.expand(t.Subject.Stalled)} },
-			Run:   publishStalled,
+			Run:   caseStalledDestination,
 		},
 		Case{
 			ID: "publish/invalid-name", Section: sectionPublishing,
 			Claim:   "A message with an invalid name that Inspect never saw gets a receipt, and affects neither the connection nor other messages.",
 			Fix:     "Check the name of every published message, and refuse only that message if the broker would not accept it.",
-			Applies: ifPublishes, Run: publishInvalidName,
+			Applies: ifPublishes, Run: caseInvalidDestinationName,
 		},
 		Case{
 			ID: "publish/confirms", Section: sectionCapabilities,
 			Claim: "A message confirmed as handed over or stored arrives even if the plugin is killed immediately.",
 			Fix:   "Send CONFIRMED only after the transport has the message, or declare confirms as QUEUED.",
-			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if info.Publishing.Confirms < core.ConfirmHandedOver {
 					return "a receipt does not guarantee that the message has left the plugin"
 				}
 				return ""
 			}, ifRetained),
-			Needs: needReadBack, ReadsBacklog: true, Run: publishConfirms,
+			Needs: needReadBack, ReadsBacklog: true, Run: caseConfirmedMessagesSurviveKill,
 		},
 		Case{
 			ID: "publish/flush", Section: sectionCalls,
 			Claim:   "Close flushes accepted publishes: each message arrives or its receipt reports otherwise.",
 			Fix:     "Flush accepted messages before Close returns, and do not confirm those that could not be sent.",
-			Applies: applies(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: publishFlush,
+			Applies: allConditions(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: caseCloseFlushesPublishes,
 		},
 		Case{
 			ID: "publish/leash-flush", Section: sectionParentExit,
 			Claim:   "Confirmed messages arrive even if the host exits.",
 			Fix:     "When stdin reaches EOF, flush accepted messages for up to one second before exiting.",
-			Applies: applies(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: publishFlushOnEOF,
+			Applies: allConditions(ifPublishes, ifRetained), Needs: needReadBack, ReadsBacklog: true, Run: caseFlushOnStdinEOF,
 		},
 		Case{
 			ID: "publish/half-close", Section: sectionPublishing,
 			Claim:   "After the host's half-close the stream ends with OK once the last receipt is sent.",
 			Fix:     fixHalfClose,
-			Applies: ifPublishes, Run: publishHalfClose,
+			Applies: ifPublishes, Run: casePublishHalfClose,
 		},
 		Case{
 			ID: "publish/deliver-after", Section: sectionPublishing,
 			Claim: "A message with deliver_after arrives on time and does not block later messages.",
 			Fix:   "Pass deliver_after to the broker without holding up other messages, or declare a max_delay of 0.",
-			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if info.Publishing.MaxDelay == 0 {
 					return "the destination does not support delays"
 				}
 				return ""
 			}),
-			Needs: needReadBack, Run: publishDeliverAfter,
+			Needs: needReadBack, Run: caseDelayedPublish,
 		},
 		Case{
 			ID: "publish/dedup", Section: sectionPublishing,
 			Claim: "Messages with the same dedup_id arrive once.",
 			Fix:   "Pass dedup_id to the broker's deduplication, or do not declare dedups.",
-			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if !info.Publishing.Dedups {
 					return "the destination does not deduplicate"
 				}
 				return ""
 			}),
-			Needs: needReadBack, Run: publishDedup,
+			Needs: needReadBack, Run: caseDeduplication,
 		},
 	)
 }
 
-// publishReceipts publishes single messages, full frames and messages larger than a
-// frame. Publisher detects duplicate receipts.
-func publishReceipts(t *Trial) {
-	const lone, burst, large = 5, 1000, 3
+// caseOneReceiptPerMessage publishes single messages, full frames and messages larger
+// than a frame. Publisher detects duplicate receipts.
+func caseOneReceiptPerMessage(t *Trial) {
+	const singles, burst, large = 5, 1000, 3
 	p := t.StartConnected()
 	c := t.Collect(p)
 	pub := p.Publisher()
 	name := t.Destination()
 	var keys []string
-	for _, m := range t.Messages(name, lone, 0) {
+	for _, m := range t.Messages(name, singles, 0) {
 		pub.MustPublish(Outgoing(m)...)
 		keys = append(keys, keyOf(m.Payload))
 	}
@@ -162,7 +162,7 @@ func (t *Trial) clampSize(bytes int) int {
 	return int(t.Info.Publishing.MaxBytes)
 }
 
-func publishOrder(t *Trial) {
+func casePublishOrder(t *Trial) {
 	const n = 300
 	p := t.StartConnected()
 	c := t.Collect(p)
@@ -183,7 +183,8 @@ func publishOrder(t *Trial) {
 	p.Close()
 }
 
-// ifLoopback requires that the suite feeds the subscription through the plugin itself.
+// ifLoopback limits a case to setups in which the subscription receives its test
+// messages from the plugin's own publishes, not from an injector.
 func ifLoopback(info *PluginInfo) string {
 	if !info.Loopback || info.Subject.Inject != nil {
 		return "the subscription is not fed by the plugin's own publishes"
@@ -191,13 +192,13 @@ func ifLoopback(info *PluginInfo) string {
 	return ""
 }
 
-func publishWithoutCredit(t *Trial) {
+func casePublishWithoutCredit(t *Trial) {
 	const n = 2000
 	p := t.StartConnected()
 	s := p.Open(t.registration()) // without credit
 	ms := t.Messages(s.Profiles()[0].Address, n, t.clampSize(512))
 	t.FeedMessages(p, ms)
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	seen := 0
 	for seen < n {
 		ds := s.Take(1)
@@ -208,7 +209,7 @@ func publishWithoutCredit(t *Trial) {
 	p.Close()
 }
 
-func publishStalled(t *Trial) {
+func caseStalledDestination(t *Trial) {
 	const n = 50
 	p := t.StartConnected()
 	c := t.Collect(p)
@@ -231,12 +232,13 @@ func publishStalled(t *Trial) {
 		t.Notef("the destination %s confirmed all messages: it does not stall", stalled)
 	}
 	c.Stop()
-	p.Close() // the stalled messages end as UNKNOWN
+	p.Close() // the stalled messages get the receipt UNKNOWN
 }
 
-// publishInvalidName publishes to names that most brokers reject, between valid messages
-// and while deliveries are unsettled. A transport may accept such names.
-func publishInvalidName(t *Trial) {
+// caseInvalidDestinationName publishes to names that most brokers reject. Valid
+// messages in the same batch and unsettled deliveries must not be affected. A transport
+// may also accept such names.
+func caseInvalidDestinationName(t *Trial) {
 	suffixes := []string{
 		strings.Repeat("n", 300),    // too long for an 8-bit length
 		strings.Repeat("n", 70<<10), // too long for a 16-bit length
@@ -281,9 +283,9 @@ func publishInvalidName(t *Trial) {
 	p.Close()
 }
 
-// publishConfirms kills the plugin right after the last receipt, before it has read any
-// message.
-func publishConfirms(t *Trial) {
+// caseConfirmedMessagesSurviveKill kills the plugin right after the last receipt, and
+// only then checks that every message reached the destination.
+func caseConfirmedMessagesSurviveKill(t *Trial) {
 	const n = 40
 	var keys []string
 	c := t.externalCollector()
@@ -295,8 +297,8 @@ func publishConfirms(t *Trial) {
 	t.expectArrival(c, keys, "was confirmed before the process was killed")
 }
 
-// externalCollector starts Subject.Collect and must be called before publishing. It
-// returns nil if the subject has no collector.
+// externalCollector starts the collector given in Subject.Collect, or returns nil if
+// there is none. Call it before publishing.
 func (t *Trial) externalCollector() *Collector {
 	if t.Subject.Collect == nil {
 		return nil
@@ -321,8 +323,9 @@ func (t *Trial) expectArrival(c *Collector, keys []string, what string) {
 	}
 }
 
-// publishFlush shuts down while receipts are pending.
-func publishFlush(t *Trial) {
+// caseCloseFlushesPublishes shuts down while receipts are pending, and checks that
+// every confirmed message arrives.
+func caseCloseFlushesPublishes(t *Trial) {
 	const n = 600
 	c := t.externalCollector()
 	p := t.StartConnected()
@@ -334,29 +337,30 @@ func publishFlush(t *Trial) {
 }
 
 // confirmedKeys returns the keys of the confirmed messages. A refusal fails the case
-// unless exiting is set, because an exiting plugin may refuse new messages.
-func (t *Trial) confirmedKeys(all []*SentMessage, exiting bool) (keys []string) {
+// unless pluginExiting is set, because an exiting plugin may refuse new messages.
+func (t *Trial) confirmedKeys(sent []*SentMessage, pluginExiting bool) (keys []string) {
 	var unknown, refused int
-	for _, s := range all {
+	for _, s := range sent {
 		switch {
 		case !s.HasReceipt || s.Receipt.Status == frame.ReceiptUnknown:
 			unknown++
 		case s.Receipt.Status == frame.ReceiptConfirmed:
 			keys = append(keys, keyOf(s.Message.Payload))
-		case exiting:
+		case pluginExiting:
 			refused++
 		default:
 			t.Errorf("message %d was REFUSED, want CONFIRMED: %v", s.ID, s.Receipt.Fault)
 		}
 	}
 	if unknown+refused > 0 {
-		t.Notef("of %d messages, %d had an unknown outcome when the plugin exited, and %d were refused", len(all), unknown, refused)
+		t.Notef("of %d messages, %d had an unknown outcome when the plugin exited, and %d were refused", len(sent), unknown, refused)
 	}
 	return keys
 }
 
-// publishFlushOnEOF closes stdin while receipts are pending.
-func publishFlushOnEOF(t *Trial) {
+// caseFlushOnStdinEOF closes stdin while receipts are pending, and checks that every
+// confirmed message arrives.
+func caseFlushOnStdinEOF(t *Trial) {
 	const n = 600
 	c := t.externalCollector()
 	p := t.StartConnected()
@@ -369,7 +373,7 @@ func publishFlushOnEOF(t *Trial) {
 	t.expectArrival(c, t.confirmedKeys(all, true), "was confirmed before the host exited")
 }
 
-func publishHalfClose(t *Trial) {
+func casePublishHalfClose(t *Trial) {
 	const n = 20
 	p := t.StartConnected()
 	if t.Info.NoSubscribeReason == "" && t.Info.Loopback {
@@ -381,7 +385,7 @@ func publishHalfClose(t *Trial) {
 	p.Close()
 }
 
-func publishDeliverAfter(t *Trial) {
+func caseDelayedPublish(t *Trial) {
 	const delay = 700 * time.Millisecond
 	if limit := t.Info.Publishing.MaxDelay; delay >= limit {
 		t.Skipf("max_delay is %v, but the case needs a delay of %v", limit, delay)
@@ -414,7 +418,7 @@ func publishDeliverAfter(t *Trial) {
 	p.Close()
 }
 
-func publishDedup(t *Trial) {
+func caseDeduplication(t *Trial) {
 	p := t.StartConnected()
 	c := t.Collect(p)
 	pub := p.Publisher()

@@ -31,17 +31,17 @@ func headerCases() []Case {
 				every[i] = byte(i)
 			}
 			return []headerSet{
-				{name: "plain text", headers: core.Headers{{Name: "x-plain", Value: []byte("value 1")}}, requiredIn: textHeaders},
-				{name: "every byte", headers: core.Headers{{Name: "x-bytes", Value: every}}, requiredIn: byteHeaders},
-				{name: "bytes that are not UTF-8", headers: core.Headers{{Name: "x-bytes", Value: []byte{0xff, 0xfe, 0x80}}}, requiredIn: byteHeaders},
-				{name: "line breaks, separators and quotes", headers: core.Headers{{Name: "x-text", Value: []byte("a\r\nb: c; d, \"e\"\x00\t%20\\")}}, requiredIn: byteHeaders},
-				{name: "spaces at both ends", headers: core.Headers{{Name: "x-space", Value: []byte("  in between  ")}}, requiredIn: byteHeaders},
-				{name: "UTF-8", headers: core.Headers{{Name: "x-utf8", Value: []byte("größer als 5 €, 日本")}}, requiredIn: byteHeaders},
-				{name: "a value of 4 KiB", headers: core.Headers{{Name: "x-long", Value: bytes.Repeat([]byte("l"), 4<<10)}}, requiredIn: textHeaders},
+				{name: "plain text", headers: core.Headers{{Name: "x-plain", Value: []byte("value 1")}}, requiredIn: carriesTextHeaders},
+				{name: "every byte", headers: core.Headers{{Name: "x-bytes", Value: every}}, requiredIn: carriesBinaryHeaders},
+				{name: "bytes that are not UTF-8", headers: core.Headers{{Name: "x-bytes", Value: []byte{0xff, 0xfe, 0x80}}}, requiredIn: carriesBinaryHeaders},
+				{name: "line breaks, separators and quotes", headers: core.Headers{{Name: "x-text", Value: []byte("a\r\nb: c; d, \"e\"\x00\t%20\\")}}, requiredIn: carriesBinaryHeaders},
+				{name: "spaces at both ends", headers: core.Headers{{Name: "x-space", Value: []byte("  in between  ")}}, requiredIn: carriesBinaryHeaders},
+				{name: "UTF-8", headers: core.Headers{{Name: "x-utf8", Value: []byte("größer als 5 €, 日本")}}, requiredIn: carriesBinaryHeaders},
+				{name: "a value of 4 KiB", headers: core.Headers{{Name: "x-long", Value: bytes.Repeat([]byte("l"), 4<<10)}}, requiredIn: carriesTextHeaders},
 			}
 		}),
 		newCase("repeats", "Repeated headers, in order,", func(t *Trial) []headerSet {
-			requiredIn := textHeaders
+			requiredIn := carriesTextHeaders
 			if !t.Info.Publishing.Repeats {
 				requiredIn = nil
 			}
@@ -55,20 +55,20 @@ func headerCases() []Case {
 		}),
 		newCase("empty", "Empty header values", func(*Trial) []headerSet {
 			return []headerSet{
-				{name: "an empty value between others", requiredIn: byteHeaders, headers: core.Headers{
+				{name: "an empty value between others", requiredIn: carriesBinaryHeaders, headers: core.Headers{
 					{Name: "x-a", Value: []byte("1")}, {Name: "x-empty", Value: []byte{}}, {Name: "x-b", Value: []byte("2")},
 				}},
 				{name: "an empty name", headers: core.Headers{{Name: "", Value: []byte("nameless")}}},
-				{name: "an empty list", headers: nil, requiredIn: anyHeaders},
+				{name: "an empty list", headers: nil, requiredIn: anyHeaderMode},
 			}
 		}),
 		newCase("names", "Mixed-case and non-ASCII header names", func(*Trial) []headerSet {
 			return []headerSet{
-				{name: "upper and lower case", requiredIn: textHeaders, headers: core.Headers{{Name: "X-Mixed-Case", Value: []byte("v")}}},
+				{name: "upper and lower case", requiredIn: carriesTextHeaders, headers: core.Headers{{Name: "X-Mixed-Case", Value: []byte("v")}}},
 				{name: "non-ASCII names", headers: core.Headers{{Name: "größe", Value: []byte("v")}, {Name: "大きさ", Value: []byte("w")}}},
 				{name: "separators in a name", headers: core.Headers{{Name: "a b:c;d=e", Value: []byte("v")}}},
 				{name: "a name of 300 bytes", headers: core.Headers{{Name: strings.Repeat("n", 300), Value: []byte("v")}}},
-				{name: "names that longshore uses", requiredIn: textHeaders, headers: core.Headers{
+				{name: "names that longshore uses", requiredIn: carriesTextHeaders, headers: core.Headers{
 					{Name: "content-type", Value: []byte("application/json")}, {Name: "x-ruststream-retry-count", Value: []byte("3")}, {Name: "x-longshore-reason", Value: []byte("drop")},
 				}},
 			}
@@ -79,7 +79,7 @@ func headerCases() []Case {
 			if limit > 0 {
 				n = limit
 			}
-			sets := []headerSet{{name: fmt.Sprintf("%d entries", n), headers: manyHeaders(n), requiredIn: textHeaders}}
+			sets := []headerSet{{name: fmt.Sprintf("%d entries", n), headers: manyHeaders(n), requiredIn: carriesTextHeaders}}
 			if limit > 0 && limit < frame.MaxHeaders {
 				sets = append(sets, headerSet{name: fmt.Sprintf("%d headers (one more than max_headers)", limit+1), headers: manyHeaders(limit + 1), wantRefused: true})
 			}
@@ -96,17 +96,17 @@ func manyHeaders(n int) core.Headers {
 	return hs
 }
 
-// headerSet is a list of headers to publish, with the expected outcome.
+// headerSet is a list of headers to publish, with the expected receipt.
 type headerSet struct {
 	name        string
 	headers     core.Headers
-	requiredIn  func(core.HeaderMode) bool // header modes that must accept it; nil if any may refuse
+	requiredIn  func(core.HeaderMode) bool // reports whether a header mode must accept the set; nil if refusing is always allowed
 	wantRefused bool
 }
 
-func anyHeaders(core.HeaderMode) bool    { return true }
-func textHeaders(m core.HeaderMode) bool { return m != core.HeadersNone }
-func byteHeaders(m core.HeaderMode) bool {
+func anyHeaderMode(core.HeaderMode) bool        { return true }
+func carriesTextHeaders(m core.HeaderMode) bool { return m != core.HeadersNone }
+func carriesBinaryHeaders(m core.HeaderMode) bool {
 	return m == core.HeadersNativeBytes || m == core.HeadersEnveloped
 }
 
@@ -152,7 +152,8 @@ func (t *Trial) checkHeaderSets(sets []headerSet) {
 	p.Close()
 }
 
-// withinLimits reports whether m with the headers hs fits the destination's limits.
+// withinLimits reports whether m would fit the destination's limits if it had the given
+// headers.
 func (t *Trial) withinLimits(m core.Message, hs core.Headers) bool {
 	m.Headers = hs
 	p := t.Info.Publishing

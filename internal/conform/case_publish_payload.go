@@ -15,7 +15,7 @@ func payloadCases() []Case {
 		return Case{
 			ID: "publish/payload-" + id, Section: sectionLimits, Claim: claim,
 			Fix: "Pass payloads through as raw bytes. Declare the real size limit as max_bytes, and refuse larger messages with a permanent TOO_LARGE fault.",
-			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if n := bytes(info); n < 0 {
 					return "the destination has no size limit below the protocol's"
 				}
@@ -41,13 +41,13 @@ func payloadCases() []Case {
 			ID: "publish/payload-null", Section: sectionPublishing,
 			Claim: "A null value arrives with the header " + core.NullHeader + ", and an empty value arrives without it.",
 			Fix:   "If the broker has null values, convert between them and an empty payload with the header " + core.NullHeader + ": true. Otherwise pass that header through.",
-			Applies: applies(ifPublishes, func(info *PluginInfo) string {
+			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if info.Publishing.Headers == core.HeadersNone {
 					return "the destination has no headers"
 				}
 				return ""
 			}),
-			Needs: needCollect, Run: publishNull,
+			Needs: needCollect, Run: caseNullPayload,
 		},
 	}
 }
@@ -96,7 +96,7 @@ func (t *Trial) checkPayloadSize(n int) {
 		} else if fault.Transient {
 			t.Errorf("a payload of %d bytes was refused as transient, but retrying cannot help", n)
 		}
-	case status == frame.ReceiptRefused && n <= 1 && t.isClearRefusal(fault):
+	case status == frame.ReceiptRefused && n <= 1 && t.isPermanentRefusal(fault):
 		t.Notef("a payload of %d bytes is refused: %v", n, fault)
 	case status != frame.ReceiptConfirmed:
 		t.Errorf("a payload of %d bytes got the receipt %s, want CONFIRMED within max_bytes and REFUSED above it: %v", n, receiptName(status), fault)
@@ -121,11 +121,12 @@ func (t *Trial) checkPayloadSize(n int) {
 	p.Close()
 }
 
-// publishNull publishes a null value and then an empty one. Neither can contain a key,
-// so it waits for each in turn.
-func publishNull(t *Trial) {
+// caseNullPayload publishes a null value and then an empty one. Neither payload can
+// hold a key that identifies it, so the case waits for the first before it sends the
+// second.
+func caseNullPayload(t *Trial) {
 	if t.Info.Loopback {
-		t.Subject.Collect = nil // test the plugin's deliveries too
+		t.Subject.Collect = nil // read through the plugin, to test how it delivers null values too
 	}
 	p := t.StartConnected()
 	c := t.Collect(p)
@@ -135,7 +136,7 @@ func publishNull(t *Trial) {
 	}{{"a null value", core.Headers{{Name: core.NullHeader, Value: []byte("true")}}}, {"an empty value", nil}} {
 		m := core.Message{Name: t.Destination(), Headers: v.headers}
 		r := p.Publisher().PublishAndWait(Outgoing(m)...)[0].Receipt
-		if r.Status == frame.ReceiptRefused && t.isClearRefusal(r.Fault) {
+		if r.Status == frame.ReceiptRefused && t.isPermanentRefusal(r.Fault) {
 			t.Notef("%s is refused: %v", v.what, r.Fault)
 			break
 		}
@@ -154,9 +155,9 @@ func publishNull(t *Trial) {
 	p.Close()
 }
 
-// isClearRefusal reports whether f is a permanent refusal with a reason. A text-only
+// isPermanentRefusal reports whether f is a permanent refusal with a reason. A text-only
 // transport may refuse a payload in this way.
-func (t *Trial) isClearRefusal(f *core.Fault) bool {
+func (t *Trial) isPermanentRefusal(f *core.Fault) bool {
 	return f != nil && f.Message != "" && !f.Transient && (f.Code == core.FaultInvalid || f.Code == core.FaultUnsupported)
 }
 

@@ -32,38 +32,38 @@ func roundTripCases() []Case {
 			ID: "copy/address", Section: sectionCapabilities,
 			Claim:   "A copy published to the subscription's address arrives once with its retry count intact, as does a copy of that copy.",
 			Fix:     "Declare an address that routes to this subscription exactly once, and keep each copy's payload and headers unchanged.",
-			Applies: applies(ifSubscribes, ifPublishes, ifAnyProfile("its own address", hasAddress)), Needs: needFeed, Run: copyAddress,
+			Applies: allConditions(ifSubscribes, ifPublishes, ifAnyProfile("its own address", hasAddress)), Needs: needFeed, Run: caseCopyToOwnAddress,
 		},
 		{
 			ID: "copy/carry", Section: sectionPublishing,
 			Claim:   "A delivery's carry is accepted on its copies and dead letters.",
 			Fix:     "Accept a delivery's carry on any published message, whatever its purpose.",
-			Applies: applies(ifSubscribes, ifPublishes, ifAnyProfile("its own address", hasAddress)), Needs: needFeed, Run: copyCarry,
+			Applies: allConditions(ifSubscribes, ifPublishes, ifAnyProfile("its own address", hasAddress)), Needs: needFeed, Run: caseCarryAccepted,
 		},
 		{
 			ID: "request/reply", Section: sectionCalls,
 			Claim:   "Each request returns its own reply, including concurrent requests.",
 			Fix:     "Give each request its own correlation id, and match replies by it.",
-			Applies: requests, Needs: needEcho, Run: requestReply,
+			Applies: requests, Needs: needEcho, Run: caseConcurrentRequests,
 			Names: func(t *Trial) []string { return []string{t.expand(t.Subject.Echo)} },
 		},
 		{
 			ID: "request/timeout", Section: sectionCalls,
 			Claim:   "An unanswered request fails at its timeout with TIMEOUT or UNAVAILABLE.",
 			Fix:     "Stop waiting for a reply after the request's timeout, and return a TIMEOUT fault.",
-			Applies: requests, Run: requestTimeout,
+			Applies: requests, Run: caseRequestTimeout,
 		},
 		{
 			ID: "seek/positions", Section: sectionSeek,
 			Claim:   "Seeking to the beginning or to a delivery's position resumes there and voids earlier deliveries.",
 			Fix:     "Set position on every delivery. On a seek, discard buffered messages and set sought.next to the next delivery id.",
-			Applies: seeks, Needs: needFeed, Run: seekPositions,
+			Applies: seeks, Needs: needFeed, Run: caseSeekToPosition,
 		},
 		{
 			ID: "seek/refused", Section: sectionSeek,
 			Claim:   "A seek to an invalid position is refused and leaves the position unchanged.",
 			Fix:     "Validate the position before moving. If it is invalid, put a fault in the sought message and keep delivering.",
-			Applies: seeks, Needs: needFeed, Run: seekRefused,
+			Applies: seeks, Needs: needFeed, Run: caseInvalidSeekRefused,
 		},
 	}
 }
@@ -71,8 +71,8 @@ func roundTripCases() []Case {
 // retryCountHeader carries the attempt count of a copy.
 const retryCountHeader = "x-ruststream-retry-count"
 
-// copyAddress retries a message twice by publishing copies, as the host does.
-func copyAddress(t *Trial) {
+// caseCopyToOwnAddress retries a message twice by publishing copies, as the host does.
+func caseCopyToOwnAddress(t *Trial) {
 	if t.Info.Publishing.Headers == core.HeadersNone {
 		t.Skipf("the destination has no headers, so copies cannot carry a retry count")
 	}
@@ -116,8 +116,9 @@ func copyAddress(t *Trial) {
 	p.Close()
 }
 
-// copyCarry publishes a delivery's carry with each purpose that a host uses.
-func copyCarry(t *Trial) {
+// caseCarryAccepted publishes messages that include a delivery's carry, one for each
+// purpose that a host uses, such as retry or dead letter.
+func caseCarryAccepted(t *Trial) {
 	p := t.StartConnected()
 	s := p.Subscribe()
 	t.Feed(p, 1)
@@ -162,8 +163,8 @@ func (p *Process) request(m core.Message, timeout time.Duration) (*transportpb.R
 	}})
 }
 
-// requestReply makes concurrent requests. Each reply must echo its own payload.
-func requestReply(t *Trial) {
+// caseConcurrentRequests makes concurrent requests. Each reply must echo its own payload.
+func caseConcurrentRequests(t *Trial) {
 	const n = 8
 	p := t.StartConnected()
 	var wait sync.WaitGroup
@@ -181,7 +182,7 @@ func requestReply(t *Trial) {
 	p.Close()
 }
 
-func requestTimeout(t *Trial) {
+func caseRequestTimeout(t *Trial) {
 	const timeout = 300 * time.Millisecond
 	p := t.StartConnected()
 	start := time.Now()
@@ -191,7 +192,7 @@ func requestTimeout(t *Trial) {
 	switch fault := link.AsFault(err); {
 	case err == nil:
 		t.Errorf("a request that nobody answers returned a reply, want TIMEOUT")
-	case fault.Code == core.FaultUnsupported: // Describe declares requests if any settings support them
+	case fault.Code == core.FaultUnsupported: // Describe may declare requests that only other settings support
 		t.Skipf("requests are not supported with these settings")
 	case fault.Code != core.FaultTimeout && fault.Code != core.FaultUnavailable && fault.Code != core.FaultNotFound:
 		t.Errorf("a request that nobody answers failed with %v, want TIMEOUT or UNAVAILABLE", fault)
@@ -217,7 +218,7 @@ func (s *Sub) seek(to *transportpb.Seek) *transportpb.Sought {
 	return s.seekReplies[before]
 }
 
-func seekPositions(t *Trial) {
+func caseSeekToPosition(t *Trial) {
 	const n = 10
 	p := t.StartConnected()
 	s := p.Subscribe()
@@ -240,8 +241,8 @@ func seekPositions(t *Trial) {
 			t.Errorf("seek to %v was refused, although Describe declares seeks: %s", to.seek.Kind, f.GetMessage())
 			continue
 		}
-		again := s.Take(n - to.from)
-		for i, d := range again {
+		redeliveries := s.Take(n - to.from)
+		for i, d := range redeliveries {
 			if d.ID < sought.GetNext() {
 				t.Errorf("delivery %d arrived after the sought message, but sought.next says that new deliveries start at %d", d.ID, sought.GetNext())
 			}
@@ -252,19 +253,19 @@ func seekPositions(t *Trial) {
 		if r := s.SettleStatus(ds[0], core.VerdictRelease); r != frame.SettleStale {
 			t.Errorf("a verdict for a delivery from before the seek returned %s, not STALE", statusName(r))
 		}
-		ds = append([]*Delivery(nil), again...)
+		ds = append([]*Delivery(nil), redeliveries...)
 		for len(ds) < n { // pad ds so that its indexes match keys
 			ds = append([]*Delivery{nil}, ds...)
 		}
 		if to.from > 0 {
-			ds[0] = again[0]
+			ds[0] = redeliveries[0]
 		}
 	}
 	s.End()
 	p.Close()
 }
 
-func seekRefused(t *Trial) {
+func caseInvalidSeekRefused(t *Trial) {
 	const n = 4
 	p := t.StartConnected()
 	s := p.Subscribe()

@@ -28,13 +28,13 @@ func settingsCases() []Case {
 				}
 				return ""
 			},
-			Run: func(t *Trial) { settingsRefused(t, jsonSchema.unknownFields) },
+			Run: func(t *Trial) { caseInvalidSettingsRefused(t, jsonSchema.unknownFields) },
 		},
 		{
 			ID: "settings/wrong-type", Section: sectionCalls,
 			Claim:   "A setting of the wrong type is refused with a diagnostic that names it.",
 			Fix:     "Check types in Configure, and return an INVALID fault whose diagnostic has a path, a message and a fix.",
-			Applies: ifHasSettings, Run: func(t *Trial) { settingsRefused(t, t.wrongTypes) },
+			Applies: ifHasSettings, Run: func(t *Trial) { caseInvalidSettingsRefused(t, t.wrongTypes) },
 		},
 		{
 			ID: "settings/all-at-once", Section: sectionCalls,
@@ -46,7 +46,7 @@ func settingsCases() []Case {
 				}
 				return ""
 			},
-			Run: settingsAllAtOnce,
+			Run: caseAllSettingsErrorsReported,
 		},
 		{
 			ID: "settings/missing", Section: sectionCalls,
@@ -58,13 +58,13 @@ func settingsCases() []Case {
 				}
 				return ""
 			},
-			Run: func(t *Trial) { settingsRefused(t, jsonSchema.missingFields) },
+			Run: func(t *Trial) { caseInvalidSettingsRefused(t, jsonSchema.missingFields) },
 		},
 		{
 			ID: "settings/options", Section: sectionCalls,
 			Claim:   "Inspect reports unknown or mistyped options by name, on the registration or destination that has them.",
 			Fix:     "Validate each options object in Inspect, and add a finding with the option's path to that entry's report only.",
-			Applies: ifOptionsStrict, Run: settingsOptions,
+			Applies: ifOptionsStrict, Run: caseInvalidOptionsReported,
 		},
 		{
 			ID: "settings/secret-not-logged", Section: sectionLog,
@@ -76,7 +76,7 @@ func settingsCases() []Case {
 				}
 				return ""
 			},
-			Run: settingsSecret,
+			Run: caseSecretsNotLogged,
 		},
 	}
 }
@@ -108,9 +108,9 @@ func decodeObject(raw []byte) map[string]any {
 
 func (t *Trial) wrongTypes(s jsonSchema) []mutation { return s.wrongTypes(t.settingsObject()) }
 
-// settingsRefused sends one process the settings with each mutation in turn, and then
-// the valid settings.
-func settingsRefused(t *Trial, mutations func(jsonSchema) []mutation) {
+// caseInvalidSettingsRefused calls Configure with each invalid variant of the settings,
+// and expects a refusal. The same process must then accept the valid settings.
+func caseInvalidSettingsRefused(t *Trial, mutations func(jsonSchema) []mutation) {
 	p := t.Start()
 	all := mutations(t.Info.settingsSchema())
 	if len(all) == 0 {
@@ -122,8 +122,8 @@ func settingsRefused(t *Trial, mutations func(jsonSchema) []mutation) {
 	p.expectValidAccepted()
 }
 
-// settingsAllAtOnce makes as many fields as possible invalid in one call.
-func settingsAllAtOnce(t *Trial) {
+// caseAllSettingsErrorsReported makes as many fields as possible invalid in one call.
+func caseAllSettingsErrorsReported(t *Trial) {
 	s := t.Info.settingsSchema()
 	var all []mutation
 	used := map[string]bool{}
@@ -201,7 +201,8 @@ func (p *Process) expectValidAccepted() {
 	p.CloseStdin()
 }
 
-// ifOptionsStrict requires an options schema that forbids unknown fields.
+// ifOptionsStrict limits a case to plugins with an options schema that forbids unknown
+// fields.
 func ifOptionsStrict(info *PluginInfo) string {
 	sub, pub := parseSchema(info.Describe.GetSubscriptionSchema()), parseSchema(info.Describe.GetPublishSchema())
 	if (info.whyCannotSubscribe() == "" && len(sub.unknownFields()) > 0) || (info.whyCannotPublish() == "" && len(pub.unknownFields()) > 0) {
@@ -210,9 +211,9 @@ func ifOptionsStrict(info *PluginInfo) string {
 	return "the option schemas allow unknown fields"
 }
 
-// settingsOptions inspects a name with invalid options, placed before and then after a
-// name with valid ones.
-func settingsOptions(t *Trial) {
+// caseInvalidOptionsReported sends Inspect two entries, one with invalid options and
+// one with valid options, in both orders. Only the invalid entry may get a finding.
+func caseInvalidOptionsReported(t *Trial) {
 	const other = "-other"
 	p := t.StartConfigured()
 	d := p.Description()
@@ -273,8 +274,8 @@ func (t *Trial) expectFinding(kind string, m mutation, findings []*transportpb.F
 	}
 }
 
-// expectNoFinding checks that valid options are not blamed for a mutation in other
-// options.
+// expectNoFinding checks that the findings of a valid entry do not name the field that
+// was made invalid in another entry.
 func (t *Trial) expectNoFinding(kind string, m mutation, findings []*transportpb.Finding) {
 	if fault := blockingFault(findings); fault != nil && slices.ContainsFunc(fault.Diagnostics, func(d core.Diagnostic) bool { return m.matchesPath(d.Path) }) {
 		t.Errorf("Inspect refused a valid %s because another one has invalid options: %v", kind, fault)
@@ -282,34 +283,35 @@ func (t *Trial) expectNoFinding(kind string, m mutation, findings []*transportpb
 }
 
 const (
-	// shortSecretLen is the longest secret to ignore, because short strings can appear
-	// in a log by chance.
-	shortSecretLen = 5
+	// Secrets of up to maxIgnoredSecretLen bytes are not searched for, because short
+	// strings can appear in a log by chance.
+	maxIgnoredSecretLen = 5
 
 	// fakeSecretTimeout limits Connect with made-up credentials, which will probably
 	// fail.
 	fakeSecretTimeout = 2 * time.Second
 )
 
-// settingsSecret searches logs and faults for secrets. It uses made-up secrets to
+// caseSecretsNotLogged searches logs and faults for secrets. It uses made-up secrets to
 // provoke errors, and then the real ones for a normal run.
-func settingsSecret(t *Trial) {
+func caseSecretsNotLogged(t *Trial) {
 	s := t.Info.settingsSchema()
 	fakeSecret := "hush-" + t.ID
 	t.log.forbid(fakeSecret)
 	withFakes := t.settingsObject()
 	for i, path := range s.secretPaths() {
-		if old, ok := stringAt(t.settingsObject(), path); ok && len(old) > shortSecretLen {
-			t.log.forbid(old)
+		if realSecret, ok := stringAt(t.settingsObject(), path); ok && len(realSecret) > maxIgnoredSecretLen {
+			t.log.forbid(realSecret)
 		}
 		setStringAt(withFakes, path, fmt.Sprintf("%s-%d", fakeSecret, i))
 	}
-	checkNoSecret := func(where string, text string) {
+	checkNoSecret := func(source string, text string) {
 		if strings.Contains(text, fakeSecret) {
-			t.Errorf("%s contains the value of a secret setting", where)
+			t.Errorf("%s contains the value of a secret setting", source)
 		}
 	}
-	// Configure must reject the first settings. If it accepts the second, try Connect.
+	// Provoke two errors: Configure with an unknown field, and then Connect with the
+	// made-up secrets if Configure accepts them.
 	p := t.Start()
 	p.SetLogLevel("debug")
 	refused := maps.Clone(withFakes)

@@ -17,68 +17,68 @@ func settleCases() []Case {
 			ID: "settle/ack", Section: sectionVerdicts,
 			Claim:   "ACK returns DONE and settles only its own delivery, which is not redelivered.",
 			Fix:     "On ACK, ack exactly that message at the source, and answer DONE if want_result is set.",
-			Applies: applies(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: settleAck,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: caseAckSettlesOneDelivery,
 		},
 		{
 			ID: "settle/random-order", Section: sectionVerdicts,
 			Claim:   "Deliveries can be acked in any order and are not redelivered, even after a restart.",
 			Fix:     "Track acks for each delivery, so that an ack is kept even while earlier deliveries are unsettled.",
-			Applies: applies(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: settleRandomOrder,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: caseAcksInRandomOrder,
 		},
 		{
 			ID: "settle/parallel", Section: sectionCredit,
 			Claim:   "A full window is delivered without waiting for verdicts.",
 			Fix:     "Keep delivering until the window is full, without waiting for verdicts.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleParallel,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseDeliversFullWindow,
 		},
 		{
 			ID: "settle/twice-stale", Section: sectionVerdicts,
 			Claim:   "A second verdict for a delivery is STALE, whatever the first one was.",
 			Fix:     "Forget a delivery once it is settled, and answer later verdicts for its id with STALE.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleTwice,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseSecondVerdictIsStale,
 		},
 		{
 			ID: "settle/unknown-stale", Section: sectionVerdicts,
 			Claim:   "Verdicts for ids that were never sent are STALE and do not harm the stream.",
 			Fix:     fixUnknownID,
-			Applies: ifSubscribes, Needs: needFeed, Run: settleUnknown,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseUnknownIDIsStale,
 		},
 		{
 			ID: "settle/while-idle", Section: sectionVerdicts,
 			Claim:   "Verdicts are applied while the source is idle, the window is full, or the window is 0.",
 			Fix:     "Handle verdicts on a thread that never waits for messages or credit.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleIdle,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseVerdictsWhileIdle,
 		},
 		{
 			ID: "settle/results-in-order", Section: sectionVerdicts,
 			Claim:   "Batches of verdicts apply in order, using each delivery's profile, and results keep that order.",
 			Fix:     "Apply each run to its ids one by one, treat a count of 0 as 1, and send the results in the same order.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleRuns,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseResultsInVerdictOrder,
 		},
 		{
 			ID: "settle/results-unasked", Section: sectionVerdicts,
 			Claim:   "Results other than DONE are always sent; DONE is sent only on request.",
 			Fix:     "Send every result other than DONE, even if want_result is not set.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleUnrequestedResults,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseUnrequestedResults,
 		},
 		{
 			ID: "settle/unread", Section: sectionStreams,
 			Claim: "The plugin keeps reading verdicts while the host is not reading.",
 			Fix:   fixKeepReading,
-			Applies: applies(ifSubscribes, func(info *PluginInfo) string {
+			Applies: allConditions(ifSubscribes, func(info *PluginInfo) string {
 				if !info.All(redelivers) {
 					return "messages that are not read immediately may be lost"
 				}
 				return ""
 			}),
-			Needs: needFeed, Run: settleWhileHostNotReading,
+			Needs: needFeed, Run: caseVerdictsWhileHostNotReading,
 		},
 	}, append(append(requeueCases(), settleOrderCases()...), concurrencyCases()...)...)
 }
 
-// settleAck acks deliveries one at a time. If an ack also settles a later delivery,
-// that delivery's own ack returns STALE.
-func settleAck(t *Trial) {
+// caseAckSettlesOneDelivery acks deliveries one at a time. If an ack also settles a
+// later delivery, that delivery's own ack returns STALE.
+func caseAckSettlesOneDelivery(t *Trial) {
 	_, s := t.startSubscribed()
 	ds := t.requireProfile(s.feedAndTake(8), "ack support", canAck)
 	done := s.expectDone(core.VerdictAck, ds...)
@@ -86,7 +86,7 @@ func settleAck(t *Trial) {
 	s.shutDown()
 }
 
-func settleRandomOrder(t *Trial) {
+func caseAcksInRandomOrder(t *Trial) {
 	const messages = 60
 	_, s := t.startSubscribed()
 	ds := s.feedAndTake(messages)
@@ -118,11 +118,11 @@ func settleRandomOrder(t *Trial) {
 	s.shutDown()
 }
 
-func settleParallel(t *Trial) {
+func caseDeliversFullWindow(t *Trial) {
 	const window = 64
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 	keys := t.Feed(p, window)
 	ds := s.awaitKeys(keys)
 	if len(ds) == window {
@@ -132,7 +132,7 @@ func settleParallel(t *Trial) {
 	s.shutDown()
 }
 
-func settleTwice(t *Trial) {
+func caseSecondVerdictIsStale(t *Trial) {
 	_, s := t.startSubscribed()
 	kinds := []core.VerdictKind{core.VerdictAck, core.VerdictRequeue, core.VerdictReject, core.VerdictRelease}
 	for i, d := range s.feedAndTake(2 * len(kinds)) {
@@ -169,7 +169,7 @@ func allowsVerdict(c core.Capabilities, kind core.VerdictKind) bool {
 	}
 }
 
-func settleUnknown(t *Trial) {
+func caseUnknownIDIsStale(t *Trial) {
 	p, s := t.startSubscribed()
 	expectStale := func(when string, ids ...uint64) {
 		for _, id := range ids {
@@ -200,9 +200,9 @@ func finalVerdict(c core.Capabilities) core.VerdictKind {
 	return core.VerdictRelease
 }
 
-// settleIdle checks that results arrive promptly while the plugin is waiting for
-// messages or credit.
-func settleIdle(t *Trial) {
+// caseVerdictsWhileIdle checks that results arrive promptly while the plugin is waiting
+// for messages or credit.
+func caseVerdictsWhileIdle(t *Trial) {
 	p := t.StartConnected()
 	s := p.Open(t.registration())
 	maxLatency := t.Subject.Wait / 4
@@ -213,14 +213,14 @@ func settleIdle(t *Trial) {
 			t.Errorf("a verdict's result took %v %s, want at most %v", took.Round(time.Millisecond), when, maxLatency)
 		}
 	}
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	ds := s.feedAndTake(3)
 	s.Barrier()
 	s.dismissUnexpected(s.TakeAfter(t.Subject.Quiet / 5)) // let the plugin become idle
 	for _, d := range ds {
 		settle(d, "while there was nothing to receive")
 	}
-	s.Credit(1, windowBytes)
+	s.Credit(1, defaultWindowBytes)
 	s.Barrier()
 	d := s.feedAndTake(1)[0]
 	s.dismissUnexpected(s.TakeAfter(t.Subject.Quiet / 5))
@@ -235,8 +235,9 @@ func settleIdle(t *Trial) {
 	p.Close()
 }
 
-// settleRuns sends verdict runs that mix unsettled, already settled and unknown ids.
-func settleRuns(t *Trial) {
+// caseResultsInVerdictOrder sends verdicts for id ranges that mix unsettled, already
+// settled and unknown ids, and checks the result for each id.
+func caseResultsInVerdictOrder(t *Trial) {
 	const unknownID, many = 1 << 40, 2000
 	_, s := t.startSubscribed()
 	ds := s.feedAndTake(12)
@@ -249,14 +250,14 @@ func settleRuns(t *Trial) {
 	}
 	settled := map[uint64]bool{}
 	runs := []frame.VerdictRun{
-		{First: 11, Count: many, Kind: core.VerdictAck}, // only the first ids exist
+		{First: 11, Count: many, Kind: core.VerdictAck}, // only the first ids of this range exist
 		{First: 1, Count: 3, Kind: core.VerdictAck},
 		{First: 0, Kind: core.VerdictRelease},
 		{First: 4, Count: 2, Kind: core.VerdictRelease},
 		{First: 1, Count: 6, Kind: core.VerdictAck}, // only the last id is still unsettled
 		{First: unknownID, Count: many, Kind: core.VerdictRequeue},
 		{First: 7, Count: 2, Kind: core.VerdictReject, Reason: "not wanted"},
-		{First: 8, Count: 0, Kind: core.VerdictRelease}, // 0 is read as 1
+		{First: 8, Count: 0, Kind: core.VerdictRelease}, // a count of 0 means 1
 		{First: 9, Count: 2, Kind: core.VerdictRequeue},
 	}
 	var want []frame.SettleStatus
@@ -301,22 +302,22 @@ func (s *Sub) verdictID(i, n int) uint64 {
 	return s.verdicts[len(s.verdicts)-n+i].id
 }
 
-// settleUnrequestedResults sends verdicts without want_result, and uses a barrier to wait for
-// their results.
-func settleUnrequestedResults(t *Trial) {
+// caseUnrequestedResults sends verdicts without want_result, and uses a barrier to wait
+// for their results.
+func caseUnrequestedResults(t *Trial) {
 	_, s := t.startSubscribed()
 	ds := s.feedAndTake(3)
 	s.expectResult(ds[0], frame.VerdictRun{Kind: finalVerdict(ds[0].Caps)}, frame.SettleDone)
-	unasked := s.Settle(
+	unrequested := s.Settle(
 		frame.VerdictRun{First: ds[0].ID, Kind: core.VerdictRelease},
 		frame.VerdictRun{First: 1 << 40, Kind: core.VerdictAck},
 		frame.VerdictRun{First: ds[1].ID, Kind: 99},
-		frame.VerdictRun{First: ds[2].ID, Kind: finalVerdict(ds[2].Caps)}, // Sub reports an unrequested DONE
+		frame.VerdictRun{First: ds[2].ID, Kind: finalVerdict(ds[2].Caps)}, // Sub fails the case if DONE arrives for this one
 	)
 	s.Barrier()
 	var got []frame.SettleStatus
 	s.mu.Lock()
-	for _, v := range unasked {
+	for _, v := range unrequested {
 		got = append(got, v.result.Status)
 	}
 	s.mu.Unlock()
@@ -324,17 +325,17 @@ func settleUnrequestedResults(t *Trial) {
 		switch {
 		case got[i] == want, i == 2 && got[i] == frame.SettleStale && s.mayBeStale(ds[1]):
 		case got[i] == frame.SettleUnspecified:
-			t.Errorf("result %s for delivery %d was not sent; results other than DONE must be sent even without want_result", statusName(want), unasked[i].id)
+			t.Errorf("result %s for delivery %d was not sent; results other than DONE must be sent even without want_result", statusName(want), unrequested[i].id)
 		default:
-			t.Errorf("a verdict for delivery %d returned %s instead of %s", unasked[i].id, statusName(got[i]), statusName(want))
+			t.Errorf("a verdict for delivery %d returned %s instead of %s", unrequested[i].id, statusName(got[i]), statusName(want))
 		}
 	}
 	s.shutDown()
 }
 
-// settleWhileHostNotReading overfills the connection's buffers in both directions. A plugin that
-// stops reading while its writes block will deadlock.
-func settleWhileHostNotReading(t *Trial) {
+// caseVerdictsWhileHostNotReading overfills the connection's buffers in both
+// directions. A plugin that stops reading while its writes block will deadlock.
+func caseVerdictsWhileHostNotReading(t *Trial) {
 	const messages, size, frames, runs = 200, 16 << 10, 24, 1000
 	p := t.StartConnected()
 	s := p.Open(t.registration())
@@ -342,10 +343,10 @@ func settleWhileHostNotReading(t *Trial) {
 	if a := t.Info.Publishing; a != nil && a.MaxBytes > 0 {
 		bytes = min(bytes, int(a.MaxBytes/2))
 	}
-	ms := t.Messages(t.feedName(), messages, bytes)
+	ms := t.Messages(t.feedTarget(), messages, bytes)
 	t.FeedMessages(p, ms)
 	s.readPause.Lock()
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)

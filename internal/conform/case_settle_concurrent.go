@@ -15,7 +15,7 @@ func concurrencyCases() []Case {
 			ID: "settle/beside", Section: sectionStreams,
 			Claim:   "Two subscriptions have independent messages, ids and windows; a paused or ended one does not block the other.",
 			Fix:     "Keep delivery ids, credit and queues separately for each subscription.",
-			Applies: ifSubscribes, Needs: needs(needFeed, needSecondName), Run: settleTwoSubscriptions,
+			Applies: ifSubscribes, Needs: allNeeds(needFeed, needSecondName), Run: caseIndependentSubscriptions,
 			Names: func(t *Trial) []string {
 				second := t.newSecondSubscription()
 				return []string{second.name, second.destination}
@@ -25,7 +25,7 @@ func concurrencyCases() []Case {
 			ID: "settle/burst", Section: sectionDeliveries,
 			Claim:   "Each message in a burst of thousands is delivered exactly once.",
 			Fix:     "Check that full buffers and frame boundaries neither drop nor repeat a message.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleBurst,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseBurstDeliveredOnce,
 		},
 	}
 }
@@ -103,10 +103,11 @@ func (s *secondSubscription) feed(p *Process, n int) []string {
 	return Keys(ms)
 }
 
-// settleTwoSubscriptions pauses the first subscription while the second one receives. It then
-// acks the second one's deliveries, which have the same ids as the first one's, and
-// ends it. The first subscription must be unaffected.
-func settleTwoSubscriptions(t *Trial) {
+// caseIndependentSubscriptions checks that one subscription does not affect another.
+// The second receives messages while the first is paused. The case then acks the second
+// subscription's deliveries, whose ids also exist in the first, and ends the second.
+// The first must still work and keep its unsettled deliveries.
+func caseIndependentSubscriptions(t *Trial) {
 	const n = 6
 	second := t.newSecondSubscription()
 	p := t.StartConfigured()
@@ -118,17 +119,17 @@ func settleTwoSubscriptions(t *Trial) {
 		t.Fatalf("Inspect accepted a second subscription, but it cannot be opened alongside the first: %v", err)
 	}
 	retains := t.Info.All(redelivers)
-	other.Credit(windowMessages, windowBytes)
+	other.Credit(defaultWindowMessages, defaultWindowBytes)
 	if retains {
-		first.Credit(0, windowBytes)
+		first.Credit(0, defaultWindowBytes)
 	} else {
-		first.Credit(windowMessages, windowBytes)
+		first.Credit(defaultWindowMessages, defaultWindowBytes)
 	}
 	firstKeys := t.Feed(p, n)
 	otherKeys := second.feed(p, n)
 	ds := other.awaitKeys(otherKeys)
-	first.Credit(windowMessages, windowBytes)
-	open := first.awaitKeys(firstKeys)
+	first.Credit(defaultWindowMessages, defaultWindowBytes)
+	unsettled := first.awaitKeys(firstKeys)
 	sortByID(ds)
 	for _, d := range ds {
 		other.expectResult(d, frame.VerdictRun{Kind: finalVerdict(d.Caps)}, frame.SettleDone)
@@ -147,22 +148,23 @@ func settleTwoSubscriptions(t *Trial) {
 		first.End()
 		p.Close()
 		_, s := t.startSubscribed()
-		s.expectRedelivery(open, nil, "")
+		s.expectRedelivery(unsettled, nil, "")
 		s.shutDown()
 		return
 	}
-	for _, d := range open {
+	for _, d := range unsettled {
 		first.expectResult(d, frame.VerdictRun{Kind: finalVerdict(d.Caps)}, frame.SettleDone)
 	}
 	first.shutDown()
 }
 
-// settleBurst settles deliveries as they arrive and counts losses and duplicates.
-func settleBurst(t *Trial) {
+// caseBurstDeliveredOnce settles deliveries as they arrive and counts losses and
+// duplicates.
+func caseBurstDeliveredOnce(t *Trial) {
 	const messages = 2000
 	p := t.StartConnected()
 	s := p.Subscribe()
-	wait := t.feedAsync(p, t.Messages(t.feedName(), messages, 0))
+	wait := t.feedAsync(p, t.Messages(t.feedTarget(), messages, 0))
 	seen := map[string]int{}
 	for len(seen) < messages && s.awaitDelivery(t.Subject.Wait) {
 		ds := s.takeQueued()

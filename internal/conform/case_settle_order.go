@@ -16,41 +16,42 @@ func settleOrderCases() []Case {
 			ID: "settle/cumulative", Section: sectionVerdicts,
 			Claim:   "A cumulative ACK is deferred until all earlier deliveries of its scope are acked, and settles no other delivery.",
 			Fix:     "Answer each ACK with DONE, but commit a scope only up to its first delivery that is not acked. In Go, use pluginapi/driver or pluginapi.Cumulative.",
-			Applies: applies(ifSubscribes, ifAnyProfile("cumulative acks", acksCumulative)), Needs: needFeed, Run: settleCumulative,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("cumulative acks", acksCumulative)), Needs: needFeed, Run: caseCumulativeAcks,
 		},
 		{
 			ID: "settle/order", Section: sectionCapabilities,
 			Claim:   "Messages arrive in the declared order, overall or within each scope.",
 			Fix:     "Deliver messages in the order that the source provides them, or declare a weaker order.",
-			Applies: applies(ifSubscribes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needFeed, Run: settleOrder,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needFeed, Run: caseDeliveryOrder,
 		},
 		{
 			ID: "settle/identity", Section: sectionDeliveries,
 			Claim:   "Each message has a unique identity that is stable across redeliveries.",
 			Fix:     fixIdentity,
-			Applies: ifSubscribes, Needs: needFeed, Run: settleIdentity,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseMessageIdentity,
 		},
 		{
 			ID: "settle/caught-up", Section: sectionDeliveries,
 			Claim:   "caught_up is sent only when the backlog is empty.",
 			Fix:     "Send caught_up each time the last backlog message has been delivered, or never send it.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settleCaughtUp,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseCaughtUpAfterBacklog,
 		},
 		{
 			ID: "settle/published-at", Section: sectionDeliveries,
 			Claim:   "published_at is the publish time in Unix nanoseconds, or 0.",
 			Fix:     "Convert the broker's timestamp to Unix nanoseconds, or leave published_at at 0.",
-			Applies: ifSubscribes, Needs: needFeed, Run: settlePublishedAt,
+			Applies: ifSubscribes, Needs: needFeed, Run: casePublishTimestamp,
 		},
 	}
 }
 
-// settleCumulative acks the first three deliveries of a scope out of order, which must
-// commit exactly those. It then leaves gaps before acked deliveries, once before a kill
-// and once before a graceful shutdown.
-func settleCumulative(t *Trial) {
+// caseCumulativeAcks acks the first three deliveries of a scope out of order, which
+// must commit exactly those three. It then leaves one delivery unacked and acks the
+// later ones. The unacked message must be redelivered, both after a kill and after a
+// graceful shutdown.
+func caseCumulativeAcks(t *Trial) {
 	p, s := t.startSubscribed()
-	ds, scope := s.feedCumulative()
+	ds, scope := s.feedCumulativeScope()
 	acked := keysOf(s.expectDone(core.VerdictAck, scope[2], scope[0], scope[1]))
 	unacked := slices.DeleteFunc(ds, func(d *Delivery) bool { return slices.Contains(scope[:3], d) || !redelivers(d.Caps) })
 	s.End()
@@ -63,7 +64,7 @@ func settleCumulative(t *Trial) {
 			break
 		}
 		s.finishAll()
-		_, scope = s.feedCumulative()
+		_, scope = s.feedCumulativeScope()
 		gap, state := scope[1], "unsettled when the plugin was killed"
 		s.expectDone(core.VerdictAck, scope[0])
 		if !kill {
@@ -72,7 +73,7 @@ func settleCumulative(t *Trial) {
 		}
 		s.expectDone(core.VerdictAck, scope[2:]...)
 		if kill {
-			s.TakeAfter(t.Subject.Quiet) // time for a background commit
+			s.TakeAfter(t.Subject.Quiet) // give the plugin time to commit in the background
 			p.Kill()
 		} else {
 			s.End()
@@ -80,17 +81,17 @@ func settleCumulative(t *Trial) {
 		}
 		p, s = t.startSubscribed()
 		limit := t.redeliveryTimeout(scope)
-		if again, _ := s.awaitRedelivery([]*Delivery{gap}, limit); again[0] == nil {
+		if redeliveries, _ := s.awaitRedelivery([]*Delivery{gap}, limit); redeliveries[0] == nil {
 			t.Errorf("message %s was lost: it was %s, later messages of its scope were acked, and it was not redelivered within %v%s", gap.Key, state, limit, s.stateSuffix())
 		}
 	}
 	s.shutDown()
 }
 
-// feedCumulative feeds messages and returns their deliveries with cumulative acks. It
-// also returns those of the largest scope, oldest first, and skips the case unless there
-// are three.
-func (s *Sub) feedCumulative() (all, largest []*Delivery) {
+// feedCumulativeScope feeds messages and returns the deliveries whose profile has
+// cumulative acks. It also returns the deliveries of the largest scope, oldest first.
+// It skips the case if that scope has fewer than three.
+func (s *Sub) feedCumulativeScope() (all, largest []*Delivery) {
 	all = s.t.requireProfile(s.feedAndTake(12), "cumulative acks", acksCumulative)
 	sortByID(all)
 	scopes := map[string][]*Delivery{}
@@ -105,18 +106,18 @@ func (s *Sub) feedCumulative() (all, largest []*Delivery) {
 	return all, largest
 }
 
-// settleOrder feeds more messages than fit in a frame and checks the order of first
-// deliveries. If the transport keeps messages, it builds a backlog before granting
-// credit.
-func settleOrder(t *Trial) {
+// caseDeliveryOrder feeds more messages than fit in a frame and checks their order,
+// ignoring redeliveries. If the transport keeps messages, the case builds a backlog
+// before granting credit.
+func caseDeliveryOrder(t *Trial) {
 	const messages = 300
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	if !t.Info.All(redelivers) { // this transport may drop messages without credit
-		s.Credit(windowMessages, windowBytes)
+	if !t.Info.All(redelivers) { // this transport may drop messages while there is no credit
+		s.Credit(defaultWindowMessages, defaultWindowBytes)
 	}
 	keys := t.Feed(p, messages)
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	index := map[string]int{}
 	for i, k := range keys {
 		index[k] = i
@@ -143,9 +144,9 @@ func settleOrder(t *Trial) {
 	s.shutDown()
 }
 
-// settleIdentity compares identities across requeues and a restart, and between two
+// caseMessageIdentity compares identities across requeues and a restart, and between two
 // messages with the same payload.
-func settleIdentity(t *Trial) {
+func caseMessageIdentity(t *Trial) {
 	p, s := t.startSubscribed()
 	ds := s.feedAndTake(6)
 	withIdentity := 0
@@ -175,9 +176,9 @@ func settleIdentity(t *Trial) {
 		}
 	}
 	requeued = s.expectDone(core.VerdictRequeue, requeued...)
-	again := s.expectRedelivery(requeued, nil, "")
-	s.checkRedeliveries(requeued, again, causeRequeue)
-	s.dismiss(nonNil(again)...)
+	redeliveries := s.expectRedelivery(requeued, nil, "")
+	s.checkRedeliveries(requeued, redeliveries, causeRequeue)
+	s.dismiss(nonNil(redeliveries)...)
 	unsettled = s.replaceRewound(unsettled)
 	s.End()
 	p.Close()
@@ -191,34 +192,34 @@ func settleIdentity(t *Trial) {
 
 // checkEqualPayloads sends one payload twice and expects two different identities.
 func (t *Trial) checkEqualPayloads(p *Process, s *Sub) {
-	m := t.Messages(t.feedName(), 1, 0)[0]
+	m := t.Messages(t.feedTarget(), 1, 0)[0]
 	t.FeedMessages(p, []core.Message{m, m})
-	var came []*Delivery
+	var arrived []*Delivery
 	s.waitUpTo(min(t.Subject.Wait/4, 5*time.Second), func() bool { return len(s.queue) >= 2 || s.streamDone })
 	for _, d := range s.TakeAfter(0) {
 		if d.Key == keyOf(m.Payload) {
-			came = append(came, d)
+			arrived = append(arrived, d)
 		}
 	}
-	if len(came) < 2 {
-		t.Notef("got %d of two messages with the same payload", len(came))
-	} else if a, b := came[0], came[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope && !s.isVoid(a) {
+	if len(arrived) < 2 {
+		t.Notef("got %d of two messages with the same payload", len(arrived))
+	} else if a, b := arrived[0], arrived[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope && !s.isVoid(a) {
 		t.Errorf("two messages with the same payload share the identity %q; identities must be unique", a.Identity)
 	}
-	s.dismiss(came...)
+	s.dismiss(arrived...)
 }
 
-// settleCaughtUp feeds more messages than fit in the window, so that a premature
-// caught_up is likely to show.
-func settleCaughtUp(t *Trial) {
+// caseCaughtUpAfterBacklog feeds more messages than fit in the window, so that a
+// premature caught_up is likely to show.
+func caseCaughtUpAfterBacklog(t *Trial) {
 	const messages = 40
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	window := uint64(windowMessages) // a transport without acks may drop a backlog
+	window := uint64(defaultWindowMessages) // keep the window large without acks, or the transport may drop the backlog
 	if t.Info.All(canAck) {
 		window = 4
 	}
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 	keys := t.Feed(p, messages)
 	s.Barrier() // ignore any caught_up sent during feeding
 	s.mu.Lock()
@@ -263,9 +264,9 @@ func settleCaughtUp(t *Trial) {
 	s.shutDown()
 }
 
-// settlePublishedAt detects timestamps that are in the wrong unit or far from the
+// casePublishTimestamp detects timestamps that are in the wrong unit or far from the
 // publish time.
-func settlePublishedAt(t *Trial) {
+func casePublishTimestamp(t *Trial) {
 	const skew = 10 * time.Minute // allowed error of the transport's clock
 	p, s := t.startSubscribed()
 	before := time.Now().Add(-skew)

@@ -17,45 +17,45 @@ func requeueCases() []Case {
 			ID: "settle/requeue", Section: sectionVerdicts,
 			Claim:   "Each REQUEUE redelivers the message unchanged and increments a native delivery count.",
 			Fix:     "On REQUEUE, have the source redeliver the message immediately, or do not declare requeue.",
-			Applies: applies(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: settleRequeue,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: caseRequeueRedelivers,
 		},
 		{
 			ID: "settle/requeue-delayed", Section: sectionVerdicts,
 			Claim:   "A delayed REQUEUE waits for its delay, returns credit immediately and does not block other messages.",
 			Fix:     "On a delayed REQUEUE, free the credit immediately and redeliver when the delay ends. The delay is in nanoseconds.",
-			Applies: applies(ifSubscribes, ifAnyProfile("a delayed requeue", canDelay)), Needs: needFeed, Run: settleDelayed,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("a delayed requeue", canDelay)), Needs: needFeed, Run: caseDelayedRequeue,
 		},
 		{
 			ID: "settle/delivery-limit", Section: sectionCapabilities,
 			Claim:   "A message that is requeued repeatedly keeps being redelivered, up to max_deliveries if that is declared.",
 			Fix:     "Declare the broker's delivery limit as max_deliveries, or turn the limit off.",
-			Applies: applies(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: settleDeliveryLimit,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: caseDeliveryLimit,
 		},
 		rewindCase(),
 		{
 			ID: "settle/reject", Section: sectionVerdicts,
 			Claim:   "REJECT removes the message permanently, even across a restart.",
 			Fix:     "On REJECT, remove the message at the source, or do not declare reject.",
-			Applies: applies(ifSubscribes, ifAnyProfile("reject support", canReject)), Needs: needFeed, Run: settleReject,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("reject support", canReject)), Needs: needFeed, Run: caseRejectIsPermanent,
 		},
 		{
 			ID: "settle/release", Section: sectionVerdicts,
 			Claim:   "RELEASE does not notify the source. Once the stream closes, and not before, the message is redelivered or lost as the profile declares.",
 			Fix:     "On RELEASE, forget the delivery without acking or requeuing it at the source.",
-			Applies: ifSubscribes, Needs: needs(needFeed, needTimelyRedelivery), Run: settleRelease,
+			Applies: ifSubscribes, Needs: allNeeds(needFeed, needTimelyRedelivery), Run: caseReleaseDoesNotRequeue,
 		},
 		{
 			ID: "settle/extend", Section: sectionVerdicts,
 			Claim:   "EXTEND keeps a delivery valid beyond max_hold, without a void or redelivery.",
 			Fix:     "On EXTEND, renew the lease at the source and reset the plugin's own expiry timer, or do not declare extend.",
-			Applies: applies(ifSubscribes, ifAnyProfile("an extendable lease", canExtend)),
-			Needs:   needs(needFeed, needShortLease(canExtend)), Run: settleExtend,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("an extendable lease", canExtend)),
+			Needs:   allNeeds(needFeed, needShortLease(canExtend)), Run: caseExtendRenewsLease,
 		},
 	}
 }
 
-// needShortLease requires a profile that satisfies f and has a lease of at most
-// Subject.MaxHold.
+// needShortLease returns a Case.Needs condition: some profile must satisfy f and have a
+// lease of at most Subject.MaxHold.
 func needShortLease(f func(c core.Capabilities) bool) func(info *PluginInfo) string {
 	return func(info *PluginInfo) string {
 		limit := info.Subject.MaxHold
@@ -66,13 +66,13 @@ func needShortLease(f func(c core.Capabilities) bool) func(info *PluginInfo) str
 	}
 }
 
-// canAwaitExpiry reports whether the profile has a lease that is short enough to wait
-// out.
+// canAwaitExpiry reports whether the profile has a lease, and the lease is short enough
+// for a case to wait until it expires.
 func (t *Trial) canAwaitExpiry(c core.Capabilities) bool {
 	return hasLease(c) && c.MaxHold <= t.Subject.MaxHold
 }
 
-func settleRequeue(t *Trial) {
+func caseRequeueRedelivers(t *Trial) {
 	rounds := uint32(3)
 	p, s := t.startSubscribed()
 	ms := t.messagesWithHeaders(4)
@@ -90,9 +90,9 @@ func settleRequeue(t *Trial) {
 	for range rounds {
 		sent := time.Now()
 		ds = s.expectDone(core.VerdictRequeue, ds...)
-		again := s.expectRedelivery(ds, nil, "")
-		s.checkRedeliveries(ds, again, causeRequeue)
-		ds = nonNil(again)
+		redeliveries := s.expectRedelivery(ds, nil, "")
+		s.checkRedeliveries(ds, redeliveries, causeRequeue)
+		ds = nonNil(redeliveries)
 		for _, d := range ds {
 			soonest, hold = min(soonest, d.At.Sub(sent)), d.Caps.MaxHold
 		}
@@ -106,22 +106,22 @@ func settleRequeue(t *Trial) {
 	s.shutDown()
 }
 
-func settleDeliveryLimit(t *Trial) {
+func caseDeliveryLimit(t *Trial) {
 	const (
-		undeclared = 25  // exceeds the default limits of common brokers
-		most       = 100 // keeps the case short if the declared limit is high
+		deliveriesWithoutLimit = 25  // more than the default delivery limits of common brokers
+		maxDeliveries          = 100 // keeps the case short if the declared limit is high
 	)
 	_, s := t.startSubscribed()
 	d := t.requireProfile(s.feedAndTake(len(t.Info.Profiles)), "requeue support", canRequeue)[0]
 	declared := d.Caps.MaxDeliveries
-	for n := uint32(1); n < min(cmp.Or(declared, undeclared), most); n++ {
+	for n := uint32(1); n < min(cmp.Or(declared, deliveriesWithoutLimit), maxDeliveries); n++ {
 		s.expectDone(core.VerdictRequeue, d)
-		again, extra := s.awaitRedelivery([]*Delivery{d}, t.Subject.Wait)
-		if again[0] == nil {
+		redeliveries, extra := s.awaitRedelivery([]*Delivery{d}, t.Subject.Wait)
+		if redeliveries[0] == nil {
 			t.Fatalf("message %s was not redelivered within %v after %d deliveries, but max_deliveries is %d%s", d.Key, t.Subject.Wait, n, declared, s.stateSuffix())
 		}
 		s.dismiss(extra...)
-		d = again[0]
+		d = redeliveries[0]
 	}
 	s.shutDown()
 }
@@ -149,27 +149,27 @@ func requeueDelays(c core.Capabilities) []time.Duration {
 	return ds
 }
 
-func settleDelayed(t *Trial) {
+func caseDelayedRequeue(t *Trial) {
 	p, s := t.startSubscribed()
 	ms := t.messagesWithHeaders(4)
 	fed := time.Now()
 	t.FeedMessages(p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "a delayed requeue", canDelay)
-	ready := make([]time.Time, len(ds)) // earliest time for each redelivery
+	dueAt := make([]time.Time, len(ds)) // earliest time for each redelivery
 	delay, accepted := make([]time.Duration, len(ds)), make([]bool, len(ds))
 	for i, d := range ds {
 		choice := requeueDelays(d.Caps)
 		delay[i] = choice[i%len(choice)]
-		ready[i] = time.Now().Add(delay[i])
+		dueAt[i] = time.Now().Add(delay[i])
 		accepted[i] = s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay[i]}, frame.SettleDone)
 	}
-	again := s.expectRedelivery(ds, nil, "")
+	redeliveries := s.expectRedelivery(ds, nil, "")
 	var latest time.Duration
-	for i, d := range again {
+	for i, d := range redeliveries {
 		if d == nil || !accepted[i] { // a rewind can void a delivery before its REQUEUE
 			continue
 		}
-		late := d.At.Sub(ready[i])
+		late := d.At.Sub(dueAt[i])
 		switch lease := ds[i].Caps.MaxHold; {
 		case late < -clockTolerance && lease > 0 && d.At.Sub(fed) >= lease:
 			t.Notef("the lease of a delivery ended before the delay of its REQUEUE")
@@ -181,9 +181,9 @@ func settleDelayed(t *Trial) {
 			latest = max(latest, late)
 		}
 	}
-	t.Notef("the slowest of %d delayed messages was %v late", len(again), latest.Round(time.Millisecond))
-	s.checkRedeliveries(ds, again, causeRequeue)
-	s.expectDone(core.VerdictAck, nonNil(again)...)
+	t.Notef("the slowest of %d delayed messages was %v late", len(redeliveries), latest.Round(time.Millisecond))
+	s.checkRedeliveries(ds, redeliveries, causeRequeue)
+	s.expectDone(core.VerdictAck, nonNil(redeliveries)...)
 	t.checkDelayReturnsCredit(p, s)
 	s.shutDown()
 }
@@ -191,7 +191,7 @@ func settleDelayed(t *Trial) {
 // checkDelayReturnsCredit requeues with a long delay in a window of 1 and expects the
 // next message to arrive.
 func (t *Trial) checkDelayReturnsCredit(p *Process, s *Sub) {
-	s.Credit(1, windowBytes)
+	s.Credit(1, defaultWindowBytes)
 	s.Barrier()
 	d := s.awaitKeys(t.Feed(p, 1))[0]
 	if !canDelay(d.Caps) {
@@ -216,7 +216,7 @@ func (t *Trial) checkDelayReturnsCredit(p *Process, s *Sub) {
 	}
 }
 
-func settleReject(t *Trial) {
+func caseRejectIsPermanent(t *Trial) {
 	_, s := t.startSubscribed()
 	ds := t.requireProfile(s.feedAndTake(4), "reject support", canReject)
 	fed := time.Now()
@@ -233,7 +233,7 @@ func settleReject(t *Trial) {
 	if len(rejected) > 0 {
 		// If the reject never reached the source, the message returns when its lease
 		// expires.
-		if hold := rejected[0].Caps.MaxHold; hold > 0 && hold <= min(t.Subject.MaxHold, briefLease) {
+		if hold := rejected[0].Caps.MaxHold; hold > 0 && hold <= min(t.Subject.MaxHold, maxOptionalLeaseWait) {
 			s.sleepUntil(fed.Add(hold))
 		}
 	}
@@ -241,13 +241,13 @@ func settleReject(t *Trial) {
 	s.shutDown()
 }
 
-// settleRelease releases every delivery, and checks for redeliveries before and after a
-// graceful restart.
-func settleRelease(t *Trial) {
+// caseReleaseDoesNotRequeue releases every delivery, and checks for redeliveries before
+// and after a graceful restart.
+func caseReleaseDoesNotRequeue(t *Trial) {
 	p, s := t.startSubscribed()
 	fed := time.Now()
-	fate := &fates{}
-	var unleased []*Delivery // must not be redelivered on this stream
+	expected := &restartExpectation{}
+	var unleased []*Delivery // deliveries without a lease, which must not be redelivered on this stream
 	for _, d := range s.feedAndTake(6) {
 		run := frame.VerdictRun{Kind: core.VerdictRelease}
 		if !s.expectResult(d, run, frame.SettleDone) {
@@ -257,7 +257,7 @@ func settleRelease(t *Trial) {
 		if !hasLease(d.Caps) {
 			unleased = append(unleased, d)
 		}
-		fate.addUnsettled(t, d)
+		expected.addUnsettled(t, d)
 	}
 	s.expectAbsent(keysOf(unleased), "RELEASE must not requeue the message")
 	if t.Failed() {
@@ -266,22 +266,23 @@ func settleRelease(t *Trial) {
 	s.End()
 	p.Close()
 	_, s = t.startSubscribed()
-	again := s.expectRedelivery(fate.redelivered, keysOf(fate.lost), noRedeliveryReason)
-	s.checkRedeliveries(fate.redelivered, again, causeOther)
-	for i, d := range again {
-		if d == nil || fate.redelivered[i].Caps.Unsettled != core.UnsettledOnTimeout {
+	redeliveries := s.expectRedelivery(expected.redelivered, keysOf(expected.lost), noRedeliveryReason)
+	s.checkRedeliveries(expected.redelivered, redeliveries, causeOther)
+	for i, d := range redeliveries {
+		if d == nil || expected.redelivered[i].Caps.Unsettled != core.UnsettledOnTimeout {
 			continue
 		}
 		if hold := d.Caps.MaxHold; d.At.Before(fed.Add(hold - clockTolerance)) {
 			t.Notef("a released message was redelivered before its lease of %v ended", hold)
 		}
 	}
-	s.expectAbsent(keysOf(fate.lost), noRedeliveryReason)
+	s.expectAbsent(keysOf(expected.lost), noRedeliveryReason)
 	s.shutDown()
 }
 
-// briefLease is the longest lease that a case waits out for an optional check.
-const briefLease = 3 * time.Second
+// maxOptionalLeaseWait is the longest lease whose expiry a case waits for when the
+// check is optional.
+const maxOptionalLeaseWait = 3 * time.Second
 
 // sleepUntil waits until deadline or the end of the stream. Deliveries keep arriving
 // meanwhile.
@@ -289,8 +290,8 @@ func (s *Sub) sleepUntil(deadline time.Time) {
 	s.waitUpTo(time.Until(deadline), func() bool { return s.streamDone })
 }
 
-// settleExtend keeps extending a lease until well past max_hold.
-func settleExtend(t *Trial) {
+// caseExtendRenewsLease keeps extending a lease until well past max_hold.
+func caseExtendRenewsLease(t *Trial) {
 	p, s := t.startSubscribed()
 	fed := time.Now()
 	ds := t.requireProfile(s.awaitKeys(t.Feed(p, 4)), "an extendable lease", func(c core.Capabilities) bool {
@@ -301,7 +302,7 @@ func settleExtend(t *Trial) {
 		s.Finish(other)
 	}
 	maxHold := d.Caps.MaxHold
-	hold := maxHold - maxHold/8 // below max_hold, which is exclusive
+	hold := maxHold - maxHold/8 // an extension must be shorter than max_hold
 	last, deadline := fed, fed.Add(maxHold*8/5)
 	for time.Now().Before(deadline) {
 		sent := time.Now()

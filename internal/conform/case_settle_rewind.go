@@ -14,24 +14,25 @@ func rewindCase() Case {
 		ID: "settle/rewind", Section: sectionCapabilities,
 		Claim:   "A rewinding requeue voids only the later deliveries in its scope and redelivers them in order.",
 		Fix:     "On REQUEUE, void the later unsettled deliveries of that scope with returns set, and redeliver them in order. Otherwise do not declare rewinds.",
-		Applies: applies(ifSubscribes, ifAnyProfile("a rewinding requeue", rewinds)), Needs: needFeed, Run: settleRewind,
+		Applies: allConditions(ifSubscribes, ifAnyProfile("a rewinding requeue", rewinds)), Needs: needFeed, Run: caseRewindingRequeue,
 	}
 }
 
-// settleRewind fills the window and leaves more messages waiting. It acks the third
-// delivery of a scope and then requeues the second.
-func settleRewind(t *Trial) {
+// caseRewindingRequeue fills the window and leaves more messages waiting. It acks the
+// third delivery of a scope and then requeues the second. The later unsettled
+// deliveries of that scope must be voided and redelivered in order.
+func caseRewindingRequeue(t *Trial) {
 	const window, messages = 8, 12
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 	fed := time.Now() // no lease starts before this time
 	keys := t.Feed(p, messages)
 	index := map[string]int{}
 	for i, k := range keys {
 		index[k] = i
 	}
-	ds := s.takeIndexed(index, window)
+	ds := s.takeWithKeys(index, window)
 	scope, others := t.largestRewindScope(ds)
 	if len(scope) < 4 {
 		t.Skipf("only %d of %d messages arrived in one scope with a profile whose requeue rewinds", len(scope), len(ds))
@@ -45,7 +46,7 @@ func settleRewind(t *Trial) {
 		}
 		limit = min(limit, hold/2)
 	}
-	s.Credit(0, 0) // otherwise the ack would let a waiting message in
+	s.Credit(0, 0) // pause, or the ack's credit would let the plugin deliver a waiting message
 	s.Barrier()
 	settled := s.expectDone(core.VerdictAck, acked)
 	if !s.expectResult(requeued, frame.VerdictRun{Kind: core.VerdictRequeue}, frame.SettleDone) {
@@ -55,23 +56,24 @@ func settleRewind(t *Trial) {
 	s.awaitVoid(later, limit)
 	s.checkRewindVoids(requeued, later, others, limit)
 	settled = append(settled, s.expectDone(core.VerdictAck, others...)...)
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 
-	again := s.ackInOrder(requeued, index, settled)
-	old := append([]*Delivery{requeued}, later...)
-	came := make([]*Delivery, len(old))
-	for i, d := range old {
-		came[i] = again[d.Key]
+	byKey := s.ackInOrder(requeued, index, settled)
+	original := append([]*Delivery{requeued}, later...)
+	arrived := make([]*Delivery, len(original))
+	for i, d := range original {
+		arrived[i] = byKey[d.Key]
 	}
-	s.checkRedeliveries(old[:1], came[:1], causeRequeue)
-	s.checkRedeliveries(later, came[1:], causeOther)
-	s.checkVoidedFirst(later, came[1:])
+	s.checkRedeliveries(original[:1], arrived[:1], causeRequeue)
+	s.checkRedeliveries(later, arrived[1:], causeOther)
+	s.checkVoidedFirst(later, arrived[1:])
 	s.expectAbsent(keysOf(settled), "their ACK returned DONE")
 	s.shutDown()
 }
 
-// takeIndexed takes n deliveries whose keys are in index, and dismisses any others.
-func (s *Sub) takeIndexed(index map[string]int, n int) []*Delivery {
+// takeWithKeys takes n deliveries whose keys are in the index map, and dismisses any
+// others.
+func (s *Sub) takeWithKeys(index map[string]int, n int) []*Delivery {
 	var ds []*Delivery
 	for len(ds) < n {
 		d := s.Next()
@@ -84,8 +86,8 @@ func (s *Sub) takeIndexed(index map[string]int, n int) []*Delivery {
 	return ds
 }
 
-// largestRewindScope splits ds into the largest scope with a rewinding profile and the
-// rest.
+// largestRewindScope finds the scope with the most deliveries whose profile rewinds on
+// requeue. It returns those deliveries, and all the others.
 func (t *Trial) largestRewindScope(ds []*Delivery) (scope, others []*Delivery) {
 	n, largest := map[string]int{}, ""
 	for _, d := range ds {
@@ -127,26 +129,27 @@ func (s *Sub) checkRewindVoids(requeued *Delivery, later, others []*Delivery, li
 	}
 }
 
-// replaceRewound returns ds with each delivery that a rewind voided replaced by its
-// redelivery.
+// replaceRewound waits for the redelivery of each delivery that a rewind voided. It
+// returns those redeliveries together with the deliveries that are still valid.
 func (s *Sub) replaceRewound(ds []*Delivery) []*Delivery {
-	var valid, old []*Delivery
+	var valid, original []*Delivery
 	for _, d := range ds {
 		if d.Caps.Rewinds && s.isVoid(d) {
-			old = append(old, d)
+			original = append(original, d)
 		} else {
 			valid = append(valid, d)
 		}
 	}
-	again := s.expectRedelivery(old, nil, "")
-	s.checkRedeliveries(old, again, causeOther)
-	return append(valid, nonNil(again)...)
+	redeliveries := s.expectRedelivery(original, nil, "")
+	s.checkRedeliveries(original, redeliveries, causeOther)
+	return append(valid, nonNil(redeliveries)...)
 }
 
-// ackInOrder takes and acks every message in index that is not yet settled, and returns
-// the deliveries by key. Those in the scope of requeued must arrive in publish order.
+// ackInOrder takes and acks every message that is not yet settled, and returns the
+// deliveries by key. Messages in the same scope as the requeued delivery must arrive in
+// publish order. The index maps each key to its publish position.
 func (s *Sub) ackInOrder(requeued *Delivery, index map[string]int, settled []*Delivery) map[string]*Delivery {
-	again, missing := map[string]*Delivery{}, map[string]bool{}
+	byKey, missing := map[string]*Delivery{}, map[string]bool{}
 	for k := range index {
 		missing[k] = true
 	}
@@ -161,7 +164,7 @@ func (s *Sub) ackInOrder(requeued *Delivery, index map[string]int, settled []*De
 			continue
 		}
 		delete(missing, d.Key)
-		if again[d.Key] = d; d.Scope == requeued.Scope {
+		if byKey[d.Key] = d; d.Scope == requeued.Scope {
 			if last != nil && index[last.Key] > index[d.Key] {
 				s.t.Errorf("message %d arrived after message %d of its scope once message %d was requeued; redeliveries must keep their order",
 					index[d.Key]+1, index[last.Key]+1, index[requeued.Key]+1)
@@ -171,7 +174,7 @@ func (s *Sub) ackInOrder(requeued *Delivery, index map[string]int, settled []*De
 		s.expectSettles(d)
 	}
 	for k := range missing {
-		s.t.failf(s.t.caseFixAnd(fixIfManyMiss), "message %d did not arrive within %v%s", index[k]+1, s.t.Subject.Wait, s.stateSuffix())
+		s.t.failf(s.t.withCaseFix(fixIfManyMiss), "message %d did not arrive within %v%s", index[k]+1, s.t.Subject.Wait, s.stateSuffix())
 	}
-	return again
+	return byKey
 }

@@ -18,49 +18,50 @@ func stopCases() []Case {
 			ID: "stop/idle", Section: sectionStreams,
 			Claim:   "An idle subscription answers stop with an ended message without a fault, and closes the stream after the host's half-close.",
 			Fix:     "On stop, interrupt the pending receive and send an ended message without a fault.",
-			Applies: ifSubscribes, Run: stopIdle,
+			Applies: ifSubscribes, Run: caseStopWhileIdle,
 		},
 		{
 			ID: "stop/under-load", Section: sectionStreams,
 			Claim:   "Stopping under load loses nothing: messages are settled or redelivered, and no delivery follows the ended message.",
 			Fix:     "On stop, send in-flight deliveries before the ended message. Apply every ACK, and ack nothing else.",
-			Applies: ifSubscribes, Needs: needFeed, Run: stopUnderLoad,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseStopUnderLoad,
 		},
 		{
 			ID: "stop/verdicts-after", Section: sectionStreams,
 			Claim:   "After the ended message, verdicts are still applied and answered until the host half-closes.",
 			Fix:     "Keep the consumer open after the ended message, and apply all verdicts before closing the stream.",
-			Applies: applies(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: stopVerdictsAfter,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck)), Needs: needFeed, Run: caseVerdictsAfterStop,
 		},
 		{
 			ID: "stop/close-settles-nothing", Section: sectionCalls,
 			Claim: "Close settles nothing by itself; unsettled messages are redelivered.",
 			Fix:   "Do not ack or commit unsettled deliveries when closing. Turn off the client library's auto-commit.",
-			Applies: applies(ifSubscribes, ifAnyProfile("redelivery of unsettled messages", redelivers), func(info *PluginInfo) string {
+			Applies: allConditions(ifSubscribes, ifAnyProfile("redelivery of unsettled messages", redelivers), func(info *PluginInfo) string {
 				if !redeliversSoon(info) {
 					return "unsettled messages are redelivered only after a long lease, or never"
 				}
 				return ""
 			}),
-			Needs: needFeed, Run: stopCloseSettlesNothing,
+			Needs: needFeed, Run: caseCloseSettlesNothing,
 		},
 		{
 			ID: "stop/close-over-streams", Section: sectionCalls,
 			Claim:   "Close sends an ended message on open streams; later verdicts are FAILED and later messages REFUSED, both with CLOSED.",
 			Fix:     "On Close, send an ended message but keep the streams open. Answer later verdicts and publishes with a CLOSED fault.",
-			Applies: ifSubscribes, Run: stopCloseWithOpenStreams,
+			Applies: ifSubscribes, Run: caseCloseWithOpenStreams,
 		},
 		{
 			ID: "stop/reopen", Section: sectionCalls,
 			Claim:   "A closed subscription can be reopened in the same process and receives new messages.",
 			Fix:     "Free a subscription's state when its stream ends, so that it can be opened again.",
-			Applies: ifSubscribes, Needs: needFeed, Run: stopReopen,
+			Applies: ifSubscribes, Needs: needFeed, Run: caseReopenSubscription,
 		},
 	}, cancelCases()...)
 }
 
-// stopIdle stops a subscription before credit, after credit and after deliveries.
-func stopIdle(t *Trial) {
+// caseStopWhileIdle stops an idle subscription at three points: before any credit,
+// after credit, and after its deliveries are settled.
+func caseStopWhileIdle(t *Trial) {
 	p := t.StartConnected()
 	checkStop := func(when string, s *Sub) {
 		s.Stop()
@@ -101,23 +102,23 @@ func (l *ledger) record(ds ...*Delivery) {
 	}
 }
 
-// stopUnderLoad stops while messages are being published and delivered, then accounts
+// caseStopUnderLoad stops while messages are being published and delivered, then accounts
 // for every message in a new process.
-func stopUnderLoad(t *Trial) {
+func caseStopUnderLoad(t *Trial) {
 	const messages, window, early = 200, 50, 40
 	l := &ledger{settled: map[string]bool{}, delivered: map[string]bool{}}
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	s.Credit(window, windowBytes)
-	first := t.feedAsync(p, t.Messages(t.feedName(), messages, 0))
-	second := t.feedAsync(p, t.Messages(t.feedName(), messages, 0))
+	s.Credit(window, defaultWindowBytes)
+	first := t.feedAsync(p, t.Messages(t.feedTarget(), messages, 0))
+	second := t.feedAsync(p, t.Messages(t.feedTarget(), messages, 0))
 	ds := s.Take(early)
 	l.record(ds...)
 	t.ackAndRecord(s, l, ds...)
 	s.Stop()
 	rest := s.takeQueued()
 	l.record(rest...)
-	if redeliversSoon(t.Info) { // settle only the first half, which also suits cumulative acks
+	if redeliversSoon(t.Info) { // leave the second half unsettled; cumulative acks allow no earlier gap
 		l.unsettled = rest[len(rest)/2:]
 		rest = rest[:len(rest)/2]
 	}
@@ -185,14 +186,14 @@ func (t *Trial) checkLedger(l *ledger) {
 		t.Errorf("of %d messages sent, %d were settled and %d should have been delivered after a restart, but %d of those did not arrive within %v: %s%s",
 			len(l.fed), len(l.settled), outstanding, len(missing), t.Subject.Wait, abbreviate(slices.Sorted(maps.Keys(missing))), s.stateSuffix())
 	}
-	var again []string
+	var redeliveredKeys []string
 	for k := range l.settled {
 		if seen[k] > 0 {
-			again = append(again, k)
+			redeliveredKeys = append(redeliveredKeys, k)
 		}
 	}
-	if len(again) > 0 {
-		t.Errorf("%d of %d messages were redelivered after a restart although their ACK returned DONE: %s", len(again), len(l.settled), abbreviate(again))
+	if len(redeliveredKeys) > 0 {
+		t.Errorf("%d of %d messages were redelivered after a restart although their ACK returned DONE: %s", len(redeliveredKeys), len(l.settled), abbreviate(redeliveredKeys))
 	}
 	t.Notef("%d messages sent, %d settled, %d left for the next process (%d of them already delivered once); %d duplicate deliveries", len(l.fed), len(l.settled), outstanding, len(l.unsettled), l.duplicates)
 	s.Barrier()
@@ -200,7 +201,7 @@ func (t *Trial) checkLedger(l *ledger) {
 	p.Close()
 }
 
-func stopVerdictsAfter(t *Trial) {
+func caseVerdictsAfterStop(t *Trial) {
 	const messages, batch = 12, 4
 	p, s := t.startSubscribed()
 	ds := s.feedAndTake(messages)
@@ -234,9 +235,10 @@ func stopVerdictsAfter(t *Trial) {
 	}
 }
 
-// stopCloseSettlesNothing calls Close with the stream still open, and again after it
-// has ended.
-func stopCloseSettlesNothing(t *Trial) {
+// caseCloseSettlesNothing checks that unsettled messages are redelivered after Close.
+// One process is closed with its stream still open, and another after the stream has
+// ended.
+func caseCloseSettlesNothing(t *Trial) {
 	const messages = 8
 	for _, endFirst := range []bool{false, true} {
 		p, s := t.startSubscribed()
@@ -246,25 +248,25 @@ func stopCloseSettlesNothing(t *Trial) {
 		}
 		p.Close()
 		p, s = t.startSubscribed()
-		again := s.expectRedelivery(ds, nil, "")
+		redeliveries := s.expectRedelivery(ds, nil, "")
 		if t.Failed() {
 			return
 		}
-		s.checkRedeliveries(ds, again, causeShutdown)
-		s.Finish(again...)
+		s.checkRedeliveries(ds, redeliveries, causeShutdown)
+		s.Finish(redeliveries...)
 		s.Barrier()
 		s.End()
 		p.Close()
 	}
 }
 
-// stopCloseWithOpenStreams calls Close with open streams and then keeps using them.
-func stopCloseWithOpenStreams(t *Trial) {
+// caseCloseWithOpenStreams calls Close with open streams and then keeps using them.
+func caseCloseWithOpenStreams(t *Trial) {
 	p := t.StartConnected()
 	s := p.Subscribe()
-	var open []*Delivery
+	var unsettled []*Delivery
 	if t.Info.whyCannotFeed() == "" {
-		open = s.feedAndTake(2)
+		unsettled = s.feedAndTake(2)
 	}
 	var pub *Publisher
 	if t.Info.Publishing != nil {
@@ -281,12 +283,12 @@ func stopCloseWithOpenStreams(t *Trial) {
 		}
 	}
 	s.mu.Lock()
-	over, err := s.streamDone, s.err
+	streamEnded, err := s.streamDone, s.err
 	s.mu.Unlock()
-	if over {
+	if streamEnded {
 		t.Fatalf("Close ended an open subscription's stream (%v); it must send an ended message and wait for the host's half-close", err)
 	}
-	for _, d := range open {
+	for _, d := range unsettled {
 		if !canAck(d.Caps) {
 			continue
 		}
@@ -312,7 +314,7 @@ func stopCloseWithOpenStreams(t *Trial) {
 	p.CloseStdin()
 }
 
-func stopReopen(t *Trial) {
+func caseReopenSubscription(t *Trial) {
 	const rounds, messages = 5, 4
 	p := t.StartConnected()
 	for range rounds {

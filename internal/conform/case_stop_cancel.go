@@ -21,23 +21,23 @@ func cancelCases() []Case {
 			ID: "stop/during-connect", Section: sectionCalls,
 			Claim: "A canceled Connect is rolled back or completes; reconnecting works and the plugin exits normally.",
 			Fix:   "When Connect is canceled, either finish connecting or close what was opened, so that Connect can be called again.",
-			Run:   stopDuringConnect,
+			Run:   caseCanceledConnect,
 		},
 		{
 			ID: "stop/during-subscribe", Section: sectionCalls,
 			Claim:   "A canceled Subscribe is rolled back, and the subscription can be reopened.",
 			Fix:     "When Subscribe is canceled, close the consumer and allow a new stream for the same subscription.",
-			Applies: ifSubscribes, Run: stopDuringSubscribe,
+			Applies: ifSubscribes, Run: caseCanceledSubscribe,
 		},
 	}
 }
 
-func stopDuringConnect(t *Trial) {
+func caseCanceledConnect(t *Trial) {
 	for _, after := range cancelDelays() {
 		p := t.StartConfigured()
 		p.Inspect(t.InspectRequest())
 		ctx, cancel := context.WithTimeout(t.Ctx, after)
-		_ = p.connect(ctx) // either canceled or finished just in time
+		_ = p.connect(ctx) // the call may be canceled or may finish in time
 		cancel()
 		p.reconnect(after)
 		tr := t.startTraffic(p)
@@ -91,13 +91,14 @@ func (p *Process) isConnected(ctx context.Context) bool {
 	return probeStream(ctx, p.link, p.t.registration(), out, name) == nil
 }
 
-// isRetryable reports whether err may only mean that a canceled call is still running.
+// isRetryable reports whether err could be caused by a canceled call that is still
+// running, so that a retry may succeed.
 func isRetryable(err error) bool {
 	var fault *core.Fault
 	return errors.As(err, &fault) && (fault.Code == core.FaultConflict || fault.Transient)
 }
 
-func stopDuringSubscribe(t *Trial) {
+func caseCanceledSubscribe(t *Trial) {
 	p := t.StartConnected()
 	for _, after := range cancelDelays() {
 		s, err := p.beginSubscribe(t.registration())
@@ -110,7 +111,7 @@ func stopDuringSubscribe(t *Trial) {
 		s.Cancel()
 		s = p.reopenAfterCancel(after)
 		if t.Info.whyCannotFeed() == "" {
-			s.Credit(windowMessages, windowBytes)
+			s.Credit(defaultWindowMessages, defaultWindowBytes)
 			s.Finish(s.feedAndTake(1)...)
 			s.Barrier()
 		}

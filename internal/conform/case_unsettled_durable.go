@@ -9,24 +9,24 @@ func durableCases() []Case {
 		ID: "unsettled/durable", Section: sectionCapabilities,
 		Claim:   "With durable, unsettled messages survive a broker restart and acked messages are not redelivered.",
 		Fix:     "Use a subscription that the broker stores on disk, or do not declare durable.",
-		Applies: applies(ifSubscribes, ifAnyProfile("durable redelivery", isDurable)),
-		Needs: needs(needFeed, needTimelyRedelivery, func(info *PluginInfo) string {
+		Applies: allConditions(ifSubscribes, ifAnyProfile("durable redelivery", isDurable)),
+		Needs: allNeeds(needFeed, needTimelyRedelivery, func(info *PluginInfo) string {
 			if info.Subject.Restart == nil {
 				return "a way to restart the broker (--restart)"
 			}
 			return ""
 		}),
-		Exclusive: true, Run: unsettledDurable,
+		Exclusive: true, Run: caseRedeliveryAfterBrokerRestart,
 	}}
 }
 
 func isDurable(c core.Capabilities) bool { return c.Durable && redelivers(c) }
 
-// unsettledDurable restarts the broker and kills the plugin, so that the next process
-// receives only messages that the broker stored.
-func unsettledDurable(t *Trial) {
+// caseRedeliveryAfterBrokerRestart restarts the broker and kills the plugin, so that
+// the next process receives only messages that the broker stored.
+func caseRedeliveryAfterBrokerRestart(t *Trial) {
 	p, s := t.startSubscribed()
-	fate := s.feedAndAckSome(9)
+	expected := s.feedAndAckSome(9)
 	s.Barrier()
 	ctx, cancel := t.stepContext()
 	defer cancel()
@@ -36,11 +36,11 @@ func unsettledDurable(t *Trial) {
 	p.Kill()
 	_, s = t.startSubscribed()
 	var want []*Delivery
-	for _, d := range fate.redelivered {
+	for _, d := range expected.redelivered {
 		if isDurable(d.Caps) {
 			want = append(want, d)
 		}
 	}
-	s.checkRedeliveries(want, s.expectRedelivery(want, keysOf(fate.settled), "they were acked before the broker restarted"), causeKill)
+	s.checkRedeliveries(want, s.expectRedelivery(want, keysOf(expected.settled), "they were acked before the broker restarted"), causeKill)
 	s.shutDown()
 }

@@ -17,24 +17,25 @@ func secondConsumerCases() []Case {
 		ID: "unsettled/living", Section: sectionCapabilities,
 		Claim:   "A running plugin's unsettled deliveries go to no other consumer unless it voids them.",
 		Fix:     "Do not hand a running consumer's messages to another one. If the broker does so, as in a rebalance, void those deliveries before giving up their scope.",
-		Applies: applies(ifSubscribes, ifAnyProfile("acks and redelivery", redelivers)),
-		Needs:   needFeed, Run: unsettledSecondConsumer,
+		Applies: allConditions(ifSubscribes, ifAnyProfile("acks and redelivery", redelivers)),
+		Needs:   needFeed, Run: caseNoDeliveryToSecondConsumer,
 	}}
 }
 
-// secondConnectTimeout limits Connect in a second process, because an exclusive source
-// may block it rather than reject it. It is scaled by load.
+// secondConnectTimeout limits Connect in a second process, because a source that allows
+// only one consumer may block the call rather than reject it. It is extended on a busy
+// machine.
 const secondConnectTimeout = 2 * time.Second
 
 // mayRebalance reports whether a second consumer may take over scopes from the first.
 func mayRebalance(c core.Capabilities) bool { return acksCumulative(c) || survivesReconnect(c) }
 
-// unsettledSecondConsumer subscribes in a second process while the first has unsettled
-// deliveries.
-func unsettledSecondConsumer(t *Trial) {
+// caseNoDeliveryToSecondConsumer subscribes in a second process while the first has
+// unsettled deliveries.
+func caseNoDeliveryToSecondConsumer(t *Trial) {
 	p, s := t.startSubscribed()
 	rebalances := t.Info.Any(mayRebalance)
-	ms := t.Messages(t.feedName(), 6, 0)
+	ms := t.Messages(t.feedTarget(), 6, 0)
 	if rebalances {
 		ms = t.messagesAcrossScopes()
 	}
@@ -84,9 +85,9 @@ func unsettledSecondConsumer(t *Trial) {
 }
 
 // messagesAcrossScopes creates messages with different partition keys, so that any
-// scope that moves is likely to contain one.
+// partition that a rebalance moves is likely to contain one of them.
 func (t *Trial) messagesAcrossScopes() []core.Message {
-	ms := t.Messages(t.feedName(), 32, 0)
+	ms := t.Messages(t.feedTarget(), 32, 0)
 	if p := t.Info.Publishing; p != nil && p.Headers != core.HeadersNone {
 		for i := range ms {
 			ms[i].Headers = core.Headers{{Name: "partition-key", Value: fmt.Appendf(nil, "key-%d", i)}}
@@ -111,6 +112,6 @@ func (t *Trial) startSecondConsumer() (*Process, *Sub) {
 		t.Notef("%v", err)
 		t.NotApplicablef("a second process cannot subscribe at the same time")
 	}
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	return p, s
 }

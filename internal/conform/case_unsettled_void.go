@@ -16,20 +16,20 @@ func unsettledVoidCases() []Case {
 			ID: "unsettled/after-timeout", Section: sectionVoid,
 			Claim:   "A delivery is voided when its lease expires, not before, and is then redelivered if the profile declares it.",
 			Fix:     "Declare the real lease as max_hold. Send a void when it expires, with returns set if the message will be redelivered.",
-			Applies: applies(ifSubscribes, ifAnyProfile("a max_hold", hasLease)), Needs: needs(needFeed, needShortLease(hasLease)), Run: unsettledAfterTimeout,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("a max_hold", hasLease)), Needs: allNeeds(needFeed, needShortLease(hasLease)), Run: caseVoidOnLeaseExpiry,
 		},
 		{
 			ID: "unsettled/void", Section: sectionVoid,
 			Claim:   "Voided deliveries free their credit, get STALE for later verdicts, and are redelivered only if the void's returns field is set.",
 			Fix:     "When voiding a delivery, forget it and free its credit. Set returns only if the source will redeliver it.",
-			Applies: applies(ifSubscribes, ifAnyProfile("ack support", canAck)),
-			Needs:   needs(needFeed, needVoidTrigger), Exclusive: true, Run: unsettledVoid,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck)),
+			Needs:   allNeeds(needFeed, needVoidTrigger), Exclusive: true, Run: caseVoidFreesCredit,
 		},
 		{
 			ID: "unsettled/disconnect", Section: sectionVoid,
 			Claim:   "After a reconnect, deliveries are voided before they are redelivered, and the subscription continues.",
 			Fix:     "When the connection drops, void the unsettled deliveries, with returns set if the profile declares redelivery. Then reconnect and resubscribe. With ON_REBALANCE, deliveries may stay valid instead, and their acks must still reach the source.",
-			Applies: ifSubscribes, Needs: needs(needFeed, needDisconnect), Exclusive: true, Run: unsettledDisconnect,
+			Applies: ifSubscribes, Needs: allNeeds(needFeed, needDisconnect), Exclusive: true, Run: caseVoidOnDisconnect,
 		},
 	}
 }
@@ -49,12 +49,12 @@ func needVoidTrigger(info *PluginInfo) string {
 	return "a way to drop the plugin's connection (--disconnect), or a lease within --max-hold"
 }
 
-// unsettledAfterTimeout lets the leases of a full window expire.
-func unsettledAfterTimeout(t *Trial) {
+// caseVoidOnLeaseExpiry lets the leases of a full window expire.
+func caseVoidOnLeaseExpiry(t *Trial) {
 	const window = 4
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 	fed := time.Now() // no lease starts before this time
 	all := s.feedAndTake(window)
 	ds := t.requireProfile(all, "a max_hold", t.canAwaitExpiry)
@@ -78,7 +78,7 @@ func unsettledAfterTimeout(t *Trial) {
 			t.Errorf("the void of delivery %d does not set returns, but the profile declares redelivery on timeout", d.ID)
 		}
 	}
-	s.checkRedeliveries(ds, s.checkVoidPromises(ds), causeOther)
+	s.checkRedeliveries(ds, s.checkRedeliveryAfterVoid(ds), causeOther)
 	s.shutDown()
 }
 
@@ -101,10 +101,10 @@ func (s *Sub) awaitVoid(ds []*Delivery, timeout time.Duration) {
 	})
 }
 
-// checkVoidPromises checks that each voided delivery in ds is redelivered if and only
-// if its void set returns. It returns the redeliveries in the order of ds, with nil
-// where there is none.
-func (s *Sub) checkVoidPromises(ds []*Delivery) []*Delivery {
+// checkRedeliveryAfterVoid checks that a voided delivery is redelivered if and only if
+// its void had the "returns" flag set. The result has one entry for each input
+// delivery: its redelivery, or nil.
+func (s *Sub) checkRedeliveryAfterVoid(ds []*Delivery) []*Delivery {
 	var returning, lost []*Delivery
 	for _, d := range ds {
 		s.mu.Lock()
@@ -123,47 +123,47 @@ func (s *Sub) checkVoidPromises(ds []*Delivery) []*Delivery {
 		}
 	}
 	const why = "their void did not set returns"
-	again := s.expectRedelivery(returning, keysOf(lost), why)
-	s.checkVoidedFirst(returning, again)
-	byOld := make([]*Delivery, len(ds))
+	redeliveries := s.expectRedelivery(returning, keysOf(lost), why)
+	s.checkVoidedFirst(returning, redeliveries)
+	inOrder := make([]*Delivery, len(ds))
 	for i, d := range ds {
 		for k, b := range returning {
 			if b == d {
-				byOld[i] = again[k]
+				inOrder[i] = redeliveries[k]
 			}
 		}
 	}
 	if len(lost) > 0 {
 		s.forbidKeys(s.TakeAfter(s.t.Subject.Quiet), keysOf(lost), why)
 	}
-	return byOld
+	return inOrder
 }
 
 // checkVoidedFirst checks that each delivery was voided before its message was
 // redelivered.
-func (s *Sub) checkVoidedFirst(old, again []*Delivery) {
+func (s *Sub) checkVoidedFirst(original, redeliveries []*Delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range again {
-		if d != nil && (!old[i].void || old[i].lastIDAtVoid >= d.ID) {
-			s.t.failf(fixVoidFirst, "message %s was redelivered as delivery %d before its delivery %d was voided", d.Key, d.ID, old[i].ID)
+	for i, d := range redeliveries {
+		if d != nil && (!original[i].void || original[i].lastIDAtVoid >= d.ID) {
+			s.t.failf(fixVoidFirst, "message %s was redelivered as delivery %d before its delivery %d was voided", d.Key, d.ID, original[i].ID)
 		}
 	}
 }
 
-// unsettledVoid voids a full window, by a disconnect if possible or else by lease
-// expiry.
-func unsettledVoid(t *Trial) {
+// caseVoidFreesCredit fills the window and gets its deliveries voided, by a disconnect
+// if possible or else by lease expiry. The whole window must then be free again.
+func caseVoidFreesCredit(t *Trial) {
 	const window = 6
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	s.Credit(window, windowBytes)
+	s.Credit(window, defaultWindowBytes)
 	ds := t.requireProfile(s.feedAndTake(window), "ack support", canAck)
 	timeout := t.longestLease(ds) + t.Subject.Late
 	if t.Subject.Disconnect != nil {
 		t.disconnect(p)
 		if timeout = t.Subject.Wait; t.Info.All(survivesReconnect) {
-			timeout = t.Subject.Quiet // a void is optional
+			timeout = t.Subject.Quiet // these deliveries may stay valid, so wait only briefly for a void
 		}
 	}
 	s.awaitVoid(ds, timeout)
@@ -176,8 +176,8 @@ func unsettledVoid(t *Trial) {
 	if void == 0 {
 		t.Skipf("no delivery was voided by a disconnect or lease expiry")
 	}
-	again := s.checkVoidPromises(ds)
-	for i, d := range again {
+	redeliveries := s.checkRedeliveryAfterVoid(ds)
+	for i, d := range redeliveries {
 		switch {
 		case d != nil:
 			s.expectSettles(d)
@@ -222,7 +222,7 @@ func (t *Trial) disconnect(p *Process) {
 // feedAfterDisconnect feeds n messages and returns their keys. It retries publishes
 // while the plugin reconnects.
 func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
-	ms := t.Messages(t.feedName(), n, 0)
+	ms := t.Messages(t.feedTarget(), n, 0)
 	if t.Subject.Inject != nil {
 		t.FeedMessages(p, ms)
 		return Keys(ms)
@@ -243,24 +243,24 @@ func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
 	return Keys(ms)
 }
 
-// unsettledDisconnect drops the connection while some deliveries are acked and others
+// caseVoidOnDisconnect drops the connection while some deliveries are acked and others
 // are unsettled. Acked messages may be redelivered, because DONE does not promise that
 // the ack has reached the source.
-func unsettledDisconnect(t *Trial) {
+func caseVoidOnDisconnect(t *Trial) {
 	p, s := t.startSubscribed()
-	fate := s.feedAndAckSome(9)
+	expected := s.feedAndAckSome(9)
 	t.disconnect(p)
 	if t.Info.All(survivesReconnect) {
-		s.checkSurvivors(fate.redelivered)
+		s.checkDeliveriesAfterReconnect(expected.redelivered)
 		return
 	}
 	var mustVoid []*Delivery // the disconnect must void these
-	for _, d := range fate.redelivered {
+	for _, d := range expected.redelivered {
 		if d.Caps.Unsettled != core.UnsettledOnTimeout && !survivesReconnect(d.Caps) {
 			mustVoid = append(mustVoid, d)
 		}
 	}
-	for _, d := range fate.lost {
+	for _, d := range expected.lost {
 		if canAck(d.Caps) {
 			mustVoid = append(mustVoid, d)
 		}
@@ -277,40 +277,41 @@ func unsettledDisconnect(t *Trial) {
 			t.Errorf("the void of delivery %d has %s, which contradicts its profile", d.ID, map[bool]string{true: "returns=true", false: "returns=false"}[returns])
 		}
 	}
-	s.checkRedeliveries(mustVoid, s.checkVoidPromises(mustVoid), causeOther)
-	var leased []*Delivery // could have survived the disconnect, but did not
-	for _, d := range fate.redelivered {
+	s.checkRedeliveries(mustVoid, s.checkRedeliveryAfterVoid(mustVoid), causeOther)
+	var leased []*Delivery // leased deliveries whose ack after the disconnect did not return DONE
+	for _, d := range expected.redelivered {
 		if d.Caps.Unsettled == core.UnsettledOnTimeout && !s.ackDuringOutage(d) {
 			leased = append(leased, d)
 		}
 	}
-	s.checkRedeliveries(leased, s.expectRedelivery(leased, keysOf(fate.lost), noRedeliveryReason), causeOther)
+	s.checkRedeliveries(leased, s.expectRedelivery(leased, keysOf(expected.lost), noRedeliveryReason), causeOther)
 	s.Finish(s.awaitKeys(t.feedAfterDisconnect(p, 3))...)
-	s.forbidKeys(s.TakeAfter(t.Subject.Quiet), keysOf(fate.lost), noRedeliveryReason)
+	s.forbidKeys(s.TakeAfter(t.Subject.Quiet), keysOf(expected.lost), noRedeliveryReason)
 	s.shutDown()
 }
 
-// checkSurvivors continues after a disconnect that need not void ds, which are in id
-// order. Each delivery must either stay valid, or be voided and then redelivered. Once
-// messages flow again, acks must reach the source.
-func (s *Sub) checkSurvivors(ds []*Delivery) {
+// checkDeliveriesAfterReconnect checks deliveries whose profile lets them stay valid
+// across a disconnect. They must be in id order. Each must either stay valid, or be
+// voided and then redelivered. Once messages flow again, acks must reach the source.
+func (s *Sub) checkDeliveriesAfterReconnect(ds []*Delivery) {
 	t := s.t
-	// A failed ack releases its delivery. Only the last one holds back no other ack.
+	// This ack may fail, which releases its delivery. Use the last delivery, because an
+	// earlier released one would block the cumulative acks of those after it.
 	s.ackDuringOutage(ds[len(ds)-1])
 	_, more := s.TakeKeys(t.feedAfterDisconnect(s.p, 3))
 	more = append(more, s.TakeAfter(t.Subject.Quiet)...)
 	var acked []*Delivery
-	for _, old := range ds[:len(ds)-1] {
-		isRedelivery := func(d *Delivery) bool { return d.Key == old.Key }
-		if s.isVoid(old) && !slices.ContainsFunc(more, isRedelivery) {
-			first, others := s.TakeKeys([]string{old.Key})
-			more = append(append(more, others...), first[old.Key])
+	for _, original := range ds[:len(ds)-1] {
+		isRedelivery := func(d *Delivery) bool { return d.Key == original.Key }
+		if s.isVoid(original) && !slices.ContainsFunc(more, isRedelivery) {
+			first, others := s.TakeKeys([]string{original.Key})
+			more = append(append(more, others...), first[original.Key])
 		}
-		d := old
+		d := original
 		if i := slices.IndexFunc(more, isRedelivery); i >= 0 {
 			d = more[i]
-			s.checkVoidedFirst([]*Delivery{old}, []*Delivery{d})
-			s.checkUnchanged(old, d)
+			s.checkVoidedFirst([]*Delivery{original}, []*Delivery{d})
+			s.checkUnchanged(original, d)
 		}
 		acked = append(acked, s.expectDone(core.VerdictAck, d)...)
 	}

@@ -16,10 +16,10 @@ type Collector struct {
 	stop func()
 	once sync.Once
 
-	mu      sync.Mutex
-	changed chan struct{}
-	got     []Arrival
-	err     error
+	mu       sync.Mutex
+	changed  chan struct{}
+	arrivals []Arrival
+	err      error
 }
 
 // Arrival is one message that reached the destination.
@@ -71,14 +71,14 @@ func (c *Collector) collectFromPlugin(p *Process) {
 		for {
 			next := s.nextChange()
 			s.mu.Lock()
-			ds, over := s.queue, s.streamDone
+			ds, streamEnded := s.queue, s.streamDone
 			s.queue = nil
 			s.mu.Unlock()
 			for _, d := range ds {
 				s.Finish(d)
 				c.add(d.Message)
 			}
-			if over {
+			if streamEnded {
 				return
 			}
 			select {
@@ -97,14 +97,14 @@ func (c *Collector) collectFromPlugin(p *Process) {
 	}
 }
 
-// Stop stops collecting. It sends no more acks once it begins to close the
-// subscription.
+// Stop stops collecting. If the collector reads through the plugin, Stop first stops
+// acking and then closes the subscription.
 func (c *Collector) Stop() { c.once.Do(c.stop) }
 
 func (c *Collector) add(m core.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.got = append(c.got, Arrival{Message: m.Clone(), Key: keyOf(m.Payload), At: time.Now()})
+	c.arrivals = append(c.arrivals, Arrival{Message: m.Clone(), Key: keyOf(m.Payload), At: time.Now()})
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
@@ -131,14 +131,14 @@ func (c *Collector) Arrivals(n int) []Arrival {
 	eventually(ctx, c.nextChange, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return len(c.got) >= n || c.err != nil
+		return len(c.arrivals) >= n || c.err != nil
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
 		c.t.failf(fixTestSetup, "the collector failed: %v", c.err)
 	}
-	return append([]Arrival(nil), c.got...)
+	return append([]Arrival(nil), c.arrivals...)
 }
 
 // Await waits for every key and returns the first arrival of each, with the number of
@@ -146,7 +146,7 @@ func (c *Collector) Arrivals(n int) []Arrival {
 func (c *Collector) Await(keys []string) (first map[string]Arrival, duplicates int) {
 	tally := func() (map[string]Arrival, int) {
 		first, duplicates := map[string]Arrival{}, 0
-		for _, a := range c.got {
+		for _, a := range c.arrivals {
 			if _, ok := first[a.Key]; ok {
 				duplicates++
 			} else {
@@ -179,7 +179,7 @@ func (c *Collector) Await(keys []string) (first map[string]Arrival, duplicates i
 		if err != nil {
 			c.t.abortf(fixTestSetup, "the collector failed: %v", err)
 		}
-		c.t.abortf(c.t.caseFixAnd(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s", len(lost), len(keys), c.t.Subject.Wait, abbreviate(lost))
+		c.t.abortf(c.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s", len(lost), len(keys), c.t.Subject.Wait, abbreviate(lost))
 	}
 	return first, duplicates
 }

@@ -23,8 +23,9 @@ import (
 //	profile ack=single requeue=none max_delay=0 max_hold=0 extend=false reject=drops counts=none address=true unsettled=lost durable=false order=total
 //	publishing confirms=stored retains=transport max_delay=0 dedups=false headers=native-bytes repeats=true max_bytes=0 max_headers=0
 //
-// A profile line continues with recounts, rewinds, overcounts, max_deliveries and
-// fans_out, and the publishing line with header_order, each only if it is not zero.
+// Some fields are appended only if they are not zero: recounts, rewinds, overcounts,
+// max_deliveries and fans_out on a profile line, and header_order on the publishing
+// line.
 //
 // Profile lines are sorted and deduplicated, because their order has no meaning. Only
 // the presence of an address counts, because its value differs for each subscription.

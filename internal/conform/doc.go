@@ -26,5 +26,7 @@
 // Sub, Publisher and Process also check the rules that hold in every case, such as
 // sequential ids, credit limits and the order of results.
 //
-// The cases are in the files case_*.go. All other files are the harness.
+// The cases are in the files case_*.go, where each function named case... is the body
+// of one case. All other files are the harness. Cases whose ids start with "honesty/"
+// check that a plugin refuses the operations that it does not declare.
 package conform

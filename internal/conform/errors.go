@@ -8,7 +8,7 @@ import "github.com/longshore-go/longshore/core"
 // destination. No case has run.
 type SettingsError struct {
 	Plugin string
-	Step   string // "settings", "subscription", "destination"
+	Step   string // the rejected input: "settings", "subscription" or "destination"
 	Fault  *core.Fault
 }
 

@@ -12,12 +12,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// keyPrefix starts the key of every test message. The key is the start of the payload.
-// It contains no whitespace, so text-only transports can carry it.
+// keyPrefix starts the key of every test message. A key identifies one message and is
+// stored at the start of its payload. It contains no whitespace, so text-only
+// transports can carry it.
 const keyPrefix = "conform:"
 
-// Messages creates n test messages for name, each with a unique key. Payloads are
-// padded to size bytes if the key is shorter.
+// Messages creates n test messages addressed to the given name, each with a unique key.
+// Payloads are padded to size bytes if the key is shorter.
 func (t *Trial) Messages(name string, n, size int) []core.Message {
 	ms := make([]core.Message, n)
 	for i := range ms {
@@ -54,27 +55,28 @@ func Keys(ms []core.Message) []string {
 // Feed sends n small messages to the case's subscription and returns their keys.
 // Without an injector, it publishes them through p.
 func (t *Trial) Feed(p *Process, n int) []string {
-	ms := t.Messages(t.feedName(), n, 0)
+	ms := t.Messages(t.feedTarget(), n, 0)
 	t.FeedMessages(p, ms)
 	return Keys(ms)
 }
 
-// feedName returns the name to which messages for the subscription are sent.
-func (t *Trial) feedName() string {
+// feedTarget returns the name to which messages for the subscription are sent.
+func (t *Trial) feedTarget() string {
 	if t.Subject.Inject != nil {
 		return t.Subscription()
 	}
 	return t.Destination()
 }
 
-// FeedMessages sends ms to the case's subscription and waits until the transport has
-// them.
+// FeedMessages sends the messages to the case's subscription and waits until the
+// transport has them.
 func (t *Trial) FeedMessages(p *Process, ms []core.Message) {
 	if t.Subject.Inject == nil {
 		pub := p.Publisher()
 		all := pub.Publish(Outgoing(ms...)...)
 		if t.Info.Publishing.Retains == core.RetainProcess {
-			// The protocol lets the last receipt wait until its message is delivered.
+			// Do not wait for the last receipt. A transport that keeps messages only in
+			// its process may withhold it until that message is delivered.
 			pub.awaitConfirmed(all[:len(all)-1])
 			return
 		}
@@ -108,9 +110,9 @@ func (t *Trial) isCorrupt(key string, payload []byte) bool {
 	return ok && sum != sha256.Sum256(payload)
 }
 
-// feedAsync starts to send ms to the subscription, through the injector or else the
-// plugin. The returned function waits for that to finish and returns the keys of the
-// messages that the transport accepted.
+// feedAsync starts to send the messages to the subscription, through the injector or
+// else the plugin. The returned function waits until they are sent, and returns the
+// keys of those that the transport accepted.
 func (t *Trial) feedAsync(p *Process, ms []core.Message) (wait func() []string) {
 	if t.Subject.Inject == nil {
 		pub := p.Publisher()

@@ -67,17 +67,18 @@ func (info *PluginInfo) whyCannotCollect() string {
 	return ""
 }
 
-// outlivesProcess reports whether a published message can still be read after the
+// messagesOutliveProcess reports whether a published message can still be read after the
 // plugin process exits.
-func (info *PluginInfo) outlivesProcess() bool {
+func (info *PluginInfo) messagesOutliveProcess() bool {
 	return info.Publishing != nil && (info.Publishing.Retains == core.RetainTransport || info.Subject.Collect != nil)
 }
 
 // The functions below build Case.Applies and Case.Needs. A condition returns "" if it
 // holds, or else a skip reason.
 
-// applies combines conditions and returns the reason of the first that does not hold.
-func applies(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {
+// allConditions combines conditions for Case.Applies. The result returns the skip
+// reason of the first condition that fails.
+func allConditions(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {
 	return func(info *PluginInfo) string {
 		for _, c := range conditions {
 			if why := c(info); why != "" {
@@ -93,22 +94,22 @@ func ifPublishes(info *PluginInfo) string  { return info.whyCannotPublish() }
 func needFeed(info *PluginInfo) string     { return info.whyCannotFeed() }
 func needCollect(info *PluginInfo) string  { return info.whyCannotCollect() }
 
-// ifAnyProfile requires a profile that satisfies f. The skip reason calls that
-// capability what.
-func ifAnyProfile(what string, f func(c core.Capabilities) bool) func(info *PluginInfo) string {
+// ifAnyProfile limits a case to plugins with a profile that satisfies f. The skip
+// reason uses capabilityName to describe f.
+func ifAnyProfile(capabilityName string, f func(c core.Capabilities) bool) func(info *PluginInfo) string {
 	return func(info *PluginInfo) string {
 		if !info.Any(f) {
-			return "no profile has " + what
+			return "no profile has " + capabilityName
 		}
 		return ""
 	}
 }
 
-// ifAnyProfileLacks requires a profile that does not satisfy f.
-func ifAnyProfileLacks(what string, f func(c core.Capabilities) bool) func(info *PluginInfo) string {
+// ifAnyProfileLacks limits a case to plugins with a profile that does not satisfy f.
+func ifAnyProfileLacks(capabilityName string, f func(c core.Capabilities) bool) func(info *PluginInfo) string {
 	return func(info *PluginInfo) string {
 		if info.All(f) || len(info.Profiles) == 0 {
-			return "every profile has " + what
+			return "every profile has " + capabilityName
 		}
 		return ""
 	}
@@ -130,15 +131,15 @@ func survivesReconnect(c core.Capabilities) bool { return c.Unsettled == core.Un
 func isOrdered(c core.Capabilities) bool         { return c.Order != core.OrderNone }
 func hasLease(c core.Capabilities) bool          { return c.MaxHold > 0 }
 
-// needs combines conditions for Case.Needs, as applies does for Case.Applies.
-func needs(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {
-	return applies(conditions...)
+// allNeeds is allConditions for Case.Needs.
+func allNeeds(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {
+	return allConditions(conditions...)
 }
 
-// redeliversSoon reports whether every profile redelivers unsettled messages quickly
-// enough for a case to wait for them as a side check.
+// redeliversSoon reports whether every profile redelivers unsettled messages without a
+// long wait. Cases use it to decide whether to run an optional redelivery check.
 func redeliversSoon(info *PluginInfo) bool {
-	const waitDivisor, maxLease = 4, 5 * time.Second // a lease of at most Subject.Wait/4 and 5 s
+	const waitDivisor, maxLease = 4, 5 * time.Second // a lease is short if it is at most Subject.Wait/4 and at most 5 s
 	return info.All(func(c core.Capabilities) bool {
 		return redelivers(c) && (c.Unsettled != core.UnsettledOnTimeout || c.MaxHold <= min(info.Subject.Wait/waitDivisor, maxLease))
 	})

@@ -20,26 +20,27 @@ import (
 )
 
 const (
-	// exitTimeout is how long a plugin may run after its stdin closes. It is scaled by
-	// load.
+	// exitTimeout is how long a plugin may run after its stdin closes. It is extended
+	// on a busy machine.
 	exitTimeout = 2 * time.Second
 
-	// closeTimeout is the time that Close gets to flush. It is scaled by load.
+	// closeTimeout is how long Close may take to flush. It is extended on a busy
+	// machine.
 	closeTimeout = 5 * time.Second
 )
 
-// Process is one generation of the plugin under test.
+// Process is one running process of the plugin under test.
 type Process struct {
 	t     *Trial
 	stdio *stdio // nil unless the plugin uses the host's standard streams
 	proc  *process.Process
 	link  link.Link
 
-	exitTimeout time.Duration // from closing stdin until SIGKILL
+	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
 	ctx         context.Context // parent of the stream contexts
 	cancel      context.CancelFunc
-	supervisors sync.WaitGroup
+	superviseWG sync.WaitGroup
 	heartbeats  supervision
 
 	mu         sync.Mutex
@@ -115,7 +116,7 @@ func newStdio() (*stdio, error) {
 		_, _ = pluginIn.Close(), in.Close()
 		return nil, err
 	}
-	_, _ = pluginIn.Fd(), pluginOut.Fd() // Fd sets blocking mode, as for a shell's pipes
+	_, _ = pluginIn.Fd(), pluginOut.Fd() // calling Fd puts the pipes in blocking mode, like a shell's pipes
 	return &stdio{in: in, out: out, pluginIn: pluginIn, pluginOut: pluginOut}, nil
 }
 
@@ -133,15 +134,15 @@ func (p *Process) Description() *transportpb.DescribeResponse { return p.proc.De
 // Link returns the RPC connection, for calls that Process does not wrap.
 func (p *Process) Link() link.Link { return p.link }
 
-// saveResume stores resume state for the next generation.
+// saveResume stores the plugin's resume state, which the next process gets in Connect.
 func (t *Trial) saveResume(resume []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resume = resume
 }
 
-// isUnexpected reports whether a stream failed with err although the trial had not
-// stopped the process or canceled the stream.
+// isUnexpected reports whether a stream error is a real failure, rather than the result
+// of the trial stopping the process or canceling the stream.
 func (p *Process) isUnexpected(err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,7 +181,7 @@ func (t *Trial) registration() *transportpb.Registration {
 
 func newRegistration(id uint32, name string, options []byte) *transportpb.Registration {
 	const workers = 8 // arbitrary, because the suite runs no handlers
-	return &transportpb.Registration{Id: id, Name: name, Options: options, Workers: workers, MaxWindow: windowMessages}
+	return &transportpb.Registration{Id: id, Name: name, Options: options, Workers: workers, MaxWindow: defaultWindowMessages}
 }
 
 // Inspect calls Inspect and checks the number of reports. A failure ends the case.
@@ -198,8 +199,8 @@ func (p *Process) Inspect(req *transportpb.InspectRequest) *transportpb.InspectR
 	return r
 }
 
-// Connect calls Connect with the previous generation's resume state. A failure ends the
-// case.
+// Connect calls Connect with the resume state that the previous process saved. A
+// failure ends the case.
 func (p *Process) Connect() {
 	ctx, cancel := p.t.stepContext()
 	defer cancel()
@@ -292,7 +293,7 @@ func (p *Process) discard() {
 // release stops the goroutines and closes the pipes of an exited process.
 func (p *Process) release() {
 	p.cancel()
-	p.supervisors.Wait()
+	p.superviseWG.Wait()
 	p.mu.Lock()
 	subs, publisher := p.subs, p.publisher
 	p.mu.Unlock()
@@ -307,8 +308,8 @@ func (p *Process) release() {
 	}
 }
 
-// discardOutput drains the output of a stdio plugin, which would otherwise block on a
-// full pipe.
+// discardOutput drains the output of a plugin that uses the host's stdout, which would
+// otherwise block on a full pipe.
 func (p *Process) discardOutput() {
 	if p.stdio != nil {
 		go func() { _, _ = io.Copy(io.Discard, p.stdio.out) }() // ends when release closes the pipe

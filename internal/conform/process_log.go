@@ -18,7 +18,7 @@ const (
 // pluginLog keeps the latest log lines of a case's plugin processes. It also forwards
 // the records and watches for forbidden strings, such as secrets.
 type pluginLog struct {
-	forward slog.Handler // may be nil
+	forward slog.Handler // also receives each record; may be nil
 
 	mu           sync.Mutex
 	lines        []string

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// A plugin counts as hung if a heartbeat is unanswered for heartbeatTimeout, scaled
-	// by load. A host also allows five seconds.
+	// A plugin counts as hung if a heartbeat is unanswered for heartbeatTimeout, which
+	// matches a real host's timeout. The suite extends it on a busy machine.
 	heartbeatInterval = 250 * time.Millisecond
 	heartbeatTimeout  = 5 * time.Second
 )
@@ -41,7 +41,7 @@ func (p *Process) supervise() {
 	}
 	hb := &p.heartbeats
 	hb.stream, hb.changed, hb.waitingSince = s, make(chan struct{}), time.Now()
-	p.supervisors.Go(func() {
+	p.superviseWG.Go(func() {
 		tick := time.NewTicker(heartbeatInterval)
 		defer tick.Stop()
 		for p.sendHeartbeat() {
@@ -52,7 +52,7 @@ func (p *Process) supervise() {
 			}
 		}
 	})
-	p.supervisors.Go(func() {
+	p.superviseWG.Go(func() {
 		for {
 			r, err := s.Recv()
 			if err != nil {

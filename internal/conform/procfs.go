@@ -55,8 +55,8 @@ func procStat(pid int) (parent int, state byte, ok bool) {
 	return parent, fields[0][0], err == nil
 }
 
-// missingProcfs returns a skip reason on systems without /proc, or else "".
-func missingProcfs() string {
+// whyNoProcfs returns a skip reason on systems without /proc, or else "".
+func whyNoProcfs() string {
 	if runtime.GOOS != "linux" {
 		return "a system with /proc; this is " + runtime.GOOS
 	}
@@ -105,7 +105,7 @@ type resourceUsage struct {
 	fds, sockets int
 	files        []string // open regular files and directories
 	threads      int
-	rss          int64 // bytes
+	rss          int64 // resident memory in bytes
 	children     []int
 }
 
@@ -144,8 +144,8 @@ func readUsage(pid int) resourceUsage {
 	return usage
 }
 
-// isNonblocking reports whether descriptor fd of a process has O_NONBLOCK set. known is
-// false if /proc is unreadable.
+// isNonblocking reports whether descriptor fd of a process has O_NONBLOCK set. The
+// second result is false if /proc is unreadable.
 func isNonblocking(pid, fd int) (set, known bool) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/fdinfo/" + strconv.Itoa(fd))
 	if err != nil {

@@ -16,10 +16,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A host's limits on the messages and bytes that await receipts.
+// Limits on the messages and bytes that may await receipts. They match a real host's
+// defaults.
 const (
-	publishWindow = 1024
-	publishBytes  = 8 << 20
+	publishWindow      = 1024
+	publishWindowBytes = 8 << 20
 )
 
 // Publisher is the host's end of a Publish stream. It checks that each message gets
@@ -86,7 +87,7 @@ func (pub *Publisher) receive() {
 			switch {
 			case pub.canceled || !pub.p.isUnexpected(err) && !errors.Is(err, io.EOF):
 			case !errors.Is(err, io.EOF):
-				pub.t.failf(pub.t.caseFixAnd(fixIfManyFail), "the Publish stream failed while it should have stayed open: %v", err)
+				pub.t.failf(pub.t.withCaseFix(fixIfManyFail), "the Publish stream failed while it should have stayed open: %v", err)
 			case !pub.halfClosed:
 				pub.t.failf(fixStreamOpen, "the Publish stream ended before the host half-closed it")
 			case pub.pending > 0:
@@ -123,7 +124,9 @@ func (pub *Publisher) handleReceipt(r frame.Receipt) {
 func (pub *Publisher) Publish(out ...frame.Outgoing) []*SentMessage {
 	var all []*SentMessage
 	for len(out) > 0 {
-		hasRoom := func() bool { return pub.pending == 0 || pub.pending < publishWindow && pub.pendingBytes < publishBytes }
+		hasRoom := func() bool {
+			return pub.pending == 0 || pub.pending < publishWindow && pub.pendingBytes < publishWindowBytes
+		}
 		if !pub.waitFor(func() bool { return hasRoom() || pub.streamDone }) {
 			pub.t.abortf(fixReceipts, "%d receipts did not arrive within %v", pub.pending, pub.t.Subject.Wait)
 		}
@@ -134,13 +137,14 @@ func (pub *Publisher) Publish(out ...frame.Outgoing) []*SentMessage {
 	return all
 }
 
-// nextFrameLen returns how many of the messages fit in the next frame, and at least 1.
+// nextFrameLen returns how many of the messages fit in the next frame. The result is at
+// least 1.
 func (pub *Publisher) nextFrameLen(out []frame.Outgoing) int {
 	pub.mu.Lock()
 	defer pub.mu.Unlock()
 	n, bytes := 0, 0
 	for n < min(len(out), frame.MaxItems, publishWindow-pub.pending) {
-		if bytes += frame.Weight(&out[n].Message); n > 0 && (bytes > frame.MaxBytes || pub.pendingBytes+bytes > publishBytes) {
+		if bytes += frame.Weight(&out[n].Message); n > 0 && (bytes > frame.MaxBytes || pub.pendingBytes+bytes > publishWindowBytes) {
 			break
 		}
 		n++
@@ -180,11 +184,11 @@ func (pub *Publisher) PublishAndWait(out ...frame.Outgoing) []*SentMessage {
 	return all
 }
 
-// Await waits for the receipts of all. A missing receipt ends the case.
-func (pub *Publisher) Await(all []*SentMessage) {
+// Await waits for the receipt of each message. A missing receipt ends the case.
+func (pub *Publisher) Await(sent []*SentMessage) {
 	missing := func() int {
 		n := 0
-		for _, s := range all {
+		for _, s := range sent {
 			if !s.HasReceipt {
 				n++
 			}
@@ -197,9 +201,9 @@ func (pub *Publisher) Await(all []*SentMessage) {
 	pub.mu.Unlock()
 	if n > 0 {
 		if ok {
-			pub.t.abortf(fixReceipts, "the Publish stream ended with %d of %d receipts missing: %v", n, len(all), err)
+			pub.t.abortf(fixReceipts, "the Publish stream ended with %d of %d receipts missing: %v", n, len(sent), err)
 		}
-		pub.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(all), pub.t.Subject.Wait)
+		pub.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(sent), pub.t.Subject.Wait)
 	}
 }
 
@@ -210,11 +214,11 @@ func (pub *Publisher) MustPublish(out ...frame.Outgoing) []*SentMessage {
 	return all
 }
 
-// awaitConfirmed waits for the receipts of all and ends the case unless each is
-// CONFIRMED.
-func (pub *Publisher) awaitConfirmed(all []*SentMessage) {
-	pub.Await(all)
-	for _, s := range all {
+// awaitConfirmed waits for the receipt of each message, and ends the case unless every
+// receipt is CONFIRMED.
+func (pub *Publisher) awaitConfirmed(sent []*SentMessage) {
+	pub.Await(sent)
+	for _, s := range sent {
 		if s.Receipt.Status != frame.ReceiptConfirmed {
 			pub.t.Fatalf("message %d of %d bytes got the receipt %s, want CONFIRMED: %v", s.ID, len(s.Message.Payload), receiptName(s.Receipt.Status), s.Receipt.Fault)
 		}

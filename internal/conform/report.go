@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Status is the outcome of a case.
+// Status says whether a case passed, failed or was skipped.
 type Status string
 
 // The statuses.
@@ -19,7 +19,7 @@ const (
 	NotRun        Status = "not run"        // the test setup cannot exercise the case
 )
 
-// Result is the outcome of one case, with its details.
+// Result is the status of one case, with its details.
 type Result struct {
 	Case    string // Case.ID
 	Claim   string // the requirement that was tested
@@ -38,7 +38,7 @@ type Report struct {
 	Started  time.Time
 	Time     time.Duration
 	Results  []Result // in the order of Cases
-	Selected bool     // Options.Only excluded some cases
+	Selected bool     // true if Options.Only excluded some cases
 }
 
 // Plugin describes the plugin that was tested.
@@ -49,9 +49,9 @@ type Plugin struct {
 	Checksum     string // "sha256:hex" of the file
 	Protocol     int
 	Digest       string // "sha256:hex" of the capabilities; see Digest
-	Subscription string // as given, with placeholders
+	Subscription string // subscription name, with placeholders unexpanded
 	Destination  string
-	Settings     map[string]any // as given, with secrets redacted
+	Settings     map[string]any // endpoint settings, with secrets redacted
 	Options      map[string]any // subscription options, with secrets redacted
 	Profiles     []core.Capabilities
 	Publishing   *core.Publishing // nil if the plugin cannot publish to Destination

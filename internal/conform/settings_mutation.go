@@ -12,13 +12,13 @@ import (
 	"github.com/longshore-go/longshore/internal/schemacheck"
 )
 
-// unknownField is a field that no transport has.
+// unknownField is a setting name that no transport defines.
 const unknownField = "conform_unknown_field"
 
 // mutation is one way to make valid settings invalid.
 type mutation struct {
 	path    string // the field that the plugin's diagnostic must name
-	problem string // for failure messages, such as "is missing"
+	problem string // describes the mistake in failure messages, such as "is missing"
 	apply   func(object map[string]any)
 }
 
@@ -64,11 +64,11 @@ func (s jsonSchema) properties(node map[string]any) map[string]any {
 
 // forbidsUnknown reports whether an object schema rejects undeclared fields.
 func forbidsUnknown(node map[string]any) bool {
-	open, ok := node["additionalProperties"].(bool)
+	allowed, ok := node["additionalProperties"].(bool)
 	if !ok {
-		open, ok = node["unevaluatedProperties"].(bool)
+		allowed, ok = node["unevaluatedProperties"].(bool)
 	}
-	return ok && !open
+	return ok && !allowed
 }
 
 // unknownFields returns mutations that add an unknown field to the root or to an object
@@ -111,8 +111,8 @@ func (s jsonSchema) nestedUnknownFields() []mutation {
 	return all
 }
 
-// wrongTypes returns a mutation for each field that sets a value of a type that the
-// schema rejects.
+// wrongTypes returns one mutation for each field. The mutation gives the field a value
+// of a type that the schema rejects.
 func (s jsonSchema) wrongTypes(given map[string]any) []mutation {
 	var all []mutation
 	for _, name := range slices.Sorted(maps.Keys(s.properties(s.root))) {
@@ -129,7 +129,8 @@ func (s jsonSchema) wrongTypes(given map[string]any) []mutation {
 	return all
 }
 
-// missingFields returns a mutation for each required field that removes it.
+// missingFields returns one mutation for each required field. The mutation removes the
+// field.
 func (s jsonSchema) missingFields() []mutation {
 	var all []mutation
 	required, _ := s.root["required"].([]any)
@@ -185,7 +186,8 @@ func isSecret(node map[string]any) bool {
 	return false
 }
 
-// mutate applies the mutations to a copy of given and returns it as JSON.
+// mutate applies the mutations to a copy of the given settings and returns the result
+// as JSON.
 func mutate(given map[string]any, all ...mutation) []byte {
 	object := maps.Clone(given)
 	for _, m := range all {

@@ -16,14 +16,14 @@ import (
 
 // The window for cases that do not test credit. No case grants a larger one.
 const (
-	windowMessages = 1024
-	windowBytes    = 8 << 20
+	defaultWindowMessages = 1024
+	defaultWindowBytes    = 8 << 20
 )
 
 // Delivery is a received message with the suite's state for it.
 type Delivery struct {
-	frame.Delivery                   // copied out of its frame
-	Key            string            // empty if this is not a test message
+	frame.Delivery                   // a copy, because the frame's buffer is reused
+	Key            string            // identifies the test message; empty for any other message
 	Caps           core.Capabilities // the delivery's profile
 	At             time.Time
 
@@ -41,7 +41,7 @@ type verdict struct {
 	kind       core.VerdictKind
 	wantResult bool // sent with want_result
 	voided     bool // the delivery was voided before the result arrived
-	resolved   bool // its result arrived, or a later result implied DONE
+	resolved   bool // its result arrived, or a later verdict's result implied that it was DONE
 	result     frame.SettleResult
 }
 
@@ -84,7 +84,7 @@ type Sub struct {
 // the case.
 func (p *Process) Subscribe() *Sub {
 	s := p.Open(p.t.registration())
-	s.Credit(windowMessages, windowBytes)
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
 	return s
 }
 
@@ -92,12 +92,12 @@ func (p *Process) Subscribe() *Sub {
 func (p *Process) Open(r *transportpb.Registration) *Sub {
 	s, err := p.open(r)
 	if err != nil {
-		p.t.abortf(p.t.caseFixAnd(fixIfManyFail), "Subscribe failed, want a started message: %v", err)
+		p.t.abortf(p.t.withCaseFix(fixIfManyFail), "Subscribe failed, want a started message: %v", err)
 	}
 	return s
 }
 
-// open opens a subscription and waits for Started.
+// open opens a subscription and waits for the plugin's "started" message.
 func (p *Process) open(r *transportpb.Registration) (*Sub, error) {
 	s, err := p.beginSubscribe(r)
 	if err != nil {
@@ -115,7 +115,8 @@ func (p *Process) open(r *transportpb.Registration) (*Sub, error) {
 	return s, nil
 }
 
-// beginSubscribe opens a stream and sends start, without waiting for started.
+// beginSubscribe opens a stream and sends the "start" message, without waiting for the
+// reply.
 func (p *Process) beginSubscribe(r *transportpb.Registration) (*Sub, error) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	stream, err := p.link.Subscribe(ctx)

@@ -35,7 +35,7 @@ func (s *Sub) sendRequest(r *frame.SubscribeRequest) {
 // Take returns the next n deliveries. A timeout ends the case.
 func (s *Sub) Take(n int) []*Delivery {
 	if !s.waitFor(func() bool { return len(s.queue) >= n || s.streamDone }) || s.queueLen() < n {
-		s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "only %d of %d expected deliveries arrived within %v%s", s.queueLen(), n, s.t.Subject.Wait, s.stateSuffix())
+		s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "only %d of %d expected deliveries arrived within %v%s", s.queueLen(), n, s.t.Subject.Wait, s.stateSuffix())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +87,7 @@ func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Deliv
 					lost = append(lost, k)
 				}
 			}
-			s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
+			s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
 		}
 		d := s.Next()
 		if missing[d.Key] {
@@ -109,10 +109,10 @@ func abbreviate(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// TakeAfter waits for d, or until the stream ends, and then takes all queued
+// TakeAfter waits until the delay passes or the stream ends, and then takes all queued
 // deliveries.
-func (s *Sub) TakeAfter(d time.Duration) []*Delivery {
-	ctx, cancel := context.WithTimeout(s.t.Ctx, d)
+func (s *Sub) TakeAfter(delay time.Duration) []*Delivery {
+	ctx, cancel := context.WithTimeout(s.t.Ctx, delay)
 	defer cancel()
 	eventually(ctx, s.nextChange, func() bool {
 		s.mu.Lock()
@@ -234,7 +234,7 @@ func (s *Sub) Barrier() {
 	s.mu.Unlock()
 }
 
-// Stop sends stop and waits for ended.
+// Stop sends the "stop" message and waits for the plugin's "ended" message.
 func (s *Sub) Stop() {
 	s.mu.Lock()
 	s.stopped = true

@@ -20,8 +20,8 @@ const clockTolerance = time.Millisecond
 // testHeaderPrefix starts the name of each header that a case adds to its messages.
 const testHeaderPrefix = "conform-"
 
-// startSubscribed starts a plugin process and subscribes. Messages fed afterwards
-// arrive even if the transport retains nothing.
+// startSubscribed starts a plugin process and subscribes. Cases call it before they
+// send messages, because some transports drop messages that have no subscriber.
 func (t *Trial) startSubscribed() (*Process, *Sub) {
 	p := t.StartConnected()
 	return p, p.Subscribe()
@@ -53,7 +53,7 @@ func (s *Sub) awaitKeys(keys []string) []*Delivery {
 					lost = append(lost, k)
 				}
 			}
-			s.t.abortf(s.t.caseFixAnd(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
+			s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
 		}
 		d := s.Next()
 		i, ok := index[d.Key]
@@ -67,8 +67,8 @@ func (s *Sub) awaitKeys(keys []string) []*Delivery {
 	return ds
 }
 
-// dismissUnexpected dismisses deliveries that the case was not waiting for, and notes
-// unexplained redeliveries.
+// dismissUnexpected dismisses deliveries that the case was not waiting for. It adds a
+// note to the result for each redelivery that the profile does not explain.
 func (s *Sub) dismissUnexpected(ds []*Delivery) {
 	for _, d := range ds {
 		if s.t.ownsKey(d.Key) && !acksCumulative(d.Caps) && !hasLease(d.Caps) && !rewinds(d.Caps) { // these profiles can redeliver legitimately
@@ -78,11 +78,12 @@ func (s *Sub) dismissUnexpected(ds []*Delivery) {
 	s.dismiss(ds...)
 }
 
-// dismiss returns the credit of ds. It releases, rather than acks, a delivery whose
-// earlier lease expired, because the case may depend on that message staying unacked.
+// dismiss settles deliveries that the case does not need, to return their credit. It
+// normally acks them. If a message may have been redelivered because its lease expired,
+// dismiss releases it instead, because the case may need it to stay unacked.
 func (s *Sub) dismiss(ds ...*Delivery) {
 	for _, d := range ds {
-		if s.followsExpiry(d) {
+		if s.mayBeExpiryRedelivery(d) {
 			s.Settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease})
 		} else {
 			s.Finish(d)
@@ -90,16 +91,17 @@ func (s *Sub) dismiss(ds ...*Delivery) {
 	}
 }
 
-// followsExpiry reports whether d may repeat an earlier delivery whose lease expired.
-func (s *Sub) followsExpiry(d *Delivery) bool {
-	return hasLease(d.Caps) && slices.ContainsFunc(s.deliveries(), func(old *Delivery) bool {
-		return old.ID < d.ID && old.Key == d.Key && s.mayBeStale(old)
+// mayBeExpiryRedelivery reports whether d may be a redelivery caused by an expired
+// lease.
+func (s *Sub) mayBeExpiryRedelivery(d *Delivery) bool {
+	return hasLease(d.Caps) && slices.ContainsFunc(s.deliveries(), func(original *Delivery) bool {
+		return original.ID < d.ID && original.Key == d.Key && s.mayBeStale(original)
 	})
 }
 
 // requireProfile returns the deliveries whose profile satisfies f. If there are none,
 // it skips the case.
-func (t *Trial) requireProfile(ds []*Delivery, what string, f func(c core.Capabilities) bool) []*Delivery {
+func (t *Trial) requireProfile(ds []*Delivery, capabilityName string, f func(c core.Capabilities) bool) []*Delivery {
 	var matching []*Delivery
 	for _, d := range ds {
 		if f(d.Caps) {
@@ -107,7 +109,7 @@ func (t *Trial) requireProfile(ds []*Delivery, what string, f func(c core.Capabi
 		}
 	}
 	if len(matching) == 0 {
-		t.Skipf("none of %d messages arrived with a profile that has %s", len(ds), what)
+		t.Skipf("none of %d messages arrived with a profile that has %s", len(ds), capabilityName)
 	}
 	return matching
 }
@@ -122,19 +124,21 @@ func (s *Sub) isVoid(d *Delivery) bool {
 	return d.void
 }
 
-// mayBeStale reports whether d was voided or its lease may have expired. A verdict in
-// flight at expiry gets STALE without a void.
+// mayBeStale reports whether a verdict for d may legitimately return STALE. That is so
+// if d was voided. It is also so if d's lease may have expired, because a plugin sends
+// no void for a delivery whose verdict is already in flight.
 func (s *Sub) mayBeStale(d *Delivery) bool { return s.isVoid(d) || d.mayHaveExpired() }
 
-// mayHaveExpired reports whether d's lease may be over. The lease began before d
-// arrived, so half of it is allowed as a margin.
+// mayHaveExpired reports whether d's lease may be over. The lease began at an unknown
+// time before d arrived, so this is true once half of max_hold has passed since
+// arrival.
 func (d *Delivery) mayHaveExpired() bool {
 	return hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
 }
 
-// expectResult sends a verdict for d and reports whether the result is want. Any other
-// result fails the case, unless a lease expiry or rewind voided d first. Then STALE is
-// allowed, and so is DONE for an ack.
+// expectResult sends a verdict for d and reports whether it gets the wanted status. Any
+// other status fails the case, unless a lease expiry or rewind voided d first. For a
+// voided delivery, STALE is allowed, and so is DONE for an ack.
 func (s *Sub) expectResult(d *Delivery, run frame.VerdictRun, want frame.SettleStatus) bool {
 	run.First, run.Count = d.ID, 1
 	r := s.SettleOne(run)
@@ -184,20 +188,20 @@ func verdictName(r *frame.VerdictRun) string {
 	}
 }
 
-// expectAbsent checks that none of keys is redelivered. It watches until a new sentinel
-// message has arrived and Subject.Quiet has passed. The failure message gives why as
-// the reason.
-func (s *Sub) expectAbsent(keys []string, why string) {
+// expectAbsent checks that no message with one of the keys is redelivered. It sends a
+// new sentinel message, waits for it, and then watches for Subject.Quiet. The reason
+// appears in the failure message.
+func (s *Sub) expectAbsent(keys []string, reason string) {
 	sentinel := s.t.Feed(s.p, 1)
 	first, more := s.TakeKeys(sentinel)
 	more = append(more, s.TakeAfter(s.t.Subject.Quiet)...)
-	s.forbidKeys(more, keys, why)
+	s.forbidKeys(more, keys, reason)
 	s.dismiss(first[sentinel[0]])
 	s.dismiss(more...)
 }
 
-// forbidKeys fails the case if ds contains a delivery of any of keys.
-func (s *Sub) forbidKeys(ds []*Delivery, keys []string, why string) {
+// forbidKeys fails the case if any of the deliveries has one of the keys.
+func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 	var seen []string
 	for _, d := range ds {
 		if slices.Contains(keys, d.Key) && !slices.Contains(seen, d.Key) {
@@ -205,6 +209,6 @@ func (s *Sub) forbidKeys(ds []*Delivery, keys []string, why string) {
 		}
 	}
 	if len(seen) > 0 {
-		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), why)
+		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), reason)
 	}
 }

@@ -25,8 +25,8 @@ func (s *Sub) checkIdentity(d *Delivery) {
 	}
 	// An identity may be unique only within its name and scope.
 	id := d.Message.Name + "\x00" + d.Scope + "\x00" + string(d.Identity)
-	if old := s.identities[id]; old != nil && !old.hasVerdict && !old.void {
-		s.t.failf(fixVoidFirst, "delivery %d has the same identity as delivery %d, which is unsettled and was not voided", d.ID, old.ID)
+	if original := s.identities[id]; original != nil && !original.hasVerdict && !original.void {
+		s.t.failf(fixVoidFirst, "delivery %d has the same identity as delivery %d, which is unsettled and was not voided", d.ID, original.ID)
 	}
 	s.identities[id] = d
 }
@@ -92,7 +92,7 @@ func (s *Sub) handleEnd(err error) {
 		}
 	default:
 		if s.err = err; s.started {
-			s.t.failf(s.t.caseFixAnd(fixIfManyFail), "the Subscribe stream failed while it should have stayed open: %v", err)
+			s.t.failf(s.t.withCaseFix(fixIfManyFail), "the Subscribe stream failed while it should have stayed open: %v", err)
 		}
 	}
 }
@@ -201,8 +201,8 @@ func cloneDelivery(d *frame.Delivery) frame.Delivery {
 // handleResult matches a result to its verdicts and checks that results keep verdict
 // order.
 func (s *Sub) handleResult(r frame.SettleResult) {
-	if open := len(s.verdicts) - s.firstPending; r.Count > uint64(open) {
-		s.t.failf(fixResults, "got a result for %d deliveries starting at %d, but only %d verdicts are pending", r.Count, r.First, open)
+	if pending := len(s.verdicts) - s.firstPending; r.Count > uint64(pending) {
+		s.t.failf(fixResults, "got a result for %d deliveries starting at %d, but only %d verdicts are pending", r.Count, r.First, pending)
 		return
 	}
 	for id := r.First; id < r.First+max(r.Count, 1); id++ {

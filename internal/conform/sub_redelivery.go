@@ -14,26 +14,27 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// expectRedelivery waits for a redelivery of each message in old and returns them in
-// the same order. A missing one is nil and fails the case. A delivery of a forbidden
-// key also fails the case, with why as the reason. Other deliveries are dismissed.
-func (s *Sub) expectRedelivery(old []*Delivery, forbidden []string, why string) []*Delivery {
-	limit := s.t.redeliveryTimeout(old)
-	redelivered, extra := s.awaitRedelivery(old, limit)
-	if lost := missingKeys(old, redelivered); len(lost) > 0 {
-		s.t.Errorf("%d of %d unsettled messages were not redelivered within %v: %s%s", len(lost), len(old), limit, abbreviate(lost), s.stateSuffix())
+// expectRedelivery waits for a redelivery of each original delivery and returns the
+// redeliveries in the same order. A missing one is nil and fails the case. A delivery
+// with a forbidden key also fails the case, and the reason appears in that failure
+// message. Other deliveries are dismissed.
+func (s *Sub) expectRedelivery(original []*Delivery, forbidden []string, reason string) []*Delivery {
+	limit := s.t.redeliveryTimeout(original)
+	redelivered, extra := s.awaitRedelivery(original, limit)
+	if lost := missingKeys(original, redelivered); len(lost) > 0 {
+		s.t.Errorf("%d of %d unsettled messages were not redelivered within %v: %s%s", len(lost), len(original), limit, abbreviate(lost), s.stateSuffix())
 	}
-	s.forbidKeys(extra, forbidden, why)
-	s.checkRedeliveredOnce(old, extra)
+	s.forbidKeys(extra, forbidden, reason)
+	s.checkRedeliveredOnce(original, extra)
 	s.dismissUnexpected(slices.DeleteFunc(extra, func(d *Delivery) bool { return slices.Contains(forbidden, d.Key) }))
 	return redelivered
 }
 
-// redeliveryTimeout returns how long to wait for redeliveries of old, allowing for
-// their leases.
-func (t *Trial) redeliveryTimeout(old []*Delivery) time.Duration {
+// redeliveryTimeout returns how long to wait for these deliveries to be redelivered. It
+// includes the time for their leases to expire.
+func (t *Trial) redeliveryTimeout(original []*Delivery) time.Duration {
 	limit := t.Subject.Wait
-	for _, d := range old {
+	for _, d := range original {
 		if d.Caps.Unsettled == core.UnsettledOnTimeout {
 			limit = max(limit, d.Caps.MaxHold+t.Subject.Wait)
 		}
@@ -41,9 +42,10 @@ func (t *Trial) redeliveryTimeout(old []*Delivery) time.Duration {
 	return limit
 }
 
-// missingKeys returns the keys in old whose entry in redelivered is nil.
-func missingKeys(old, redelivered []*Delivery) (lost []string) {
-	for i, d := range old {
+// missingKeys returns the keys of the original deliveries that were not redelivered.
+// The two slices must be in the same order.
+func missingKeys(original, redelivered []*Delivery) (lost []string) {
+	for i, d := range original {
 		if redelivered[i] == nil {
 			lost = append(lost, d.Key)
 		}
@@ -51,12 +53,13 @@ func missingKeys(old, redelivered []*Delivery) (lost []string) {
 	return lost
 }
 
-// awaitRedelivery waits up to timeout for a redelivery of each message in old. A
-// missing one is nil. All other deliveries are returned in extra.
-func (s *Sub) awaitRedelivery(old []*Delivery, timeout time.Duration) (redelivered, extra []*Delivery) {
-	redelivered = make([]*Delivery, len(old))
+// awaitRedelivery waits up to timeout for a redelivery of each original delivery. It
+// returns the redeliveries in the same order, with nil for a missing one, and then all
+// other deliveries that arrived.
+func (s *Sub) awaitRedelivery(original []*Delivery, timeout time.Duration) (redelivered, extra []*Delivery) {
+	redelivered = make([]*Delivery, len(original))
 	missing := map[string]int{}
-	for i, d := range old {
+	for i, d := range original {
 		missing[d.Key] = i
 	}
 	for until := time.Now().Add(timeout); len(missing) > 0 && s.awaitDelivery(time.Until(until)); {
@@ -79,15 +82,15 @@ func (s *Sub) awaitDelivery(timeout time.Duration) bool {
 
 // checkUnchanged compares a redelivery with the earlier delivery. It ignores headers
 // that the transport added.
-func (s *Sub) checkUnchanged(old, d *Delivery) {
-	if !bytes.Equal(old.Message.Payload, d.Message.Payload) {
-		s.t.failf(fixPayload, "delivery %d of message %s has a different payload than delivery %d: got %d bytes, want the original %d", d.ID, d.Key, old.ID, len(d.Message.Payload), len(old.Message.Payload))
+func (s *Sub) checkUnchanged(original, d *Delivery) {
+	if !bytes.Equal(original.Message.Payload, d.Message.Payload) {
+		s.t.failf(fixPayload, "delivery %d of message %s has a different payload than delivery %d: got %d bytes, want the original %d", d.ID, d.Key, original.ID, len(d.Message.Payload), len(original.Message.Payload))
 	}
-	if before, after := s.t.formatTestHeaders(old.Message), s.t.formatTestHeaders(d.Message); before != after {
-		s.t.failf(fixPayload, "delivery %d of message %s has headers %s, but delivery %d had %s; they must not change on redelivery", d.ID, d.Key, after, old.ID, before)
+	if before, after := s.t.formatTestHeaders(original.Message), s.t.formatTestHeaders(d.Message); before != after {
+		s.t.failf(fixPayload, "delivery %d of message %s has headers %s, but delivery %d had %s; they must not change on redelivery", d.ID, d.Key, after, original.ID, before)
 	}
-	if !bytes.Equal(old.Identity, d.Identity) {
-		s.t.failf(fixIdentity, "delivery %d of message %s has identity %q, but delivery %d had %q; it must not change on redelivery", d.ID, d.Key, d.Identity, old.ID, old.Identity)
+	if !bytes.Equal(original.Identity, d.Identity) {
+		s.t.failf(fixIdentity, "delivery %d of message %s has identity %q, but delivery %d had %q; it must not change on redelivery", d.ID, d.Key, d.Identity, original.ID, original.Identity)
 	}
 }
 
@@ -106,7 +109,7 @@ func (t *Trial) formatTestHeaders(m core.Message) string {
 // messagesWithHeaders creates n messages for the subscription, each with two headers if
 // the transport allows it.
 func (t *Trial) messagesWithHeaders(n int) []core.Message {
-	ms := t.Messages(t.feedName(), n, 0)
+	ms := t.Messages(t.feedTarget(), n, 0)
 	if p := t.Info.Publishing; p == nil || p.Headers == core.HeadersNone || p.MaxHeaders == 1 {
 		return ms
 	}
@@ -136,35 +139,35 @@ const (
 //     message again.
 //   - Each expired lease may add one.
 //   - An in-memory count (Recounts) may restart, except after a requeue.
-func (s *Sub) checkAttempt(old, d *Delivery, cause redeliveryCause) {
+func (s *Sub) checkAttempt(original, d *Delivery, cause redeliveryCause) {
 	if !countsDeliveries(d.Caps) {
 		return
 	}
-	want, highest := old.Attempt+1, old.Attempt+1
+	want, highest := original.Attempt+1, original.Attempt+1
 	if cause == causeShutdown {
 		want--
 	}
 	if hasLease(d.Caps) {
-		highest += uint32(d.At.Sub(old.At) / d.Caps.MaxHold)
+		highest += uint32(d.At.Sub(original.At) / d.Caps.MaxHold)
 	}
 	switch {
 	case d.Attempt >= want && d.Attempt <= highest:
 	case d.Caps.Recounts && cause != causeRequeue && d.Attempt > 0 && d.Attempt < want:
 		s.t.Notef("the count may restart at 1 for a redelivery without a requeue")
 	case cause == causeKill && d.Attempt > highest:
-		s.t.Notef("after a kill the attempt rose from %d to %d", old.Attempt, d.Attempt)
+		s.t.Notef("after a kill the attempt rose from %d to %d", original.Attempt, d.Attempt)
 	default:
-		s.t.failf(fixAttempt, "message %s was redelivered with attempt %d after attempt %d, want %d%s", d.Key, d.Attempt, old.Attempt, highest,
+		s.t.failf(fixAttempt, "message %s was redelivered with attempt %d after attempt %d, want %d%s", d.Key, d.Attempt, original.Attempt, highest,
 			map[bool]string{true: " or the same as before"}[cause == causeShutdown])
 	}
 }
 
 // checkRedeliveries checks the content and delivery count of each redelivery.
-func (s *Sub) checkRedeliveries(old, again []*Delivery, cause redeliveryCause) {
-	for i, d := range again {
+func (s *Sub) checkRedeliveries(original, redeliveries []*Delivery, cause redeliveryCause) {
+	for i, d := range redeliveries {
 		if d != nil {
-			s.checkUnchanged(old[i], d)
-			s.checkAttempt(old[i], d, cause)
+			s.checkUnchanged(original[i], d)
+			s.checkAttempt(original[i], d, cause)
 		}
 	}
 }
@@ -184,15 +187,15 @@ func keysOf(ds []*Delivery) []string {
 // has not taken.
 func (s *Sub) finishAll() {
 	s.mu.Lock()
-	var open []*Delivery
+	var unsettled []*Delivery
 	for _, d := range s.received {
 		if !d.hasVerdict && !d.void {
-			open = append(open, d)
+			unsettled = append(unsettled, d)
 		}
 	}
 	s.queue = nil
 	s.mu.Unlock()
-	s.Finish(open...)
+	s.Finish(unsettled...)
 }
 
 // shutDown finishes all deliveries, then gracefully ends the subscription and the
@@ -216,12 +219,12 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// checkRedeliveredOnce fails the case if extra contains a second redelivery of a
-// message in old. Duplicates are allowed after a kill, and on profiles with leases or
-// rewinds.
-func (s *Sub) checkRedeliveredOnce(old, extra []*Delivery) {
+// checkRedeliveredOnce fails the case if the extra deliveries include a second
+// redelivery of an original message. Duplicates are allowed after a kill, and on
+// profiles with leases or rewinds.
+func (s *Sub) checkRedeliveredOnce(original, extra []*Delivery) {
 	for _, d := range extra {
-		if d.Key == "" || hasLease(d.Caps) || rewinds(d.Caps) || !slices.ContainsFunc(old, func(o *Delivery) bool { return o.Key == d.Key }) {
+		if d.Key == "" || hasLease(d.Caps) || rewinds(d.Caps) || !slices.ContainsFunc(original, func(o *Delivery) bool { return o.Key == d.Key }) {
 			continue
 		}
 		if s.t.killed.Load() {

@@ -43,15 +43,15 @@ type Subject struct {
 	// one at a time and each first acks any leftover messages.
 	Subscription string
 	Options      any // subscription options
-	// SendOnly tests the plugin without a subscription, as used by a service that only
-	// publishes or makes requests.
+	// SendOnly tests the plugin without a subscription, the way a service that only
+	// publishes or makes requests would use it.
 	SendOnly    bool
 	Destination string // name to publish to; defaults to Subscription
 	SendOptions any    // options for each published message
 
 	// Create creates the topic or queue at.Name unless it exists. It is called before
 	// each case, once for each name that the case uses, and may be called concurrently.
-	// Its time does not count against the case. It may be nil.
+	// Its duration does not count toward the case's timeout. It may be nil.
 	Create func(ctx context.Context, at Place) error
 	// Inject sends messages to the subscription in order, and returns once the
 	// transport has them. If it is nil, the suite publishes through the plugin, and
@@ -77,7 +77,7 @@ type Subject struct {
 	Wait    time.Duration // timeout of each step; default 1 min
 	Quiet   time.Duration // how long to watch for unwanted messages; default 500 ms
 	Late    time.Duration // how late a delayed message or a rebalance may be; default 10 s
-	MaxHold time.Duration // longest lease that a case waits out; default 1 min
+	MaxHold time.Duration // skip cases that would wait for a longer lease to expire; default 1 min
 }
 
 // The defaults of Subject.

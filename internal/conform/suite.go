@@ -40,12 +40,12 @@ const (
 	// defaultParallel can exceed the number of CPUs because cases mostly wait.
 	defaultParallel = 4
 
-	// caseTimeoutFactor times Subject.Wait is the timeout of a whole case. It catches
+	// The timeout of a whole case is caseTimeoutFactor times Subject.Wait. It catches
 	// steps that have no timeout of their own.
 	caseTimeoutFactor = 10
 
-	// startTimeout covers plugin startup through Describe. It is generous because no
-	// case tests startup time.
+	// startTimeout limits the time from starting a plugin until it answers Describe. It
+	// is generous because no case tests startup time.
 	startTimeout = time.Minute
 )
 
@@ -228,7 +228,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	if err := t.expandSettings(); err != nil {
 		return nil, err
 	}
-	first, err := t.start() // without stdio, until Describe says whether the plugin needs it
+	first, err := t.start() // without the host's stdin and stdout, until Describe asks for them
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// checkSetup looks for mistakes in the subject that would make many cases fail or time
-// out. It ignores other probe failures, which the cases will report.
+// checkSetup runs short probes to find mistakes in the subject that would make many
+// cases fail or time out. If a probe fails for another reason, the cases will report
+// it.
 func (r *runner) checkSetup(cases []Case) (mistake error) {
 	info := r.info
 	if len(cases) > 1 && r.options.Parallel != 1 && !info.SharedNames && !info.Describe.GetWantsStdio() {
@@ -28,12 +29,13 @@ func (r *runner) checkSetup(cases []Case) (mistake error) {
 	return mistake
 }
 
-// probeParallel reports settings that two cases cannot use at the same time.
+// probeParallel returns an error if two cases cannot use the settings at the same time.
 func probeParallel(first, second *Trial) error {
 	if !bytes.Equal(first.Settings, second.Settings) {
 		return nil
 	}
-	// Brokers disconnect the previous owner of a client id instead of refusing the next.
+	// An MQTT broker accepts a second connection with the same client id and drops the
+	// first. Connect would not fail, so check the setting directly.
 	var settings struct {
 		ClientID string `json:"client_id"`
 	}
@@ -54,7 +56,8 @@ func probeParallel(first, second *Trial) error {
 	return nil
 }
 
-// probeBacklog reports a subscription that receives new messages but skips older ones.
+// probeBacklog returns an error if the subscription receives new messages but skips
+// those published before it opened.
 func probeBacklog(t *Trial) error {
 	p, ms := t.StartConnected(), t.Messages(t.Destination(), 2, 0)
 	p.Publisher().MustPublish(Outgoing(ms[0])...)

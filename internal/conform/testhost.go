@@ -31,7 +31,7 @@ type testHostConfig struct {
 	Send         json.RawMessage `json:"send,omitempty"`
 	Subscription string          `json:"subscription"`
 	Destination  string          `json:"destination"`
-	Word         string          `json:"word"` // Trial.ID
+	Word         string          `json:"word"` // the Trial.ID that replaces {case}
 	Stdio        bool            `json:"stdio,omitempty"`
 	Publishes    bool            `json:"publishes,omitempty"` // the test host publishes the messages; otherwise the suite injects them
 	Messages     int             `json:"messages"`
@@ -39,8 +39,8 @@ type testHostConfig struct {
 	Wait         time.Duration   `json:"wait"`
 }
 
-// testHostStatus is a line of the test host's output. The first says that it has
-// subscribed, and the second lists its deliveries.
+// testHostStatus is a line of the test host's output. The first line says that the host
+// has subscribed, and the second lists its deliveries.
 type testHostStatus struct {
 	Subscribed bool     `json:"subscribed,omitempty"`
 	PID        int      `json:"pid,omitempty"` // the plugin's process id
@@ -110,9 +110,9 @@ type testHost struct {
 	once  sync.Once
 }
 
-// startTestHost starts a host that subscribes, receives n messages and acks the first
-// settle of them.
-func (t *Trial) startTestHost(n, settle int) *testHost {
+// startTestHost starts a host that subscribes and receives n messages. It acks the
+// given number of them, starting with the first.
+func (t *Trial) startTestHost(n, acks int) *testHost {
 	command, err := t.options.Host()
 	if err != nil {
 		t.abortf(fixEnvironment, "no test host is available: %v", err)
@@ -120,7 +120,7 @@ func (t *Trial) startTestHost(n, settle int) *testHost {
 	config, err := json.Marshal(testHostConfig{
 		Path: t.Subject.Path, Env: t.Subject.Env, Settings: t.Settings, Options: t.Options, Send: t.SendOptions,
 		Subscription: t.Subscription(), Destination: t.Destination(), Word: t.ID, Stdio: t.Info.Describe.GetWantsStdio(),
-		Publishes: t.Subject.Inject == nil, Messages: n, Settle: settle, Wait: t.Subject.Wait,
+		Publishes: t.Subject.Inject == nil, Messages: n, Settle: acks, Wait: t.Subject.Wait,
 	})
 	if err != nil {
 		t.abortf(fixSuite, "encode the test host's instructions: %v", err)

@@ -7,7 +7,7 @@ package conform
 type traffic struct {
 	t         *Trial
 	p         *Process
-	sub       *Sub // nil if the plugin cannot subscribe
+	sub       *Sub // nil if the plugin cannot subscribe or the suite cannot feed it
 	collector *Collector
 }
 

@@ -39,7 +39,7 @@ type Trial struct {
 
 	mu            sync.Mutex
 	failures      []string
-	reported      map[string]bool // messages and fixes already in failures
+	reported      map[string]bool // set of the failure messages and fixes recorded so far
 	notes         []string
 	skipReason    string
 	notApplicable bool // report the skip as NotApplicable instead of NotRun
@@ -62,8 +62,9 @@ func (t *Trial) Errorf(format string, args ...any) { t.failf(t.fix, format, args
 // Fatalf is like Errorf but ends the case.
 func (t *Trial) Fatalf(format string, args ...any) { t.abortf(t.fix, format, args...) }
 
-// failf is like Errorf but advises fix. It is for failures that can occur in any case.
-// Repeated messages are dropped, and each fix is shown only once.
+// failf is like Errorf, but shows the given fix instead of the case's Fix. It is for
+// failures that can occur in any case. Repeated messages are dropped, and each fix is
+// shown only once.
 func (t *Trial) failf(fix, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +129,8 @@ func (t *Trial) stepContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(t.Ctx, t.Subject.Wait)
 }
 
-// place returns the argument for a Subject callback that acts on name. p may be nil.
+// place returns the Place to pass to a Subject callback for the given topic or queue
+// name. The process may be nil.
 func (t *Trial) place(p *Process, name string) Place {
 	at := Place{Name: name, Dir: t.Dir, Settings: t.Settings}
 	if p != nil && p.stdio != nil {
@@ -177,8 +179,8 @@ func (t *Trial) run(c *Case) {
 	c.Run(t)
 }
 
-// create calls Subject.Create for the subscription, the destination and any extra names.
-// Together, the calls have as much time as a case.
+// create calls Subject.Create for the subscription, the destination and any extra
+// names. The calls share one timeout, which is as long as that of a whole case.
 func (t *Trial) create(extra func(t *Trial) []string) error {
 	if t.Subject.Create == nil {
 		return nil

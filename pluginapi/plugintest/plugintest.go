@@ -75,8 +75,8 @@ type Subject struct {
 
 	// Create creates the topic or queue at.Name unless it exists. It is called before
 	// each case, once for each name that the case uses, and may be called concurrently.
-	// Its time does not count against the case. Leave it nil if the broker creates
-	// names on first use.
+	// Its duration does not count toward the case's timeout. Leave it nil if the broker
+	// creates names on first use.
 	Create func(ctx context.Context, at Place) error
 	// Inject sends messages to the subscription in order and returns once the broker
 	// has them. It may be called concurrently. If Inject is nil, the suite publishes
@@ -147,8 +147,8 @@ type options struct {
 // Only runs the cases whose id matches, such as "^settle/".
 func Only(id *regexp.Regexp) Option { return func(o *options) { o.only = id } }
 
-// Card writes the conformance report to each path after all cases have run. A path
-// ending in .json gets JSON; any other gets Markdown.
+// Card writes the conformance report to each path after all cases have run. A path must
+// end in .json for JSON or .md for Markdown.
 func Card(paths ...string) Option {
 	return func(o *options) { o.reportPaths = append(o.reportPaths, paths...) }
 }

@@ -13,7 +13,7 @@ const maxLine = 96 << 20
 
 // LineError describes an invalid line of collector output.
 type LineError struct {
-	Line int    // from 1
+	Line int    // line number, starting at 1
 	Text string // the start of the line
 	Err  error
 }
@@ -36,9 +36,9 @@ type lineWriter struct {
 	onLine  func(finishLine []byte) error
 	onError func(error)
 
-	count   int
-	partial []byte // the start of an unfinished line
-	err     error
+	lineCount int
+	partial   []byte // the start of an unfinished line
+	err       error
 }
 
 // Write implements io.Writer.
@@ -66,25 +66,26 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// finishLine handles the line that ends with end. It skips blank lines.
-func (l *lineWriter) finishLine(end []byte) {
-	text := end
+// finishLine joins lastPart to the buffered start of the line and passes the line to
+// onLine. It skips blank lines.
+func (l *lineWriter) finishLine(lastPart []byte) {
+	text := lastPart
 	if len(l.partial) > 0 {
-		text = append(l.partial, end...)
+		text = append(l.partial, lastPart...)
 		l.partial = nil // release the buffer, which may be large
 	}
-	l.count++
+	l.lineCount++
 	if text = bytes.TrimSpace(text); len(text) == 0 {
 		return
 	}
 	if err := l.onLine(text); err != nil {
-		l.count--
+		l.lineCount--
 		l.fail(text, err)
 	}
 }
 
 func (l *lineWriter) fail(text []byte, err error) {
-	l.err = &LineError{Line: l.count + 1, Text: string(bytes.ToValidUTF8(text[:min(len(text), maxExcerpt)], nil)), Err: err}
+	l.err = &LineError{Line: l.lineCount + 1, Text: string(bytes.ToValidUTF8(text[:min(len(text), maxExcerpt)], nil)), Err: err}
 	l.partial = nil
 	l.onError(l.err)
 }

@@ -48,7 +48,7 @@ func (e *encoder) Read(p []byte) (int, error) {
 func encode(m core.Message) ([]byte, error) {
 	s := injectorLine{Headers: make([][2]any, len(m.Headers)), Payload: m.Payload}
 	if s.Payload == nil {
-		s.Payload = []byte{} // nil would be null
+		s.Payload = []byte{} // a nil slice would be encoded as JSON null
 	}
 	for i, h := range m.Headers {
 		s.Headers[i] = [2]any{h.Name, base64.StdEncoding.EncodeToString(h.Value)}
@@ -66,7 +66,7 @@ type collectorLine struct {
 
 // decoder parses collector output and calls its callbacks.
 type decoder struct {
-	name      string // default message name
+	name      string // name for messages whose line has none
 	onReady   func()
 	onMessage func(core.Message)
 

@@ -23,11 +23,11 @@ const killGrace = 2 * time.Second
 
 // Error describes a failed command.
 type Error struct {
-	Role    string // "injector", "collector", "disconnect command"
-	Command string // as it was given
-	Reason  string // may be empty if Err is set
+	Role    string // the command's purpose, such as "injector" or "collector"
+	Command string // the command line
+	Reason  string // how it failed; may be empty if Err is set
 	Stderr  string // the last line of its standard error
-	Err     error  // may be nil if Reason is set
+	Err     error  // the cause; may be nil if Reason is set
 }
 
 // Error names the command, how it failed, and the last line that it wrote to
@@ -109,7 +109,7 @@ func describeExit(s *os.ProcessState) string {
 // tailWriter keeps the last bytes written to it.
 type tailWriter struct{ buf []byte }
 
-// maxTail limits the last line, so that it fits on one line of a report.
+// maxTail limits how many bytes of a command's last stderr line appear in an error.
 const maxTail = 256
 
 // Write keeps the end of p. It never fails.

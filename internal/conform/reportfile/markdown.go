@@ -251,10 +251,11 @@ func formatDuration(d core.Duration) string {
 	return text
 }
 
-// formatDelayLimit formats an exclusive limit as "below d". For 0 it returns none.
-func formatDelayLimit(d core.Duration, none string) string {
+// formatDelayLimit formats an exclusive limit, as in "below 5s". For 0 it returns
+// zeroText.
+func formatDelayLimit(d core.Duration, zeroText string) string {
 	if d == 0 {
-		return none
+		return zeroText
 	}
 	return "below " + formatDuration(d)
 }

@@ -32,7 +32,7 @@ type Report struct {
 type Plugin struct {
 	Name     string `json:"name"`
 	Version  string `json:"version,omitempty"`
-	Checksum string `json:"checksum,omitempty"` // of the file: "sha256:" and hex
+	Checksum string `json:"checksum,omitempty"` // "sha256:" and the hex digest of the executable
 	Protocol int    `json:"protocol"`           // negotiated protocol version
 }
 
@@ -41,7 +41,7 @@ type Plugin struct {
 type Subject struct {
 	Settings     map[string]any `json:"settings,omitempty"`
 	Subscription string         `json:"subscription"`
-	Options      map[string]any `json:"options,omitempty"` // of the subscription
+	Options      map[string]any `json:"options,omitempty"` // subscription options
 	Destination  string         `json:"destination,omitempty"`
 }
 
@@ -53,8 +53,8 @@ type Capabilities struct {
 	Publishing *Publishing `json:"publishing,omitempty"` // nil if the plugin cannot publish
 }
 
-// Profile is one set of delivery capabilities. Limits are exclusive, and 0 means
-// unlimited.
+// Profile is one set of delivery capabilities. MaxDelay and MaxHold are exclusive
+// limits, and 0 means unlimited.
 type Profile struct {
 	Ack       core.AckMode     `json:"ack"`
 	Requeue   core.RequeueMode `json:"requeue"`
@@ -70,8 +70,8 @@ type Profile struct {
 	Order     core.OrderMode   `json:"order"`
 	Rewinds   bool             `json:"rewinds,omitempty"` // a requeue also redelivers later messages of the scope
 
-	Overcounts    bool   `json:"overcounts,omitempty"`     // deliveries with no verdict at a graceful shutdown count too
-	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // inclusive
+	Overcounts    bool   `json:"overcounts,omitempty"`     // the count includes deliveries left unsettled at a graceful shutdown
+	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many deliveries
 	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
 }
 
@@ -92,7 +92,7 @@ type Publishing struct {
 type Run struct {
 	Started       time.Time     `json:"started,omitzero"` // UTC, whole seconds
 	Time          core.Duration `json:"time,omitzero"`
-	Selected      bool          `json:"selected,omitempty"` // only some of the cases were asked for
+	Selected      bool          `json:"selected,omitempty"` // true if only some of the cases were selected
 	Passed        int           `json:"passed"`
 	Failed        int           `json:"failed"`
 	NotApplicable int           `json:"not_applicable"`
@@ -101,7 +101,7 @@ type Run struct {
 
 // Case is the result of one conformance case.
 type Case struct {
-	ID      string         `json:"id"` // "area/what"
+	ID      string         `json:"id"` // "area/name"
 	Claim   string         `json:"claim"`
 	Section string         `json:"section,omitempty"` // heading in docs/protocol.md
 	Status  conform.Status `json:"status"`

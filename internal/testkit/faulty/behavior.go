@@ -24,29 +24,29 @@ type Behavior struct {
 // log with one partition: acks are cumulative, a disconnect voids nothing, and the
 // newest process takes over.
 type Group struct {
-	InGroup             bool // turns the mode on; not a defect
-	VoidsOnDisconnect   bool // a disconnect voids and redelivers; not a defect
-	CommitsPastGaps     bool // commits each acked offset directly
-	CommitsPastReleased bool // a released delivery does not hold back the commit
+	InGroup             bool // enables consumer group mode; not a defect
+	VoidsOnDisconnect   bool // a disconnect voids and redelivers unsettled messages; not a defect
+	CommitsPastGaps     bool // commits each acked offset, even if earlier ones are unacked
+	CommitsPastReleased bool // commits past a released delivery, which loses its message
 	StopsCommitting     bool // after a disconnect, answers DONE to acks but never commits
 	FailsPermanently    bool // an ack during a disconnect gets a permanent fault
 }
 
 // Process holds defects of the process lifecycle, logging and supervision.
 type Process struct {
-	IgnoresCookie   bool // serves hosts that speak only other protocol versions
+	IgnoresCookie   bool // serves hosts that send a wrong handshake cookie
 	IgnoresVersion  bool // serves hosts of other protocol versions
 	DiesOnSignal    bool // does not ignore SIGTERM and other signals
 	OutlivesHost    bool // keeps running for OrphanLifetime after standard input closes
 	LeavesChild     bool // starts a child process in its own session
 	ExitsOnClose    bool // exits after Close without waiting for standard input to close
-	AnnouncesNewest bool // announces the newest version that the host speaks
+	AnnouncesNewest bool // announces the host's newest protocol version instead of its own
 	KeepsRunDir     bool // does not remove its run directory
 	WritesStdout    bool // prints to standard output after the handshake
 	SplitsLogLines  bool // writes a long log record as several lines
 	LogsSecrets     bool // logs its settings
 	Leaks           bool // leaks a descriptor and 64 KiB per subscription
-	LeaksOnCancel   bool // leaks the same per cancelled subscription
+	LeaksOnCancel   bool // leaks a descriptor and 64 KiB per cancelled subscription
 	MissesBeats     bool // answers no heartbeat while a subscription waits for messages
 	// Beat returns the number to send in reply to heartbeat n.
 	Beat func(n uint64) uint64
@@ -62,7 +62,7 @@ const OrphanLifetime = 2 * time.Minute
 // Calls holds defects of the unary RPCs.
 type Calls struct {
 	DescribeDelay        time.Duration
-	Describe             func(r *pb.DescribeResponse, call int) // call counts from 1
+	Describe             func(r *pb.DescribeResponse, call int) // edits the response; call is the number of the call, from 1
 	ConfigureIO          bool                                   // opens a file and a socket in Configure
 	InspectIO            bool                                   // opens a file and a socket in Inspect
 	AcceptsUnknownFields bool                                   // accepts unknown settings
@@ -83,9 +83,9 @@ type Publishing struct {
 	NoDedup             bool          // dedup_id is ignored
 	Duplicates          int           // extra copies to store of each message
 	StoreDelay          time.Duration // time between confirming a message and storing it
-	LosesPending        bool          // drops confirmed messages that are not yet stored when the stream ends or at Close
+	LosesPending        bool          // at Close or stream end, drops confirmed messages that are not yet stored
 	StoresFirstOnly     bool          // stores only the first message of a frame, but confirms all
-	BlocksWhenUnread    bool          // blocks while a queue has 500 unread messages
+	BlocksWhenUnread    bool          // blocks publishes while a queue has 500 unread messages
 	IgnoresHalfClose    bool          // keeps the stream open after the host's half-close
 	StallsAll           bool          // a stalled destination blocks the others
 	LongNameDisconnects bool          // a name over 255 bytes breaks the connection
@@ -106,7 +106,8 @@ type Delivering struct {
 	StrictByteCredit    bool // holds back a message that exceeds the remaining byte credit
 	AlwaysCaughtUp      bool // sends CaughtUp after every frame
 	DuplicatesOnCancel  bool // redelivers the unsettled messages of a cancelled stream twice
-	// ID returns the id of the next delivery. The correct one is next.
+	// ID returns the id to use for the next delivery. Its first argument is the correct
+	// id.
 	ID        func(next uint64, unsettled int) uint64
 	FrameSize int                       // messages per frame; 0 means the protocol's limit
 	Attempt   func(n uint32) uint32     // returns the attempt number to send in place of n
@@ -135,8 +136,8 @@ type Settling struct {
 	AcksCancelledStream bool          // an ack settles the message that had the same id on a cancelled stream
 	AcksInOrderOnly     bool          // answers DONE to an out-of-order ack, but does not apply it
 	AlwaysSendsDone     bool          // sends DONE even if the host asked for no result
-	AcksUnknown         bool          // an unknown verdict removes the message
-	DelayFactor         time.Duration // multiplies REQUEUE delays; 0 means 1
+	AcksUnknown         bool          // a verdict of an unknown kind removes the message
+	DelayFactor         time.Duration // multiplies REQUEUE delays; 0 leaves them unchanged
 	// ActualHold replaces the declared lease duration unless it is 0. If it is
 	// negative, leases never expire.
 	ActualHold      time.Duration

@@ -13,7 +13,7 @@ type Defect struct {
 	Description     string        // what the plugin does wrong
 	Case            string        // id of the conformance case that must fail
 	NeedsDisconnect bool          // the defect shows only after a disconnect; see the setting "cut"
-	Hold            time.Duration // value of the setting "hold"; 0 means no lease
+	Hold            time.Duration // lease duration, for the plugin's setting "hold"; 0 means no lease
 	// NeedsRewind means that the defect shows only with the setting "requeue: rewinds".
 	NeedsRewind bool
 	apply       func(c *Behavior)
@@ -24,8 +24,9 @@ func Defects() []Defect {
 	return slices.Concat(processDefects(), callDefects(), publishDefects(), deliveryDefects(), settleDefects(), voidDefects(), leaseDefects(), rewindDefects(), capabilityDefects(), groupDefects())
 }
 
-// variants returns correct plugins with other capabilities than the default one.
-func variants() []Defect {
+// correctVariants returns behaviors that follow the protocol but declare different
+// capabilities from the default plugin.
+func correctVariants() []Defect {
 	return []Defect{
 		{Name: "group", apply: inGroup(func(*Behavior) {})},
 		{Name: "group-voids", apply: inGroup(func(c *Behavior) { c.VoidsOnDisconnect = true })},
@@ -35,13 +36,13 @@ func variants() []Defect {
 }
 
 // Find returns the behavior of the named defect, and whether that defect exists. The
-// empty name and the names in variants select correct behavior.
+// empty name and the names in correctVariants select correct behavior.
 func Find(name string) (c *Behavior, ok bool) {
 	c = &Behavior{}
 	if name == "" {
 		return c, true
 	}
-	for _, d := range slices.Concat(Defects(), variants()) {
+	for _, d := range slices.Concat(Defects(), correctVariants()) {
 		if d.Name == name {
 			d.apply(c)
 			return c, true

@@ -23,7 +23,7 @@ func groupDefects() []Defect {
 		{Name: "silent-rejoin", Description: "redelivers after a disconnect without a Void", Case: "unsettled/disconnect", NeedsDisconnect: true,
 			apply: inGroup(func(c *Behavior) {
 				c.VoidsOnDisconnect, c.Void = true, noVoid
-				c.Deliver = func(d *pb.Delivery) { d.Identity = nil } // otherwise the identity check catches it first
+				c.Deliver = func(d *pb.Delivery) { d.Identity = nil } // without this, the suite's identity check would catch the defect first
 			})},
 		{Name: "stops-committing", Description: "commits no acks after a disconnect", Case: "unsettled/disconnect", NeedsDisconnect: true,
 			apply: inGroup(func(c *Behavior) { c.StopsCommitting = true })},

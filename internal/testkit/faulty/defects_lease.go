@@ -8,8 +8,8 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// leaseDefects choose lease durations so that a slow machine cannot hide the defect. A
-// lease that ends early is declared long, and one that ends late is declared short.
+// leaseDefects returns the defects of leases. The declared and actual durations are far
+// apart, so that a slow machine cannot hide the difference.
 func leaseDefects() []Defect {
 	return []Defect{
 		{Name: "extend-ignored", Description: "answers DONE to EXTEND but does not extend the lease", Case: "settle/extend", Hold: 30 * time.Second,

@@ -9,8 +9,8 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// storeDelay is how long a confirmed message stays unstored. It is longer than the
-// pauses of a busy machine.
+// storeDelay is how long some defects wait between confirming a message and storing it.
+// It is long enough that a busy machine cannot hide the defect.
 const storeDelay = 3 * time.Second
 
 func editStored(change func(o *pb.Outgoing)) func(c *Behavior) {

@@ -89,7 +89,8 @@ the name exists.
 	return cmd
 }
 
-// conformHostCommand acts as a host that the suite kills.
+// conformHostCommand returns the hidden command that runs the test host. The suite
+// starts it and kills it to simulate a host crash.
 func conformHostCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "conform-host",
@@ -129,7 +130,7 @@ func (a *App) conform(cmd *cobra.Command, run *suiteRun) error {
 	}
 	run.options.Progress = func(r conform.Result) {
 		if printer.printResult(&r) != nil && len(run.reportPaths) == 0 {
-			stop() // the output is closed and no report file is wanted
+			stop() // nobody can see the results: stdout failed and there is no report file
 		}
 	}
 	report, err := a.runSuite(ctx, run, caught)
@@ -147,7 +148,8 @@ func (a *App) conform(cmd *cobra.Command, run *suiteRun) error {
 
 // runSuite runs the suite until it ends, or until a second signal.
 func (a *App) runSuite(ctx context.Context, run *suiteRun, caught *signalCatcher) (*conform.Report, error) {
-	// Not named results: after a second signal, the goroutine writes them after the return.
+	// These are locals, not named results, because after a second signal the goroutine
+	// may write them when runSuite has already returned.
 	var report *conform.Report
 	var err error
 	done := make(chan struct{})

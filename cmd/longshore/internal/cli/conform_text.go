@@ -18,7 +18,7 @@ import (
 type progressPrinter struct {
 	to    io.Writer // nil disables output
 	style term.Style
-	width int   // of the case ID column
+	width int   // width of the case ID column
 	err   error // the first write error, which stops further output
 }
 
@@ -77,7 +77,7 @@ func (p *progressPrinter) printResult(r *conform.Result) error {
 type listedCase struct {
 	ID      string `json:"id"`
 	Claim   string `json:"claim"`
-	Section string `json:"section,omitempty"` // of docs/protocol.md
+	Section string `json:"section,omitempty"` // heading in docs/protocol.md
 }
 
 // listCases prints the cases for which only returns true, or all cases if only is nil.

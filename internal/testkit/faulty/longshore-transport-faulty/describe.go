@@ -19,8 +19,9 @@ const (
 	maxHeaders = 64
 )
 
-// capabilities returns the capabilities of the queue named address. For ceilings, any
-// non-empty address declares that queues have one.
+// capabilities returns the capabilities of the queue with the given address. In the
+// ceilings that Describe returns, any non-empty address only declares that queues have
+// addresses.
 func capabilities(address string, hold time.Duration, rewinds bool) []*pb.Capabilities {
 	return []*pb.Capabilities{{
 		MaxHold:    int64(hold),
@@ -44,7 +45,7 @@ func (p *plugin) profiles(name string) []*pb.Capabilities {
 	if p.behavior.Load().InGroup {
 		return groupCapabilities()
 	}
-	return capabilities(name, p.hold(), p.rewinds())
+	return capabilities(name, p.leaseDuration(), p.rewinds())
 }
 
 func publishing() *pb.Publishing {

@@ -13,7 +13,7 @@ const disconnectPollInterval = 10 * time.Millisecond
 
 // watchDisconnectFile simulates a broker disconnect whenever the file's size changes.
 func (p *plugin) watchDisconnectFile(path string) {
-	last := fileSize(path) // before returning, so that no later change is missed
+	last := fileSize(path) // read before the goroutine starts, so that no change is missed
 	go func() {
 		ticker := time.NewTicker(disconnectPollInterval)
 		defer ticker.Stop()
@@ -69,8 +69,8 @@ func (s *subscription) voidAll() {
 	}
 }
 
-// queueVoid queues v for sending. It follows the deliveries that it voids, because they
-// were taken earlier. The caller holds the queue's lock.
+// queueVoid queues v for sending. It is sent after the deliveries that it voids,
+// because the send loop has already taken those. The caller holds the queue's lock.
 func (s *subscription) queueVoid(v *pb.Void) {
 	s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Void{Void: v}})
 	s.q.changed.Broadcast()

@@ -14,16 +14,17 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// rebalanceTime is how long a process that took over waits before it delivers. It is
-// longer than the suite's default quiet period, as a real rebalance is.
+// rebalanceTime is how long a process waits before it delivers, after taking the queues
+// over from another process. Like a real rebalance, it is longer than the suite's
+// default Subject.Quiet.
 const rebalanceTime = time.Second
 
-// member is a subscription's state in group mode; see faulty.Group.
-type member struct {
-	maxWindow    uint64
-	joining      bool  // the rebalance has not finished
-	cutSize      int64 // size of the disconnect file at the last ack
-	disconnected bool  // an ack has failed because of a disconnect
+// groupMember is a subscription's state in consumer group mode; see faulty.Group.
+type groupMember struct {
+	maxWindow          uint64
+	joining            bool  // the rebalance has not finished
+	disconnectFileSize int64 // size of the disconnect file at the last ack
+	disconnected       bool  // an ack has failed because of a disconnect
 }
 
 func groupCapabilities() []*pb.Capabilities {
@@ -33,8 +34,8 @@ func groupCapabilities() []*pb.Capabilities {
 	}}
 }
 
-// joinGroup opens the store. While it waits, it locks the file "join", which asks the
-// current owner to hand the store over.
+// joinGroup opens the store. If another process has it open, joinGroup asks that
+// process to hand it over by locking the file "join".
 func (p *plugin) joinGroup(ctx context.Context) *pb.Fault {
 	dir := p.settings.dir
 	_ = os.MkdirAll(dir, 0o700) // OpenFile reports the problem
@@ -83,7 +84,7 @@ func (p *plugin) handOver() {
 func (s *subscription) join(r *pb.Registration) {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
-	s.member = member{maxWindow: uint64(r.GetMaxWindow()), joining: s.p.tookOver.Swap(false), cutSize: fileSize(s.p.settings.disconnectFile)}
+	s.member = groupMember{maxWindow: uint64(r.GetMaxWindow()), joining: s.p.tookOver.Swap(false), disconnectFileSize: fileSize(s.p.settings.disconnectFile)}
 	if s.member.joining {
 		time.AfterFunc(rebalanceTime, func() {
 			s.q.mu.Lock()
@@ -94,18 +95,19 @@ func (s *subscription) join(r *pb.Registration) {
 	}
 }
 
-// applyInGroup applies a verdict to e, which is no longer unsettled. The first ack after
-// a disconnect fails. The caller holds the queue's lock.
+// applyInGroup applies a verdict in group mode. The caller has already removed e from
+// the unsettled deliveries, and holds the queue's lock. The first ack after a
+// disconnect fails.
 func (s *subscription) applyInGroup(e *entry, kind pb.VerdictKind) (pb.SettleStatus, *pb.Fault) {
-	s.released = append(s.released, e) // until it is committed
+	s.released = append(s.released, e) // e stays in this list until it is committed
 	switch size := fileSize(s.p.settings.disconnectFile); {
 	case kind == pb.VerdictKind_VERDICT_KIND_RELEASE:
 	case kind != pb.VerdictKind_VERDICT_KIND_ACK:
 		return unsupportedResult("a group has only acks")
 	case s.q.journal == nil:
 		return pb.SettleStatus_SETTLE_STATUS_FAILED, fault(closed, "settle: the endpoint is closed")
-	case size != s.member.cutSize && !s.behavior.VoidsOnDisconnect:
-		s.member.cutSize, s.member.disconnected = size, true
+	case size != s.member.disconnectFileSize && !s.behavior.VoidsOnDisconnect:
+		s.member.disconnectFileSize, s.member.disconnected = size, true
 		f := fault(unavailable, "settle: the connection is down")
 		f.Transient = !s.behavior.FailsPermanently
 		return pb.SettleStatus_SETTLE_STATUS_FAILED, f
@@ -116,21 +118,21 @@ func (s *subscription) applyInGroup(e *entry, kind pb.VerdictKind) (pb.SettleSta
 	return pb.SettleStatus_SETTLE_STATUS_DONE, nil
 }
 
-// commit removes the messages before the first one that is not acked. If a journal write
+// commit removes all messages that precede the first unacked one. If a journal write
 // fails, the message is redelivered after a restart. The caller holds the queue's lock.
 func (s *subscription) commit(acked *entry) {
-	end := uint64(math.MaxUint64)
+	firstUnacked := uint64(math.MaxUint64)
 	for _, e := range s.unsettled {
 		if !s.behavior.CommitsPastGaps {
-			end = min(end, e.seq)
+			firstUnacked = min(firstUnacked, e.seq)
 		} else if e.seq < acked.seq {
 			_ = s.q.remove(e)
 		}
 	}
 	for _, e := range s.released {
 		if !e.acked && !s.behavior.CommitsPastGaps && !s.behavior.CommitsPastReleased {
-			end = min(end, e.seq)
+			firstUnacked = min(firstUnacked, e.seq)
 		}
 	}
-	s.released = slices.DeleteFunc(s.released, func(e *entry) bool { return e.seq < end && s.q.remove(e) == nil })
+	s.released = slices.DeleteFunc(s.released, func(e *entry) bool { return e.seq < firstUnacked && s.q.remove(e) == nil })
 }

@@ -24,14 +24,14 @@ func (p *plugin) exitWithHost() {
 	if p.behavior.Load().OutlivesHost {
 		time.Sleep(faulty.OrphanLifetime)
 	}
-	p.abandon(flushTimeout)
+	p.closeAfterHostExit(flushTimeout)
 	if dir := os.Getenv("LONGSHORE_RUN_DIR"); dir != "" && !p.behavior.Load().KeepsRunDir {
 		_ = os.RemoveAll(dir)
 	}
 	os.Exit(0)
 }
 
-func leaveChild() {
+func startOrphanChild() {
 	c := exec.Command("sleep", fmt.Sprint(faulty.OrphanLifetime.Seconds()))
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := c.Start(); err != nil {
@@ -41,12 +41,12 @@ func leaveChild() {
 	go func() { _ = c.Wait() }()
 }
 
-// abandon closes the endpoint after the host is gone. It stops deliveries, ignores
-// further verdicts, and stores accepted publishes within timeout.
-func (p *plugin) abandon(timeout time.Duration) {
+// closeAfterHostExit closes the endpoint after the host is gone. It stops deliveries,
+// ignores further verdicts, and stores accepted publishes within timeout.
+func (p *plugin) closeAfterHostExit(timeout time.Duration) {
 	p.store.hostGone.Store(true)
 	p.mu.Lock()
-	pub := p.publishing
+	pub := p.activePublisher
 	subs := make([]*subscription, 0, len(p.subs))
 	for _, s := range p.subs {
 		subs = append(subs, s)

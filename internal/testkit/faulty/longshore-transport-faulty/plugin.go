@@ -32,21 +32,21 @@ type plugin struct {
 	behavior atomic.Pointer[faulty.Behavior]
 	store    *store
 	link     *link
-	idleSubs atomic.Int32 // subscriptions that wait for messages
+	idleSubs atomic.Int32 // number of subscriptions that are waiting for messages
 
-	tookOver atomic.Bool // in group mode: another process had the queues at Connect
+	tookOver atomic.Bool // in group mode, true if another process owned the queues at Connect
 
-	mu            sync.Mutex
-	describeCalls int
-	state         state
-	connecting    bool
-	settings      settings
-	subs          map[uint32]*subscription // by registration id
-	publishing    *publisher
-	supervised    bool
-	leakedMemory  [][]byte // see leak
-	retired       sync.Map // ids of registrations that a defect refuses to reopen
-	cancelled     sync.Map // queue name -> unsettled entries of its last cancelled stream, by id
+	mu                   sync.Mutex
+	describeCalls        int
+	state                state
+	connecting           bool
+	settings             settings
+	subs                 map[uint32]*subscription // by registration id
+	activePublisher      *publisher
+	supervised           bool
+	leakedMemory         [][]byte // memory that the leak defects keep alive
+	blockedRegistrations sync.Map // ids of registrations that a defect refuses to reopen
+	cancelledDeliveries  sync.Map // for AcksCancelledStream: queue name -> last cancelled stream's unsettled entries, by id
 }
 
 func newPlugin() *plugin {
@@ -161,7 +161,7 @@ func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.Connect
 	}
 	p.state = stateConnected
 	if behavior.LeavesChild {
-		leaveChild()
+		startOrphanChild()
 	}
 	if s.disconnectFile != "" {
 		p.watchDisconnectFile(s.disconnectFile)
@@ -201,7 +201,7 @@ func (p *plugin) close(_ context.Context, r *pb.CloseRequest) (*pb.CloseResponse
 	for _, s := range p.subs {
 		subs = append(subs, s)
 	}
-	pub := p.publishing
+	pub := p.activePublisher
 	p.mu.Unlock()
 
 	for _, s := range subs {

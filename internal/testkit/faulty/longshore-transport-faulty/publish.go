@@ -18,7 +18,7 @@ const (
 	// maxItems and maxFrameHeaders limit a received frame.
 	maxItems        = 256
 	maxFrameHeaders = 1 << 16
-	// maxStalled bounds the messages that are never answered.
+	// maxStalled limits how many messages may wait at the stalled destination.
 	maxStalled = 1024
 )
 
@@ -30,16 +30,16 @@ type publisher struct {
 	behavior *faulty.Behavior
 	queues   map[string]*queue // acquired queues; only readLoop uses the map
 
-	mu         sync.Mutex
-	changed    *sync.Cond
-	outbox     []*pb.Receipt
-	sending    bool
-	stalled    []uint64       // ids of messages without a receipt
-	pending    []pendingWrite // see storeLater
-	closed     bool
-	halfClosed bool // the host has closed its side of the stream
-	err        error
-	lastRead   time.Time
+	mu            sync.Mutex
+	changed       *sync.Cond
+	outbox        []*pb.Receipt
+	sending       bool
+	stalledIDs    []uint64       // ids of stalled messages, which have no receipt yet
+	pendingWrites []pendingWrite // confirmed messages that the StoreDelay defect has not stored yet
+	closed        bool
+	halfClosed    bool // the host has closed its side of the stream
+	err           error
+	lastRead      time.Time
 }
 
 func (p *plugin) publish(stream grpc.ServerStream) error {
@@ -47,11 +47,11 @@ func (p *plugin) publish(stream grpc.ServerStream) error {
 	s.changed = sync.NewCond(&s.mu)
 	p.mu.Lock()
 	err := p.requireStateLocked("publish", stateConnected)
-	if err == nil && p.publishing != nil && !s.behavior.AllowsRepeatedCalls {
+	if err == nil && p.activePublisher != nil && !s.behavior.AllowsRepeatedCalls {
 		err = asError(fault(conflict, "publish: there is a stream already"))
 	}
 	if err == nil {
-		p.publishing = s
+		p.activePublisher = s
 	}
 	p.mu.Unlock()
 	if err != nil {
@@ -60,8 +60,8 @@ func (p *plugin) publish(stream grpc.ServerStream) error {
 	go s.readLoop()
 	err = s.sendLoop()
 	p.mu.Lock()
-	if p.publishing == s {
-		p.publishing = nil
+	if p.activePublisher == s {
+		p.activePublisher = nil
 	}
 	p.mu.Unlock()
 	return err
@@ -121,7 +121,7 @@ func (pub *publisher) sendLoop() error {
 		pub.mu.Lock()
 		pub.sending = false
 		pub.changed.Broadcast()
-		for pub.err == nil && len(pub.outbox) == 0 && (!pub.halfClosed || len(pub.stalled) > 0 || pub.behavior.IgnoresHalfClose) {
+		for pub.err == nil && len(pub.outbox) == 0 && (!pub.halfClosed || len(pub.stalledIDs) > 0 || pub.behavior.IgnoresHalfClose) {
 			pub.changed.Wait()
 		}
 		out, err := pub.outbox, pub.err
@@ -144,29 +144,29 @@ func (pub *publisher) sendLoop() error {
 }
 
 // close sends receipts for all accepted messages. Messages that are still stalled at
-// end get the status UNKNOWN.
-func (pub *publisher) close(end time.Time) {
-	pub.waitIdle(end)
+// the deadline get the status UNKNOWN.
+func (pub *publisher) close(deadline time.Time) {
+	pub.waitIdle(deadline)
 	pub.flush()
 	pub.mu.Lock()
 	pub.closed = true
-	hasStalled := len(pub.stalled) > 0 && pub.err == nil
+	hasStalled := len(pub.stalledIDs) > 0 && pub.err == nil
 	pub.mu.Unlock()
 	if hasStalled {
 		select {
 		case <-pub.stream.Context().Done():
-		case <-timerUntil(end):
+		case <-timerUntil(deadline):
 		}
 	}
 	pub.mu.Lock()
-	for _, id := range pub.stalled {
+	for _, id := range pub.stalledIDs {
 		pub.outbox = append(pub.outbox, &pb.Receipt{Id: id, Status: pb.ReceiptStatus_RECEIPT_STATUS_UNKNOWN,
 			Fault: transientFault(timedOut, "publish: the destination does not answer")})
 	}
-	pub.stalled = nil
+	pub.stalledIDs = nil
 	pub.changed.Broadcast()
 	pub.mu.Unlock()
-	waitQuiet(end.Add(quietPeriod), func() time.Time {
+	waitQuiet(deadline.Add(quietPeriod), func() time.Time {
 		pub.mu.Lock()
 		defer pub.mu.Unlock()
 		if pub.err != nil || len(pub.outbox) == 0 && !pub.sending {
@@ -176,10 +176,10 @@ func (pub *publisher) close(end time.Time) {
 	})
 }
 
-// waitIdle waits until the frames that the host has already sent are read, or until
-// end.
-func (pub *publisher) waitIdle(end time.Time) {
-	waitQuiet(end, func() time.Time {
+// waitIdle waits until the frames that the host has already sent are read, or until the
+// deadline.
+func (pub *publisher) waitIdle(deadline time.Time) {
+	waitQuiet(deadline, func() time.Time {
 		pub.mu.Lock()
 		defer pub.mu.Unlock()
 		if pub.halfClosed || pub.err != nil {
@@ -189,4 +189,4 @@ func (pub *publisher) waitIdle(end time.Time) {
 	})
 }
 
-func timerUntil(end time.Time) <-chan time.Time { return time.NewTimer(time.Until(end)).C }
+func timerUntil(deadline time.Time) <-chan time.Time { return time.NewTimer(time.Until(deadline)).C }

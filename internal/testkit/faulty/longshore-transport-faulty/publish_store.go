@@ -41,14 +41,14 @@ func (pub *publisher) accept(o *pb.Outgoing) *pb.Receipt {
 	}
 	confirmed := &pb.Receipt{Id: o.GetId(), Status: pb.ReceiptStatus_RECEIPT_STATUS_CONFIRMED}
 	if pub.checkLimits(o) != nil {
-		return confirmed // the NoLimits defect
+		return confirmed // only the NoLimits defect gets here; it drops the message
 	}
 	if pub.behavior.Store != nil {
 		if o = pub.behavior.Store(o); o == nil {
 			return confirmed
 		}
 	}
-	if pub.behavior.LongNameDisconnects && len(o.GetName()) > longName {
+	if pub.behavior.LongNameDisconnects && len(o.GetName()) > longNameThreshold {
 		pub.p.disconnect()
 	}
 	q, ok := pub.queues[o.GetName()]
@@ -93,7 +93,7 @@ func (q *queue) waitForReaders(ctx context.Context) {
 	defer context.AfterFunc(ctx, q.changed.Broadcast)()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.ready.all) >= full && q.journal != nil && ctx.Err() == nil {
+	for len(q.ready.entries) >= full && q.journal != nil && ctx.Err() == nil {
 		q.changed.Wait()
 	}
 }
@@ -139,16 +139,16 @@ func refusedReceipt(o *pb.Outgoing, f *pb.Fault) *pb.Receipt {
 // tryStall reports whether the message goes to the destination that never answers. If
 // so, it records the id, or returns a fault when too many are stalled.
 func (pub *publisher) tryStall(o *pb.Outgoing) (bool, *pb.Fault) {
-	name := pub.p.settings.stalled // set before Connect
+	name := pub.p.settings.stalledDestination // needs no lock, because settings do not change after Connect
 	pub.mu.Lock()
 	defer pub.mu.Unlock()
-	if blocked := pub.behavior.StallsAll && len(pub.stalled) > 0; !blocked && (name == "" || o.GetName() != name) {
+	if blocked := pub.behavior.StallsAll && len(pub.stalledIDs) > 0; !blocked && (name == "" || o.GetName() != name) {
 		return false, nil
 	}
-	if len(pub.stalled) == maxStalled {
+	if len(pub.stalledIDs) == maxStalled {
 		return true, transientFault(exhausted, "publish: %d messages wait for %s, which does not answer", maxStalled, name)
 	}
-	pub.stalled = append(pub.stalled, o.GetId())
+	pub.stalledIDs = append(pub.stalledIDs, o.GetId())
 	return true, nil
 }
 
@@ -162,18 +162,18 @@ type pendingWrite struct {
 func (pub *publisher) storeLater(q *queue, o *pb.Outgoing) {
 	pub.mu.Lock()
 	defer pub.mu.Unlock()
-	pub.pending = append(pub.pending, pendingWrite{q, o, time.Now().Add(pub.behavior.StoreDelay)})
+	pub.pendingWrites = append(pub.pendingWrites, pendingWrite{q, o, time.Now().Add(pub.behavior.StoreDelay)})
 	time.AfterFunc(pub.behavior.StoreDelay, func() { pub.storePending(time.Now()) })
 }
 
 func (pub *publisher) storePending(now time.Time) {
 	pub.mu.Lock()
 	defer pub.mu.Unlock()
-	for len(pub.pending) > 0 && !pub.pending[0].at.After(now) {
-		if err := pub.put(pub.pending[0].q, pub.pending[0].o); err != nil {
+	for len(pub.pendingWrites) > 0 && !pub.pendingWrites[0].at.After(now) {
+		if err := pub.put(pub.pendingWrites[0].q, pub.pendingWrites[0].o); err != nil {
 			logf(levelError, "store late: %v", err)
 		}
-		pub.pending = pub.pending[1:]
+		pub.pendingWrites = pub.pendingWrites[1:]
 	}
 }
 
@@ -181,7 +181,7 @@ func (pub *publisher) storePending(now time.Time) {
 func (pub *publisher) flush() {
 	if pub.behavior.LosesPending {
 		pub.mu.Lock()
-		pub.pending = nil
+		pub.pendingWrites = nil
 		pub.mu.Unlock()
 	}
 	pub.storePending(time.Now().Add(pub.behavior.StoreDelay))

@@ -22,37 +22,37 @@ const dedupLimit = 1 << 16
 var errClosed = errors.New("the endpoint is closed")
 
 type entry struct {
-	seq      uint64
-	message  *pb.Outgoing
-	identity []byte
-	size     uint64 // payload and headers
-	storedAt int64  // Unix nanoseconds
-	due      int64  // earliest delivery in Unix nanoseconds; 0 means now
-	count    uint32 // deliveries so far
-	leaseEnd time.Time
-	acked    bool // in group mode: acked, but not yet committed
+	seq           uint64
+	message       *pb.Outgoing
+	identity      []byte
+	size          uint64 // bytes of payload and headers
+	storedAt      int64  // publish time in Unix nanoseconds
+	due           int64  // earliest delivery in Unix nanoseconds; 0 means now
+	deliveryCount uint32 // deliveries so far
+	leaseEnd      time.Time
+	acked         bool // in group mode: acked, but not yet committed
 }
 
 // queue holds the messages published to one name, in publish order. A requeued message
-// returns to its original position. A delayed message does so once it is due. mu is
-// held during journal writes, so that the journal has the queue's order.
+// returns to its original position, after its delay if it has one. The mutex is held
+// during journal writes, so that the journal has the same order as the queue.
 type queue struct {
 	name string
-	refs int // guarded by store.mu
+	refs int // number of users; guarded by store.mu
 
-	mu          sync.Mutex
-	changed     *sync.Cond // signals any change that a subscription waits for
-	journal     *journal   // nil after close
-	persistence *faulty.Persistence
-	tag         []byte // random prefix that makes identities unique across queues
-	lastSeq     uint64
-	ready       entryHeap
-	delayed     entryHeap
-	timer       *time.Timer
-	dedup       map[string]bool
-	dedupOrder  []string  // oldest first
-	popped      int       // messages popped so far, for the Reorders defect
-	lastReadyAt time.Time // when enqueue last added a ready message
+	mu             sync.Mutex
+	changed        *sync.Cond // signals any change that a subscription waits for
+	journal        *journal   // nil after close
+	persistence    *faulty.Persistence
+	identityPrefix []byte // random prefix that makes identities unique across queues
+	lastSeq        uint64
+	ready          entryHeap
+	delayed        entryHeap
+	timer          *time.Timer
+	dedup          map[string]bool
+	dedupOrder     []string  // oldest first
+	popCount       int       // messages popped so far, for the Reorders defect
+	lastReadyAt    time.Time // when enqueue last added a ready message
 }
 
 func openQueue(path, name string, persistence *faulty.Persistence) (*queue, error) {
@@ -65,9 +65,9 @@ func openQueue(path, name string, persistence *faulty.Persistence) (*queue, erro
 	}
 	q.journal = j
 	if j.size == 0 {
-		q.tag = make([]byte, 8)
-		_, _ = rand.Read(q.tag) // it never fails
-		if err := j.write(appendRecord(nil, opQueue, nil, append(q.tag, name...))); err != nil {
+		q.identityPrefix = make([]byte, 8)
+		_, _ = rand.Read(q.identityPrefix) // it never fails
+		if err := j.write(appendRecord(nil, opQueue, nil, append(q.identityPrefix, name...))); err != nil {
 			return nil, err
 		}
 	}
@@ -78,13 +78,14 @@ func openQueue(path, name string, persistence *faulty.Persistence) (*queue, erro
 	return q, nil
 }
 
-// replay applies one journal record to live.
+// replay applies one journal record to the live entries, which are keyed by sequence
+// number.
 func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 	if len(body) < 8 {
 		return errors.New("a record is too short")
 	}
 	if op == opQueue {
-		q.tag = body[:8:8]
+		q.identityPrefix = body[:8:8]
 		return nil
 	}
 	seq := binary.BigEndian.Uint64(body)
@@ -100,10 +101,10 @@ func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 		q.lastSeq = max(q.lastSeq, seq)
 		q.rememberDedupID(o.GetDedupId())
 	case op == opDeliver && e != nil:
-		e.count++
+		e.deliveryCount++
 		e.due = 0
 		if q.persistence.ResetsCounts {
-			e.count = 0
+			e.deliveryCount = 0
 		}
 		if q.persistence.LosesUnsettled {
 			delete(live, seq)
@@ -117,7 +118,7 @@ func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 }
 
 func (q *queue) identity(seq uint64) []byte {
-	return binary.BigEndian.AppendUint64(append([]byte(nil), q.tag...), seq)
+	return binary.BigEndian.AppendUint64(append([]byte(nil), q.identityPrefix...), seq)
 }
 
 // enqueue adds e to the ready or the delayed heap. The caller holds q.mu, unless the
@@ -135,10 +136,10 @@ func (q *queue) enqueue(e *entry) {
 
 // resetTimer sets the timer for the earliest delayed message. The caller holds q.mu.
 func (q *queue) resetTimer() {
-	if len(q.delayed.all) == 0 || q.journal == nil {
+	if len(q.delayed.entries) == 0 || q.journal == nil {
 		return
 	}
-	wait := time.Until(time.Unix(0, q.delayed.all[0].due))
+	wait := time.Until(time.Unix(0, q.delayed.entries[0].due))
 	if q.timer == nil {
 		q.timer = time.AfterFunc(wait, q.promoteDue)
 		return
@@ -149,7 +150,7 @@ func (q *queue) resetTimer() {
 func (q *queue) promoteDue() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for now := time.Now().UnixNano(); len(q.delayed.all) > 0 && q.delayed.all[0].due <= now; {
+	for now := time.Now().UnixNano(); len(q.delayed.entries) > 0 && q.delayed.entries[0].due <= now; {
 		heap.Push(&q.ready, heap.Pop(&q.delayed))
 	}
 	q.resetTimer()

@@ -10,16 +10,16 @@ import (
 // peek returns the size of the next ready message. Like all queue methods in this file,
 // it requires q.mu.
 func (q *queue) peek() (size uint64, ok bool) {
-	if len(q.ready.all) == 0 || q.journal == nil {
+	if len(q.ready.entries) == 0 || q.journal == nil {
 		return 0, false
 	}
-	return q.ready.all[0].size, true
+	return q.ready.entries[0].size, true
 }
 
 // pop removes the next ready message. The caller must pass it to recordDeliveries.
 func (q *queue) pop(reorder bool) *entry {
 	e := heap.Pop(&q.ready).(*entry)
-	if q.popped++; reorder && q.popped%4 == 1 && len(q.ready.all) > 0 {
+	if q.popCount++; reorder && q.popCount%4 == 1 && len(q.ready.entries) > 0 {
 		other := heap.Pop(&q.ready).(*entry)
 		heap.Push(&q.ready, e)
 		e = other
@@ -41,7 +41,7 @@ func (q *queue) recordDeliveries(es []*entry) error {
 		return err
 	}
 	for _, e := range es {
-		e.count++
+		e.deliveryCount++
 		e.due = 0
 	}
 	return nil
@@ -71,22 +71,22 @@ func (q *queue) requeue(e *entry, delay time.Duration) error {
 }
 
 type entryHeap struct {
-	all  []*entry
-	less func(a, b *entry) bool
+	entries []*entry
+	less    func(a, b *entry) bool
 }
 
 func bySeq(a, b *entry) bool { return a.seq < b.seq }
 func byDue(a, b *entry) bool { return a.due < b.due }
 
-func (h *entryHeap) Len() int           { return len(h.all) }
-func (h *entryHeap) Less(i, j int) bool { return h.less(h.all[i], h.all[j]) }
-func (h *entryHeap) Swap(i, j int)      { h.all[i], h.all[j] = h.all[j], h.all[i] }
-func (h *entryHeap) Push(x any)         { h.all = append(h.all, x.(*entry)) }
+func (h *entryHeap) Len() int           { return len(h.entries) }
+func (h *entryHeap) Less(i, j int) bool { return h.less(h.entries[i], h.entries[j]) }
+func (h *entryHeap) Swap(i, j int)      { h.entries[i], h.entries[j] = h.entries[j], h.entries[i] }
+func (h *entryHeap) Push(x any)         { h.entries = append(h.entries, x.(*entry)) }
 
 func (h *entryHeap) Pop() any {
-	last := len(h.all) - 1
-	e := h.all[last]
-	h.all[last] = nil
-	h.all = h.all[:last]
+	last := len(h.entries) - 1
+	e := h.entries[last]
+	h.entries[last] = nil
+	h.entries = h.entries[:last]
 	return e
 }

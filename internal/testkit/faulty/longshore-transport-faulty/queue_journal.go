@@ -14,7 +14,7 @@ import (
 
 // Record types of a queue's journal, with their fields.
 const (
-	opQueue   = 'q' // first record: tag, name
+	opQueue   = 'q' // first record: identity prefix, queue name
 	opPut     = 'p' // published: seq, time, due, Outgoing
 	opDeliver = 't' // delivered: seq
 	opRequeue = 'b' // requeued with a delay: seq, due

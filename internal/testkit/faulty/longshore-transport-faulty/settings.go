@@ -15,13 +15,13 @@ import (
 )
 
 type settings struct {
-	dir            string // directory of the queues
-	defect         string // if empty, the file beside the executable decides
-	stalled        string // destination that never answers
-	hold           string // lease duration; empty means unlimited
-	requeue        string // "rewinds" makes a requeue void all later deliveries
-	disconnectFile string // each change of this file's size simulates a disconnect
-	token          string // an unused secret, for testing redaction
+	dir                string // directory of the queues
+	defect             string // defect to simulate; if empty, the file "lie" beside the executable names it
+	stalledDestination string // name of the destination whose publishes get no receipt
+	leaseDuration      string // as a duration string; empty means unlimited
+	requeueMode        string // "rewinds" makes a requeue void all later deliveries
+	disconnectFile     string // each change of this file's size simulates a disconnect
+	token              string // an unused secret, for testing redaction
 }
 
 const settingsSchema = `{
@@ -49,7 +49,7 @@ const noOptions = `{
 
 func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 	var s settings
-	fields := map[string]*string{"dir": &s.dir, "lie": &s.defect, "stalled": &s.stalled, "hold": &s.hold, "requeue": &s.requeue, "cut": &s.disconnectFile, "token": &s.token}
+	fields := map[string]*string{"dir": &s.dir, "lie": &s.defect, "stalled": &s.stalledDestination, "hold": &s.leaseDuration, "requeue": &s.requeueMode, "cut": &s.disconnectFile, "token": &s.token}
 	given, problem := parseObject(text)
 	if problem != nil {
 		return s, []*pb.Diagnostic{problem}
@@ -74,11 +74,11 @@ func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 	} else if s.dir == "" && !slices.ContainsFunc(problems, func(d *pb.Diagnostic) bool { return d.GetPath() == "dir" }) {
 		problems = append(problems, &pb.Diagnostic{Path: "dir", Message: "is empty", Fix: "name the folder that the queues are kept in"})
 	}
-	if d, err := time.ParseDuration(s.hold); s.hold != "" && (err != nil || d <= 0 || d >= maxHold) {
+	if d, err := time.ParseDuration(s.leaseDuration); s.leaseDuration != "" && (err != nil || d <= 0 || d >= maxHold) {
 		problems = append(problems, &pb.Diagnostic{Path: "hold", Message: "is no time between 0 and " + maxHold.String(), Fix: "write it as 1500ms"})
 	}
-	if s.requeue != "" && s.requeue != requeueRewinds {
-		problems = append(problems, &pb.Diagnostic{Path: "requeue", Message: fmt.Sprintf("there is no %q", s.requeue), Fix: "write " + requeueRewinds + ", or leave it out"})
+	if s.requeueMode != "" && s.requeueMode != requeueRewinds {
+		problems = append(problems, &pb.Diagnostic{Path: "requeue", Message: fmt.Sprintf("there is no %q", s.requeueMode), Fix: "write " + requeueRewinds + ", or leave it out"})
 	}
 	if _, ok := faulty.Find(s.defect); !ok {
 		problems = append(problems, &pb.Diagnostic{Path: "lie", Message: fmt.Sprintf("unknown defect %q", s.defect), Fix: "leave it out for a correct plugin"})

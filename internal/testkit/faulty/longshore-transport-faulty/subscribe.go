@@ -18,8 +18,9 @@ import (
 // maxEntries limits the verdict runs, results or receipts in one frame.
 const maxEntries = 4096
 
-// longName is the length in bytes above which a name triggers some defects.
-const longName = 255
+// longNameThreshold is the length in bytes above which a name triggers the
+// HangsOnLongName and LongNameDisconnects defects.
+const longNameThreshold = 255
 
 // subscription serves one Subscribe stream. readLoop handles the host's requests in its
 // own goroutine. Only the RPC's goroutine sends, because gRPC forbids concurrent sends.
@@ -31,22 +32,22 @@ type subscription struct {
 	done     chan struct{} // closed when finish has run
 
 	// The remaining fields are guarded by q.mu.
-	window     *pb.Credit // nil before the first credit
-	unsettled  map[uint64]*entry
-	released   []*entry // redelivered when the connection ends
-	messages   uint64   // with bytes, the credit in use
-	bytes      uint64
-	nextID     uint64
-	outbox     []*pb.SubscribeResponse
-	deferred   []*pb.VerdictRun // see Behavior.DefersVerdicts
-	stopped    bool             // no more deliveries will be sent
-	ended      bool             // Ended has been queued
-	halfClosed bool             // the host has closed its side of the stream
-	err        error            // ends the stream
-	finished   bool
-	hold       time.Duration // lease duration; 0 means unlimited
-	lastRead   time.Time     // when the host's last request arrived
-	member     member        // used only in group mode
+	window           *pb.Credit // nil before the first credit
+	unsettled        map[uint64]*entry
+	released         []*entry // released messages, which are requeued when the connection ends
+	messagesInFlight uint64   // deliveries that count against the window
+	bytesInFlight    uint64
+	nextID           uint64
+	outbox           []*pb.SubscribeResponse
+	deferredVerdicts []*pb.VerdictRun // see Behavior.DefersVerdicts
+	stopped          bool             // no more deliveries will be sent
+	ended            bool             // Ended has been queued
+	halfClosed       bool             // the host has closed its side of the stream
+	err              error            // the error with which to end the stream
+	finished         bool
+	leaseDuration    time.Duration // lease duration; 0 means unlimited
+	lastRead         time.Time     // when the host's last request arrived
+	member           groupMember   // used only in group mode
 }
 
 func (p *plugin) subscribe(stream grpc.ServerStream) error {
@@ -60,7 +61,7 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 	if first.GetStart() == nil {
 		return asError(fault(conflict, "subscribe: the first message has to be start"))
 	}
-	if p.behavior.Load().HangsOnLongName && len(first.GetStart().GetRegistration().GetName()) > longName {
+	if p.behavior.Load().HangsOnLongName && len(first.GetStart().GetRegistration().GetName()) > longNameThreshold {
 		<-stream.Context().Done()
 		return nil
 	}
@@ -96,7 +97,7 @@ func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscripti
 		return nil, asError(openFault)
 	}
 	s := &subscription{p: p, stream: stream, q: q, behavior: p.behavior.Load(), done: make(chan struct{}),
-		unsettled: map[uint64]*entry{}, nextID: 1, hold: p.hold(), lastRead: time.Now()}
+		unsettled: map[uint64]*entry{}, nextID: 1, leaseDuration: p.leaseDuration(), lastRead: time.Now()}
 	if s.behavior.InGroup {
 		s.join(r)
 	}
@@ -120,12 +121,12 @@ func (p *plugin) register(ctx context.Context, id uint32, s *subscription) error
 			return err
 		}
 		if s.behavior.OpensOnce || s.behavior.NoReopenAfterCancel {
-			if _, retired := p.retired.Load(id); retired {
+			if _, retired := p.blockedRegistrations.Load(id); retired {
 				p.mu.Unlock()
 				return asError(fault(closed, "subscribe: registration %d is spent", id))
 			}
 			if s.behavior.OpensOnce {
-				p.retired.Store(id, true)
+				p.blockedRegistrations.Store(id, true)
 			}
 		}
 		previous := p.subs[id]
@@ -165,7 +166,7 @@ func (s *subscription) finish() {
 	for id, sub := range s.p.subs {
 		if sub == s {
 			if s.behavior.NoReopenAfterCancel && s.stream.Context().Err() != nil {
-				s.p.retired.Store(id, true)
+				s.p.blockedRegistrations.Store(id, true)
 			}
 			delete(s.p.subs, id)
 		}
@@ -175,17 +176,17 @@ func (s *subscription) finish() {
 }
 
 // requeueUnsettled returns all unsettled and released messages to the queue, or deletes
-// them if lost is set. The caller holds the queue's lock.
-func (s *subscription) requeueUnsettled(lost bool) {
+// them if discard is set. The caller holds the queue's lock.
+func (s *subscription) requeueUnsettled(discard bool) {
 	cancelled := s.stream.Context().Err() != nil
 	if cancelled && s.behavior.AcksCancelledStream {
-		s.p.cancelled.Store(s.q.name, maps.Clone(s.unsettled))
+		s.p.cancelledDeliveries.Store(s.q.name, maps.Clone(s.unsettled))
 	}
 	for _, id := range s.unsettledIDs() {
 		s.released = append(s.released, s.unsettled[id])
 	}
 	for _, e := range s.released {
-		if !lost {
+		if !discard {
 			e.due, e.acked = 0, false
 			s.q.enqueue(e)
 			if cancelled && s.behavior.DuplicatesOnCancel {
@@ -199,7 +200,7 @@ func (s *subscription) requeueUnsettled(lost bool) {
 	}
 	clear(s.unsettled)
 	if s.released = nil; !s.behavior.VoidKeepsCredit {
-		s.messages, s.bytes = 0, 0
+		s.messagesInFlight, s.bytesInFlight = 0, 0
 	}
 }
 
@@ -245,8 +246,8 @@ func (s *subscription) stop() {
 
 // drain waits until the verdicts that the host sent before Close are read, then calls
 // settleOnClose.
-func (s *subscription) drain(end time.Time) {
-	waitQuiet(end, func() time.Time {
+func (s *subscription) drain(deadline time.Time) {
+	waitQuiet(deadline, func() time.Time {
 		s.q.mu.Lock()
 		defer s.q.mu.Unlock()
 		return s.lastRead
@@ -260,11 +261,11 @@ func (s *subscription) drain(end time.Time) {
 // report how many messages from before Close are still buffered.
 const quietPeriod = 20 * time.Millisecond
 
-// waitQuiet waits until quietPeriod has passed since the time that last returns, or
-// until end.
-func waitQuiet(end time.Time, last func() time.Time) {
-	for time.Now().Before(end) {
-		wait := time.Until(last().Add(quietPeriod))
+// waitQuiet waits until there has been no activity for quietPeriod, or until the
+// deadline.
+func waitQuiet(deadline time.Time, lastActivity func() time.Time) {
+	for time.Now().Before(deadline) {
+		wait := time.Until(lastActivity().Add(quietPeriod))
 		if wait <= 0 {
 			return
 		}

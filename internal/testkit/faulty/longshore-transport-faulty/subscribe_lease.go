@@ -8,18 +8,18 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxHold is the exclusive limit of the setting "hold".
+// maxHold is the exclusive upper limit on the lease duration in the setting "hold".
 const maxHold = time.Hour
 
-// hold returns how long a delivery may stay unsettled. Zero means unlimited.
-func (p *plugin) hold() time.Duration {
-	d, _ := time.ParseDuration(p.settings.hold) // checked by Configure; "" is 0
+// leaseDuration returns how long a delivery may stay unsettled. Zero means unlimited.
+func (p *plugin) leaseDuration() time.Duration {
+	d, _ := time.ParseDuration(p.settings.leaseDuration) // Configure validated it; an empty string gives 0
 	return d
 }
 
 // startLease starts the lease of a delivery. The caller holds the queue's lock.
 func (s *subscription) startLease(id uint64, e *entry) {
-	hold := s.hold
+	hold := s.leaseDuration
 	if hold == 0 || s.behavior.ActualHold < 0 {
 		return
 	}
@@ -30,14 +30,14 @@ func (s *subscription) startLease(id uint64, e *entry) {
 	time.AfterFunc(hold, func() { s.expire(id, e) })
 }
 
-// extend makes a lease end after hold, counted from now. The caller holds the queue's
-// lock.
+// extend renews e's lease for the given duration, counted from now. The caller holds
+// the queue's lock.
 func (s *subscription) extend(e *entry, hold time.Duration) (pb.SettleStatus, *pb.Fault) {
 	switch {
-	case s.hold == 0:
+	case s.leaseDuration == 0:
 		return unsupportedResult("a queue has no holds")
-	case hold >= s.hold && !s.behavior.AcceptsAnyHold:
-		return unsupportedResult("a hold has to be below " + s.hold.String())
+	case hold >= s.leaseDuration && !s.behavior.AcceptsAnyHold:
+		return unsupportedResult("a hold has to be below " + s.leaseDuration.String())
 	case !s.behavior.IgnoresExtend:
 		e.leaseEnd = time.Now().Add(max(hold, 0))
 	}
@@ -55,8 +55,8 @@ func (s *subscription) expire(id uint64, e *entry) {
 		return
 	}
 	delete(s.unsettled, id)
-	s.messages--
-	s.bytes -= e.size
+	s.messagesInFlight--
+	s.bytesInFlight -= e.size
 	void := &pb.Void{First: id, Count: 1, Returns: true}
 	if s.behavior.Void != nil {
 		void = s.behavior.Void(void)

@@ -63,7 +63,7 @@ func (s *subscription) handleRequest(r *pb.SubscribeRequest) error {
 			return asError(fault(invalid, "subscribe: %d runs in a frame, the limit is %d", len(runs), maxEntries))
 		}
 		if s.behavior.DefersVerdicts {
-			s.deferred = append(s.deferred, runs...)
+			s.deferredVerdicts = append(s.deferredVerdicts, runs...)
 			return nil
 		}
 		s.settle(runs)
@@ -100,7 +100,7 @@ func (s *subscription) settle(runs []*pb.VerdictRun) {
 			status, f := s.applyVerdict(first, run)
 			s.addResult(&rs, run, first, 1, status, f)
 		}
-		if count > 0 { // never sent
+		if count > 0 { // the remaining ids were never delivered
 			s.addResult(&rs, run, first, count, pb.SettleStatus_SETTLE_STATUS_STALE, nil)
 		}
 	}

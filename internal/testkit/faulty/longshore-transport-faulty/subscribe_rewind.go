@@ -7,15 +7,15 @@ import pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 const requeueRewinds = "rewinds"
 
 // rewinds reports whether a requeue also redelivers all later messages.
-func (p *plugin) rewinds() bool { return p.settings.requeue == requeueRewinds }
+func (p *plugin) rewinds() bool { return p.settings.requeueMode == requeueRewinds }
 
 // rewind voids and requeues the unsettled deliveries that are newer than the next ready
 // message. The caller holds the queue's lock.
 func (s *subscription) rewind() {
-	if !s.p.rewinds() || s.behavior.NoRewind || len(s.q.ready.all) == 0 || s.q.journal == nil {
+	if !s.p.rewinds() || s.behavior.NoRewind || len(s.q.ready.entries) == 0 || s.q.journal == nil {
 		return
 	}
-	next := s.q.ready.all[0]
+	next := s.q.ready.entries[0]
 	var voided []uint64
 	hasNewer := false
 	for _, id := range s.unsettledIDs() {

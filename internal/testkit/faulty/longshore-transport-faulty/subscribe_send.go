@@ -40,9 +40,9 @@ func (s *subscription) nextResponses() ([]*pb.SubscribeResponse, error) {
 		if !s.stopped {
 			s.rewind()
 		}
-		if len(s.deferred) > 0 && (!receiving || s.halfClosed) {
-			runs := s.deferred
-			s.deferred = nil
+		if len(s.deferredVerdicts) > 0 && (!receiving || s.halfClosed) {
+			runs := s.deferredVerdicts
+			s.deferredVerdicts = nil
 			s.settle(runs)
 		}
 		if s.err != nil {
@@ -55,8 +55,8 @@ func (s *subscription) nextResponses() ([]*pb.SubscribeResponse, error) {
 		}
 		if receiving {
 			if frame := s.nextFrame(); frame != nil {
-				if runs := s.deferred; runs != nil { // no longer waiting for messages
-					s.deferred = nil
+				if runs := s.deferredVerdicts; runs != nil { // DefersVerdicts: a message has arrived, so apply them now
+					s.deferredVerdicts = nil
 					s.settle(runs)
 				}
 				if s.behavior.AlwaysCaughtUp {
@@ -70,7 +70,7 @@ func (s *subscription) nextResponses() ([]*pb.SubscribeResponse, error) {
 			if s.behavior.EndedFault {
 				f = fault(unavailable, "receive: it was stopped")
 			}
-			s.endIntake(f)
+			s.endDeliveries(f)
 			continue
 		}
 		if s.halfClosed {
@@ -86,8 +86,8 @@ func (s *subscription) nextResponses() ([]*pb.SubscribeResponse, error) {
 	}
 }
 
-// endIntake stops deliveries and queues Ended. The caller holds the queue's lock.
-func (s *subscription) endIntake(f *pb.Fault) {
+// endDeliveries stops deliveries and queues Ended. The caller holds the queue's lock.
+func (s *subscription) endDeliveries(f *pb.Fault) {
 	s.stopped, s.ended = true, true
 	if !s.behavior.NoEnded {
 		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ended{Ended: &pb.Ended{Fault: f}}})
@@ -110,11 +110,11 @@ func (s *subscription) hasCredit(messages int, bytes uint64) bool {
 		w = &pb.Credit{Messages: 1, Bytes: math.MaxInt64}
 	}
 	if s.behavior.StrictByteCredit {
-		if size, ok := s.q.peek(); ok && s.bytes+bytes+size > w.GetBytes() {
+		if size, ok := s.q.peek(); ok && s.bytesInFlight+bytes+size > w.GetBytes() {
 			return false
 		}
 	}
-	return s.messages+uint64(messages) < w.GetMessages() && s.bytes+bytes < w.GetBytes()
+	return s.messagesInFlight+uint64(messages) < w.GetMessages() && s.bytesInFlight+bytes < w.GetBytes()
 }
 
 // nextFrame takes as many ready messages as fit into a frame and the window. It returns
@@ -141,7 +141,7 @@ func (s *subscription) nextFrame() *pb.SubscribeResponse {
 		return nil
 	}
 	if err := s.q.recordDeliveries(taken); err != nil {
-		s.endIntake(transientFault(unavailable, "receive: write the journal: %v", err))
+		s.endDeliveries(transientFault(unavailable, "receive: write the journal: %v", err))
 		return nil
 	}
 	ds := &pb.Deliveries{}
@@ -158,12 +158,12 @@ func (s *subscription) deliver(e *entry) *pb.Delivery {
 	}
 	s.nextID = id + 1
 	s.unsettled[id] = e
-	s.messages++
-	s.bytes += e.size
+	s.messagesInFlight++
+	s.bytesInFlight += e.size
 	s.startLease(id, e)
 	d := &pb.Delivery{
 		Id: id, Name: s.q.name, Headers: e.message.GetHeaders(), Payload: e.message.GetPayload(),
-		Attempt: e.count, Identity: e.identity, PublishedAt: e.storedAt,
+		Attempt: e.deliveryCount, Identity: e.identity, PublishedAt: e.storedAt,
 	}
 	if s.behavior.Attempt != nil {
 		d.Attempt = s.behavior.Attempt(d.GetAttempt())
@@ -178,7 +178,7 @@ func (s *subscription) deliver(e *entry) *pb.Delivery {
 // defect can fill an oversized frame.
 func (s *subscription) waitingForBatch(n int) bool {
 	const linger = 100 * time.Millisecond
-	if len(s.q.ready.all) >= n || time.Since(s.q.lastReadyAt) >= linger {
+	if len(s.q.ready.entries) >= n || time.Since(s.q.lastReadyAt) >= linger {
 		return false
 	}
 	time.AfterFunc(linger, s.q.changed.Broadcast)

@@ -57,15 +57,15 @@ func (s *subscription) applyVerdict(id uint64, run *pb.VerdictRun) (pb.SettleSta
 		case s.behavior.DelayFactor > 0:
 			delay *= s.behavior.DelayFactor
 		}
-		if limit := s.behavior.DiscardsAfter; limit > 0 && e.count >= limit {
+		if limit := s.behavior.DiscardsAfter; limit > 0 && e.deliveryCount >= limit {
 			err = s.q.remove(e)
 			break
 		}
 		if s.behavior.SameCount {
-			e.count--
+			e.deliveryCount--
 		}
-		if s.behavior.LazyRequeue && s.hold > 0 {
-			time.AfterFunc(s.hold, func() { s.requeueLate(e) })
+		if s.behavior.LazyRequeue && s.leaseDuration > 0 {
+			time.AfterFunc(s.leaseDuration, func() { s.requeueLate(e) })
 			return pb.SettleStatus_SETTLE_STATUS_DONE, nil
 		}
 		err = s.q.requeue(e, delay)
@@ -92,7 +92,7 @@ func (s *subscription) applyVerdict(id uint64, run *pb.VerdictRun) (pb.SettleSta
 // ackTarget returns the message that an ack removes. That is e, except under the
 // AcksCancelledStream defect.
 func (s *subscription) ackTarget(id uint64, e *entry) *entry {
-	if entries, ok := s.p.cancelled.Load(s.q.name); ok && s.behavior.AcksCancelledStream {
+	if entries, ok := s.p.cancelledDeliveries.Load(s.q.name); ok && s.behavior.AcksCancelledStream {
 		if old := entries.(map[uint64]*entry)[id]; old != nil {
 			return old
 		}
@@ -106,8 +106,8 @@ func (s *subscription) untrack(id uint64, e *entry, kind pb.VerdictKind) {
 	if kind == pb.VerdictKind_VERDICT_KIND_RELEASE && s.behavior.ReleaseKeepsCredit {
 		return
 	}
-	s.messages--
-	s.bytes -= e.size
+	s.messagesInFlight--
+	s.bytesInFlight -= e.size
 }
 
 func (s *subscription) ackNext(id uint64) {

@@ -58,7 +58,7 @@ func (p *plugin) supervise(stream grpc.ServerStream) error {
 	v.statesSent = max(0, len(l.states)-1)
 	l.mu.Unlock()
 	go p.readSupervise(stream, v)
-	if p.behavior.Load().InGroup { // the suite must tolerate stats
+	if p.behavior.Load().InGroup { // send stats, to test that the suite tolerates them
 		if err := stream.SendMsg(&pb.SuperviseResponse{Part: &pb.SuperviseResponse_Stats{Stats: &pb.SubscriptionStats{}}}); err != nil {
 			return err
 		}

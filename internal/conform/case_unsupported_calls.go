@@ -12,19 +12,19 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-func honestyCallCases() []Case {
+func unsupportedCallCases() []Case {
 	return []Case{
 		{
 			ID: "honesty/seek", Section: sectionSeek,
 			Claim: "Without seek support, a seek returns a fault and leaves the position unchanged.",
 			Fix:   "Answer a seek with a sought message that has an UNSUPPORTED fault, or declare seeks in Describe.",
-			Applies: applies(ifSubscribes, func(info *PluginInfo) string {
+			Applies: allConditions(ifSubscribes, func(info *PluginInfo) string {
 				if info.Describe.GetSeeks() {
 					return "seeking is supported"
 				}
 				return ""
 			}),
-			Needs: needFeed, Run: honestySeek,
+			Needs: needFeed, Run: caseUnsupportedSeek,
 		},
 		{
 			ID: "honesty/request", Section: sectionCalls,
@@ -36,19 +36,20 @@ func honestyCallCases() []Case {
 				}
 				return ""
 			},
-			Run: honestyRequest,
+			Run: caseUnsupportedRequest,
 		},
 		{
 			ID: "honesty/deliver-after", Section: sectionPublishing,
 			Claim:   "A message with an unsupported deliver_after is REFUSED and not sent.",
 			Fix:     "Check deliver_after before sending. If it is set and not below max_delay, refuse that message with UNSUPPORTED.",
-			Applies: ifPublishes, Needs: needCollect, Run: honestyDeliverAfter,
+			Applies: ifPublishes, Needs: needCollect, Run: caseUnsupportedDeliverAfter,
 		},
 	}
 }
 
-// honestySeek tries every kind of seek while a delivery is unsettled.
-func honestySeek(t *Trial) {
+// caseUnsupportedSeek checks that every kind of seek is refused, and that an unsettled
+// delivery stays valid.
+func caseUnsupportedSeek(t *Trial) {
 	_, s := t.startSubscribed()
 	d := s.feedAndTake(1)[0]
 	for i, seek := range []*transportpb.Seek{
@@ -62,14 +63,14 @@ func honestySeek(t *Trial) {
 			t.Fatalf("an unsupported seek got no response within %v", t.Subject.Wait)
 		}
 		s.mu.Lock()
-		over, err := s.streamDone && len(s.seekReplies) <= i, s.err
+		streamEnded, err := s.streamDone && len(s.seekReplies) <= i, s.err
 		var code core.FaultCode
-		if !over {
+		if !streamEnded {
 			code = core.FaultCode(s.seekReplies[i].GetFault().GetCode())
 		}
 		s.mu.Unlock()
 		switch {
-		case over:
+		case streamEnded:
 			t.Fatalf("an unsupported seek ended the stream instead of returning a fault: %v", err)
 		case code == core.FaultUnspecified:
 			t.Errorf("a seek to %v succeeded although Describe does not declare seeks", seek.GetKind())
@@ -85,7 +86,7 @@ func honestySeek(t *Trial) {
 	s.shutDown()
 }
 
-func honestyRequest(t *Trial) {
+func caseUnsupportedRequest(t *Trial) {
 	p := t.StartConnected()
 	name := t.Destination()
 	ctx, cancel := t.stepContext()
@@ -108,9 +109,9 @@ func honestyRequest(t *Trial) {
 	p.Close()
 }
 
-// honestyDeliverAfter publishes messages with unsupported delays, and then one without
-// a delay. Only the last may arrive.
-func honestyDeliverAfter(t *Trial) {
+// caseUnsupportedDeliverAfter publishes messages with unsupported delays, and then one
+// without a delay. Only the last may arrive.
+func caseUnsupportedDeliverAfter(t *Trial) {
 	p := t.StartConnected()
 	c := t.Collect(p)
 	delays := []time.Duration{time.Millisecond, time.Second, math.MaxInt64}
