@@ -84,11 +84,13 @@ type Capabilities struct {
 	Durable   bool // unacked messages survive a broker restart
 	Order     OrderMode
 	// Rewinds means that a requeue rewinds the partition to the message. Later
-	// deliveries become void and are redelivered in order. With UnsettledOnTimeout, an
-	// ack timeout also rewinds.
+	// deliveries are voided and redelivered in order. With UnsettledOnTimeout, an ack
+	// timeout also rewinds.
 	Rewinds bool
-	// Overcounts means that the count includes prefetched messages that no handler started
-	// before a graceful shutdown. The host then runs a message once more, even over the limit.
+	// Overcounts means that the delivery count can be too high: it also counts a
+	// delivery that was prefetched but not handled before a graceful shutdown. The host
+	// therefore runs the handler once more, even if the count is over the attempt
+	// limit.
 	Overcounts bool
 	// MaxDeliveries is the source's own limit: it discards a message after this many deliveries.
 	MaxDeliveries uint32
@@ -133,7 +135,7 @@ const (
 type Publishing struct {
 	Confirms    Confirm
 	Retains     Retention
-	MaxDelay    time.Duration // exclusive limit on delayed delivery; 0 = not supported
+	MaxDelay    time.Duration // exclusive limit on a message's delivery delay; 0 = delays are not supported
 	Dedups      bool          // the destination deduplicates messages by id
 	Headers     HeaderMode
 	Repeats     bool  // header names may repeat

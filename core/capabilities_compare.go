@@ -4,9 +4,10 @@ package core
 
 import "time"
 
-// Wider returns the name of the first field in which c claims more than bound does, or
-// "" if there is none. The Ack, Reject and Unsettled modes have no ranking, so a
-// nonzero mode counts as wider whenever it differs from bound's.
+// Wider returns the name of the first field in which c claims more than the argument
+// bound does, or "" if there is none. The Ack, Reject and Unsettled modes have no
+// ranking, so a nonzero mode counts as wider whenever it differs from the mode in
+// bound.
 func (c Capabilities) Wider(bound Capabilities) string {
 	switch {
 	case c.Ack != AckNone && c.Ack != bound.Ack:
@@ -15,7 +16,7 @@ func (c Capabilities) Wider(bound Capabilities) string {
 		return "Requeue"
 	case c.Requeue == RequeueDelayed && exceedsLimit(c.MaxDelay, bound.MaxDelay):
 		return "MaxDelay"
-	case c.Ack != AckNone && exceedsLimit(c.MaxHold, bound.MaxHold): // MaxHold applies only with acks
+	case c.Ack != AckNone && exceedsLimit(c.MaxHold, bound.MaxHold): // compare ack timeouts only if c has acks
 		return "MaxHold"
 	case c.Extend && !bound.Extend && bound.MaxHold != 0:
 		return "Extend"

@@ -16,10 +16,10 @@ type Declared struct {
 	DeadLetter     bool          // DeadLetterTo is set
 	LongestBackoff time.Duration // maximum delay of the Backoff
 	MaxElapsed     time.Duration // time limit for retries, from the first failure; 0 = none
-	Floor          time.Duration // largest value that the minimum retry delay grows to; 0 = disabled
+	Floor          time.Duration // largest value that the minimum retry delay grows to (see [Floor]); 0 = disabled
 	Forward        Route         // where messages are forwarded before the ack, if anywhere
 	Reply          Route         // where replies are sent before the ack, if anywhere
-	Publishes      []Route       // destinations of publishes that are deferred until the handler returns
+	Publishes      []Route       // destinations of the messages that the handler queues to be published after it returns
 	Panic          Reaction      // how a panic is treated; zero = retry
 	Undecodable    Reaction      // how an undecodable message is treated; zero = drop
 	Errors         []ErrorClass  // handler errors that have their own reaction
@@ -39,7 +39,7 @@ type Declared struct {
 // default.
 type Reaction struct {
 	Outcome Outcome // Cause is ignored
-	Spent   bool    // treat the failure as the last attempt; see Case.Spent
+	Spent   bool    // treat the failure as the last attempt, so that it is not retried
 }
 
 // ErrorClass maps a class of handler errors to a reaction.
@@ -76,11 +76,12 @@ func (f Finding) String() string {
 	return s
 }
 
-// Check validates a policy against a source's capability sets. It returns errors
-// first, then warnings, without duplicates.
+// Check validates a policy against a source's capability sets. The arguments retry and
+// dead are the routes for retry copies and dead letters. Check returns errors first,
+// then warnings, without duplicates.
 //
-// Pass a destination that cannot be published to as [RouteRefused]. Pass a
-// RetryToFunc as [RouteOpen], or as [RouteNone] with Declared.RetryTo set. Check
+// If a destination cannot be published to, give its route the state [RouteRefused]. For
+// a RetryToFunc, use [RouteOpen], or use [RouteNone] and set Declared.RetryTo. Check
 // does not detect dead letters that loop back to their own subscription.
 func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
 	c := checker{policy: p, retry: retry, dead: dead, declared: d}
@@ -90,7 +91,7 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 	for i := range profiles {
 		s := &profiles[i]
 		if err := s.Valid(); err != nil {
-			c.reject("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
+			c.addError("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
 			continue
 		}
 		c.checkAckTimeout(s)
@@ -100,7 +101,7 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 		}
 		c.checkCopies(s)
 		c.checkBackoff(s)
-		c.checkElapsed(s)
+		c.checkMaxElapsed(s)
 		c.checkRetries(s)
 		c.checkDeliveryLimit(s)
 	}
@@ -131,35 +132,35 @@ func (c *checker) add(f Finding) {
 	}
 }
 
-func (c *checker) reject(option, message, fix string) {
+func (c *checker) addError(option, message, fix string) {
 	c.add(Finding{Option: option, Message: message, Fix: fix})
 }
 
-func (c *checker) warn(option, message, fix string) {
+func (c *checker) addWarning(option, message, fix string) {
 	c.add(Finding{Warning: true, Option: option, Message: message, Fix: fix})
 }
 
 func (c *checker) checkRanges() {
 	if c.declared.Cap && c.policy.MaxAttempts == 0 {
-		c.reject("MaxAttempts", "0 allows no attempts", "use 1 or more, or omit it for no attempt limit")
+		c.addError("MaxAttempts", "0 allows no attempts", "use 1 or more, or omit it for no attempt limit")
 	}
 	if c.declared.LongestBackoff < 0 {
-		c.reject("Backoff", fmt.Sprintf("the maximum delay %s is negative", c.declared.LongestBackoff), "use delays of 0 or more")
+		c.addError("Backoff", fmt.Sprintf("the maximum delay %s is negative", c.declared.LongestBackoff), "use delays of 0 or more")
 	}
 	if c.declared.MaxElapsed < 0 {
-		c.reject("MaxElapsed", fmt.Sprintf("%s is negative", c.declared.MaxElapsed), "use a positive duration, or omit it for no time limit")
+		c.addError("MaxElapsed", fmt.Sprintf("%s is negative", c.declared.MaxElapsed), "use a positive duration, or omit it for no time limit")
 	}
 	if c.declared.Floor < 0 {
-		c.reject("Floor", fmt.Sprintf("%s is negative", c.declared.Floor), "use a positive duration, or 0 to disable it")
+		c.addError("Floor", fmt.Sprintf("%s is negative", c.declared.Floor), "use a positive duration, or 0 to disable it")
 	}
 	if c.declared.Workers < 0 {
-		c.reject("Workers", fmt.Sprintf("%d is negative", c.declared.Workers), "use 1 or more")
+		c.addError("Workers", fmt.Sprintf("%d is negative", c.declared.Workers), "use 1 or more")
 	}
 }
 
 func (c *checker) checkDestinations() {
 	if c.retry.State == RouteRefused {
-		c.reject("RetryTo", fmt.Sprintf("cannot publish to %s", c.retry.To), "choose another destination, on any endpoint")
+		c.addError("RetryTo", fmt.Sprintf("cannot publish to %s", c.retry.To), "choose another destination, on any endpoint")
 	}
 	if !c.policy.DeadLetter && !c.declared.DeadLetter {
 		return
@@ -167,13 +168,13 @@ func (c *checker) checkDestinations() {
 	switch c.dead.State {
 	case RouteOpen:
 		if c.dead.Caps.Headers == HeadersNone {
-			c.warn("DeadLetterTo", fmt.Sprintf("%s does not support headers, so dead letters lose theirs, including the error and attempt count", c.dead.To),
+			c.addWarning("DeadLetterTo", fmt.Sprintf("%s does not support headers, so dead letters lose theirs, including the error and attempt count", c.dead.To),
 				"choose a destination that supports headers")
 		}
 	case RouteRefused:
-		c.reject("DeadLetterTo", fmt.Sprintf("cannot publish to %s", c.dead.To), "choose another destination, on any endpoint")
+		c.addError("DeadLetterTo", fmt.Sprintf("cannot publish to %s", c.dead.To), "choose another destination, on any endpoint")
 	default:
-		c.reject("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
+		c.addError("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
 	}
 }
 
@@ -184,7 +185,7 @@ func (c *checker) checkUnusedDelays() {
 	}
 	check := func(option string, hasDelay bool) {
 		if hasDelay {
-			c.warn(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
+			c.addWarning(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
 				"set MaxAttempts or MaxElapsed")
 		}
 	}
@@ -200,20 +201,20 @@ func (c *checker) checkUnusedDelays() {
 // source are made by copying.
 func (c *checker) checkCopies(source *Capabilities) {
 	if c.dead.Store && !c.policy.hasLimit() && !c.declared.RetryTo {
-		return // the first failure is stored, so nothing is republished
+		return // skip the check: the first failure becomes a stored dead letter, so no copy is made
 	}
 	hasRoute := c.retry.State != RouteNone || c.declared.RetryTo
 	switch {
 	case source.Counts == CountNative:
 		if c.declared.RetryTo || c.policy.RetryTo {
-			c.reject("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
+			c.addError("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
 				"remove RetryTo; MaxAttempts and DeadLetterTo use the transport's count")
 		}
 	case !hasRoute && (source.Requeue != RequeueDelayed || c.policy.hasLimit()):
-		c.reject("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
+		c.addError("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
 			"retry locally, with LocalRetries or a journal, or set RetryTo or RetryToFunc to a destination that has a consumer")
 	case c.retry.State == RouteOpen && c.retry.Caps.Headers == HeadersNone && !c.retry.To.IsZero():
-		c.reject("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", c.retry.To),
+		c.addError("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", c.retry.To),
 			"choose a destination that supports headers")
 	}
 }
@@ -222,17 +223,17 @@ func (c *checker) checkCopies(source *Capabilities) {
 func (c *checker) checkBackoff(source *Capabilities) {
 	longest := c.declared.LongestBackoff
 	if longest <= 0 || !c.policy.hasLimit() && c.policy.DeadLetter {
-		return // without an attempt limit, the first failure is dead-lettered
+		return // skip the check: there is no delay, or the first failure is dead-lettered without a retry
 	}
 	sourceCounts := source.Counts == CountNative
 	canCopy := !sourceCounts && (c.retry.State != RouteNone || c.declared.RetryTo)
 	canDelay := source.Requeue == RequeueDelayed && belowLimit(longest, source.MaxDelay)
-	canHold := source.Requeue != RequeueNone && (source.Extend || belowLimit(longest, source.MaxHold))
-	if canCopy || canDelay || canHold {
+	canStayUnacked := source.Requeue != RequeueNone && (source.Extend || belowLimit(longest, source.MaxHold))
+	if canCopy || canDelay || canStayUnacked {
 		return
 	}
 	if !sourceCounts && source.Requeue == RequeueNone {
-		return // checkCopies has already reported the missing retry destination
+		return // add no finding: checkCopies has already reported the missing retry destination
 	}
 	limit := "it cannot requeue messages"
 	switch {
@@ -241,16 +242,16 @@ func (c *checker) checkBackoff(source *Capabilities) {
 	case source.Requeue != RequeueNone:
 		limit = fmt.Sprintf("messages must be settled within MaxHold %s", shortDuration(source.MaxHold))
 	}
-	c.reject("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
+	c.addError("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
 		"lower the maximum delay of Backoff, or raise the transport's limit")
 }
 
-// checkElapsed warns if MaxElapsed is set with no Backoff or attempt limit, which
+// checkMaxElapsed warns if MaxElapsed is set with no Backoff or attempt limit, which
 // retries a failing message in a tight loop. A source that counts deliveries is exempt:
 // it retries by requeuing, and requeues have a minimum delay.
-func (c *checker) checkElapsed(source *Capabilities) {
+func (c *checker) checkMaxElapsed(source *Capabilities) {
 	if c.policy.Elapsed && c.policy.MaxAttempts == 0 && !c.policy.Backoff && source.Counts == CountNone {
-		c.warn("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
+		c.addWarning("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
 			shortDuration(c.declared.MaxElapsed)), "also set Backoff or MaxAttempts")
 	}
 }
@@ -263,23 +264,24 @@ func (c *checker) checkRetries(source *Capabilities) {
 	}
 	switch {
 	case c.policy.Empty():
-		c.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
+		c.addWarning("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
 			"set LocalRetries, MaxAttempts, DeadLetterTo or Backoff")
 	case source.Counts == CountNative && c.policy.MaxAttempts != 1 && (c.policy.hasLimit() || !c.policy.DeadLetter):
-		c.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
+		c.addWarning("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
 			"set DeadLetterTo, and remove MaxAttempts or set it to 1")
 	}
 }
 
-// checkDeliveryLimit checks that native retries end before the source discards the message.
+// checkDeliveryLimit checks that the policy stops retrying before the source reaches
+// its own delivery limit and discards the message.
 func (c *checker) checkDeliveryLimit(source *Capabilities) {
 	const fix = "set MaxAttempts to at most %d, raise the broker's limit, or use LocalRetries"
 	switch limit, p := source.MaxDeliveries, &c.policy; {
 	case limit == 0:
 	case p.MaxAttempts > limit:
-		c.reject("MaxAttempts", fmt.Sprintf("%d is more than the broker allows: it discards a message after %d deliveries", p.MaxAttempts, limit),
+		c.addError("MaxAttempts", fmt.Sprintf("%d is more than the broker allows: it discards a message after %d deliveries", p.MaxAttempts, limit),
 			fmt.Sprintf(fix, limit))
 	case p.MaxAttempts == 0 && (p.Elapsed || !p.DeadLetter):
-		c.warn("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
+		c.addWarning("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
 	}
 }

@@ -19,10 +19,10 @@ func (c *checker) checkAckTimeout(source *Capabilities) {
 	elapsedFits := c.policy.Elapsed && c.declared.MaxElapsed < source.MaxHold-longest
 	switch {
 	case longest >= source.MaxHold:
-		c.reject("Backoff", fmt.Sprintf("the maximum delay %s reaches the ack timeout of %s, and a local retry without a journal waits unacked",
+		c.addError("Backoff", fmt.Sprintf("the maximum delay %s reaches the ack timeout of %s, and a local retry without a journal waits unacked",
 			shortDuration(longest), timeout), "lower the maximum delay of Backoff, "+fix)
 	case !attemptsFit && !elapsedFits:
-		c.warn("LocalRetries", fmt.Sprintf("a message stays unacked through its retries, which can outlast the ack timeout of %s; "+
+		c.addWarning("LocalRetries", fmt.Sprintf("a message stays unacked through its retries, which can outlast the ack timeout of %s; "+
 			"the transport then redelivers it, out of order and without its local attempt count", timeout), fix)
 	}
 }
@@ -33,10 +33,10 @@ func (c *checker) checkOrder(source *Capabilities) {
 	switch {
 	case !c.declared.KeepOrder:
 	case source.Order == OrderNone:
-		c.warn("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
+		c.addWarning("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
 			"run one instance, or use a subscription that keeps each key on one replica")
 	case source.Order == OrderPerScope && c.retry.Store && !c.declared.SharedJournal:
-		c.warn("KeepOrder", "order is kept only within one instance: if a key moves to another replica, its waiting messages stay in this journal",
+		c.addWarning("KeepOrder", "order is kept only within one instance: if a key moves to another replica, its waiting messages stay in this journal",
 			"run one instance for each journal and source, or share a PostgreSQL journal")
 	}
 }

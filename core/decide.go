@@ -4,10 +4,10 @@ package core
 
 import "time"
 
-// Number returns the attempt number, starting at 1. If the source counts deliveries,
-// that count is the number. Otherwise copies says whether retries are published as
-// copies. If they are, the number is a.Copies plus one, saturating on overflow. If not,
-// it is 0, meaning unknown.
+// Number returns the attempt number, starting at 1, or 0 if it is unknown. If the
+// source counts deliveries, Number returns that count. Otherwise the number is known
+// only if retries are published as copies, which the argument copies reports. It is
+// then a.Copies plus one, saturating on overflow.
 func (a Attempt) Number(source Capabilities, copies bool) uint64 {
 	switch {
 	case source.Counts == CountNative:
@@ -34,15 +34,15 @@ func Admit(p *Policy, c *Case) bool {
 	return p.MaxAttempts == 0 || c.Source.Counts != CountNative || c.Attempt.Native <= p.MaxAttempts
 }
 
-// Decide writes the plan for c under p to into. It is a pure function and does not
-// allocate.
+// Decide builds the plan for the case c under the policy p, and writes it to the Plan
+// that into points to. It is a pure function and does not allocate.
 func Decide(p *Policy, c *Case, into *Plan) {
 	*into = Plan{}
 	if c.Void == VoidReturns {
 		return
 	}
-	pl := planner{plan: into, policy: p, c: c, ackMode: c.Source.Ack, voidGone: c.Void == VoidGone}
-	if pl.voidGone {
+	pl := planner{plan: into, policy: p, c: c, ackMode: c.Source.Ack, voidedPermanently: c.Void == VoidGone}
+	if pl.voidedPermanently {
 		pl.ackMode = AckNone
 	}
 	if !Admit(p, c) {
@@ -59,17 +59,17 @@ func Decide(p *Policy, c *Case, into *Plan) {
 func (pl *planner) planOutcome() {
 	switch pl.c.Outcome.Kind {
 	case OutcomeAck:
-		pl.logNoAcksOnce()
+		pl.warnOnceIfNoAcks()
 		pl.settle(pl.ackAction())
 	case OutcomeDrop:
-		pl.logNoAcksOnce()
+		pl.warnOnceIfNoAcks()
 		pl.settle(pl.dropAction())
 	case OutcomeDeadLetter:
 		if pl.policy.DeadLetter {
 			pl.deadLetter()
 			return
 		}
-		if pl.voidGone || pl.c.Source.Reject != RejectDeadLetters {
+		if pl.voidedPermanently || pl.c.Source.Reject != RejectDeadLetters {
 			pl.log(LevelWarn, LogRefused)
 		}
 		pl.settle(pl.rejectAction())
@@ -110,7 +110,7 @@ func (pl *planner) retry() {
 
 func (pl *planner) planAttemptsExhausted() {
 	pl.plan.Notes |= NoteCap
-	pl.skipUnsettledLog = true
+	pl.skipCannotSettleLog = true
 	if pl.policy.DeadLetter {
 		pl.log(LevelWarn, LogCapDead)
 		pl.deadLetter()
@@ -141,7 +141,7 @@ func (pl *planner) store(target Target, delay time.Duration, code LogCode) {
 	i := pl.add(pl.copyStep(ActStore, target, delay))
 	pl.addVerdict(pl.ackAction(), code)
 	pl.endBranch()
-	if pl.voidGone || pl.c.Source.Unsettled == UnsettledLost {
+	if pl.voidedPermanently || pl.c.Source.Unsettled == UnsettledLost {
 		pl.plan.Steps[i].Else = pl.log(LevelError, LogLost)
 	} else {
 		pl.plan.Steps[i].Else = pl.log(LevelWarn, LogCopy)
@@ -156,41 +156,41 @@ func (pl *planner) dropUnroutable() {
 }
 
 // requeueOrLog requeues the message after minDelay. If the source cannot requeue but
-// redelivers after an ack timeout, the message is released and returns that way.
-// Otherwise the plan warns that the retry is not possible.
+// redelivers after an ack timeout, the plan releases the message and relies on that
+// timeout. Otherwise the plan warns that the retry is not possible.
 func (pl *planner) requeueOrLog(minDelay time.Duration) {
 	source := &pl.c.Source
 	switch {
-	case pl.voidGone:
-		pl.logUnsettled()
+	case pl.voidedPermanently:
+		pl.logCannotSettle()
 		pl.endBranch()
 	case source.Requeue != RequeueNone:
 		pl.requeueWithMinDelay(max(minDelay, 0))
 	case source.Ack == AckCumulative:
-		pl.logUnsettled()
+		pl.logCannotSettle()
 		pl.addVerdict(ActAck, LogNone)
 		pl.endBranch()
 	case source.Unsettled == UnsettledOnTimeout:
 		pl.release()
 	default:
-		pl.logUnsettled()
+		pl.logCannotSettle()
 		pl.release()
 	}
 }
 
-// retryAfter plans a retry after wait, as a requeue, a local retry or a copy.
+// retryAfter plans a retry with the given delay, as a requeue, a local retry or a copy.
 func (pl *planner) retryAfter(wait time.Duration) {
 	p, c := pl.policy, pl.c
 	source, to := &c.Source, &c.Retry
 	sourceCounts, hasRetryRoute := source.Counts == CountNative, to.State != RouteNone
-	preferRequeue := !pl.voidGone && (sourceCounts || !hasRetryRoute ||
+	preferRequeue := !pl.voidedPermanently && (sourceCounts || !hasRetryRoute ||
 		!p.hasLimit() && source.Requeue == RequeueDelayed && belowLimit(wait, source.MaxDelay))
 	switch {
 	case preferRequeue && source.Requeue != RequeueNone:
 		pl.requeueLater(wait)
 	case sourceCounts || !hasRetryRoute:
-		// Neither a copy nor a requeue is possible.
-		if wait > 0 && !pl.voidGone {
+		// Neither a copy nor a requeue is possible, so retry without the delay.
+		if wait > 0 && !pl.voidedPermanently {
 			pl.logDelayIgnored()
 		}
 		pl.requeueOrLog(0)
@@ -203,7 +203,7 @@ func (pl *planner) retryAfter(wait time.Duration) {
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
 	case c.Full:
-		if age, ok := pl.holdBeforePublish(wait); ok {
+		if age, ok := pl.waitBeforePublish(wait); ok {
 			pl.publish(TargetRetry, 0, age)
 		}
 	case c.Journal:

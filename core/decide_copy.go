@@ -39,7 +39,8 @@ func (pl *planner) copyStep(do Action, t Target, delay time.Duration) Step {
 	return s
 }
 
-func (pl *planner) forgetStep(t Target) Step {
+// deleteRowStep returns a step that deletes the journal row of the copy for target t.
+func (pl *planner) deleteRowStep(t Target) Step {
 	do := ActForget
 	if pl.c.route(t).keepsJournalRow() {
 		do = ActForgetLater
@@ -47,10 +48,11 @@ func (pl *planner) forgetStep(t Target) Step {
 	return Step{Do: do, To: t}
 }
 
-// publish plans to publish a copy immediately and then ack the original. The
-// destination applies delay. age is how long the host will have held the delivery by
-// then. If the destination keeps messages only in memory and a journal is configured,
-// the copy is stored in the journal first.
+// publish plans to publish a copy immediately and then ack the original. The delay
+// argument is a delivery delay that the destination applies. The age argument is how
+// long the original will have been unacked at the time of the publish. If the
+// destination keeps messages only in memory and a journal is configured, the copy is
+// stored in the journal first.
 func (pl *planner) publish(target Target, delay, age time.Duration) {
 	storeFirst := pl.c.Journal && pl.c.route(target).Caps.Retains == RetainProcess
 	if storeFirst {
@@ -60,7 +62,7 @@ func (pl *planner) publish(target Target, delay, age time.Duration) {
 	i := pl.add(pl.copyStep(ActPublish, target, delay))
 	pl.addVerdict(pl.ackAction(), LogDouble)
 	if storeFirst {
-		pl.add(pl.forgetStep(target))
+		pl.add(pl.deleteRowStep(target))
 	}
 	pl.endBranch()
 	pl.plan.Steps[i].Else = pl.addPublishFallback(target, age)
@@ -95,13 +97,13 @@ func (pl *planner) publishLater(wait time.Duration) {
 
 // storeThenPublishLater plans a delayed copy with a journal: store the copy, ack the
 // original, publish the copy when it is due and delete its row. If the store fails, the
-// original waits unacked instead, as it does when Case.Full is set.
+// original stays unacked for the delay instead, and the copy is published afterwards.
 func (pl *planner) storeThenPublishLater(wait time.Duration) {
 	store := pl.add(pl.copyStep(ActStore, TargetRetry, wait))
 	ack := pl.plan.N
 	pl.addVerdict(pl.ackAction(), LogNone)
 	publish := pl.add(pl.copyStep(ActPublishLater, TargetRetry, wait))
-	forget := pl.add(pl.forgetStep(TargetRetry))
+	deleteRow := pl.add(pl.deleteRowStep(TargetRetry))
 	switch pl.ackMode {
 	case AckNone:
 	case AckCumulative:
@@ -110,13 +112,13 @@ func (pl *planner) storeThenPublishLater(wait time.Duration) {
 		pl.plan.Steps[ack].Else = publish
 	default:
 		// After a failed ack the source still has the message, so delete the row.
-		pl.plan.Steps[ack].Else = forget
-		pl.logUnsettled()
+		pl.plan.Steps[ack].Else = deleteRow
+		pl.logCannotSettle()
 	}
 	pl.endBranch()
 
 	pl.plan.Steps[store].Else = pl.plan.N
-	age, ok := pl.holdBeforePublish(wait)
+	age, ok := pl.waitBeforePublish(wait)
 	if !ok {
 		pl.plan.Steps[publish].Else = pl.addPublishFallback(TargetRetry, pl.c.Held)
 		return
@@ -128,13 +130,14 @@ func (pl *planner) storeThenPublishLater(wait time.Duration) {
 	pl.plan.Steps[publish].Else = pl.plan.Steps[i].Else
 }
 
-// holdBeforePublish keeps the original unacked for the retry delay, so that no copy has
-// to wait in memory. It returns the delivery's age after that wait. If the source would
-// redeliver the message first, it ends the branch and returns false.
-func (pl *planner) holdBeforePublish(wait time.Duration) (time.Duration, bool) {
+// waitBeforePublish keeps the original unacked for the retry delay, so that no copy has
+// to wait in memory. It returns how long the original will have been unacked by then.
+// If the source would redeliver the message first, it ends the branch and returns
+// false.
+func (pl *planner) waitBeforePublish(wait time.Duration) (time.Duration, bool) {
 	age := pl.c.Held
-	if pl.canHold(age, wait) {
-		pl.hold(wait, false)
+	if pl.canStayUnacked(age, wait) {
+		pl.waitUnacked(wait, false)
 		return age + wait, true
 	}
 	pl.logDelayIgnored()
@@ -142,8 +145,8 @@ func (pl *planner) holdBeforePublish(wait time.Duration) (time.Duration, bool) {
 		pl.release()
 		return age, false
 	}
-	remaining := pl.remainingHold(age)
-	pl.hold(remaining, true)
+	remaining := pl.timeUntilAckDeadline(age)
+	pl.waitUnacked(remaining, true)
 	return age + remaining, true
 }
 
@@ -179,12 +182,12 @@ func (pl *planner) addPublishFallback(t Target, age time.Duration) uint8 {
 	case source.Requeue == RequeueDelayed:
 		pl.requeue(pl.maxRequeueDelay(), true, LogNack)
 	case source.Requeue == RequeueNow:
-		wait := minDelayCap
+		wait := largestMinDelay
 		if source.MaxHold > 0 && !source.Extend {
-			// The failed publish attempts have used up part of the ack timeout.
-			wait = min(wait, pl.remainingHold(age))
+			// Shorten the wait to fit in the rest of the ack timeout.
+			wait = min(wait, pl.timeUntilAckDeadline(age))
 		}
-		pl.holdAndRequeue(wait, false)
+		pl.waitAndRequeue(wait, false)
 	case source.Unsettled == UnsettledOnTimeout:
 		pl.release()
 	default:

@@ -20,8 +20,9 @@ type Cursor struct {
 // the cursor is in use.
 func (p *Plan) Start() Cursor { return Cursor{plan: p} }
 
-// On returns a cursor at the same position in p, which must equal the cursor's
-// plan. On(nil) detaches the cursor until the next call to On.
+// On returns a cursor at the same position in p, which must equal the cursor's plan.
+// Use it after copying the plan. On(nil) returns a cursor that keeps its position but
+// yields no steps until On is called with a plan.
 func (c Cursor) On(p *Plan) Cursor {
 	c.plan = p
 	return c
@@ -51,7 +52,7 @@ func (c *Cursor) Next(r Result) (Step, bool) {
 		case r == ResultCut:
 			return c.end()
 		case r == ResultStaleReturns && !c.settled:
-			return c.finishRedelivered(s)
+			return c.skipToCleanup(s)
 		case c.recordResult(s, r):
 			if s.End {
 				return c.end()
@@ -94,15 +95,15 @@ func (c *Cursor) recordResult(s *Step, r Result) bool {
 		c.published = r == ResultDone || r == ResultUnknown || r == ResultStaleGone
 		return c.published
 	default:
-		// The plan continues even if a hold, row deletion or log step fails.
+		// The plan continues even if a wait, row deletion or log step fails.
 		return true
 	}
 }
 
-// finishRedelivered finishes the plan of a message that the source will redeliver. It
-// skips to the step that deletes the copy's journal row, or that logs a duplicate if
-// the copy may already be published.
-func (c *Cursor) finishRedelivered(s *Step) (Step, bool) {
+// skipToCleanup finishes the plan of a message that the source will redeliver. It skips
+// to the step that deletes the copy's journal row, or that logs a duplicate if the copy
+// may already be published.
+func (c *Cursor) skipToCleanup(s *Step) (Step, bool) {
 	c.willRedeliver = true
 	from := c.current
 	if s.Do.isVerdict() {
@@ -127,7 +128,8 @@ func (c *Cursor) advanceTo(i uint8) (Step, bool) {
 			c.current = i
 			t := *s
 			if t.Do == ActForgetLater && !c.published {
-				// No copy was published, so nothing would delete the row later.
+				// Delete the row now. No copy was published, so nothing would delete it
+				// later.
 				t.Do = ActForget
 			}
 			return t, true

@@ -4,9 +4,8 @@ package core
 
 import "time"
 
-// localDelay returns the delay of a retry under Policy.Local. If no delay was requested
-// and attempts are unlimited, it returns the minimum retry delay, which prevents a
-// tight loop.
+// localDelay returns the delay of a local retry. If no delay was requested and attempts
+// are unlimited, it returns the minimum retry delay, which prevents a tight loop.
 func (pl *planner) localDelay(requested bool) time.Duration {
 	switch {
 	case requested:
@@ -25,8 +24,8 @@ func (pl *planner) localRetry(wait time.Duration) {
 		pl.store(TargetRetry, wait, pl.verdictFailureCode())
 		return
 	}
-	if !pl.canHold(pl.c.Held, wait) {
-		pl.logDelayIgnored() // the ack timeout expires before the delay does
+	if !pl.canStayUnacked(pl.c.Held, wait) {
+		pl.logDelayIgnored() // warn that the ack timeout will expire before the delay does
 	}
 	pl.add(Step{Do: ActRedeliver, Delay: wait, End: true})
 }

@@ -27,9 +27,9 @@ type Route struct {
 	Store    bool // messages are stored in the journal, as dead letters or local retries, and not published
 	Local    bool // the host redelivers the message to the subscription itself and publishes no copy
 	Drops    bool // the destination can discard a confirmed message when a consumer falls behind
-	// Returns means that Drops is set and that this host receives every copy sent here.
-	// The host can then detect a dropped copy, so a stored copy keeps its journal row
-	// until it has been received and settled.
+	// Returns means that every copy sent here comes back to this host. It is set only
+	// together with Drops. The host can then detect a dropped copy, so a stored copy
+	// keeps its journal row until it has been received and settled.
 	Returns bool
 }
 
@@ -41,11 +41,11 @@ type Case struct {
 	Attempt Attempt
 	Outcome Outcome
 	Held    time.Duration // time since the delivery was received
-	Floor   time.Duration // minimum delay before a requeue; see Floor
+	Floor   time.Duration // minimum delay before a requeue, as computed by the function [Floor]
 	Void    Void
 	Spent   bool // this is the last attempt: MaxElapsed has passed, or the error is never retried
 	Journal bool // a journal is configured
-	Full    bool // the limit on waiting copies is reached
+	Full    bool // the host's memory for copies that wait for their delay is full
 }
 
 // Action is what a step does.
@@ -59,21 +59,21 @@ const (
 	ActRequeue             // send VerdictRequeue with Delay
 	ActReject              // send VerdictReject
 	ActRelease             // send VerdictRelease
-	ActHold                // keep unacked for Delay, at most 90% of a fixed MaxHold; frees the worker but not the credit
-	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
-	ActPublish             // publish to To now; the destination delays delivery by Delay
-	ActPublishLater        // wait Delay, then publish to To
+	ActHold                // wait unacked for Delay, at most 90% of an ack timeout that cannot be extended; the worker is free meanwhile
+	ActKeep                // stay unacked and keep retrying the publish; ack when it succeeds, or release at shutdown
+	ActPublish             // publish to the step's target now; the destination delays delivery by Delay
+	ActPublishLater        // wait for Delay, then publish to the step's target
 	ActStore               // write to the journal: a copy or local retry that is due after Delay, or a dead letter
 	ActForget              // delete the journal row
-	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
+	ActForgetLater         // delete the journal row once the copy has been received and settled; see [JournalHeader]
 	ActPark                // store a message in the journal after its publish failed
 	ActLog                 // log Code at Level
 	ActStop                // shut down the host with the failure
 	ActRedeliver           // keep unacked, and run the handler again after Delay
 )
 
-// isVerdict reports whether a decides what happens to the delivery at its source. At
-// most one such step takes effect in a plan.
+// isVerdict reports whether the action decides what happens to the delivery at its
+// source. At most one such step takes effect in a plan.
 func (a Action) isVerdict() bool {
 	switch a {
 	case ActAck, ActReject, ActRequeue, ActRelease, ActKeep:
@@ -83,7 +83,7 @@ func (a Action) isVerdict() bool {
 	}
 }
 
-// Target says which of the case's routes a step publishes to.
+// Target says whether a step publishes to [Case.Retry] or [Case.Dead].
 type Target uint8
 
 // The targets.
@@ -126,10 +126,10 @@ const (
 	LogDeclared          // L-DECL: the retry policy, logged at startup
 	LogAbandoned         // L-ABND: waiting copies were abandoned at shutdown
 	LogNack              // L-NACK: a requeue failed
-	LogHeld              // L-HELD: deliveries that match no subscription
+	LogHeld              // L-HELD: deliveries match no subscription
 	LogError             // L-ERR: the handler returned an error
 	LogCopy              // L-COPY: a copy could not be published, and a fallback was used
-	LogDouble            // L-DBL: the ack failed after the copy was confirmed
+	LogDouble            // L-DBL: the ack failed after the copy was confirmed, so a duplicate is possible
 	LogRefused           // L-REF: the destination was refused or is not configured
 	LogCheck             // L-CHECK: a configuration warning
 	LogCount             // L-COUNT: the retry count header is malformed

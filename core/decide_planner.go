@@ -5,15 +5,16 @@ package core
 import "time"
 
 const (
-	// minDelayStart is the minimum delay before the second redelivery. It doubles for
-	// each later one, up to minDelayCap.
-	minDelayStart = 50 * time.Millisecond
-	// minDelayCap is the largest minimum delay. It is also how long a delivery waits to
-	// be requeued after a failed publish, if the source cannot delay requeues itself.
-	minDelayCap = time.Second
-	// requeueDelayCap is the longest delay used when a plan asks for the source's
+	// firstMinDelay is the minimum delay before the second redelivery. It doubles for
+	// each later one, up to largestMinDelay.
+	firstMinDelay = 50 * time.Millisecond
+	// largestMinDelay is the limit to which the minimum delay grows. It is also how
+	// long a delivery waits to be requeued after a failed publish, if the source cannot
+	// delay requeues itself.
+	largestMinDelay = time.Second
+	// longestRequeueDelay is the longest delay used when a plan asks for the source's
 	// maximum requeue delay.
-	requeueDelayCap = time.Minute
+	longestRequeueDelay = time.Minute
 	// marginDivisor leaves a tenth of a source's limit unused, so that the verdict
 	// arrives before the source's own timer fires.
 	marginDivisor = 10
@@ -27,19 +28,19 @@ func Floor(returns uint32) time.Duration {
 		return 0
 	}
 	if returns-2 >= 5 {
-		return minDelayCap
+		return largestMinDelay
 	}
-	return min(minDelayCap, minDelayStart<<(returns-2))
+	return min(largestMinDelay, firstMinDelay<<(returns-2))
 }
 
 // planner builds a Plan. Its methods append steps; they do not execute them.
 type planner struct {
-	plan             *Plan
-	policy           *Policy
-	c                *Case
-	ackMode          AckMode // the source's ack mode, or AckNone if voidGone
-	voidGone         bool    // the delivery is VoidGone, so no verdict is sent
-	skipUnsettledLog bool    // omit L-UNS, because a decode error or the attempt limit is already logged
+	plan                *Plan
+	policy              *Policy
+	c                   *Case
+	ackMode             AckMode // the source's ack mode, or AckNone if voidedPermanently is set
+	voidedPermanently   bool    // the delivery is void and will not be redelivered, so no verdict is sent
+	skipCannotSettleLog bool    // omit logCannotSettle's warning, because a decode error or the attempt limit is already logged
 
 	// failureSteps lists, for each kind of failure, the indexes of the verdict steps
 	// that can fail that way. failureCounts holds the lengths of the lists.
@@ -47,9 +48,11 @@ type planner struct {
 	failureCounts [3]uint8
 }
 
-// Kinds of verdict failure. Each has one shared log step at the end of the plan.
+// The kinds of verdict failure: the verdict could not be applied, the ack failed after
+// a copy was made, or a requeue failed. Each kind has one shared log step at the end of
+// the plan.
 const (
-	failureUnsettled = iota
+	failureCannotSettle = iota
 	failureDuplicate
 	failureNack
 )
@@ -79,7 +82,7 @@ func (pl *planner) logCause() {
 	case CauseUndecodable:
 		pl.add(Step{Do: ActNoRun})
 		pl.log(LevelWarn, LogDecode)
-		pl.skipUnsettledLog = true
+		pl.skipCannotSettleLog = true
 	case CauseReplyFailed:
 		pl.log(LevelWarn, LogReply)
 	default:
@@ -89,21 +92,21 @@ func (pl *planner) logCause() {
 	}
 }
 
-func (pl *planner) logNoAcksOnce() {
-	if pl.ackMode == AckNone && !pl.voidGone && !pl.skipUnsettledLog {
+func (pl *planner) warnOnceIfNoAcks() {
+	if pl.ackMode == AckNone && !pl.voidedPermanently && !pl.skipCannotSettleLog {
 		pl.log(LevelWarnOnce, LogUnsettled)
 	}
 }
 
-// logUnsettled warns that the source cannot apply the outcome.
-func (pl *planner) logUnsettled() {
-	if !pl.skipUnsettledLog {
+// logCannotSettle warns that the source cannot apply the outcome.
+func (pl *planner) logCannotSettle() {
+	if !pl.skipCannotSettleLog {
 		pl.log(LevelWarn, LogUnsettled)
 	}
 }
 
 func (pl *planner) verdictFailureCode() LogCode {
-	if pl.skipUnsettledLog {
+	if pl.skipCannotSettleLog {
 		return LogNone
 	}
 	return LogUnsettled
@@ -151,9 +154,9 @@ func (pl *planner) release() {
 }
 
 // addVerdict adds a verdict step. If the verdict fails, the plan logs the given code. A
-// VoidGone delivery gets no verdict step.
+// delivery that is permanently void gets no verdict step.
 func (pl *planner) addVerdict(a Action, code LogCode) {
-	if pl.voidGone {
+	if pl.voidedPermanently {
 		return
 	}
 	i := pl.add(Step{Do: a})
@@ -170,12 +173,12 @@ func (pl *planner) endBranch() {
 }
 
 // logOnFailure records that the given code must be logged if the verdict at index i
-// fails. See addFailureLogs.
+// fails. addFailureLogs adds the log step later.
 func (pl *planner) logOnFailure(i uint8, code LogCode) {
 	var kind int
 	switch code {
 	case LogUnsettled:
-		kind = failureUnsettled
+		kind = failureCannotSettle
 	case LogDouble:
 		kind = failureDuplicate
 	case LogNack:
@@ -203,16 +206,16 @@ func (pl *planner) addFailureLogs() {
 	}
 }
 
-// canHold reports whether a delivery of the given age can stay unacked for a further
-// wait without reaching the ack timeout.
-func (pl *planner) canHold(age, wait time.Duration) bool {
+// canStayUnacked reports whether a delivery of the given age can wait for the given
+// time without reaching the ack timeout.
+func (pl *planner) canStayUnacked(age, wait time.Duration) bool {
 	source := &pl.c.Source
-	return source.MaxHold == 0 || source.Extend || pl.voidGone || wait < source.MaxHold-age
+	return source.MaxHold == 0 || source.Extend || pl.voidedPermanently || wait < source.MaxHold-age
 }
 
-// remainingHold returns how much longer a delivery of the given age can stay unacked,
-// if the ack timeout cannot be extended.
-func (pl *planner) remainingHold(age time.Duration) time.Duration {
+// timeUntilAckDeadline returns how much longer a delivery of the given age can stay
+// unacked, if the ack timeout cannot be extended. It leaves a safety margin.
+func (pl *planner) timeUntilAckDeadline(age time.Duration) time.Duration {
 	source := &pl.c.Source
 	return max(subtractMargin(source.MaxHold)-age, 0)
 }
@@ -220,9 +223,9 @@ func (pl *planner) remainingHold(age time.Duration) time.Duration {
 func (pl *planner) maxRequeueDelay() time.Duration {
 	m := pl.c.Source.MaxDelay
 	if m == 0 {
-		return requeueDelayCap
+		return longestRequeueDelay
 	}
-	return min(subtractMargin(m), requeueDelayCap)
+	return min(subtractMargin(m), longestRequeueDelay)
 }
 
 func subtractMargin(limit time.Duration) time.Duration {

@@ -4,9 +4,9 @@ package core
 
 import "time"
 
-// requeueWithMinDelay requeues after minDelay. It prefers the source's delayed requeue,
-// and otherwise holds the delivery first. The delay is shortened if the source's limits
-// require it.
+// requeueWithMinDelay requeues after minDelay. It prefers the source's delayed requeue.
+// Otherwise the delivery waits unacked before an immediate requeue. The delay is
+// shortened if the source's limits require it.
 func (pl *planner) requeueWithMinDelay(minDelay time.Duration) {
 	source := &pl.c.Source
 	delayed := source.Requeue == RequeueDelayed
@@ -15,18 +15,18 @@ func (pl *planner) requeueWithMinDelay(minDelay time.Duration) {
 		pl.requeueNow()
 	case delayed && belowLimit(minDelay, source.MaxDelay):
 		pl.requeue(minDelay, false, LogNack)
-	case pl.canHold(pl.c.Held, minDelay):
-		pl.holdAndRequeue(minDelay, false)
+	case pl.canStayUnacked(pl.c.Held, minDelay):
+		pl.waitAndRequeue(minDelay, false)
 	case delayed:
 		pl.requeue(pl.maxRequeueDelay(), true, LogNack)
 	default:
-		pl.holdAndRequeue(pl.remainingHold(pl.c.Held), true)
+		pl.waitAndRequeue(pl.timeUntilAckDeadline(pl.c.Held), true)
 	}
 }
 
-// requeueLater requeues after wait. It prefers the source's delayed requeue, and
-// otherwise holds the delivery first. If neither can wait that long, it logs a warning
-// and uses the ack timeout or the longest possible delay.
+// requeueLater requeues after the given wait. It prefers the source's delayed requeue.
+// Otherwise the delivery waits unacked before an immediate requeue. If neither can wait
+// that long, it logs a warning and uses the ack timeout or the longest possible delay.
 func (pl *planner) requeueLater(wait time.Duration) {
 	source := &pl.c.Source
 	delayed := source.Requeue == RequeueDelayed
@@ -37,30 +37,32 @@ func (pl *planner) requeueLater(wait time.Duration) {
 	case delayed && belowLimit(wait, source.MaxDelay):
 		pl.requeue(wait, false, LogNack)
 		return
-	case pl.canHold(pl.c.Held, wait):
-		pl.holdAndRequeue(wait, false)
+	case pl.canStayUnacked(pl.c.Held, wait):
+		pl.waitAndRequeue(wait, false)
 		return
 	}
 	pl.logDelayIgnored()
-	hold := pl.remainingHold(pl.c.Held)
+	maxWait := pl.timeUntilAckDeadline(pl.c.Held)
 	switch {
 	case source.Unsettled == UnsettledOnTimeout:
 		pl.release()
-	case delayed && pl.maxRequeueDelay() >= hold:
+	case delayed && pl.maxRequeueDelay() >= maxWait:
 		pl.requeue(pl.maxRequeueDelay(), true, LogNack)
 	default:
-		pl.holdAndRequeue(hold, true)
+		pl.waitAndRequeue(maxWait, true)
 	}
 }
 
-// hold adds a hold step if wait is positive. isMax marks wait as the source's maximum.
-func (pl *planner) hold(wait time.Duration, isMax bool) {
+// waitUnacked adds a step that keeps the delivery unacked for the given time, if it is
+// positive. isMax means that this is the longest wait that the source allows.
+func (pl *planner) waitUnacked(wait time.Duration, isMax bool) {
 	if wait > 0 {
 		pl.add(Step{Do: ActHold, Delay: wait, Max: isMax})
 	}
 }
 
-// requeue adds a requeue and ends the plan. isMax marks delay as the source's maximum.
+// requeue adds a requeue and ends the plan. isMax means that the delay is the longest
+// that the source allows.
 func (pl *planner) requeue(delay time.Duration, isMax bool, code LogCode) {
 	pl.addVerdict(ActRequeue, code)
 	last := &pl.plan.Steps[pl.plan.N-1]
@@ -72,7 +74,7 @@ func (pl *planner) requeueNow() {
 	pl.requeue(0, false, pl.verdictFailureCode())
 }
 
-func (pl *planner) holdAndRequeue(wait time.Duration, isMax bool) {
-	pl.hold(wait, isMax)
+func (pl *planner) waitAndRequeue(wait time.Duration, isMax bool) {
+	pl.waitUnacked(wait, isMax)
 	pl.requeue(0, false, LogNack)
 }

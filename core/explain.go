@@ -10,8 +10,8 @@ import (
 
 // Explain describes how each handler outcome is settled under p, for each of a source's
 // capability sets. It calls [Decide] and [Fate], so it describes the plans that the
-// host executes. If the retry destination is computed per message, the retry route
-// stands in for every such destination.
+// host executes. If the retry destination is computed per message, Explain assumes that
+// every such destination has the capabilities of the retry route.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
 	t := Table{
 		Policy:   describePolicy(&p, &retry, &dead, &d),
@@ -54,14 +54,14 @@ type explainer struct {
 	source      *Capabilities
 	retry, dead *Route
 	declared    *Declared
-	usesCopies  bool // some row makes a retry copy, possibly in a failure branch
+	usesCopies  bool // a row of the table makes a retry copy, possibly only after a failed step
 }
 
 // namedOutcome is a handler outcome with its label in the table.
 type namedOutcome struct {
 	name        string
 	outcome     Outcome
-	lastAttempt bool   // see Case.Spent
+	lastAttempt bool   // the failure is not retried, as if the attempt limit were reached
 	delayLabel  string // printed instead of Outcome.After, if set
 }
 
@@ -83,7 +83,7 @@ func (e *explainer) rows() []Row {
 		classes := e.attemptClasses()
 		for _, c := range classes {
 			if e.source.Counts == CountNative && e.policy.MaxAttempts > 0 && c.attempt.Native > e.policy.MaxAttempts {
-				continue // the handler does not run
+				continue // skip this class: the handler does not run over the attempt limit
 			}
 			outcomeRows = mergeRow(outcomeRows, e.row(result, c), func(r *Row) *string { return &r.Attempt })
 		}
@@ -97,7 +97,7 @@ func (e *explainer) rows() []Row {
 		}
 		rows = append(rows, outcomeRows...)
 	}
-	if e.limitsRedeliveries() {
+	if e.skipsHandlerOverLimit() {
 		over := attemptClass{name: "over cap", attempt: Attempt{Native: e.policy.MaxAttempts + 1}}
 		rows = append(rows, e.row(namedOutcome{name: "delivered"}, over))
 	}
@@ -167,11 +167,11 @@ func (e *explainer) attemptClasses() []attemptClass {
 	return out
 }
 
-// decide returns the case and plan for one outcome and attempt class, and the names to
-// print them with.
+// decide returns the case and plan for one outcome and attempt class. It also returns
+// the labels to use for the plan's destinations, counts and delays when it is printed.
 func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan, Names) {
 	if result.outcome.Kind != OutcomeRetry || e.policy.DeadLetter && !e.policy.hasLimit() {
-		class.minDelay = 0 // the minimum delay applies only to plain retries
+		class.minDelay = 0 // drop the minimum delay, which applies only to retries that request no delay
 	}
 	c := Case{
 		Source: *e.source, Retry: *e.retry, Dead: *e.dead, Attempt: class.attempt,

@@ -71,14 +71,14 @@ func (e *Ending) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Fate returns what can happen to a message if a process crashes partway through path,
-// which must come from the plan for c. The argument dies is the process that crashes,
-// and done is the number of steps completed by then. A crash during a step has the same
-// effect as a crash just before or just after it.
+// Fate returns what can happen to a message if a process crashes partway through path.
+// The path must come from the plan for c. The argument dies is the process that
+// crashes, and the argument done is the number of steps completed by then. A crash
+// during a step has the same effect as a crash just before or just after it.
 //
-// A verdict takes effect when the plugin accepts it. A publish is as safe as its
-// destination's [Confirm] level. Before the first step the handler may still be
-// running, so the result depends on the source's [Unsettled] mode.
+// A verdict takes effect when the plugin accepts it. Whether a published message
+// survives depends on its destination's [Confirm] level. Before the first step the
+// handler may still be running, so the result depends on the source's [Unsettled] mode.
 func Fate(path []Done, done int, dies Party, c *Case) Ending {
 	state := stateAfter(path, done, c)
 	crashed := crashSetOf(dies, state.destination)
@@ -111,8 +111,8 @@ const (
 	duplicated                      // at the destination, and will be published again
 )
 
-// locateOriginal returns where the original may be after the crash. If the result
-// includes present, the source may redeliver it.
+// locateOriginal returns where the original message may be after the crash. If it may
+// still be at the source, the source may redeliver it.
 func (m *messageState) locateOriginal(crashed crashSet) location {
 	s := &m.c.Source
 	ifUnsettled := present
@@ -135,7 +135,8 @@ func (m *messageState) locateOriginal(crashed crashSet) location {
 		case crashed.sourceBroker && !s.Durable:
 			return absent
 		case m.delayed && crashed.sourcePlugin && s.Unsettled == UnsettledLost:
-			// The delay may run in the plugin, which has crashed.
+			// Either location is possible, because the crashed plugin may have been
+			// timing the delay itself.
 			return present | absent
 		default:
 			return present
@@ -183,7 +184,8 @@ func (m *messageState) locateCopy(crashed crashSet) location {
 		p |= ifResent
 	}
 	if !hasRow || !crashed.host && !m.destination.keepsJournalRow() {
-		// There is no journal row, or the surviving host deletes it next.
+		// The copy is not published again: it has no journal row, or the surviving host
+		// deletes the row next.
 		return p
 	}
 	possible := p & duplicated
@@ -238,18 +240,18 @@ func (m *messageState) ending(crashed crashSet) Ending {
 			switch {
 			case originals&originalAt == 0 || copies&copyAt == 0:
 			case originalAt == pending:
-				e |= m.pendingEnding(copyAt, crashed)
+				e |= m.endingIfPlanContinues(copyAt, crashed)
 			default:
-				e |= m.finalEnding(originalAt == present, copyAt)
+				e |= m.endingFor(originalAt == present, copyAt)
 			}
 		}
 	}
 	return e
 }
 
-// finalEnding returns the ending for one location of the copy, given whether the
-// original is redelivered.
-func (m *messageState) finalEnding(redelivered bool, copyAt location) Ending {
+// endingFor returns the ending for one location of the copy, given whether the original
+// is redelivered.
+func (m *messageState) endingFor(redelivered bool, copyAt location) Ending {
 	switch {
 	case !m.needsAnotherDelivery && redelivered:
 		return EndingDoubled
@@ -268,15 +270,15 @@ func (m *messageState) finalEnding(redelivered bool, copyAt location) Ending {
 	}
 }
 
-// pendingEnding returns the ending for a message whose original the host still holds.
-// The host and source have survived, so the plan continues.
-func (m *messageState) pendingEnding(copyAt location, crashed crashSet) Ending {
+// endingIfPlanContinues returns the ending for a message whose original is still in the
+// host's memory. The host and source have survived, so the rest of the plan runs.
+func (m *messageState) endingIfPlanContinues(copyAt location, crashed crashSet) Ending {
 	s := &m.c.Source
 	switch {
 	case !m.needsAnotherDelivery:
 		return EndingDone
 	case m.sent:
-		return m.finalEnding(false, copyAt) // the original is settled next
+		return m.endingFor(false, copyAt) // assume no redelivery, because the next step settles the original
 	case m.destination == nil || copyAt == pending || m.c.Journal:
 		return EndingKept
 	case !m.publishFailed && (!crashed.targetPlugin || m.destination.Restarts):

@@ -7,8 +7,8 @@ type Stage string
 
 // The stages.
 const (
-	// StageInFlight is a message that the source has sent and that is not yet
-	// settled, stored or republished. It includes read-ahead and snoozed messages.
+	// StageInFlight is a message that the source has sent and that is not yet settled,
+	// stored or republished. It includes prefetched and snoozed messages.
 	StageInFlight Stage = "in-flight"
 	// StageRetryWaiting is a retry that is waiting for its delay to pass.
 	StageRetryWaiting Stage = "retry-waiting"
@@ -16,7 +16,8 @@ const (
 	StageRetrySent Stage = "retry-sent"
 	// StageDeadLetter is a dead letter that has been stored or published.
 	StageDeadLetter Stage = "dead-letter"
-	// StageOutput is a forward, reply or deferred publish.
+	// StageOutput is a message that a handler produces: a forward, a reply, or a
+	// publish that is queued until the handler returns.
 	StageOutput Stage = "output"
 )
 
@@ -53,7 +54,8 @@ func (e *explainer) guarantees() []Guarantee {
 		}
 	}
 	for _, pub := range e.outputs() {
-		// Like a copy, an output is published before the original is acked.
+		// Simulate each of the handler's outgoing messages as a copy, because both are
+		// published before the original is acked.
 		c, plan, _ := e.decide(namedOutcome{outcome: Outcome{Kind: OutcomeAck}}, attemptClass{})
 		c.Retry = *pub.to
 		retried := e.source.Ack != AckNone || e.declared.BatchJournal && !e.policy.Empty()
@@ -100,7 +102,7 @@ func (r endingsByStage) add(stage Stage, path Path, done int, c *Case) {
 	state := stateAfter(path, done, c)
 	for party := PartyHost; party <= PartyTargetBroker; party++ {
 		crashed := crashSetOf(party, state.destination)
-		endings[party] |= Fate(path, done, party, c) | state.riskAfterHandover(stage, crashed)
+		endings[party] |= Fate(path, done, party, c) | state.riskAfterRequeueOrPublish(stage, crashed)
 		if done > 0 {
 			endings[party] |= state.lostReceiptRisk(path[done-1].Step, crashed)
 		}
@@ -109,7 +111,8 @@ func (r endingsByStage) add(stage Stage, path Path, done int, c *Case) {
 }
 
 // lostReceiptRisk returns the possible ending if the destination's plugin or broker
-// crashes during step s. The host then cannot tell whether the publish succeeded.
+// crashes during step s. The receipt is then lost, so the host cannot tell whether the
+// publish succeeded. It returns 0 if that adds no risk.
 func (m *messageState) lostReceiptRisk(s Step, crashed crashSet) Ending {
 	publishes := s.Do == ActPublish || s.Do == ActPublishLater
 	switch {
@@ -124,17 +127,18 @@ func (m *messageState) lostReceiptRisk(s Step, crashed crashSet) Ending {
 	}
 }
 
-// riskAfterHandover returns the possible ending if the crash comes after a requeue or a
-// confirmed publish. Fate does not cover that period.
-func (m *messageState) riskAfterHandover(stage Stage, crashed crashSet) Ending {
+// riskAfterRequeueOrPublish returns the possible ending if the crash comes after a
+// requeue or a confirmed publish, or 0 if there is no risk. [Fate] does not cover that
+// period.
+func (m *messageState) riskAfterRequeueOrPublish(stage Stage, crashed crashSet) Ending {
 	s := &m.c.Source
 	retry := stage == StageRetrySent || stage == StageRetryWaiting
-	sourceForgets := s.Unsettled == UnsettledLost && (crashed.sourcePlugin || crashed.sourceBroker)
+	sourceLosesUnacked := s.Unsettled == UnsettledLost && (crashed.sourcePlugin || crashed.sourceBroker)
 	switch {
-	case m.verdict == verdictRequeued && sourceForgets:
+	case m.verdict == verdictRequeued && sourceLosesUnacked:
 		return EndingLost
 	case m.stored && m.destination.Local && crashed.host:
-		return EndingDoubled // an attempt may have succeeded before its entry is removed
+		return EndingDoubled // a local retry may have succeeded just before its journal row could be deleted
 	case !m.sent:
 		return 0
 	case m.stored && crashed.host:
@@ -142,7 +146,7 @@ func (m *messageState) riskAfterHandover(stage Stage, crashed crashSet) Ending {
 	case m.stored:
 		return 0
 	case m.destination.Own && crashed.sourceBroker && !s.Durable,
-		retry && m.destination.Own && sourceForgets,
+		retry && m.destination.Own && sourceLosesUnacked,
 		retry && m.destination.Caps.Retains == RetainNothing && (crashed.targetPlugin || crashed.targetBroker):
 		return EndingLost
 	default:

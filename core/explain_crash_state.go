@@ -9,7 +9,7 @@ const (
 	verdictPending     verdictState = iota // no verdict yet
 	verdictSettled                         // acked or rejected
 	verdictRequeued                        // requeued at the source
-	verdictReleased                        // released, or the verdict failed; the source's Unsettled mode applies
+	verdictReleased                        // released, or the verdict failed; the source treats it as unacked
 	verdictVoidReturns                     // void, and will be redelivered
 	verdictVoidGone                        // void, and will not be redelivered
 )
@@ -57,7 +57,8 @@ func stateAfter(path []Done, done int, c *Case) *messageState {
 }
 
 // needsAnotherDelivery reports whether the message must be retried or dead-lettered. It
-// checks the steps before the outcome, because the policy can override the outcome.
+// looks at the plan's steps first and at the handler's outcome only if they do not
+// tell, because the policy can override the outcome.
 func needsAnotherDelivery(path []Done, c *Case) bool {
 	for i := range path {
 		s := &path[i].Step

@@ -21,8 +21,8 @@ func escapeUnprintable(s string) string {
 	return b.String()
 }
 
-// shorten escapes a name and elides the middle of a long one. Topic names tend
-// to differ at either end.
+// shorten escapes a name and cuts out the middle of a long one. It keeps both ends,
+// because that is where topic names tend to differ.
 func shorten(name string) string {
 	const keep, ellipsis = 24, "..."
 	r := []rune(escapeUnprintable(name))
@@ -32,8 +32,8 @@ func shorten(name string) string {
 	return string(r[:keep]) + ellipsis + string(r[len(r)-keep:])
 }
 
-// displayWidth returns an upper bound on the terminal width of s. The standard
-// library has no width tables, and this package imports nothing else.
+// displayWidth returns an upper bound on the terminal width of s. It cannot be exact,
+// because this package uses only the standard library, which has no width tables.
 func displayWidth(s string) int {
 	const firstWideRune = 0x1100
 	n := 0

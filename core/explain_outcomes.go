@@ -48,8 +48,8 @@ func (e *explainer) outcomes() []namedOutcome {
 }
 
 // reaction returns the outcome that r assigns to a failure. If r is unset, it returns
-// fallback. If r asks for a retry without a delay, it returns the retry argument, which
-// includes any Backoff.
+// the fallback argument. If r asks for a retry without a delay, it returns the retry
+// argument, which includes any Backoff.
 func (e *explainer) reaction(r Reaction, fallback, retry namedOutcome) namedOutcome {
 	switch r.Outcome.Kind {
 	case OutcomeLeave:
@@ -64,8 +64,9 @@ func (e *explainer) reaction(r Reaction, fallback, retry namedOutcome) namedOutc
 	}
 }
 
-// delayOutcomes splits all delays into ranges at the delay limits and ack timeout of
-// the source and the destination. It returns one retry-after outcome for each range.
+// delayOutcomes returns one retry-after outcome for each range of delays that can have
+// its own plan. The ranges end at the source's delay limit, its ack timeout and the
+// destination's delay limit.
 func (e *explainer) delayOutcomes() []namedOutcome {
 	var limits []time.Duration
 	add := func(d time.Duration) {
@@ -119,8 +120,8 @@ func joinDelays(a, b string) string {
 	}
 }
 
-// snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. The host
-// holds such a delivery and sends nothing to the source.
+// snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. Such a
+// delivery waits unacked, and the host sends nothing to the source.
 func (e *explainer) snoozeRows() []Row {
 	if e.declared.Snooze.Times <= 0 {
 		return nil

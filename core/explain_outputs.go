@@ -4,7 +4,8 @@ package core
 
 import "slices"
 
-// output is a forward, reply or deferred publish that must be confirmed before the ack.
+// output is a message that a handler produces: a forward, a reply, or a publish that is
+// queued until the handler returns. It must be confirmed before the ack.
 type output struct {
 	name      string
 	to        *Route
@@ -13,7 +14,7 @@ type output struct {
 
 // outputs returns the publishes that precede the ack, in order.
 func (e *explainer) outputs() []output {
-	if e.declared.Inbox { // outputs commit with the handler's work, and the outbox publishes them
+	if e.declared.Inbox { // return none: with an inbox, the outbox publishes them after the handler's commit
 		return nil
 	}
 	var out []output
@@ -65,8 +66,8 @@ func (e *explainer) prependOutputs(r *Row, path Path, c Case, names Names) {
 	}
 }
 
-// mergeCrashSteps merges the crash results of output n into those of the earlier
-// outputs. It skips the steps that come before output n is published.
+// mergeCrashSteps merges the crash results of the output with index n into those of the
+// earlier outputs. It skips the steps that come before that output is published.
 func mergeCrashSteps(merged, added []RowStep, n int) []RowStep {
 	if merged == nil {
 		return added

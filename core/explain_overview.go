@@ -43,7 +43,8 @@ func (e *explainer) overview(guarantees []Guarantee) Overview {
 	}
 }
 
-// profileName names the i-th capability set by what distinguishes it.
+// profileName returns a name for profiles[i] that distinguishes it from the other
+// profiles, or "" if it is the only one.
 func profileName(profiles []Capabilities, i int) string {
 	switch {
 	case len(profiles) == 1:
@@ -78,7 +79,7 @@ func (e *explainer) describeRetries() string {
 	case e.retriesLocally(path):
 		return e.describeLocalRetries()
 	case makesCopy(path):
-		return "republished copies, because the transport " + e.copyReason() + "; " + counter
+		return "republished copies, because the transport " + e.reasonForCopies() + "; " + counter
 	case path.has(ActRequeue):
 		return "native nacks, because the transport can requeue; " + counter
 	case e.policy.DeadLetter && !e.policy.hasLimit():
@@ -94,8 +95,8 @@ func (e *explainer) describeRetries() string {
 	}
 }
 
-// copyReason names the missing capability that makes copies necessary.
-func (e *explainer) copyReason() string {
+// reasonForCopies names the missing capability that makes copies necessary.
+func (e *explainer) reasonForCopies() string {
 	switch {
 	case e.source.Requeue == RequeueNone:
 		return "has no nack"

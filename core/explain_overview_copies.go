@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// describeCopyRisks returns Overview.Copies. It ignores copies made because a handler
-// requests a delay. Those are possible on almost any subscription, so the warning would
-// always appear.
+// describeCopyRisks returns the text of [Overview.Copies], which warns of the risks of
+// retry copies. It ignores copies made because a handler requests a delay. Those are
+// possible on almost any subscription, so the warning would always appear.
 func (e *explainer) describeCopyRisks() string {
 	to := e.retry
 	makesCopies := slices.ContainsFunc(e.outcomes(), func(result namedOutcome) bool {

@@ -46,9 +46,9 @@ func (e *explainer) describeShutdownWithoutJournal() string {
 	}
 }
 
-// describeBatchJournalFallback describes what follows when step i of path fails. It
-// extends remainingSteps, the text of the plan's own fallback, with the recovery that a
-// host.BatchJournal adds.
+// describeBatchJournalFallback describes what happens after step i of path fails. The
+// argument remainingSteps describes the plan's own fallback. The result adds the
+// recovery that the host performs if its journal is a host.BatchJournal.
 func describeBatchJournalFallback(path Path, i int, remainingSteps string) string {
 	switch failed, rest := path[i].Step.Do, path[i+1:]; {
 	case failed == ActStore:

@@ -2,7 +2,8 @@
 
 package core
 
-// describeLocalRetries returns Overview.Retries for local retries.
+// describeLocalRetries says why retries are local and how they are ordered, for
+// [Overview.Retries].
 func (e *explainer) describeLocalRetries() string {
 	text := "local, because the subscription has no address for copies"
 	order := "; within this instance, later"
@@ -39,7 +40,7 @@ func (e *explainer) describeLocalSteps(path Path, names Names) (words []string) 
 	return append(words, "run again")
 }
 
-// describeLocalJournal returns Overview.Journal for local retries.
+// describeLocalJournal says where local retries wait, for [Overview.Journal].
 func (e *explainer) describeLocalJournal() string {
 	if e.retry.Store {
 		text := "Retries wait on disk, with no memory limit, and do not delay shutdown. If the journal fails, messages wait unacked."
@@ -61,11 +62,11 @@ func (e *explainer) describeLocalJournal() string {
 	return "None. " + text + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 }
 
-// limitsRedeliveries reports whether the host skips the handler once the source's
-// delivery count exceeds the attempt limit. Local retries in a journal ignore that
-// count. The exception is a source with a fixed ack timeout, which can expire before
-// the handler's result is stored.
-func (e *explainer) limitsRedeliveries() bool {
+// skipsHandlerOverLimit reports whether the host skips the handler once the source's
+// delivery count exceeds the attempt limit. With local retries in a journal, the host
+// normally ignores that count. It still uses the count if the source has a fixed ack
+// timeout, which can expire before the handler's result is stored.
+func (e *explainer) skipsHandlerOverLimit() bool {
 	ignored := e.policy.Local && e.retry.Store && (e.source.MaxHold == 0 || e.source.Extend)
 	return e.source.Counts == CountNative && e.policy.MaxAttempts > 0 && !ignored
 }

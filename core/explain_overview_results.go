@@ -24,7 +24,7 @@ func (e *explainer) results() []OverviewRow {
 	for _, result := range e.outcomes() {
 		g := resultGroup{[]string{resultName(result.name)}, e.rowsByAttempt(result)}
 		switch {
-		case result.name == "leave", result.name == "retry-after 0": // these appear only in the full table
+		case result.name == "leave", result.name == "retry-after 0": // skip these, which appear only in the full table
 		case strings.HasPrefix(result.name, "error "):
 			errorClasses = append(errorClasses, g)
 		case strings.HasPrefix(result.name, "retry-after"):
@@ -58,7 +58,7 @@ func (e *explainer) results() []OverviewRow {
 	if e.declared.Snooze.Times > 0 {
 		out = append(out, OverviewRow{"snooze", []string{"wait", "run again without counting an attempt"}})
 	}
-	if limit := e.policy.MaxAttempts; e.limitsRedeliveries() && limit < math.MaxUint32 {
+	if limit := e.policy.MaxAttempts; e.skipsHandlerOverLimit() && limit < math.MaxUint32 {
 		steps := e.describeSteps(namedOutcome{}, attemptClass{attempt: Attempt{Native: limit + 1}})
 		out = append(out, OverviewRow{fmt.Sprintf("not run (redelivered after attempt %d)", limit), steps})
 	}
@@ -71,8 +71,8 @@ func (g resultGroup) sameSteps(o resultGroup) bool {
 	})
 }
 
-// resultName turns a Row.Outcome into a label. A sentinel error is labeled with its
-// message.
+// resultName turns a [Row.Outcome] into a label for the overview. An outcome that
+// matches one error value, "error Is(...)", is labeled with that error's message.
 func resultName(outcome string) string {
 	if outcome == "ack" {
 		return "success"
@@ -109,7 +109,8 @@ func (e *explainer) rowsByAttempt(result namedOutcome) []OverviewRow {
 	return []OverviewRow{{early, first}, {late, last}}
 }
 
-// describeSteps describes a plan's steps, without logging and bookkeeping.
+// describeSteps describes a plan's steps in English. It omits log steps, releases and
+// journal row deletions.
 func (e *explainer) describeSteps(result namedOutcome, class attemptClass) []string {
 	c, plan, names := e.decide(result, class)
 	path := plan.successPath()

@@ -12,8 +12,8 @@ import (
 // Path is a sequence of executed steps and their results.
 type Path []Done
 
-// Path simulates the plan, calling result for each step, and appends the steps to
-// into.
+// Path simulates the plan. It calls the result function to get the result of each step,
+// appends the executed steps to the list into, and returns that list.
 func (p *Plan) Path(result func(Step) Result, into Path) Path {
 	c := p.Start()
 	r := ResultDone
@@ -49,7 +49,8 @@ type Names struct {
 	Count func(uint64) string
 }
 
-// String calls Text with the destinations named "retry" and "dead".
+// String formats the path like [Path.Text], with the destinations named "retry" and
+// "dead".
 func (p Path) String() string { return p.Text(Names{}) }
 
 // Text formats the path in step notation, such as "PUBLISH(own,1); ACK=FAILED;

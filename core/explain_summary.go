@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// A summary fits on one terminal screen.
+// The size limits that make a summary fit on one terminal screen.
 const (
 	summaryLines   = 25
 	summaryColumns = 100
@@ -17,11 +17,13 @@ const (
 	resultColumns  = 42 // maximum width of the "Handler result" column; longer text wraps
 )
 
-// essentialRows is the number of leading result rows that have priorityEssential:
-// success, drop, and an error before and at the attempt limit.
+// essentialRows is the number of result rows, from the top, that have
+// priorityEssential. They cover success, a drop, an error below the attempt limit and
+// an error at the limit.
 const essentialRows = 4
 
-// A summary that is too long drops its entries of the lowest priority first.
+// The priorities of summary entries, lowest first. A summary that is too long drops its
+// entries of the lowest priority first.
 const (
 	priorityDetail = iota
 	priorityJournal

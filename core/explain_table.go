@@ -18,7 +18,7 @@ type Table struct {
 	Policy       string    `json:"policy"`
 	Forward      string    `json:"forward,omitempty"`     // where messages are forwarded to before their ack
 	Reply        string    `json:"reply,omitempty"`       // where replies go before the ack
-	Publishes    []string  `json:"publishes,omitempty"`   // where deferred publishes go before the ack
+	Publishes    []string  `json:"publishes,omitempty"`   // where the handler's queued publishes go before the ack
 	Copies       string    `json:"copies,omitempty"`      // where retry copies go; empty if none are made
 	DeadLetter   string    `json:"dead_letter,omitempty"` // where dead letters go
 	Profiles     []Profile `json:"profiles"`
@@ -36,13 +36,13 @@ type Profile struct {
 
 	Name       string      `json:"name,omitempty"` // distinguishes a subscription's capability sets
 	Overview   Overview    `json:"overview"`
-	Guarantees []Guarantee `json:"guarantees"` // one for each party and each stage that can occur
+	Guarantees []Guarantee `json:"guarantees"` // what a crash can lose or duplicate, for each [Party] that can crash and each [Stage] of a message
 }
 
 // Row describes the plan for one outcome over a range of attempts.
 type Row struct {
 	Outcome  string       `json:"outcome"`
-	Attempt  string       `json:"attempt"` // "any", or classes such as "first, below cap"
+	Attempt  string       `json:"attempt"` // the attempts that the row covers: "any", or a list such as "first, below cap"
 	Plan     string       `json:"plan"`    // the steps, formatted by Path.Text
 	Copy     string       `json:"copy,omitempty"`
 	Order    string       `json:"order"`
@@ -52,8 +52,8 @@ type Row struct {
 	Failures []RowFailure `json:"failures,omitempty"`
 }
 
-// RowStep is a step and the effect of each party crashing after it. A row's first
-// RowStep, "start", describes a crash before any step.
+// RowStep is a step and the message's possible final states if each process crashes
+// after it. A row's first RowStep, "start", describes a crash before any step.
 type RowStep struct {
 	Step         string `json:"step"`
 	Host         Ending `json:"host"`

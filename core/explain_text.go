@@ -11,7 +11,7 @@ import (
 func (c Capabilities) String() string {
 	if c.Ack == AckNone {
 		words := []string{"no acks"}
-		return strings.Join(append(words, c.commonPhrases()...), ", ")
+		return strings.Join(append(words, c.phrasesUnrelatedToAcks()...), ", ")
 	}
 	words := []string{c.Ack.String() + " acks"}
 	switch c.Requeue {
@@ -60,7 +60,7 @@ func (c Capabilities) String() string {
 		}
 		words = append(words, w)
 	}
-	return strings.Join(append(words, c.commonPhrases()...), ", ")
+	return strings.Join(append(words, c.phrasesUnrelatedToAcks()...), ", ")
 }
 
 // describeDeliveryGuarantee describes what a crash does to in-flight messages.
@@ -75,9 +75,9 @@ func (c Capabilities) describeDeliveryGuarantee() string {
 	}
 }
 
-// commonPhrases returns the phrases of String that apply whether or not the source has
-// acks.
-func (c Capabilities) commonPhrases() []string {
+// phrasesUnrelatedToAcks returns the phrases of [Capabilities.String] that apply
+// whether or not the source has acks.
+func (c Capabilities) phrasesUnrelatedToAcks() []string {
 	var words []string
 	if c.Unsettled == UnsettledLost {
 		words = append(words, "unsettled deliveries are lost")

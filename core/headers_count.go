@@ -9,9 +9,9 @@ import (
 
 // Headers that the host reads and writes on copies.
 const (
-	// CountHeader holds the number of times a message has been republished, in
-	// decimal. On a dead letter it is the number of attempts made. The name is shared
-	// with RustStream for interoperability.
+	// CountHeader holds the number of times a message has been republished, in decimal.
+	// On a dead letter it is the number of attempts made. The RustStream messaging
+	// framework uses the same name, so that the two can interoperate.
 	CountHeader = "x-ruststream-retry-count"
 	// JournalHeader holds a token that identifies a copy's journal row. The host sets
 	// it on stored copies that it will receive itself, and removes it before the
@@ -20,8 +20,8 @@ const (
 )
 
 // Count returns the value of [CountHeader], or 0 if it is missing or malformed. A
-// leading plus sign and leading zeros are accepted; spaces are not. bad reports a
-// malformed header.
+// leading plus sign and leading zeros are accepted; spaces are not. The result bad is
+// true if the header is malformed.
 func (h Headers) Count() (copies uint64, bad bool) {
 	v, ok := h.Get(CountHeader)
 	if !ok {

@@ -23,7 +23,7 @@ const (
 	// FirstFailureHeader is the time of the first failed attempt, RFC 3339 in UTC. It
 	// is set only with MaxElapsed, and retry copies have it too.
 	FirstFailureHeader = "x-longshore-first-failure"
-	EncodedHeader      = "x-longshore-headers" // the headers that the destination cannot carry; see DecodeHeaders
+	EncodedHeader      = "x-longshore-headers" // an encoding of the headers that the destination cannot send; see [DecodeHeaders]
 )
 
 // Size limits of dead-letter headers, in bytes. Longer values are truncated and

@@ -10,7 +10,7 @@ const maxTimestampBytes = 64
 
 // FirstFailure returns the time in [FirstFailureHeader]. ok is false if the header is
 // missing or malformed. It is also false if the message was dead-lettered after that
-// time, so that a consumer of dead letters gets a fresh retry time limit.
+// time, so that the MaxElapsed limit starts again for a consumer of dead letters.
 func (h Headers) FirstFailure() (at time.Time, ok bool) {
 	at, ok = h.timestamp(FirstFailureHeader)
 	if !ok {
@@ -28,7 +28,7 @@ func (h Headers) timestamp(name string) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	at, err := time.Parse(time.RFC3339, string(v))
-	return at.UTC(), err == nil && !at.IsZero() // the zero time means unset
+	return at.UTC(), err == nil && !at.IsZero() // treat the zero time as missing
 }
 
 // WithFirstFailure returns the headers with [FirstFailureHeader] set to the given time

@@ -104,9 +104,10 @@ type Message struct {
 // size limits use this value.
 func (m Message) Size() int { return len(m.Payload) + m.Headers.Size() }
 
-// NullHeader, with the value "true", marks a message whose value is null instead of empty,
-// such as a tombstone. A transport with null values sets it on them, and publishes a null
-// value in its place. Other transports carry it like any header.
+// NullHeader, with the value "true", marks a message whose payload is null instead of
+// empty, such as a tombstone. A transport that supports null payloads adds the header
+// when it receives one. When it publishes a message with the header, it sends a null
+// payload instead. Other transports treat it like any other header.
 const NullHeader = "null-value"
 
 // IsNull reports whether m has [NullHeader] and no payload.

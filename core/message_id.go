@@ -19,7 +19,8 @@ const (
 	FailedSpanHeader = "x-longshore-failed-span"
 )
 
-// maxIDBytes keeps a producer's ID short enough for every log record.
+// maxIDBytes limits the length of an ID that a producer sets, because the ID appears in
+// log records.
 const maxIDBytes = 128
 
 // perDeliveryHeaders lists the headers that Message.ID does not hash. The host or a
@@ -50,7 +51,7 @@ func (m Message) ID() string {
 			parts = append(parts, strings.ToLower(h.Name)+":"+string(h.Value))
 		}
 	}
-	slices.Sort(parts) // some transports reorder headers
+	slices.Sort(parts) // ignore header order, which some transports change
 	payload := sha256.Sum256(m.Payload)
 	all := payload[:]
 	for _, part := range parts {

@@ -9,7 +9,7 @@ type OutcomeKind uint8
 
 // The outcomes. The zero value neither acks nor rejects the message.
 const (
-	OutcomeLeave      OutcomeKind = iota // leave unacked; the source's Unsettled mode applies
+	OutcomeLeave      OutcomeKind = iota // leave unacked; [Capabilities.Unsettled] says whether it is redelivered
 	OutcomeAck                           // success
 	OutcomeRetry                         // retry according to the policy
 	OutcomeRetryAfter                    // retry after Outcome.After, within the policy's limits
@@ -18,7 +18,7 @@ const (
 	OutcomeFailFast                      // leave unacked and shut down the service
 )
 
-// Cause is the origin of an outcome. It determines what the plan logs first.
+// Cause says what led to an outcome. It determines what the plan logs first.
 type Cause uint8
 
 // The causes.
@@ -75,8 +75,8 @@ type Policy struct {
 	DeadLetter  bool   // DeadLetterTo is set
 	RetryTo     bool   // RetryTo or RetryToFunc is set
 	Backoff     bool   // Backoff is set
-	Elapsed     bool   // MaxElapsed is set; see Case.Spent
-	Local       bool   // every retry takes a local Route, even if the source can requeue
+	Elapsed     bool   // MaxElapsed, the time limit for retries, is set
+	Local       bool   // every retry is a local retry, even if the source can requeue
 }
 
 // Empty reports whether the policy has no limit, backoff or dead-letter

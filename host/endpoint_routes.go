@@ -98,7 +98,7 @@ func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb
 	if g == nil {
 		return route, false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
+	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startTimeout)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
 	r, err := g.Link().Inspect(ctx, &transportpb.InspectRequest{

@@ -123,7 +123,7 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 		Endpoint:     a.config.name,
 		Host:         version(),
 		Logger:       a.run.opts.logger,
-		StartTimeout: a.run.opts.startLimit,
+		StartTimeout: a.run.opts.startTimeout,
 		Heartbeat:    a.run.opts.heartbeat,
 		MaxMissed:    a.run.opts.missedHeartbeats,
 	}
@@ -188,7 +188,7 @@ func version() string {
 
 // configure sends the settings to the plugin and returns the problems it reports.
 func (a *attachedEndpoint) configure(ctx context.Context, g process.Generation) ([]Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
+	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startTimeout)
 	defer cancel()
 	r, err := g.Link().Configure(ctx, &transportpb.ConfigureRequest{
 		Endpoint:   a.config.name,

@@ -20,7 +20,7 @@ import (
 func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	h.mustExist("Explain")
 	r := newRun(h)
-	defer r.finish()
+	defer r.stopGoroutines()
 	defer r.discardInitial()
 	ctx, cancel := h.cancelOnAbort(ctx)
 	defer cancel()

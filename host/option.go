@@ -40,7 +40,7 @@ type options struct {
 	crashesWithin         time.Duration
 	heartbeat             time.Duration
 	missedHeartbeats      int
-	startLimit            time.Duration
+	startTimeout          time.Duration
 	connectLimit          time.Duration
 	meter                 *guardedMeter // nil without WithMeter
 	tracer                Tracer
@@ -182,7 +182,7 @@ func WithHeartbeat(every time.Duration, missed int) Option {
 // same timeout then applies to configuring it. The default is 10 s.
 func WithStartLimit(d time.Duration) Option {
 	return Option{name: "WithStartLimit", location: caller(), set: func(o *options) *problem {
-		o.startLimit = d
+		o.startTimeout = d
 		return atLeast(d, 1)
 	}}
 }
@@ -249,8 +249,8 @@ func (o *options) apply(opts []Option) []Finding {
 	if o.meter != nil {
 		o.meter.log = o.logger
 	}
-	if o.startLimit <= 0 {
-		o.startLimit = defaultStartLimit
+	if o.startTimeout <= 0 {
+		o.startTimeout = defaultStartTimeout
 	}
 	if o.connectLimit <= 0 {
 		o.connectLimit = defaultConnectLimit
@@ -258,7 +258,7 @@ func (o *options) apply(opts []Option) []Finding {
 	return found
 }
 
-const defaultStartLimit = 10 * time.Second
+const defaultStartTimeout = 10 * time.Second
 
 func atLeast[N int | int64 | time.Duration](v, least N) *problem {
 	if v < least {

@@ -64,7 +64,7 @@ func (dest *boundDestination) renamed(name string) *boundDestination {
 // message that can never be published. A positive timeout limits that request.
 func (dest *boundDestination) validateAndGetCaps(ctx context.Context, out *frame.Outgoing, timeout time.Duration) (*core.Publishing, error) {
 	if dest.capsAssumed && out.DeliverAfter > 0 {
-		ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, dest.endpoint.run.opts.startLimit))
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, dest.endpoint.run.opts.startTimeout))
 		defer cancel()
 		var err error
 		if dest, err = dest.endpoint.lookUpDestination(ctx, dest.to); err != nil {

@@ -137,7 +137,7 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	r.retries.Close(ctx)
 	r.leave(drain)
 	r.clock.Close()
-	r.finish()
+	r.stopGoroutines()
 }
 
 // abandonStart cleans up after a startup that failed once the engine was built.
@@ -147,8 +147,8 @@ func (r *run) abandonStart() {
 	r.close(context.Background(), new(unfinishedWork))
 }
 
-// finish cancels r.lifetime and waits for the goroutines in r.goroutines.
-func (r *run) finish() {
+// stopGoroutines cancels r.lifetime and waits for the goroutines in r.goroutines.
+func (r *run) stopGoroutines() {
 	r.endLifetime()
 	r.goroutines.Wait()
 }

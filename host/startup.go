@@ -29,7 +29,7 @@ func (r *run) start(ctx context.Context) error {
 	refused := errorsOnly(found)
 	if ctx.Err() != nil || len(refused) > 0 {
 		r.discardInitial()
-		r.finish()
+		r.stopGoroutines()
 		return startError(ctx, refused)
 	}
 	r.warnings = found

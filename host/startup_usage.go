@@ -163,7 +163,7 @@ func (r *run) addDestination(u destinationUser, to core.Destination, p transport
 // inspect sends the endpoint's usage to the plugin and checks that the response matches
 // it.
 func (a *attachedEndpoint) inspect(ctx context.Context, l link.Link) (*transportpb.InspectResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
+	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startTimeout)
 	defer cancel()
 	r, err := l.Inspect(ctx, a.usage.request)
 	if err != nil {

@@ -48,7 +48,7 @@ func serveWithTimeout(tb testing.TB, t Transport, limit time.Duration) *testHost
 		defer done()
 		gone, end := context.WithCancel(context.Background())
 		end()
-		s.abandonWithGrace(gone, time.Second)
+		s.closeAfterHostExitWithGrace(gone, time.Second)
 		if err := b.link.Wait(wait); err != nil {
 			tb.Errorf("server still runs: %v", err)
 		}
@@ -82,7 +82,7 @@ func drive(tb testing.TB, t Transport) (*link.LocalLink, func()) {
 	}
 	return l, func() {
 		l.Break(errors.New("round has ended"))
-		s.abandon(tb.Context())
+		s.closeAfterHostExit(tb.Context())
 		if err := l.Wait(tb.Context()); err != nil {
 			tb.Errorf("server still runs: %v", err)
 		}

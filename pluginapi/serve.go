@@ -62,7 +62,7 @@ func Serve(t Transport) {
 		removeRunDir(os.Getenv(handshake.EnvRunDir))
 		os.Exit(1)
 	}
-	select {} // exitWithHost ends the process
+	select {} // block until exitWithHost ends the process
 }
 
 // hostSignals returns the signals that a terminal or service manager sends to both host
@@ -75,7 +75,7 @@ func hostSignals() []os.Signal {
 type pluginProcess struct {
 	server *server
 	stdin  *os.File // reaches EOF when the host exits
-	stdout *os.File // carries the handshake; redirected on the first Describe
+	stdout *os.File // carries go-plugin's handshake line; redirectOutput then points it at stderr
 	stderr *os.File // goes to the host's log
 	log    *slog.Logger
 
@@ -89,7 +89,7 @@ func newPlugin(t Transport) *pluginProcess {
 	// an ignored signal. The channel is never read.
 	signal.Notify(make(chan os.Signal, 1), hostSignals()...)
 	if null, err := os.Open(os.DevNull); err == nil {
-		os.Stdin = null // only exitWithHost may read the real stdin
+		os.Stdin = null // hide the real stdin from the transport; only exitWithHost may read it
 	}
 	level := new(slog.LevelVar)
 	p.log = newLogger(p.stderr, level)

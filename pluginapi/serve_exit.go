@@ -30,11 +30,11 @@ func (p *pluginProcess) exitWithHost() {
 	flushed := make(chan struct{})
 	go func() {
 		defer close(flushed)
-		p.server.abandon(ctx)
+		p.server.closeAfterHostExit(ctx)
 	}()
 	select {
 	case <-flushed:
-	case <-ctx.Done(): // the transport is ignoring its context
+	case <-ctx.Done(): // stop waiting for a transport that ignores its context
 	}
 	removeRunDir(os.Getenv(handshake.EnvRunDir))
 	os.Exit(0)
@@ -53,7 +53,7 @@ const (
 // there.
 func removeRunDir(path string) {
 	if !filepath.IsAbs(path) || !strings.HasPrefix(filepath.Base(path), handshake.RunDirPrefix) {
-		return // not created by a host
+		return // leave alone a directory that no host created
 	}
 	for deadline := time.Now().Add(removeTimeout); time.Now().Before(deadline); time.Sleep(removeInterval) {
 		_ = os.RemoveAll(path)

@@ -23,9 +23,9 @@ func NewInstance(t Transport, logger *slog.Logger, stdio *Stdio) *Instance {
 // Server returns the protocol server that the host calls.
 func (i *Instance) Server() link.Server { return i.server }
 
-// Abandon shuts the transport down after the host has exited. It stops receiving
-// and settling, flushes accepted publishes within ctx and closes the connection.
-// Close has a short grace period to return after ctx is done.
+// Abandon shuts the transport down after the host has exited. It stops receiving and
+// settling, flushes accepted publishes until ctx is done and closes the connection.
+// After ctx is done, [Conn.Close] still has a short time to return.
 func (i *Instance) Abandon(ctx context.Context) {
-	i.server.abandonWithGrace(ctx, i.server.options.AbandonTimeout)
+	i.server.closeAfterHostExitWithGrace(ctx, i.server.options.AbandonTimeout)
 }

@@ -83,9 +83,10 @@ func printSpec(w io.Writer, t Transport) error {
 	return err
 }
 
-// listen serves one attached host at a time until it is interrupted. There are no
-// heartbeats or parent-death detection, so the plugin can pause at a breakpoint.
-// Settings.Stdio uses the plugin's own standard input and output instead of the host's.
+// listen implements --listen. It serves one host at a time on a Unix socket until it is
+// interrupted. The host sends no heartbeats and the plugin does not exit with the host,
+// so the plugin can pause at a breakpoint. Settings.Stdio uses the plugin's own
+// standard input and output instead of the host's.
 func listen(t Transport, args []string) error {
 	d, err := describe(slog.New(slog.DiscardHandler), t)
 	if err != nil {
@@ -153,7 +154,7 @@ func serveConn(ctx context.Context, t Transport, conn net.Conn) error {
 	g.Stop()
 	flush, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
-	s.abandon(flush)
+	s.closeAfterHostExit(flush)
 	if err != nil && !errors.Is(err, errHostGone) && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("serve: %w", err)
 	}

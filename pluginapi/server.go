@@ -32,8 +32,9 @@ type serverOptions struct {
 // It enforces the call order, validates the transport's results and recovers from its
 // panics.
 //
-// A subscription serves each Subscribe stream, a publisher serves the Publish stream,
-// and the supervision field holds the state of the Supervise stream.
+// The protocol has three kinds of streams. A [subscription] serves each Subscribe
+// stream, and a [publisher] serves the Publish stream. The state of the Supervise
+// stream, which carries heartbeats, is in [supervision].
 type server struct {
 	transport Transport
 	options   serverOptions
@@ -238,7 +239,7 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		return nil, closedFault("connect")
 	}
 	s.registerCallbacks(d, conn)
-	return &transportpb.ConnectResponse{Resume: s.supervision.takeResume(), Addresses: s.addresses(conn)}, nil
+	return &transportpb.ConnectResponse{Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn)}, nil
 }
 
 func (s *server) addresses(conn Conn) []string {
@@ -247,7 +248,7 @@ func (s *server) addresses(conn Conn) []string {
 		return nil
 	}
 	var all []string
-	_ = recoverPanic(s.log, "Addresses", func() { all = a.Addresses() }) // a panic is only logged
+	_ = recoverPanic(s.log, "Addresses", func() { all = a.Addresses() }) // ignore a panic, which recoverPanic has logged
 	kept, omitted := convert.Addresses(all)
 	if omitted > 0 {
 		s.log.Error("omitted transport addresses that exceed the limits or are not printable", "addresses", omitted, "kept", len(kept))
@@ -255,14 +256,14 @@ func (s *server) addresses(conn Conn) []string {
 	return kept
 }
 
-// registerCallbacks gives conn the callbacks that report its link state and resume
-// state.
+// registerCallbacks gives conn the callbacks through which it reports its [LinkState]
+// and the state that the next plugin process resumes from (see [Resumer]).
 func (s *server) registerCallbacks(d *description, conn Conn) {
 	if l, ok := conn.(LinkReporter); ok && d.spec.LinkStates {
-		_ = recoverPanic(s.log, "ReportLink", func() { l.ReportLink(s.supervision.reportLink) }) // a panic is only logged
+		_ = recoverPanic(s.log, "ReportLink", func() { l.ReportLink(s.supervision.reportLinkState) }) // ignore a panic, which recoverPanic has logged
 	}
 	if p, ok := conn.(Resumer); ok {
-		_ = recoverPanic(s.log, "ReportResume", func() { p.ReportResume(s.supervision.reportResume) })
+		_ = recoverPanic(s.log, "ReportResume", func() { p.ReportResume(s.supervision.reportResumeState) })
 	}
 }
 

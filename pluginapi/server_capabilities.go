@@ -14,8 +14,8 @@ import (
 // Limits on what a transport may declare. They are far above real needs, and keep a
 // faulty transport from exhausting the host's memory.
 const (
-	maxProfiles = 256
-	maxAddress  = 64 << 10
+	maxProfiles     = 256
+	maxAddressBytes = 64 << 10
 )
 
 func checkProfileCount(subject, path string, n int) *core.Fault {
@@ -25,11 +25,11 @@ func checkProfileCount(subject, path string, n int) *core.Fault {
 	return contractFault(subject, path, fmt.Sprintf("has %d entries, the limit is %d", n, maxProfiles), "list each set once")
 }
 
-// checkCapabilities returns a contract fault if c is invalid or its address is too
-// long.
+// checkCapabilities returns a fault that blames the transport if c is invalid or its
+// address is too long.
 func checkCapabilities(subject, path string, c core.Capabilities) *core.Fault {
-	if n := len(c.Address); n > maxAddress {
-		return contractFault(subject, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddress), "use a shorter name")
+	if n := len(c.Address); n > maxAddressBytes {
+		return contractFault(subject, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddressBytes), "use a shorter name")
 	}
 	err := c.Valid()
 	if err == nil {
@@ -52,10 +52,10 @@ func snakeCase(name string) string {
 	return b.String()
 }
 
-// widerField returns the first field in which c exceeds bound, or "" if there is none.
-// Set exactAddress if bound is a profile from Inspect: an address in c must then equal
-// bound's. Otherwise bound is one of Spec.Ceilings, where any non-empty address allows
-// every address.
+// widerField returns the first field in which c claims more than the upper bound
+// allows, or "" if there is none. Set exactAddress if the bound is a profile from
+// Inspect: an address in c must then equal the bound's. Otherwise the bound is one of
+// [Spec.Ceilings], where any non-empty address allows every address.
 func widerField(c, bound core.Capabilities, exactAddress bool) string {
 	if !exactAddress && bound.Address != "" {
 		bound.Address = c.Address
@@ -104,10 +104,10 @@ func widerPublishingField(p, bound core.Publishing) string {
 	return ""
 }
 
-// includesHeaderMode reports whether a transport that declares the header mode bound
-// may have a destination with the given mode. Declaring native binary headers allows
-// every mode. Enveloped headers also carry any bytes, but rank lower because they
-// change the payload.
+// includesHeaderMode reports whether a destination may have the given header mode, if
+// the transport's Spec declares the mode in the bound argument. Declaring native binary
+// headers allows every mode. Enveloped headers also carry any bytes, but rank lower
+// because they change the payload.
 func includesHeaderMode(bound, mode core.HeaderMode) bool {
 	switch mode {
 	case core.HeadersNone:

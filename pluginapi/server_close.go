@@ -21,10 +21,10 @@ type shutdownState struct {
 	done   chan struct{}      // closed when the shutdown has finished
 }
 
-// Close stops receiving, flushes pending verdicts and accepted publishes, closes the
-// connection and returns its resume state. Publishes that have no receipt at the
-// timeout get an UNKNOWN one. If the host exits meanwhile, Close continues; see
-// abandon.
+// Close stops receiving, flushes pending verdicts and accepted publishes, and closes
+// the connection. It returns the state that the next plugin process resumes from.
+// Publishes that have no receipt at the timeout get an unknown receipt. If the host
+// exits meanwhile, Close continues; see closeAfterHostExit.
 func (s *server) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	timeout := time.Duration(r.GetLimit())
 	if timeout <= 0 {
@@ -41,8 +41,8 @@ func (s *server) Close(ctx context.Context, r *transportpb.CloseRequest) (*trans
 	if err != nil {
 		return nil, err
 	}
-	if len(resume) > maxResume {
-		return nil, newFault(core.FaultTooLarge, "close: %d resume bytes, the limit is %d", len(resume), maxResume)
+	if len(resume) > maxResumeBytes {
+		return nil, newFault(core.FaultTooLarge, "close: %d resume bytes, the limit is %d", len(resume), maxResumeBytes)
 	}
 	return &transportpb.CloseResponse{Resume: resume, Lost: s.supervision.lost.Total()}, nil
 }
@@ -60,15 +60,17 @@ func (s *server) beginShutdown(cancel context.CancelFunc) (*shutdownState, bool)
 	return s.shutdown, true
 }
 
-// abandon shuts the endpoint down after the host has exited. It stops receiving, skips
-// pending verdicts and flushes accepted publishes. It returns when the connection is
-// closed or ctx is done. If Close is already running, abandon lets it continue until
-// ctx is done.
-func (s *server) abandon(ctx context.Context) { s.abandonWithGrace(ctx, closeGrace) }
+// closeAfterHostExit shuts the endpoint down after the host has exited. It stops
+// receiving, skips pending verdicts and flushes accepted publishes. It returns when the
+// connection is closed or ctx is done. If Close is already running, it may continue
+// until ctx is done.
+func (s *server) closeAfterHostExit(ctx context.Context) {
+	s.closeAfterHostExitWithGrace(ctx, closeGrace)
+}
 
-// abandonWithGrace is like abandon, but gives the transport's Close the grace period to
-// return after ctx is done.
-func (s *server) abandonWithGrace(ctx context.Context, grace time.Duration) {
+// closeAfterHostExitWithGrace is like closeAfterHostExit, but the caller chooses how long
+// the transport's Close has to return after ctx is done.
+func (s *server) closeAfterHostExitWithGrace(ctx context.Context, grace time.Duration) {
 	closeCtx, cancel := context.WithCancel(context.WithValue(ctx, hostGoneKey{}, true))
 	defer cancel()
 	state, first := s.beginShutdown(cancel)
@@ -102,8 +104,8 @@ func (s *server) abandonWithGrace(ctx context.Context, grace time.Duration) {
 // connection. If applyVerdicts is set, it first waits for pending verdicts.
 func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time.Duration) ([]byte, error) {
 	defer s.cancel()
-	killed := ctx.Err() != nil                // ctx was canceled up front, as by inproc's Kill, so nothing can be flushed
-	if s.lockLifecycle(ctx, "close") == nil { // waits for a running Connect
+	killed := ctx.Err() != nil                // true after a simulated kill (see package inproc), when nothing can be flushed
+	if s.lockLifecycle(ctx, "close") == nil { // wait for a running Connect
 		defer s.unlockLifecycle()
 	}
 	s.mu.Lock()
@@ -124,7 +126,7 @@ func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time
 		if applyVerdicts {
 			sub.waitForVerdicts(ctx)
 		}
-		sub.rejectVerdicts()
+		sub.failLaterVerdicts()
 	}
 	if conn == nil {
 		return nil, nil
@@ -138,7 +140,7 @@ func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time
 }
 
 // closeConn calls the transport's Close and waits until it returns, or for the grace
-// period after ctx is done. killed suppresses the warning about an incomplete flush.
+// period after ctx is done. If killed is true, it does not warn of an incomplete flush.
 func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, killed bool) ([]byte, error) {
 	type closeResult struct {
 		resume []byte
@@ -171,7 +173,8 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 		return interpret(res)
 	case <-ctx.Done():
 	}
-	// A transport that honors its context returns within the grace period.
+	// Wait a little longer. A transport that honors its context returns within the
+	// grace period.
 	timer := time.NewTimer(grace)
 	defer timer.Stop()
 	select {
@@ -188,7 +191,7 @@ const closeGrace = 100 * time.Millisecond
 func (sub *subscription) waitForVerdicts(ctx context.Context) {
 	for {
 		sub.mu.Lock()
-		idle := len(sub.queuedRuns) == 0 && !sub.settling
+		idle := len(sub.queuedVerdicts) == 0 && !sub.settling
 		sub.mu.Unlock()
 		if idle {
 			return
@@ -203,16 +206,16 @@ func (sub *subscription) waitForVerdicts(ctx context.Context) {
 	}
 }
 
-// rejectVerdicts makes all later verdicts fail, because the endpoint is closed.
-func (sub *subscription) rejectVerdicts() {
+// failLaterVerdicts makes all later verdicts fail, because the endpoint is closed.
+func (sub *subscription) failLaterVerdicts() {
 	sub.mu.Lock()
 	sub.endpointClosed = true
 	sub.mu.Unlock()
 }
 
 // close closes the transport's Subscription. If the stream ended gracefully, it calls
-// Finish first. Finish is skipped if the endpoint is already closed, because some
-// verdicts may then have failed.
+// [Finisher.Finish] first. Finish is skipped if the endpoint is already closed, because
+// some verdicts may then have failed.
 func (sub *subscription) close(graceful bool) {
 	sub.mu.Lock()
 	graceful = graceful && !sub.endpointClosed

@@ -44,7 +44,7 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 		b.server.mu.Unlock()
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		return len(x.queuedRuns) == 2
+		return len(x.queuedVerdicts) == 2
 	})
 	type answer struct {
 		r   *transportpb.CloseResponse
@@ -104,7 +104,7 @@ func TestHostDiesDuringClose(t *testing.T) {
 		<-in
 		b.link.Break(nil)
 		time.AfterFunc(time.Second, func() { close(free) })
-		b.server.abandon(t.Context())
+		b.server.closeAfterHostExit(t.Context())
 		if cut != nil {
 			t.Errorf("the flush was cut: %v", cut)
 		}
@@ -115,7 +115,7 @@ func TestHostDiesDuringClose(t *testing.T) {
 func TestHostGone(t *testing.T) {
 	for name, end := range map[string]func(b *testHost){
 		"closed": func(b *testHost) { _, _ = b.link.Close(b.ctx, &transportpb.CloseRequest{}) },
-		"gone":   func(b *testHost) { b.server.abandon(b.ctx) },
+		"gone":   func(b *testHost) { b.server.closeAfterHostExit(b.ctx) },
 	} {
 		tr := newQueueTransport(fullCapabilities())
 		told := make(chan bool, 1)

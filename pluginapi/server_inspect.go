@@ -53,8 +53,9 @@ func (s *server) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*t
 	return resp, nil
 }
 
-// inspectCall maps one Inspect request to the transport's Usage, and the result back.
-// The indexes differ because Usage omits entries with invalid options.
+// inspectCall converts one Inspect request to the [Usage] that the transport sees, and
+// converts the transport's result to the response. Their indexes differ because the
+// Usage omits entries with invalid options.
 type inspectCall struct {
 	usage                Usage
 	hostIDs              []uint32 // host's id of each registration in usage
@@ -245,8 +246,9 @@ func (v *inspectionValidator) checkRegistration(path string, registrationCount i
 	return v.checkFindings(path+".findings", r.Findings)
 }
 
-// checkProfile checks that p is valid and fits within one of bounds. boundName names
-// the bounds in the fault. See widerField for exactAddress.
+// checkProfile checks that p is valid and claims no more than one of the given bounds.
+// boundName names the bounds in the fault. If exactAddress is set, an address in p must
+// equal that of the bound.
 func checkProfile(subject, path string, p core.Capabilities, bounds []core.Capabilities, exactAddress bool, boundName string) *core.Fault {
 	if f := checkCapabilities(subject, path, p); f != nil {
 		return f

@@ -25,7 +25,8 @@ const (
 
 // publisher serves the endpoint's publish stream with three goroutines:
 //
-//   - read validates and queues frames, and never waits for the transport.
+//   - read validates and queues frames (batches of messages from the host), and never
+//     waits for the transport.
 //   - dispatch passes them to Conn.Publish in order.
 //   - writeReceipts sends receipts as they arrive.
 type publisher struct {
@@ -47,7 +48,7 @@ type publisher struct {
 	readEnded        bool            // the host has half-closed the stream, or reading failed
 	closed           bool            // the endpoint is closing, so new messages are refused
 	streamLost       bool            // the stream has ended, so receipts are discarded
-	invalidDoneCalls int             // calls of the done callback that were duplicates or had a bad index
+	invalidDoneCalls int             // number of times the transport reported a receipt twice or for an invalid index
 
 	wakeDispatcher chan struct{}
 	wakeWriter     chan struct{}
@@ -153,7 +154,8 @@ func (p *publisher) read() error {
 	}
 }
 
-// accept refuses the invalid messages of a frame and queues the rest as one call.
+// accept refuses the invalid messages of a frame and queues the rest for one call of
+// Conn.Publish.
 func (p *publisher) accept(f *frame.Publishes) {
 	validator := p.newValidator()
 	p.mu.Lock()
@@ -299,7 +301,7 @@ func (p *publisher) writeReceipts() {
 		for rest := out; len(rest) > 0; {
 			n := min(len(rest), frame.MaxItems)
 			if err := p.stream.Send(rest[:n]); err != nil {
-				p.sendErr <- err // ends the stream
+				p.sendErr <- err // make run end the stream
 				return
 			}
 			rest = rest[n:]
@@ -340,8 +342,9 @@ func (p *publisher) stopAccepting() {
 	p.mu.Unlock()
 }
 
-// failOutstanding completes all messages that have no receipt after the transport has
-// closed. Queued messages are REFUSED, and dispatched ones are UNKNOWN.
+// failOutstanding gives a receipt to every message that still has none after the
+// transport has closed. Queued messages are refused, and dispatched ones get an unknown
+// receipt.
 func (p *publisher) failOutstanding() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

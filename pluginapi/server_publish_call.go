@@ -10,9 +10,9 @@ import (
 // maxFreeCalls is how many finished calls are kept for reuse.
 const maxFreeCalls = 64
 
-// publishCall is one call of Conn.Publish, with the messages of one frame. It is reused
-// once every message has a receipt. epoch increases with each reuse, so that a done
-// callback from an earlier use can be ignored.
+// publishCall is one call of Conn.Publish, with the messages that the host sent in one
+// frame. It is reused once every message has a receipt. The epoch field increases with
+// each reuse, so that a receipt for an earlier use can be ignored.
 type publishCall struct {
 	p         *publisher
 	frame     *frame.Publishes
@@ -121,7 +121,7 @@ func (p *publisher) abort(c *publishCall, epoch uint64, fault *core.Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c.epoch != epoch {
-		return // every message had its receipt before the panic
+		return // do nothing: every message had its receipt before the panic
 	}
 	p.failRemaining(c, frame.ReceiptUnknown, fault)
 	delete(p.dispatchedCalls, c)

@@ -343,7 +343,7 @@ func TestPublishesAreFlushedWhenTheHostIsGone(t *testing.T) {
 		synctest.Wait() // the server has read the frames
 		b.link.Break(nil)
 		time.AfterFunc(time.Second, func() { close(gate) })
-		b.server.abandon(t.Context())
+		b.server.closeAfterHostExit(t.Context())
 		if n := len(tr.queue("n").ready); n != 5 {
 			t.Errorf("%d messages arrived, want 5", n)
 		}

@@ -32,8 +32,9 @@ const (
 //
 //   - read queues the host's credit, verdicts and seeks, and never waits for the
 //     transport.
-//   - The receiver calls Receive, records each delivery in the ledger and adds it to
-//     the current frame.
+//   - The receiver calls Receive and records each delivery in the ledger of unsettled
+//     deliveries. It adds the delivery to the current frame, the next batch for the
+//     host.
 //   - runSender sends that frame to the host.
 //   - The settler looks up each verdict in the ledger, calls Settle and sends the
 //     results.
@@ -43,7 +44,7 @@ type subscription struct {
 	stream   link.ServerSubscribeStream
 	source   Subscription
 	profiles []core.Capabilities
-	label    string // names the subscription in contract faults
+	label    string // names the subscription in faults that blame the transport
 	features features
 	canSeek  bool
 
@@ -53,31 +54,31 @@ type subscription struct {
 	sendMu             sync.Mutex
 	sendClosed         atomic.Bool             // the stream has ended, so sends fail
 	deliveriesResponse frame.SubscribeResponse // reused to send deliveries
-	sendingRefs        []*memoryRef            // memory used by the frame being sent
-	sendCopiesData     bool                    // Send copies the data, so batch memory can be released
+	sendingRefs        []*memoryRef            // the transport's buffers that the frame being sent refers to
+	sendCopiesData     bool                    // stream.Send copies the data, so the transport can reuse its buffers afterwards
 
 	// seekMu keeps Seek and verdicts from overlapping. A verdict that reached the
 	// source after a seek could settle a message that must be redelivered. Lock it
 	// before mu.
 	seekMu sync.Mutex
 
-	mu             sync.Mutex
-	ledger         *ledger.Ledger
-	frameBuilder   frameBuilder
-	window         frame.Credit
-	intakeStopped  bool        // Receive must not be called again
-	abandonTimer   *time.Timer // abandons a Receive that does not return in time after stopIntake
-	hasEnded       bool        // Ended was sent, or the stream is gone
-	halfClosed     bool        // the host will send no more verdicts
-	endpointClosed bool        // Close was called, so verdicts fail
-	seeks          []seekRequest
-	cancelReceive  context.CancelFunc // cancels the running Receive; nil if none
-	receiveRoom    Room               // the Room passed to the running Receive
-	queuedRuns     []frame.VerdictRun // verdicts, each for a range of ids, that wait for the settler
-	runsQueued     uint64             // number of verdict runs queued so far
-	runsApplied    uint64             // number of verdict runs applied so far
-	settling       bool               // the settler is applying verdicts
-	lateAcks       lateAckTable
+	mu               sync.Mutex
+	ledger           *ledger.Ledger
+	frameBuilder     frameBuilder
+	window           frame.Credit
+	intakeStopped    bool        // Receive must not be called again
+	abandonTimer     *time.Timer // ends the subscription if Receive does not return in time after stopIntake
+	hasEnded         bool        // the host was told that the subscription ended, or the stream is gone
+	halfClosed       bool        // the host will send no more verdicts
+	endpointClosed   bool        // Close was called, so verdicts fail
+	seeks            []seekRequest
+	cancelReceive    context.CancelFunc // cancels the running Receive; nil if none
+	receiveRoom      Room               // the Room passed to the running Receive
+	queuedVerdicts   []frame.VerdictRun // verdicts, each for a range of ids, that wait for the settler
+	totalRunsQueued  uint64             // number of verdict runs queued so far
+	totalRunsApplied uint64             // number of verdict runs applied so far
+	settling         bool               // the settler is applying verdicts
+	lateAcks         lateAckTable
 
 	wakeReceiver chan struct{}
 	wakeSettler  chan struct{}
@@ -85,10 +86,10 @@ type subscription struct {
 	receiverDone chan struct{} // closed when the receiver exits
 	settlerDone  chan struct{} // closed when the settler exits
 	senderDone   chan struct{} // closed when the sender exits
-	ended        chan struct{} // closed after Ended is sent
+	endedSent    chan struct{} // closed after the host is told that the subscription ended
 	settlerIdle  chan struct{} // capacity 1; signaled when the settler has no work
 	sendErr      chan error    // capacity 1; the first send error
-	unregistered chan struct{} // closed when another stream may open the registration
+	unregistered chan struct{} // closed when the server has removed this subscription, so that it can be opened again
 
 	receiver receiver
 	settler  settler
@@ -141,7 +142,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 		receiverDone: make(chan struct{}),
 		settlerDone:  make(chan struct{}),
 		senderDone:   make(chan struct{}),
-		ended:        make(chan struct{}),
+		endedSent:    make(chan struct{}),
 		settlerIdle:  make(chan struct{}, 1),
 		sendErr:      make(chan error, 1),
 		unregistered: make(chan struct{}),
@@ -162,7 +163,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 // register records sub as the only open subscription for id. If the previous one was
 // canceled, register waits for it to close.
 func (s *server) register(ctx context.Context, id uint32, sub *subscription) error {
-	timer := time.NewTimer(2 * defaultAbandonTimeout) // the old Receive and Close may each take one timeout
+	timer := time.NewTimer(2 * defaultAbandonTimeout) // allow one timeout each for the old subscription's Receive and Close
 	defer timer.Stop()
 	for {
 		old, err := s.tryRegister(id, sub)
@@ -206,7 +207,8 @@ func (s *server) unregister(id uint32, sub *subscription) {
 	}
 }
 
-// start calls the transport's Subscribe, validates the profiles and sends Started.
+// start calls the transport's Subscribe, validates the profiles and tells the host that
+// the subscription has started.
 func (sub *subscription) start(d *description, conn Conn, reg Registration) error {
 	var err error
 	if f := recoverPanic(sub.log, "Subscribe", func() { sub.source, err = conn.Subscribe(sub.ctx, reg) }); f != nil {
@@ -234,7 +236,7 @@ func (sub *subscription) start(d *description, conn Conn, reg Registration) erro
 }
 
 // checkProfiles validates the subscription's profiles against those from Inspect, or
-// against the Spec's ceilings if the registration was not inspected.
+// against [Spec.Ceilings] if the registration was not inspected.
 func (sub *subscription) checkProfiles(d *description, reg Registration) *core.Fault {
 	var profiles []core.Capabilities
 	if f := recoverPanic(sub.log, "Profiles", func() { profiles = sub.source.Profiles() }); f != nil {
@@ -288,7 +290,8 @@ func (sub *subscription) run() error {
 	sub.cancel()
 	sub.stopIntake()
 	received, settled := sub.waitOrAbandon(sub.receiverDone, "Receive"), sub.waitOrAbandon(sub.settlerDone, "Settle")
-	// Discard anything that an abandoned call sends from now on.
+	// From now on, discard anything sent by a Receive or Settle call that did not
+	// return in time.
 	sub.sendClosed.Store(true)
 	sub.discardUnsent()
 	sub.waitFor(sub.senderDone)
@@ -328,7 +331,7 @@ func (sub *subscription) discardUnsent() {
 func (sub *subscription) drain() error {
 	sub.stopIntake()
 	select {
-	case <-sub.ended:
+	case <-sub.endedSent:
 	case <-sub.ctx.Done():
 	}
 	sub.mu.Lock()

@@ -37,7 +37,8 @@ const (
 	maxRoomBytes = 1 << 40
 )
 
-// roomChanged wakes an idle receiver. It cancels a running Receive if the room has
+// roomChanged reacts to a change in the unused part of the window. It wakes the
+// [receiver] goroutine if that is idle. It cancels a running Receive if the room has
 // shrunk, or if the call was given no room and some is now available. The caller holds
 // sub.mu.
 func (sub *subscription) roomChanged() {
@@ -69,7 +70,7 @@ func (sub *subscription) stopIntake() {
 	wake(sub.wakeReceiver)
 }
 
-// end sends Ended to the host. Later calls do nothing.
+// end tells the host that the subscription has ended. Later calls do nothing.
 func (sub *subscription) end(fault *core.Fault) {
 	sub.mu.Lock()
 	if sub.hasEnded {
@@ -85,23 +86,24 @@ func (sub *subscription) end(fault *core.Fault) {
 		sub.log.Warn("subscription ended", "error", fault)
 	}
 	sub.sendOrFail(&frame.SubscribeResponse{Ended: endedMessage(fault)})
-	close(sub.ended)
+	close(sub.endedSent)
 }
 
-// queueVerdicts queues verdicts for the settler. It clones each Reason, which points
-// into the stream's read buffer.
+// queueVerdicts queues verdicts for the [settler] goroutine. Each run is one verdict
+// for a range of delivery ids. It clones each Reason, which points into the stream's
+// read buffer.
 func (sub *subscription) queueVerdicts(runs []frame.VerdictRun) *core.Fault {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if len(sub.queuedRuns)+len(runs) > maxVerdictRuns {
+	if len(sub.queuedVerdicts)+len(runs) > maxVerdictRuns {
 		return newFault(core.FaultExhausted,
-			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(sub.queuedRuns))
+			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(sub.queuedVerdicts))
 	}
-	from := len(sub.queuedRuns)
-	sub.queuedRuns = append(sub.queuedRuns, runs...)
-	sub.runsQueued += uint64(len(runs))
-	for i := range sub.queuedRuns[from:] {
-		r := &sub.queuedRuns[from+i]
+	from := len(sub.queuedVerdicts)
+	sub.queuedVerdicts = append(sub.queuedVerdicts, runs...)
+	sub.totalRunsQueued += uint64(len(runs))
+	for i := range sub.queuedVerdicts[from:] {
+		r := &sub.queuedVerdicts[from+i]
 		r.Reason = strings.Clone(r.Reason)
 	}
 	wake(sub.wakeSettler)
@@ -109,7 +111,7 @@ func (sub *subscription) queueVerdicts(runs []frame.VerdictRun) *core.Fault {
 }
 
 // seekRequest is a queued seek. It must wait for the verdicts that were queued before
-// it, that is, until subscription.runsApplied reaches afterRuns.
+// it, that is, until subscription.totalRunsApplied reaches afterRuns.
 type seekRequest struct {
 	to        Position
 	afterRuns uint64
@@ -122,7 +124,7 @@ func (sub *subscription) queueSeek(p *transportpb.Seek) *core.Fault {
 	if len(sub.seeks) >= maxSeeks {
 		return newFault(core.FaultExhausted, "%d seeks are pending on the subscription: wait for their responses", len(sub.seeks))
 	}
-	sub.seeks = append(sub.seeks, seekRequest{positionFromProto(p), sub.runsQueued})
+	sub.seeks = append(sub.seeks, seekRequest{positionFromProto(p), sub.totalRunsQueued})
 	if sub.cancelReceive != nil {
 		sub.cancelReceive()
 	}

@@ -16,16 +16,17 @@ import (
 )
 
 // maxMetadataBytes limits a message's size apart from its payload and headers, so that
-// a message of the maximum size still fits in a frame.
+// a message of the maximum size still fits in a frame (one protocol message to the
+// host).
 const maxMetadataBytes = 512 << 10
 
 // itemOverhead is the approximate encoding overhead of one message in a frame, in
 // bytes.
 const itemOverhead = 48
 
-// deliver sends as many deliveries as the window allows and buffers the rest. If any
-// are buffered, they still use the batch's Memory, so it is left to the garbage
-// collector instead of being released.
+// deliver sends as many deliveries as the window allows and buffers the rest. Buffered
+// deliveries still use the batch's [Memory]. In that case the memory is never released
+// for reuse, and the garbage collector frees it.
 func (r *receiver) deliver(ds []Delivery, memory Memory) {
 	for i := range ds {
 		if f := r.validateDelivery(&ds[i]); f != nil {
@@ -60,8 +61,8 @@ func (r *receiver) sendPending() {
 	}
 }
 
-// validateDelivery returns a fault if d violates the transport contract. Problems with
-// the message itself are not faults; see sanitize.
+// validateDelivery returns a fault if d violates the transport contract. A problem with
+// the message itself is not a fault: sanitize marks the message as undecodable.
 func (r *receiver) validateDelivery(d *Delivery) *core.Fault {
 	sub := r.sub
 	if int64(d.Profile) >= int64(len(sub.profiles)) {
@@ -80,7 +81,7 @@ func (r *receiver) validateDelivery(d *Delivery) *core.Fault {
 	switch counts := sub.profiles[d.Profile].Counts == core.CountNative; {
 	case !counts:
 		d.Attempt = 0
-	case d.Attempt == 0: // with a count of 0, the attempt limit would never be reached
+	case d.Attempt == 0: // refuse a count of 0, with which the attempt limit would never be reached
 		return contractFault(sub.label, "deliveries.attempt",
 			fmt.Sprintf("is 0, but profile %d declares a delivery count", d.Profile),
 			"set Attempt, starting at 1, or leave Counts at CountNone")
@@ -117,7 +118,8 @@ func (r *receiver) sanitize(d *Delivery) {
 	}
 }
 
-// maxCachedNameLen is the length of the longest header name that validNames caches.
+// maxCachedNameLen is the length of the longest header name that validHeaderName
+// caches.
 const maxCachedNameLen = 128
 
 // validHeaderName reports whether the name of header i is UTF-8. It caches the name,
@@ -127,7 +129,7 @@ func (r *receiver) validHeaderName(i int, name string) bool {
 		return utf8.ValidString(name)
 	}
 	if r.validNames[i] == name {
-		return true // an unused slot holds "", which is valid
+		return true // accept a cached name; an unused slot matches only "", which is valid too
 	}
 	if !utf8.ValidString(name) {
 		return false
@@ -207,7 +209,7 @@ func (r *receiver) applyVoid(v *Void) {
 		r.pending = kept
 	}
 	sub := r.sub
-	var deferred []frame.SettleResult // stale results for verdicts that Held had deferred
+	var deferred []frame.SettleResult // "stale" results for voided deliveries whose requeue [Held] had not yet accepted
 	sub.mu.Lock()
 	all := sub.ledger.AppendAll(r.ids[:0])
 	r.ids = all[:0]

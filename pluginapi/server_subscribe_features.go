@@ -17,12 +17,12 @@ type features struct {
 	holder       Holder
 	stats        StatsReporter
 	deferrer     deferredAccepter
-	checkWrapped func(where string) *core.Fault // validates the subscription inside a wrapper; call after Profiles
+	checkWrapped func(where string) *core.Fault // validates the subscription inside Held or Cumulative; call it after Profiles
 }
 
-// deferredAccepter is a wrapper, such as Held, whose Settle may return resultDeferred
-// to accept a verdict later. When it accepts such verdicts, it calls the accept
-// function with their delivery ids.
+// deferredAccepter is a wrapper, such as [Held], whose Settle can postpone a verdict's
+// result by returning resultDeferred. When it later accepts such verdicts, it calls the
+// accept function with their delivery ids.
 type deferredAccepter interface {
 	setAcceptFunc(accept func(ids []uint64))
 }

@@ -109,7 +109,7 @@ func TestFinish(t *testing.T) {
 		"the host is gone": {
 			end: func(b *testHost, _ *stream, _ *queue) {
 				b.link.Break(nil)
-				b.server.abandon(b.ctx)
+				b.server.closeAfterHostExit(b.ctx)
 			},
 			want: []string{"received", "stop", "close"},
 		},

@@ -2,8 +2,9 @@
 
 package pluginapi
 
-// maxLateAcks is how many voided deliveries are remembered for a late ack. The oldest
-// are evicted first. It is twice the largest default window.
+// maxLateAcks is how many voided deliveries are remembered so that they can still be
+// acked (see [LateAcker]). The oldest are evicted first. The limit is twice the largest
+// default window.
 const maxLateAcks = 2048
 
 // lateAckTable keeps the handles of voided deliveries for a LateAcker. The zero value

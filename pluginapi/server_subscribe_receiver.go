@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	// creditGrace is how long the receiver waits for credit when the window is full,
-	// before it calls Receive with no room. A busy host grants credit within this time,
-	// so that call need not be started and then canceled.
-	creditGrace = 5 * time.Millisecond
+	// creditWait is how long the receiver waits for credit when the window is full. It
+	// then calls Receive with a zero [Room], to get voids and errors. A busy host
+	// grants credit within this time, which avoids starting that call only to cancel
+	// it.
+	creditWait = 5 * time.Millisecond
 	// emptyBackoff is the pause after Receive returns an empty batch instead of
 	// blocking.
 	emptyBackoff = 20 * time.Millisecond
@@ -39,14 +40,14 @@ type receiver struct {
 	ctx    context.Context //nolint:containedctx // for Receive; recreated after it is canceled
 	cancel context.CancelFunc
 
-	pending      []Delivery  // received, but waiting for room in the window
-	caughtUp     bool        // send CaughtUp once pending is empty
-	ending       bool        // end the subscription once pending is empty
-	fault        *core.Fault // the reason for ending; nil for a normal end
-	stopNotified bool        // StopIntake was called or is not implemented
-	exceededRoom bool        // the transport has returned more than its Room
-	graceElapsed bool        // creditGrace has passed since the window filled
-	emptyBatches int         // consecutive empty batches
+	pending               []Delivery  // received, but waiting for room in the window
+	caughtUp              bool        // once pending is empty, tell the host that the backlog is empty
+	ending                bool        // end the subscription once pending is empty
+	fault                 *core.Fault // the reason for ending; nil for a normal end
+	stopNotified          bool        // StopIntake was called or is not implemented
+	transportExceededRoom bool        // Receive has returned more deliveries than its Room allowed
+	creditWaitElapsed     bool        // creditWait has passed since the window filled
+	emptyBatches          int         // consecutive empty batches
 
 	validNames [8]string // cache of header names known to be UTF-8, by position in the header list
 	timer      *time.Timer
@@ -67,11 +68,11 @@ const (
 	stepQuit receiverStep = iota
 	stepSeek
 	stepSendPending // send buffered deliveries
-	stepCaughtUp    // send CaughtUp
+	stepCaughtUp    // tell the host that the backlog is empty
 	stepEnd
 	stepReceive
 	stepWait          // wait for a state change
-	stepWaitForCredit // wait for a state change, at most creditGrace
+	stepWaitForCredit // wait for a state change, at most creditWait
 )
 
 func (r *receiver) run() {
@@ -101,8 +102,8 @@ func (r *receiver) run() {
 		case stepWait:
 			r.wait(0)
 		case stepWaitForCredit:
-			r.wait(creditGrace)
-			r.graceElapsed = true
+			r.wait(creditWait)
+			r.creditWaitElapsed = true
 		}
 	}
 }
@@ -113,12 +114,12 @@ func (r *receiver) nextStep() (receiverStep, Room) {
 	defer sub.mu.Unlock()
 	room := sub.room()
 	if room.Messages > 0 {
-		r.graceElapsed = false
+		r.creditWaitElapsed = false
 	}
 	switch {
 	case sub.ctx.Err() != nil, sub.hasEnded && sub.halfClosed:
 		return stepQuit, room
-	case len(sub.seeks) > 0 && sub.runsApplied < sub.seeks[0].afterRuns:
+	case len(sub.seeks) > 0 && sub.totalRunsApplied < sub.seeks[0].afterRuns:
 		return stepWait, room
 	case len(sub.seeks) > 0:
 		return stepSeek, room
@@ -136,9 +137,9 @@ func (r *receiver) nextStep() (receiverStep, Room) {
 		return stepWait, room
 	case room.Messages > 0:
 		return stepReceive, room
-	case r.exceededRoom && len(r.pending) > 0:
+	case r.transportExceededRoom && len(r.pending) > 0:
 		return stepWait, room
-	case !r.graceElapsed:
+	case !r.creditWaitElapsed:
 		return stepWaitForCredit, room
 	}
 	return stepReceive, Room{}
@@ -174,7 +175,7 @@ func (r *receiver) receive(room Room) {
 	sub.cancelReceive = nil
 	hasEnded := sub.hasEnded
 	sub.mu.Unlock()
-	if hasEnded { // Receive returned after Ended was sent, so nothing can be delivered
+	if hasEnded { // discard the batch: the host was already told that the subscription ended
 		r.pending = append(r.pending, batch.Deliveries...)
 		r.dropPending()
 		r.notifyIntakeStopped()
@@ -183,7 +184,7 @@ func (r *receiver) receive(room Room) {
 	interrupted := r.ctx.Err() != nil
 	progressed := r.forwardBatch(&batch, room)
 	switch {
-	case r.ending: // the batch violated the contract
+	case r.ending: // keep the fault that forwardBatch set for an invalid batch
 	case panicFault != nil:
 		r.ending, r.fault = true, panicFault
 	case err == nil || interrupted && errors.Is(err, context.Canceled):
@@ -196,8 +197,8 @@ func (r *receiver) receive(room Room) {
 }
 
 // beginReceive records the room and cancel function of the next Receive, so that a
-// state change can interrupt it. It returns false if the state has already changed
-// since room was computed.
+// window change, seek or shutdown can interrupt it. It returns false if one of these
+// has already happened since the room was computed.
 func (r *receiver) beginReceive(room Room) bool {
 	sub := r.sub
 	sub.mu.Lock()
@@ -250,8 +251,8 @@ func (r *receiver) forwardBatch(b *Batch, room Room) bool {
 		r.sub.sendOrFail(&frame.SubscribeResponse{Report: m})
 	}
 	if n := len(b.Deliveries); n > 0 {
-		if n > room.Messages && !r.exceededRoom {
-			r.exceededRoom = true
+		if n > room.Messages && !r.transportExceededRoom {
+			r.transportExceededRoom = true
 			r.sub.log.Warn("transport returned more deliveries than Room allows; buffering the excess",
 				"deliveries", n, "room", room.Messages)
 		}

@@ -9,10 +9,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// frameBuilder collects deliveries for the next frame. They already have ids and count
-// against the window. Deliveries that arrive while the sender is busy join the same
-// frame, so a transport that returns one at a time still gets batching. The sender
-// never waits for a frame to fill.
+// frameBuilder collects deliveries for the next frame, a batch that is sent to the host
+// as one protocol message. They already have ids and count against the window.
+// Deliveries that arrive while the sender is busy join the same frame, so a transport
+// that returns one at a time still gets batching. The sender never waits for a frame to
+// fill.
 type frameBuilder struct {
 	f       *frame.Deliveries // nil if empty
 	size    int64
@@ -20,8 +21,8 @@ type frameBuilder struct {
 	refs    []*memoryRef
 }
 
-// memoryRef is a reference count on a batch's Memory. The receiver holds one reference,
-// as does each frame with deliveries from the batch.
+// memoryRef is a reference count on a batch's [Memory]. The goroutine that called
+// Receive has one reference, as does each frame with deliveries from the batch.
 type memoryRef struct {
 	memory Memory
 	count  atomic.Int32

@@ -29,7 +29,7 @@ type settler struct {
 	released       []any // handles for Release
 	results        []frame.SettleResult
 	ids            []uint64
-	staleCount     uint64 // total number of stale verdicts, logged at the end
+	staleCount     uint64 // number of verdicts that came too late to apply; logged when the settler exits
 }
 
 // pendingResult is the result, not yet sent, of one verdict or of a range of ids that
@@ -40,8 +40,8 @@ type pendingResult struct {
 	kind       core.VerdictKind
 	origin     resultOrigin
 	wantResult bool
-	// If origin is fromSDK, status and fault are known from the start. Otherwise
-	// collectResults copies them from the transport's result.
+	// If the SDK itself decides the result (origin is fromSDK), it sets status and
+	// fault at once. Otherwise collectResults copies them from the transport's result.
 	status frame.SettleStatus
 	fault  *core.Fault
 }
@@ -88,7 +88,7 @@ func (s *settler) applyRuns() {
 	s.applyBatch()
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	sub.runsApplied += uint64(len(s.runs))
+	sub.totalRunsApplied += uint64(len(s.runs))
 	if len(sub.seeks) > 0 {
 		wake(sub.wakeReceiver)
 	}
@@ -104,8 +104,8 @@ func (s *settler) waitForRuns() bool {
 			sub.mu.Unlock()
 			return false
 		}
-		if len(sub.queuedRuns) > 0 {
-			s.runs, sub.queuedRuns = sub.queuedRuns, s.runs[:0]
+		if len(sub.queuedVerdicts) > 0 {
+			s.runs, sub.queuedVerdicts = sub.queuedVerdicts, s.runs[:0]
 			sub.settling = true
 			sub.mu.Unlock()
 			return true
@@ -128,7 +128,7 @@ func (s *settler) waitForRuns() bool {
 // ids, and a stale result for each gap between them.
 func (s *settler) expandRun(run *frame.VerdictRun) {
 	if s.releaser != nil && (run.Kind == core.VerdictRelease) != (len(s.released) > 0) {
-		s.applyBatch() // keep releases in order with other verdicts
+		s.applyBatch() // apply the batch so far, to keep releases in order with other verdicts
 	}
 	sub := s.sub
 	sub.mu.Lock()
@@ -155,7 +155,7 @@ func (s *settler) addStale(first, count uint64) {
 	if count == 0 {
 		return
 	}
-	if first > 0 { // id 0 is not a delivery: the host sends it to learn when earlier verdicts are done
+	if first > 0 { // do not count id 0, which the host sends only to learn when earlier verdicts are done
 		s.staleCount += count
 	}
 	s.pendingResults = append(s.pendingResults, pendingResult{id: first, count: count, status: frame.SettleStale})
@@ -204,8 +204,8 @@ func (s *settler) addRelease(handle any) {
 	}
 }
 
-// addLateAck adds an ack of a voided delivery to the current batch. Any other verdict
-// for a voided delivery is stale.
+// addLateAck adds an ack of a voided delivery to the current batch, for [LateAcker].
+// Any other verdict for a voided delivery gets a stale result.
 func (s *settler) addLateAck(run *frame.VerdictRun, id uint64) {
 	handle, _ := s.sub.lateAcks.take(id)
 	if run.Kind != core.VerdictAck || s.sub.endpointClosed {
@@ -294,8 +294,8 @@ func (s *settler) collectResults(settled, lateResults []Result) {
 	sub.roomChanged()
 }
 
-// acceptDeferred completes verdicts whose result Held had deferred. It may be called
-// from any goroutine.
+// acceptDeferred completes the verdicts whose results [Held] postponed because it was
+// at its limit of delayed requeues. It may be called from any goroutine.
 func (s *settler) acceptDeferred(ids []uint64) {
 	sub := s.sub
 	var results []frame.SettleResult
@@ -305,7 +305,7 @@ func (s *settler) acceptDeferred(ids []uint64) {
 		switch {
 		case e == nil || !e.Settling:
 			continue
-		case !e.Deferred: // Settle has not returned yet
+		case !e.Deferred: // leave it to collectResults, because Settle has not returned yet
 			e.AcceptedEarly = true
 			continue
 		case e.WantResult:

@@ -15,25 +15,26 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxQueuedEvents limits two queues that wait to be sent to the host: link states, and
-// Held's reports of failed requeues. The oldest entries are dropped first, because the
-// newest matter most.
+// maxQueuedEvents limits two queues that wait to be sent to the host: changes of
+// [LinkState], and [Held]'s reports of failed requeues. The oldest entries are dropped
+// first, because the newest matter most.
 const maxQueuedEvents = 64
 
-// maxResume limits the size of resume state in bytes. The host keeps it in memory, and
-// it is resent on every change.
-const maxResume = 1 << 20
+// maxResumeBytes limits the size of the state that the next plugin process resumes from
+// (see [Resumer]). The host keeps it in memory, and it is resent on every change.
+const maxResumeBytes = 1 << 20
 
-// lossInterval is the minimum time between loss reports, since an overloaded transport
-// may discard every message.
+// lossInterval is the minimum time between reports of the number of lost messages,
+// since an overloaded transport may discard every message.
 const lossInterval = 100 * time.Millisecond
 
-// statsInterval is how often a subscription is asked for its figures.
+// statsInterval is how often a subscription is asked for its [Stats].
 const statsInterval = time.Second
 
-// supervision is the state of the Supervise stream: heartbeats, link states, resume
-// state, figures and the loss count. The stream never calls the transport, so heartbeats are
-// answered even if the transport hangs.
+// supervision is the state of the Supervise stream, on which the plugin reports its
+// health to the host. It covers heartbeats, link states, resume state, subscription
+// statistics and the number of lost messages. The stream never calls the transport, so
+// heartbeats are answered even if the transport hangs.
 type supervision struct {
 	log  *slog.Logger
 	wake chan struct{}
@@ -42,12 +43,12 @@ type supervision struct {
 	mu               sync.Mutex
 	streamOpen       bool
 	heartbeatPending bool   // a heartbeat is waiting for its reply
-	heartbeat        uint64 // the latest heartbeat; its reply covers earlier ones
-	queuedLinks      []*transportpb.LinkState
-	lastLink         *transportpb.LinkState // the latest link state, resent when a new stream opens
+	heartbeat        uint64 // number of the latest heartbeat; replying to it also answers earlier ones
+	queuedLinkStates []*transportpb.LinkState
+	lastLinkState    *transportpb.LinkState // the latest link state, resent when a new stream opens
 	resume           []byte                 // the latest resume state
 	resumeSent       bool                   // the host has the latest resume state
-	stats            map[uint32]Stats       // unsent figures, by registration
+	stats            map[uint32]Stats       // statistics not yet sent, by registration id
 }
 
 func (s *supervision) init(log *slog.Logger) {
@@ -63,21 +64,21 @@ func (s *supervision) signal() {
 	}
 }
 
-func (s *supervision) reportLink(st LinkState) {
+func (s *supervision) reportLinkState(st LinkState) {
 	m := &transportpb.LinkState{Up: st.Up, Reason: convert.ValidUTF8(truncate(st.Reason, maxFieldText))}
 	s.mu.Lock()
-	s.lastLink = m
-	s.queuedLinks = append(s.queuedLinks, m)
-	if len(s.queuedLinks) > maxQueuedEvents {
-		s.queuedLinks = s.queuedLinks[1:]
+	s.lastLinkState = m
+	s.queuedLinkStates = append(s.queuedLinkStates, m)
+	if len(s.queuedLinkStates) > maxQueuedEvents {
+		s.queuedLinkStates = s.queuedLinkStates[1:]
 	}
 	s.mu.Unlock()
 	s.signal()
 }
 
-func (s *supervision) reportResume(resume []byte) {
-	if len(resume) > maxResume {
-		s.log.Error("transport's resume state is too large; keeping the previous state", "bytes", len(resume), "limit", maxResume)
+func (s *supervision) reportResumeState(resume []byte) {
+	if len(resume) > maxResumeBytes {
+		s.log.Error("transport's resume state is too large; keeping the previous state", "bytes", len(resume), "limit", maxResumeBytes)
 		return
 	}
 	s.mu.Lock()
@@ -87,7 +88,8 @@ func (s *supervision) reportResume(resume []byte) {
 	s.signal()
 }
 
-// watchStats reports each change in a subscription's figures, and zeros them when ctx ends.
+// watchStats reports each change in a subscription's statistics, and reports zeros when
+// ctx ends.
 func (s *supervision) watchStats(ctx context.Context, registration uint32, source StatsReporter) {
 	var last Stats
 	report := func(now Stats) {
@@ -104,7 +106,7 @@ func (s *supervision) watchStats(ctx context.Context, registration uint32, sourc
 	for {
 		select {
 		case <-ticker.C:
-			_ = recoverPanic(s.log, "Stats", func() { report(source.Stats()) }) // a panic is logged
+			_ = recoverPanic(s.log, "Stats", func() { report(source.Stats()) }) // ignore a panic, which recoverPanic has logged
 		case <-ctx.Done():
 			report(Stats{})
 			return
@@ -112,8 +114,8 @@ func (s *supervision) watchStats(ctx context.Context, registration uint32, sourc
 	}
 }
 
-// takeResume returns the current resume state and marks it as sent.
-func (s *supervision) takeResume() []byte {
+// takeResumeState returns the current resume state and marks it as sent.
+func (s *supervision) takeResumeState() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.resumeSent = true
@@ -127,9 +129,9 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 	case s.heartbeatPending:
 		s.heartbeatPending = false
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: s.heartbeat}}
-	case len(s.queuedLinks) > 0:
-		m := s.queuedLinks[0]
-		s.queuedLinks = s.queuedLinks[1:]
+	case len(s.queuedLinkStates) > 0:
+		m := s.queuedLinkStates[0]
+		s.queuedLinkStates = s.queuedLinkStates[1:]
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Link{Link: m}}
 	case s.resume != nil && !s.resumeSent:
 		s.resumeSent = true
@@ -153,8 +155,8 @@ func (s *server) Supervise(stream link.ServerSuperviseStream) error {
 		return outOfOrderFault("supervise", "the stream is already open")
 	}
 	sup.streamOpen = true
-	if len(sup.queuedLinks) == 0 && sup.lastLink != nil {
-		sup.queuedLinks = append(sup.queuedLinks, sup.lastLink)
+	if len(sup.queuedLinkStates) == 0 && sup.lastLinkState != nil {
+		sup.queuedLinkStates = append(sup.queuedLinkStates, sup.lastLinkState)
 	}
 	sup.mu.Unlock()
 	sup.signal()

@@ -112,7 +112,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 		{"too many profiles", func(t *queueTransport) { t.caps = make([]core.Capabilities, maxProfiles+1) }, "registrations[0].profiles"},
 		{"too many profiles opened", func(t *queueTransport) { t.offers = make([]core.Capabilities, maxProfiles+1) }, "profiles"},
 		{"an address without end", func(t *queueTransport) {
-			t.caps = []core.Capabilities{{Ack: core.AckSingle, Address: strings.Repeat("a", maxAddress+1)}}
+			t.caps = []core.Capabilities{{Ack: core.AckSingle, Address: strings.Repeat("a", maxAddressBytes+1)}}
 		}, "registrations[0].profiles[0].address"},
 		{"publishing", func(t *queueTransport) { t.spec.Publishing.MaxDelay = -1 }, "publishing.max_delay"},
 		{"no endpoint", func(t *queueTransport) { t.configure = func(Settings) (Endpoint, error) { return nil, nil } }, "endpoint"},

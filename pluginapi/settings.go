@@ -33,10 +33,9 @@ type Settings struct {
 // validated until Bind is called.
 func NewOptions(raw []byte) Options { return Options{raw: raw} }
 
-// Bind decodes the options into the struct that into points to and applies
-// defaults. See [SchemaOf] for the tags. Invalid options leave the struct unchanged
-// and return a *core.Fault with code FaultInvalid and a diagnostic for each invalid
-// field.
+// Bind decodes the options into a struct, given as a pointer, and applies defaults. See
+// [SchemaOf] for the tags. Invalid options leave the struct unchanged and return a
+// *core.Fault with code FaultInvalid and a diagnostic for each invalid field.
 func (o Options) Bind(into any) error {
 	v := reflect.ValueOf(into)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
@@ -61,8 +60,8 @@ func (o Options) Equal(other Options) bool {
 	return bytes.Equal(o.raw, other.raw) || o.IsEmpty() && other.IsEmpty()
 }
 
-// Clone returns a deep copy of o. Use it to keep a message's options after its done
-// callback has been called.
+// Clone returns a deep copy of o. Use it to keep a message's options after
+// [Conn.Publish] has reported the message's receipt.
 func (o Options) Clone() Options {
 	o.raw = bytes.Clone(o.raw)
 	return o

@@ -60,7 +60,7 @@ func (p *pollFD) wait(ctx context.Context, events int16) error {
 			return fmt.Errorf("poll: %w", err)
 		}
 		if fds[1].Revents != 0 {
-			p.waker.drain() // the wakeup may be meant for an earlier wait, so loop and check again
+			p.waker.drain() // consume the wakeup and check again; it may have been meant for an earlier wait
 		} else if fds[0].Revents != 0 {
 			return nil
 		}
@@ -107,7 +107,7 @@ func newWakePipe() (*wakePipe, error) {
 
 func (w *wakePipe) wake() {
 	if w.pending.CompareAndSwap(false, true) {
-		_, _ = w.w.Write([]byte{0}) // fails only after close, when there is no waiter
+		_, _ = w.w.Write([]byte{0}) // ignore the error: a write fails only after close, when nothing waits
 	}
 }
 

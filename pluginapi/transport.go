@@ -21,10 +21,10 @@ type Transport interface {
 
 // Endpoint is a configured transport that is not connected yet.
 type Endpoint interface {
-	// Inspect reports the capabilities of all the endpoint's registrations and
-	// destinations, and rejects those that cannot work. It must not do I/O. It may be
-	// called several times; the last result applies. Entries whose options fail schema
-	// validation are not passed to it.
+	// Inspect reports the capabilities of all the endpoint's subscriptions and
+	// destinations, and returns a [Finding] for each that cannot work. It must not do
+	// I/O. It may be called several times; the last result applies. Entries whose
+	// options fail schema validation are not passed to it.
 	Inspect(u Usage) Inspection
 	// Connect opens the connections that the registrations need. resume is the state
 	// saved by the previous plugin process, or nil for the first. ctx limits only the
@@ -98,8 +98,8 @@ type Seeker interface {
 	Seek(ctx context.Context, to Position) error
 }
 
-// PartlyMovedError reports a failed Seek that may have moved some of the
-// subscription's scopes. The host passes this on to its caller.
+// PartlyMovedError reports a failed Seek that may have changed the position of some of
+// the subscription's scopes, such as partitions. The host passes this on to its caller.
 type PartlyMovedError struct {
 	Err error // the cause of the failure
 }
@@ -117,8 +117,9 @@ type LinkReporter interface {
 	ReportLink(report func(LinkState))
 }
 
-// Resumer is a [Conn] whose resume state changes while it runs. Pass each new value to
-// the keep function, because Close is not called after a crash.
+// Resumer is a [Conn] whose resume state changes while it runs. That is the state that
+// [Endpoint.Connect] receives in the next plugin process. Pass each new value to the
+// keep function, because Close is not called after a crash.
 type Resumer interface {
 	ReportResume(keep func(resume []byte))
 }
@@ -256,7 +257,7 @@ type ReceiptStatus uint8
 // The statuses of a receipt.
 const (
 	ReceiptUnspecified ReceiptStatus = iota
-	ReceiptConfirmed                 // the destination's Confirms guarantee is met
+	ReceiptConfirmed                 // the publish met the destination's [core.Confirm] level
 	ReceiptRefused                   // not sent; Fault.Transient says whether to retry
 	ReceiptUnknown                   // may or may not have been sent
 )
@@ -333,7 +334,7 @@ type Verdict struct {
 	Hold   time.Duration // how long an extend keeps the delivery from timing out
 	Reason string        // why the message is rejected
 
-	id uint64 // delivery id; Held uses it to accept a deferred verdict
+	id uint64 // delivery id; [Held] needs it to report the verdict's result after Settle returns
 }
 
 // ResultStatus says whether a verdict was applied.
@@ -347,8 +348,8 @@ const (
 	ResultUnsupported              // the delivery's capabilities do not allow the verdict
 	ResultFailed                   // could not be applied; see Fault
 
-	// resultDeferred means that Held will accept the verdict later. See
-	// deferredAccepter.
+	// resultDeferred means that [Held] is at its limit of delayed requeues, and will
+	// report the result later through [deferredAccepter].
 	resultDeferred ResultStatus = 255
 )
 

@@ -4,9 +4,10 @@ package pluginapi
 
 import "sync/atomic"
 
-// LossCounter counts messages that a transport discards without a delivery or a failed
-// receipt, for example because a queue is full. The host shows the total in its health
-// and metrics. It does not log the loss, so the transport should.
+// LossCounter counts messages that a transport discards without the host noticing, for
+// example because a queue is full. Do not count a publish whose receipt reports the
+// failure. The host shows the total in its health and metrics. It does not log the
+// loss, so the transport should.
 //
 // The zero value is ready to use, and a nil counter ignores Add. It is safe for
 // concurrent use.

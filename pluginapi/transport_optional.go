@@ -38,10 +38,10 @@ type IntakeStopper interface {
 }
 
 // Finisher is a [Subscription] that is notified of a graceful shutdown: the host has
-// half-closed the stream and all its verdicts have been applied.
+// sent its last verdict, and all verdicts have been applied.
 //
 // At that point, a delivery with neither a verdict nor a release never reached a
-// handler, or its handler postponed it. A source that counts deliveries may leave such
+// handler, or its handler snoozed it. A source that counts deliveries may leave such
 // deliveries out of its count. The exceptions are the handles in the held argument,
 // which count as usual. The host requeued those with a delay, and the requeue is still
 // waiting in [Held], so Settle has not seen it.
@@ -62,15 +62,17 @@ type Holder interface {
 	Hold(handles []any)
 }
 
-// StatsReporter is a [Subscription] with figures for the host's health and metrics. Stats is
-// called about once a second, concurrently with the other methods, and must not block.
+// StatsReporter is a [Subscription] with statistics for the host's health and metrics.
+// Stats is called about once a second, concurrently with the other methods, and must
+// not block.
 type StatsReporter interface {
 	Stats() Stats
 }
 
-// Stats holds the figures of a subscription.
+// Stats holds the statistics of a subscription.
 type Stats struct {
-	// Uncommitted counts the messages read beyond the last cumulative commit. A crash or a
-	// rebalance repeats them, even if they were acked.
+	// Uncommitted counts the messages read beyond the position that is committed at the
+	// broker. They are redelivered after a crash or a rebalance, even if they were
+	// acked.
 	Uncommitted int
 }

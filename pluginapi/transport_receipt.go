@@ -2,8 +2,8 @@
 
 package pluginapi
 
-// Confirmed returns the receipt for a message that has met the destination's
-// Confirms guarantee.
+// Confirmed returns the receipt for a successful publish. The message must be as safe
+// as the destination declares in core.Publishing.Confirms.
 func Confirmed() Receipt { return Receipt{Status: ReceiptConfirmed} }
 
 // Refused returns the receipt for a message that was not sent. The host retries if

@@ -43,7 +43,7 @@ type cumulative struct {
 // as the window.
 type ackList struct {
 	head, tail *ackNode
-	blocked    bool // an ack can never pass the tail node, so new deliveries are not added to the list
+	blocked    bool // the tail delivery will never be acked, so later deliveries are not added to the list
 }
 
 // ackNode is one delivery, or the last of several adjacent acked deliveries.
@@ -52,7 +52,6 @@ type ackNode struct {
 	scope      string
 	handle     any
 	acked      bool
-	blocking   bool
 	prev, next *ackNode
 }
 
@@ -67,13 +66,13 @@ func (c *cumulative) features() features {
 // Profiles returns the source's profiles.
 func (c *cumulative) Profiles() []core.Capabilities { return c.source.Profiles() }
 
-// Receive calls the source, tracks its deliveries and forgets voided ones.
+// Receive calls the source, tracks its deliveries and stops tracking voided ones.
 func (c *cumulative) Receive(ctx context.Context, room Room) (Batch, error) {
 	b, err := c.source.Receive(ctx, room)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range b.Voids {
-		c.forgetVoided(&b.Voids[i])
+		c.removeVoided(&b.Voids[i])
 	}
 	for i := range b.Deliveries {
 		c.track(&b.Deliveries[i])
@@ -91,19 +90,19 @@ func (c *cumulative) track(d *Delivery) {
 	n := &ackNode{list: list, scope: d.Scope, handle: d.Handle}
 	c.unsettled[d.Handle] = n
 	if list.blocked {
-		return // the scope is blocked, so Settle will accept this delivery's ack but not forward it
+		return // leave it off the list, so that Settle accepts its ack but does not forward it
 	}
 	list.push(n)
 }
 
-// forgetVoided stops tracking voided deliveries, so that they no longer hold back the
-// ack position. Voiding a whole scope resets its list. If a single delivery is voided
+// removeVoided stops tracking voided deliveries, so that they no longer delay the
+// cumulative ack. Voiding a whole scope resets its list. If a single delivery is voided
 // and will be redelivered, it blocks its scope instead. Otherwise a later cumulative
 // ack would also ack it. The caller holds c.mu.
-func (c *cumulative) forgetVoided(v *Void) {
+func (c *cumulative) removeVoided(v *Void) {
 	match, fault := voidMatcher("cumulative subscription", v)
 	if fault != nil {
-		return // the SDK's receiver also finds this fault, and ends the subscription
+		return // ignore the invalid Void; the SDK also checks it, and ends the subscription
 	}
 	byHandle := !v.All && len(v.Handles) > 0
 	for handle, n := range c.unsettled {
@@ -129,13 +128,13 @@ func (c *cumulative) forgetVoided(v *Void) {
 	}
 }
 
-// blockAt stops the ack position of n's scope from reaching n. The caller holds c.mu.
+// blockAt ensures that no cumulative ack in n's scope covers n or any later delivery.
+// The caller holds c.mu.
 func (c *cumulative) blockAt(n *ackNode) {
 	list := n.list
 	if n.prev == nil && n.next == nil && list.head != n {
-		return // an earlier delivery already blocks the scope
+		return // do nothing: an earlier delivery already blocks the scope
 	}
-	n.blocking = true
 	list.blocked = true
 	for later := n.next; later != nil; {
 		next := later.next
@@ -202,7 +201,7 @@ func (c *cumulative) recordAcks(vs []Verdict, out []Result) (forward []Verdict, 
 	return forward, resultIndex
 }
 
-// Release blocks each released delivery's scope and notifies the source.
+// Release stops cumulative acks before each released delivery, and notifies the source.
 func (c *cumulative) Release(handles []any) {
 	c.blockAll(handles)
 	if c.sourceFeatures.releaser != nil {
@@ -267,7 +266,7 @@ func (l *ackList) remove(n *ackNode) {
 // last delivery before the first unacked one.
 func (l *ackList) ack(n *ackNode) (last any, moved bool) {
 	if n.prev == nil && l.head != n {
-		return nil, false // an earlier delivery blocks the scope
+		return nil, false // forward nothing: an earlier delivery blocks the scope
 	}
 	n.acked = true
 	if n.prev != nil && n.prev.acked {

@@ -18,8 +18,8 @@ import (
 const DefaultMaxHeld = 10_000
 
 // HeldCapabilities returns the capabilities that c becomes under [Held], for use in
-// Inspect. An immediate requeue becomes a delayed one, limited by the source's
-// MaxHold.
+// Inspect. An immediate requeue becomes a delayed one, limited by the source's ack
+// timeout, MaxHold.
 func HeldCapabilities(c core.Capabilities) core.Capabilities {
 	if c.Requeue == core.RequeueNow {
 		c.Requeue, c.MaxDelay = core.RequeueDelayed, c.MaxHold
@@ -72,8 +72,8 @@ type held struct {
 	mu             sync.Mutex
 	delayedProfile int // index of the first source profile with RequeueDelayed; -1 if none
 	heap           dueHeap
-	acceptedCount  int            // entries in the heap whose verdict was accepted; at most limit
-	unaccepted     []*heldEntry   // entries over the limit, whose verdict is deferred; oldest first
+	acceptedCount  int            // number of heap entries whose verdict was reported as done; at most limit
+	unaccepted     []*heldEntry   // entries over the limit, whose verdict has no result yet; oldest first
 	scopes         map[any]string // scope of each unsettled delivery, by handle; empty scopes are omitted
 	reports        []Report
 	seq            uint64
@@ -81,7 +81,7 @@ type held struct {
 	stop           context.CancelFunc // stops the requeue goroutine; nil until it starts
 	stopped        chan struct{}
 	closed         bool
-	heldAtShutdown []any // handles that were still held at shutdown
+	heldAtShutdown []any // handles of the deliveries whose requeue was still waiting at shutdown
 }
 
 func (h *held) features() features {
@@ -120,9 +120,9 @@ func (h *held) Profiles() []core.Capabilities {
 	return out
 }
 
-// checkWrapped returns a contract fault if a source profile already has delayed
-// requeues, because Held could not tell who should apply a delay. The usual cause is a
-// source that reports its HeldCapabilities instead of its own.
+// checkWrapped returns a fault if a source profile already has delayed requeues,
+// because Held could not tell whether it or the source should apply a delay. The usual
+// cause is a source that reports its HeldCapabilities instead of its own.
 func (h *held) checkWrapped(subject string) *core.Fault {
 	h.mu.Lock()
 	i := h.delayedProfile
@@ -137,21 +137,22 @@ func (h *held) checkWrapped(subject string) *core.Fault {
 	return nil
 }
 
-// Receive calls the source and drops held entries that the batch voids.
+// Receive calls the source and drops the waiting requeues of deliveries that the batch
+// voids.
 func (h *held) Receive(ctx context.Context, room Room) (Batch, error) {
 	b, err := h.source.Receive(ctx, room)
 	h.notifyAccepted(h.trackBatch(&b))
 	return b, err
 }
 
-// trackBatch drops the entries that b voids, records the scopes of its deliveries and
-// appends queued reports to it. It returns the ids of deferred verdicts that now fit
-// within the limit.
+// trackBatch drops the waiting requeues that b voids, records the scopes of its
+// deliveries and appends queued reports to it. It returns the delivery ids of the
+// requeues that were over the limit and are now accepted.
 func (h *held) trackBatch(b *Batch) []uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range b.Voids {
-		h.forgetVoided(&b.Voids[i])
+		h.removeVoided(&b.Voids[i])
 	}
 	for i := range b.Deliveries {
 		if d := &b.Deliveries[i]; d.Scope != "" {
@@ -163,11 +164,12 @@ func (h *held) trackBatch(b *Batch) []uint64 {
 	return h.acceptUpToLimit()
 }
 
-// forgetVoided drops the entries and scopes that v selects. The caller holds h.mu.
-func (h *held) forgetVoided(v *Void) {
+// removeVoided drops the waiting requeues and recorded scopes of the deliveries that v
+// selects. The caller holds h.mu.
+func (h *held) removeVoided(v *Void) {
 	match, fault := voidMatcher("held subscription", v)
 	if fault != nil {
-		return // the SDK's receiver also finds this fault, and ends the subscription
+		return // ignore the invalid Void; the SDK also checks it, and ends the subscription
 	}
 	for _, entry := range append([]*heldEntry(nil), h.heap...) {
 		if match(entry.verdict.Handle, entry.scope) {
@@ -196,8 +198,8 @@ func (h *held) remove(entry *heldEntry) {
 	}
 }
 
-// acceptUpToLimit accepts deferred verdicts, oldest first, until the limit is reached.
-// It returns their delivery ids. The caller holds h.mu.
+// acceptUpToLimit accepts requeues that were over the limit, oldest first, until the
+// limit is reached again. It returns their delivery ids. The caller holds h.mu.
 func (h *held) acceptUpToLimit() []uint64 {
 	var ids []uint64
 	for len(h.unaccepted) > 0 && h.acceptedCount < h.limit {
@@ -210,14 +212,16 @@ func (h *held) acceptUpToLimit() []uint64 {
 	return ids
 }
 
-// notifyAccepted tells the settler that deferred verdicts are now accepted.
+// notifyAccepted tells the SDK that the requeues of these deliveries are now accepted,
+// which frees their places in the window.
 func (h *held) notifyAccepted(ids []uint64) {
 	if len(ids) > 0 && h.accept != nil {
 		h.accept(ids)
 	}
 }
 
-// Settle holds delayed requeues and forwards the other verdicts in order.
+// Settle queues delayed requeues until they are due, and forwards the other verdicts in
+// order.
 func (h *held) Settle(ctx context.Context, vs []Verdict) []Result {
 	if !slices.ContainsFunc(vs, func(v Verdict) bool { return v.Kind == core.VerdictRequeue && v.Delay > 0 }) {
 		return h.settleNow(ctx, vs)
@@ -261,8 +265,8 @@ func (h *held) settleNow(ctx context.Context, vs []Verdict) []Result {
 	return h.source.Settle(ctx, vs)
 }
 
-// splitDelayed holds the delayed requeues and writes their results to out. It returns
-// the other verdicts, their indexes in vs, and the handles to pass to a Holder.
+// splitDelayed queues the delayed requeues and writes their results to out. It returns
+// the other verdicts, their indexes in vs, and the handles to pass to a [Holder].
 func (h *held) splitDelayed(vs []Verdict, out []Result) (forward []Verdict, indexes []int, heldHandles []any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -283,8 +287,8 @@ func (h *held) splitDelayed(vs []Verdict, out []Result) (forward []Verdict, inde
 	return forward, indexes, heldHandles
 }
 
-// hold adds a delayed requeue to the heap. Its result is deferred if the limit is
-// reached. The caller holds h.mu.
+// hold adds a delayed requeue to the heap. If the limit is reached, it returns
+// resultDeferred, and acceptUpToLimit accepts the requeue later. The caller holds h.mu.
 func (h *held) hold(v Verdict, scope string) Result {
 	entry := &heldEntry{verdict: v, scope: scope, due: time.Now().Add(v.Delay), seq: h.seq}
 	entry.verdict.Delay = 0
@@ -316,7 +320,8 @@ func (h *held) lockSource(ctx context.Context) bool {
 
 func (h *held) unlockSource() { <-h.sourceLock }
 
-// Finish stops requeuing and passes the handles that are still held to the source.
+// Finish stops requeuing. It passes the handles whose requeue is still waiting to the
+// source's Finish.
 func (h *held) Finish(ctx context.Context, more []any) {
 	if !h.stopHolding(ctx) {
 		return
@@ -333,26 +338,27 @@ func (h *held) Close(ctx context.Context) error {
 	return h.source.Close(ctx)
 }
 
-// Seek seeks the source and drops all held entries, which are now void.
+// Seek seeks the source and drops all waiting requeues, because their deliveries are
+// now void.
 func (h *held) Seek(ctx context.Context, to Position) error {
 	if err := h.sourceFeatures.seeker.Seek(ctx, to); err != nil {
 		return err
 	}
 	h.mu.Lock()
-	h.forgetVoided(&Void{All: true})
+	h.removeVoided(&Void{All: true})
 	h.mu.Unlock()
 	return nil
 }
 
 // Release forwards to the source.
 func (h *held) Release(handles []any) {
-	h.forgetScopes(handles)
+	h.removeScopes(handles)
 	h.sourceLock <- struct{}{}
 	defer h.unlockSource()
 	h.sourceFeatures.releaser.Release(handles)
 }
 
-func (h *held) forgetScopes(handles []any) {
+func (h *held) removeScopes(handles []any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, handle := range handles {

@@ -44,7 +44,7 @@ func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) 
 		select {
 		case <-timer.C:
 		case <-s.changed:
-			pauses.Reset() // the host may lag slightly behind the broker
+			pauses.Reset() // poll quickly again, because the host may react just after the broker changes
 		case <-s.running.Done():
 		}
 		timer.Stop()

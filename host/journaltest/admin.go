@@ -20,8 +20,8 @@ var adminChecks = []check{
 	{"Inspector/BadArgumentsAreRefused", needsInspector, checkBadArguments},
 	{"Inspector/ChangesSkipClaimedEntries", needsInspector, checkChangesSkipClaimed},
 	{"Inspector/CancelSpansPagesWhileTheHostWrites", needsInspector, checkCancelWhileWriting},
-	{"Inspector/CopiesWithAnyBytesAreFound", needsInspector, checkInspectAwkwardCopies},
-	{"Inspector/LocalEntriesWithAnyBytesAreFound", needsInspector | needsLocal, checkInspectAwkwardLocalRetries},
+	{"Inspector/CopiesWithAnyBytesAreFound", needsInspector, checkInspectEdgeCaseCopies},
+	{"Inspector/LocalEntriesWithAnyBytesAreFound", needsInspector | needsLocal, checkInspectEdgeCaseLocalRetries},
 	{"Inspector/CopiesAndLocalEntriesShareOneList", needsInspector | needsLocal, checkListHasCopiesAndLocalRetries},
 	{"Inspector/PageEndsAtItsByteLimit", needsInspector | needsLocal, checkPageByteLimit},
 	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", needsInspector | needsLocal, checkCancelKeepsHeldEntries},
@@ -129,9 +129,9 @@ func checkCancelWhileWriting(s *suite) {
 	equal(s, "Stats after Cancel", s.stats(), []host.JournalStats{{Endpoint: "b", Waiting: written, NextDue: timeAt(0)}})
 }
 
-func checkInspectAwkwardCopies(s *suite) {
-	entries := mapSlice(awkwardStrings(), func(text string) host.JournalEntry {
-		return host.JournalEntry{Copy: awkwardCopy(text), Due: timeAt(0), Key: text, Attempt: 1, Failures: 2, Reason: text}
+func checkInspectEdgeCaseCopies(s *suite) {
+	entries := mapSlice(edgeCaseStrings(), func(text string) host.JournalEntry {
+		return host.JournalEntry{Copy: edgeCaseCopy(text), Due: timeAt(0), Key: text, Attempt: 1, Failures: 2, Reason: text}
 	})
 	for i, id := range s.add(entries...) {
 		want := journal.Entry{JournalEntry: entries[i], State: journal.StateParked}
@@ -143,8 +143,8 @@ func checkInspectAwkwardCopies(s *suite) {
 	}
 }
 
-func checkInspectAwkwardLocalRetries(s *suite) {
-	entries := mapSlice(awkwardStrings(), awkwardLocal)
+func checkInspectEdgeCaseLocalRetries(s *suite) {
+	entries := mapSlice(edgeCaseStrings(), edgeCaseLocalRetry)
 	s.addLocal(entries...)
 	for _, e := range entries {
 		want := journal.Entry{State: journal.StateWaiting, Local: true, OrderKey: e.OrderKey, History: e.History, JournalEntry: host.JournalEntry{

@@ -43,9 +43,9 @@ func otherEndpointEntry(name string, due int) host.JournalEntry {
 	return e
 }
 
-func awkwardCopy(text string) host.Copy {
+func edgeCaseCopy(text string) host.Copy {
 	return host.Copy{
-		To: core.Destination{Endpoint: text, Name: text}, Message: awkwardMessage(text), Purpose: pluginapi.PurposeDeadLetter,
+		To: core.Destination{Endpoint: text, Name: text}, Message: edgeCaseMessage(text), Purpose: pluginapi.PurposeDeadLetter,
 		Carry: []byte(text), Endpoint: text, Subscription: text, DedupID: text, Options: []byte(`{"qos":  1}`),
 	}
 }
@@ -82,8 +82,8 @@ func (s *suite) stats() []host.JournalStats {
 
 func checkCopiesRoundTrip(s *suite) {
 	var want []host.JournalEntry
-	for _, text := range awkwardStrings() {
-		want = append(want, host.JournalEntry{Copy: awkwardCopy(text), Due: timeAt(0), Key: text, Attempt: math.MaxUint64, Failures: 2, Reason: text})
+	for _, text := range edgeCaseStrings() {
+		want = append(want, host.JournalEntry{Copy: edgeCaseCopy(text), Due: timeAt(0), Key: text, Attempt: math.MaxUint64, Failures: 2, Reason: text})
 	}
 	for i, payload := range edgePayloads() {
 		want = append(want, host.JournalEntry{Due: timeAt(0), Copy: host.Copy{To: core.Destination{Endpoint: fmt.Sprint("p", i)}, Message: core.Message{Payload: payload}}})

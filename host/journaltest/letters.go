@@ -70,7 +70,7 @@ func (s *suite) expire(t time.Time) (total int) {
 }
 
 func checkLetterDeduplication(s *suite) {
-	keyed := mapSlice(awkwardStrings(), func(key string) dlq.Letter { return dlq.Letter{Key: key, Time: timeAt(0)} })
+	keyed := mapSlice(edgeCaseStrings(), func(key string) dlq.Letter { return dlq.Letter{Key: key, Time: timeAt(0)} })
 	s.addLetters(slices.Concat(keyed, keyed, []dlq.Letter{{Time: timeAt(0)}, {Time: timeAt(0)}})...)
 	s.reopen()
 	s.addLetters(keyed...)
@@ -86,9 +86,9 @@ func checkLettersExpire(s *suite) {
 
 func checkLettersRoundTrip(s *suite) {
 	var want []dlq.Letter
-	for _, text := range awkwardStrings() {
+	for _, text := range edgeCaseStrings() {
 		want = append(want, dlq.Letter{
-			MessageID: text, Endpoint: text, Subscription: text, Message: awkwardMessage(text), Time: timeAt(0), Error: text, Key: text, Carry: []byte(text),
+			MessageID: text, Endpoint: text, Subscription: text, Message: edgeCaseMessage(text), Time: timeAt(0), Error: text, Key: text, Carry: []byte(text),
 			Details: dlq.Details{
 				ErrorType: text, Stack: text, Attempts: math.MaxUint64, Replays: 1, Unreadable: true,
 				History: []dlq.Attempt{{Number: 2, Time: timeAt(0), Error: text, Replay: "7"}},

@@ -36,9 +36,9 @@ func localEntry(name, orderKey string, due int) localretry.Entry {
 	return localretry.Entry{Endpoint: "a", Subscription: "s", Message: message(name), OrderKey: orderKey, Due: timeAt(due)}
 }
 
-func awkwardLocal(text string) localretry.Entry {
+func edgeCaseLocalRetry(text string) localretry.Entry {
 	return localretry.Entry{
-		Endpoint: text, Subscription: text, Message: awkwardMessage(text), Due: timeAt(0), Key: text, OrderKey: text, Attempts: math.MaxUint64,
+		Endpoint: text, Subscription: text, Message: edgeCaseMessage(text), Due: timeAt(0), Key: text, OrderKey: text, Attempts: math.MaxUint64,
 		History: []dlq.Attempt{{}, {Number: math.MaxUint64, Time: timeAt(0), Error: text, Replay: "7"}}, State: []byte(text),
 	}
 }
@@ -74,13 +74,13 @@ func (s *suite) lineLengths(endpoint, subscription string) map[string]int {
 }
 
 func checkLocalRetriesRoundTrip(s *suite) {
-	want := mapSlice(awkwardStrings(), awkwardLocal)
+	want := mapSlice(edgeCaseStrings(), edgeCaseLocalRetry)
 	for i, payload := range edgePayloads() {
 		want = append(want, localretry.Entry{Endpoint: "p", Subscription: strconv.Itoa(i), Due: timeAt(0), Message: core.Message{Payload: payload}, State: payload})
 	}
 	s.addLocal(want...)
 	wantLines := make(map[string]int)
-	for _, key := range awkwardStrings() {
+	for _, key := range edgeCaseStrings() {
 		s.addLocal(localEntry("m", key, 0))
 		wantLines[key] = 1
 	}
@@ -215,7 +215,7 @@ func checkLocalRetriesShareNoMemory(s *suite) {
 
 func checkCrashMarks(s *suite) {
 	want := make(map[string]int)
-	for i, key := range append(awkwardStrings(), "", "k", "gone") {
+	for i, key := range append(edgeCaseStrings(), "", "k", "gone") {
 		mustSucceed(s.local.SetCrashMark(s.ctx, key, i+1))
 		want[key] = i + 1
 	}

@@ -35,7 +35,7 @@ func checkDueReturnsEarlierRows(s *suite) {
 }
 
 func checkRowsRoundTrip(s *suite) {
-	want := mapSlice(awkwardStrings(), awkwardCopy)
+	want := mapSlice(edgeCaseStrings(), edgeCaseCopy)
 	for _, c := range want {
 		must(s.plain.Store(s.ctx, c, 0))
 		mustSucceed(s.plain.Park(s.ctx, c, "", c.Message.Name))

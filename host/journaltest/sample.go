@@ -33,18 +33,18 @@ func names(list string) []string { return strings.Fields(list) }
 
 func sorted(all []string) []string { return slices.Sorted(slices.Values(all)) }
 
-// awkwardStrings returns strings that a database may refuse, alter or treat as equal.
+// edgeCaseStrings returns strings that a database may refuse, alter or treat as equal.
 // The long ones are random, so they are too large for an index entry even when
 // compressed.
-func awkwardStrings() []string {
+func edgeCaseStrings() []string {
 	long := make([]byte, 10_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(long) // it never fails
 	return []string{"k", "K", "k ", "k\x00a", "k\x00b", "k\xfe", "k\xff", "é", "e", "7", "07", `'"; -- \x00 % _ $1 {,}`, string(long) + "a", string(long) + "b"}
 }
 
-// awkwardMessage returns a message that uses the given text as its name, payload and
+// edgeCaseMessage returns a message that uses the given text as its name, payload and
 // header. It also has repeated and empty headers.
-func awkwardMessage(text string) core.Message {
+func edgeCaseMessage(text string) core.Message {
 	return core.Message{Name: text, Payload: []byte(text), Headers: core.Headers{
 		{Name: text, Value: []byte(text)}, {Name: "x", Value: []byte{}}, {Name: text}, {},
 	}}

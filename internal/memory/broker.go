@@ -53,15 +53,15 @@ type Broker struct {
 	loopingRecord   *record                               // the message that reached redeliveryLimit
 	reorderPending  bool                                  // some queue is waiting to reorder messages
 
-	messageCount     uint64
-	lastSortKey      int64
-	deliveryCount    uint64
-	sessionCount     uint64
-	lastRequestID    uint64
-	inboxesCreated   uint64 // used to number the reply inboxes
-	activeResponders int    // number of running Respond callbacks
-	verdictCount     uint64
-	duplicateCount   uint64
+	messageCount       uint64
+	lastSortKey        int64
+	deliveryCount      uint64
+	sessionCount       uint64
+	lastRequestID      uint64
+	inboxesCreated     uint64 // used to number the reply inboxes
+	activeResponders   int    // number of running Respond callbacks
+	verdictCount       uint64
+	duplicatesInjected uint64
 
 	alarms        alarmHeap
 	alarmsCreated uint64

@@ -122,9 +122,9 @@ func (b *Broker) applyDuplicate(r *record) {
 		return
 	}
 	q.faults.duplicatesLeft--
-	b.duplicateCount++
+	b.duplicatesInjected++
 	dup := &record{msg: r.msg, queue: q, sortKey: r.sortKey, heapIndex: -1, owner: r.owner}
-	dup.msg.ID, dup.msg.DuplicateOf = duplicateIDBase+b.duplicateCount, r.msg.ID
+	dup.msg.ID, dup.msg.DuplicateOf = duplicateIDBase+b.duplicatesInjected, r.msg.ID
 	q.add(dup)
 	q.totals.Duplicates++
 	q.pushReady(dup)

@@ -41,7 +41,8 @@ func (v View) Verdicts(subscription string) []Verdict {
 	return vs
 }
 
-// Verdicts returns [View.Verdicts].
+// Verdicts locks the broker and returns the recorded verdicts of a subscription, in
+// order.
 func (b *Broker) Verdicts(subscription string) []Verdict {
 	return withView(b, func(v View) []Verdict { return v.Verdicts(subscription) })
 }

@@ -154,27 +154,29 @@ func withView[T any](b *Broker, f func(v View) T) T {
 	return f(View{b})
 }
 
-// Totals returns [View.Totals].
+// Totals locks the broker and sums the counts of the named queues, or of all queues if
+// none is named.
 func (b *Broker) Totals(queues ...string) Totals {
 	return withView(b, func(v View) Totals { return v.Totals(queues...) })
 }
 
-// Published returns [View.Published].
+// Published locks the broker and returns all messages published to a queue, in order.
 func (b *Broker) Published(queue string) []Message {
 	return withView(b, func(v View) []Message { return v.Published(queue) })
 }
 
-// Outstanding returns [View.Outstanding].
+// Outstanding locks the broker and returns a queue's delivered but unsettled messages.
 func (b *Broker) Outstanding(queue string) []Message {
 	return withView(b, func(v View) []Message { return v.Outstanding(queue) })
 }
 
-// Settled returns [View.Settled].
+// Settled locks the broker and returns a queue's messages that are in a final state, in
+// publish order.
 func (b *Broker) Settled(queue string) []Settlement {
 	return withView(b, func(v View) []Settlement { return v.Settled(queue) })
 }
 
-// All returns [View.All].
+// All locks the broker and returns every message of a queue with its state.
 func (b *Broker) All(queue string) []Settlement {
 	return withView(b, func(v View) []Settlement { return v.All(queue) })
 }
@@ -222,7 +224,8 @@ func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 	})
 }
 
-// Pending returns [View.Pending].
+// Pending locks the broker and counts the undelivered and unsettled messages in queues
+// that have ever had a subscription.
 func (b *Broker) Pending() int { return withView(b, View.Pending) }
 
 // Connected reports whether a generation of an endpoint's plugin is connected.

@@ -15,9 +15,9 @@ import (
 
 const relockFix = "reinstall the locked build, or accept this one with: " + lockfile.Command
 
-// openLocked calls openProgram with the checksum from the lock file, so that a modified
+// openWithLockFile calls openProgram with the checksum from the lock file, so that a modified
 // executable never runs.
-func (o Options) openLocked(path string) (*program, *startProblem) {
+func (o Options) openWithLockFile(path string) (*program, *startProblem) {
 	if o.Lock == nil {
 		return openProgram(path, o.Checksum)
 	}

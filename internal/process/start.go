@@ -85,7 +85,7 @@ func findProgram(ctx context.Context, o Options) (*program, error) {
 		}
 		return nil, err
 	}
-	program, problem := o.openLocked(path)
+	program, problem := o.openWithLockFile(path)
 	if problem != nil {
 		return nil, o.startError(path, StageCheck, problem)
 	}

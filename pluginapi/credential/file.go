@@ -22,8 +22,9 @@ import (
 const maxFileSize = 16 << 20
 
 // ReadFile returns the content of a token or password file, without a byte order mark
-// or trailing line breaks. An empty file is an error. Errors are of type [*core.Fault],
-// and report the setting argument as the invalid field.
+// or trailing line breaks. An empty file is an error. The setting argument names the
+// setting that holds the path. Errors are of type [*core.Fault], and report that
+// setting as invalid.
 func ReadFile(setting, path string) ([]byte, error) {
 	data, err := readRegular(path)
 	if data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n"); err == nil && len(data) == 0 {
@@ -38,7 +39,7 @@ func ReadFile(setting, path string) ([]byte, error) {
 // readRegular reads a regular file. It refuses pipes and devices, which could block or
 // never end.
 func readRegular(path string) ([]byte, error) {
-	if strings.Contains(path, "-----BEGIN") { // the usual error quotes the path, which would reveal this key
+	if strings.Contains(path, "-----BEGIN") { // fail early, because the usual error would quote the path and so reveal the key
 		return nil, errors.New("is the content of a PEM file instead of its path")
 	}
 	info, err := os.Stat(path)

@@ -102,7 +102,7 @@ func (g *Generation) End(ctx context.Context) error {
 		go func() {
 			defer close(g.done)
 			g.instance.Abandon(ctx)
-			g.finish(ctx, errEnded)
+			g.breakLinkAndWait(ctx, errEnded)
 		}()
 	})
 	select {
@@ -127,7 +127,7 @@ func (g *Generation) Kill() {
 			g.instance.Abandon(canceled)
 			ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 			defer cancel()
-			g.finish(ctx, errKilled)
+			g.breakLinkAndWait(ctx, errKilled)
 		}()
 	})
 }
@@ -138,8 +138,9 @@ func (g *Generation) Crash() {
 	<-g.done
 }
 
-// finish breaks the link and waits for the transport's calls to return.
-func (g *Generation) finish(ctx context.Context, cause error) {
+// breakLinkAndWait fails all calls from the host with the given cause, and waits for
+// the transport's calls to return.
+func (g *Generation) breakLinkAndWait(ctx context.Context, cause error) {
 	g.link.Break(cause)
 	if err := g.link.Wait(ctx); err != nil {
 		g.exit.Hung = true

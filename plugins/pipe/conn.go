@@ -35,9 +35,10 @@ func (c *conn) Subscribe(_ context.Context, r pluginapi.Registration) (pluginapi
 	return c.intake.subscribe(c, r.Name)
 }
 
-// Publish prints messages in order, or loops them back to a subscription. A printed
+// Publish prints messages in order. With the loopback setting, it delivers a message to
+// this endpoint's subscriptions for its key instead, if there are any. A printed
 // message is confirmed once the operating system has its whole line. For the receipt of
-// a loopback message, see heldReceipt.
+// a loopback message, see [delayedReceipt].
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
 	for i := range msgs {
 		m := &msgs[i]
@@ -71,12 +72,14 @@ func (c *conn) validate(m *pluginapi.Outgoing) *core.Fault {
 	return nil
 }
 
-// print queues a message for the writer.
+// print queues a message to be written to standard output.
 //
-// It removes the sequence header from application messages. The next reader assigns a
-// new number anyway, and a message without other headers then needs no envelope. Copies
-// and dead letters keep the header, as in RustStream. A message with an empty payload
-// keeps it too, because a line needs either a payload or a header.
+// It removes the stream-sequence header from application messages, because the next
+// reader assigns a new number anyway. A message without other headers can then be
+// printed as is, without the base64 encoding of package envelope. Copies and dead
+// letters keep the header, for compatibility with the RustStream framework. A message
+// with an empty payload keeps it too, because a line needs either a payload or a
+// header.
 func (c *conn) print(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) {
 	message := m.Message
 	if m.Purpose == pluginapi.PurposeApplication && len(message.Payload) > 0 {

@@ -42,7 +42,7 @@ func (t *textReader) Read(p []byte) (n int, err error) {
 	return t.decoded.Read(p)
 }
 
-var unmarkedUTF16 = regexp.MustCompile(`^\x00?([\t\r\n -~]\x00){4}`)
+var utf16WithoutBOM = regexp.MustCompile(`^\x00?([\t\r\n -~]\x00){4}`)
 
 func detectEncoding(r *bufio.Reader) (io.Reader, error) {
 	first, err := r.Peek(1)
@@ -65,16 +65,16 @@ func detectEncoding(r *bufio.Reader) (io.Reader, error) {
 		return nil, errors.New("standard input is UTF-32" + fix)
 	case starts("\xff\xfe"), starts("\xfe\xff"):
 		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(r), nil
-	case unmarkedUTF16.Match(head):
+	case utf16WithoutBOM.Match(head):
 		return nil, errors.New("standard input looks like UTF-16 without a byte order mark" + fix)
 	}
 	return r, nil
 }
 
-// trimText removes the leading byte order mark and trailing carriage return that
+// trimBOMAndCR removes the leading byte order mark and trailing carriage return that
 // Windows programs add. It applies to every line, because concatenated files have byte
 // order marks in the middle.
-func trimText(line []byte) []byte {
+func trimBOMAndCR(line []byte) []byte {
 	line = bytes.TrimSuffix(bytes.TrimPrefix(line, []byte(byteOrderMark)), []byte("\r"))
 	return line[:len(line):len(line)]
 }

@@ -48,8 +48,8 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// otherIDs returns the ids of all registrations except the given one. All registrations
-// share the endpoint's single reader.
+// otherIDs returns the ids of all registrations except the given one. Inspect reports
+// them as competing for the same messages, because all read the one standard input.
 func otherIDs(rs []pluginapi.Registration, id uint32) []uint32 {
 	var ids []uint32
 	for _, r := range rs {
@@ -92,8 +92,8 @@ func (e *endpoint) publishing(isLoopback bool) core.Publishing {
 	return p
 }
 
-// Connect starts the writer. The input is not read until a subscription asks for
-// messages.
+// Connect starts the goroutine that writes standard output. The input is not read until
+// a subscription asks for messages.
 func (e *endpoint) Connect(context.Context, []byte) (pluginapi.Conn, error) {
 	log := e.log
 	if log == nil {

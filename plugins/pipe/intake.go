@@ -15,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// Limits on read-ahead. Lines queue up for a subscription that has no credit while the
-// intake reads on for another subscription. Reports of bad lines queue up until the
-// next Receive.
+// Limits on read-ahead. maxQueued and maxQueuedBytes limit the lines queued for a
+// subscription without credit while lines are read for another subscription. maxReports
+// limits the reports of bad lines that wait for the next Receive.
 const (
 	maxQueued      = 64
 	maxQueuedBytes = 1 << 20
@@ -55,9 +55,9 @@ type intake struct {
 	sequences  sequences
 	loopback   loopbackUsage
 
-	// lastLine is the number of the last routed line. The others count the lines that
-	// were read but not delivered, had a key without a subscription, or could not be
-	// parsed.
+	// lastLine is the number of the last line passed to enqueue. lostLines counts the
+	// lines that were read but not delivered, otherKeyLines those whose key has no
+	// subscription, and badLines those that could not be parsed.
 	lastLine, lostLines, otherKeyLines, badLines uint64
 }
 
@@ -149,13 +149,13 @@ func (i *intake) waitForDemand() int {
 }
 
 // linesWanted returns the number of lines that the subscriptions have credit for. It
-// returns 0 while loopback messages are queued. Otherwise, a service in which every
+// returns 0 while any [loopbackMessage] is queued. Otherwise, a service in which every
 // message fails would keep reading lines and fill its memory with retry copies. i.mu
 // must be held.
 func (i *intake) linesWanted() int {
 	n := 0
 	for _, s := range i.subs {
-		if len(s.loopQueue) > 0 {
+		if len(s.loopbackQueue) > 0 {
 			return 0
 		}
 		if s.receiving {
@@ -249,7 +249,7 @@ func (i *intake) endInput(err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.ctx.Err() != nil {
-		return // close canceled the read; the input itself has not ended
+		return // record nothing: close canceled the read, and the input itself has not ended
 	}
 	i.inputEnded = true
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// parsedLine is the result of parsing an input line: a delivery, an error report or a
-// skip.
+// parsedLine is the result of parsing an input line. It holds a delivery or an error
+// report, or marks the line as skipped.
 type parsedLine struct {
 	number   uint64
 	key      string // empty if the line goes to every subscription
@@ -29,7 +29,7 @@ func (i *intake) parse(raw rawLine) parsedLine {
 		return i.badLine(raw, fault.Permanent(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.oversize, i.lines.limit))
 	}
 	if !i.settings.BinaryInput {
-		raw.text = trimText(raw.text)
+		raw.text = trimBOMAndCR(raw.text)
 		if raw.number == 1 && i.lines.eof && bytes.IndexByte(raw.text, '\r') >= 0 {
 			i.log.Warn("standard input has CR line endings and is read as one line; convert it with mac2unix")
 		}
@@ -91,7 +91,7 @@ func (i *intake) assignSequence(l *line) (uint64, bool) {
 		key = string(l.key)
 	}
 	if l.shard != 0 {
-		key += "|" + strconv.FormatUint(l.shard, 10) // keys cannot contain '|'
+		key += "|" + strconv.FormatUint(l.shard, 10) // count each shard separately; keys cannot contain '|', so this cannot collide
 	}
 	if l.hasSequence {
 		i.sequences.set(key, l.sequence)

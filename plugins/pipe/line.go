@@ -102,8 +102,8 @@ func (l *line) parseTime(part []byte) bool {
 	return err == nil
 }
 
-// parseNumber parses an unsigned number as RustStream does: one leading plus sign and
-// leading zeros are allowed.
+// parseNumber parses an unsigned number. For compatibility with the RustStream
+// framework, one leading plus sign and leading zeros are allowed.
 func parseNumber(part []byte, into *uint64) bool {
 	if len(part) > 1 && part[0] == '+' {
 		part = part[1:]

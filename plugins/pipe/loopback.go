@@ -17,29 +17,30 @@ const (
 	maxLoopbackBytes = 32 << 20
 )
 
-// loopMessage is a published message that is queued for one of this endpoint's
+// loopbackMessage is a published message that is queued for one of this endpoint's
 // subscriptions.
-type loopMessage struct {
+type loopbackMessage struct {
 	message core.Message
 	purpose pluginapi.Purpose
 	bytes   int
-	receipt *heldReceipt
+	receipt *delayedReceipt
 }
 
-// heldReceipt is the delayed receipt of a loopback message.
+// delayedReceipt is the receipt of a loopback message, which is confirmed late on
+// purpose.
 //
 // After the input has ended, the host shuts down as soon as nothing is in flight. If
 // the host got a copy's receipt before the copy's delivery, it could shut down in
-// between. Each subscription therefore holds back its newest receipt, which is enough
-// to keep the host running. Earlier receipts are confirmed, so that the host can settle
+// between. Each subscription therefore delays its newest receipt, which is enough to
+// keep the host running. Earlier receipts are confirmed, so that the host can settle
 // the original messages and give credit for their copies.
-type heldReceipt struct {
-	done    func(pluginapi.Receipt)
-	holders int // number of subscriptions that are holding the receipt back
+type delayedReceipt struct {
+	done        func(pluginapi.Receipt)
+	waitingSubs int // number of subscriptions that are still delaying the receipt
 }
 
-// dueReceipts collects receipts to confirm after the intake is unlocked.
-type dueReceipts []*heldReceipt
+// dueReceipts collects receipts to confirm after intake.mu is unlocked.
+type dueReceipts []*delayedReceipt
 
 func (due *dueReceipts) confirm() {
 	for _, r := range *due {
@@ -51,11 +52,12 @@ func (due *dueReceipts) confirm() {
 // loopbackUsage counts the queued loopback messages.
 type loopbackUsage struct{ messages, bytes int }
 
-func (l *loopbackUsage) add(c *loopMessage)    { l.messages++; l.bytes += c.bytes }
-func (l *loopbackUsage) remove(c *loopMessage) { l.messages--; l.bytes -= c.bytes }
+func (l *loopbackUsage) add(c *loopbackMessage)    { l.messages++; l.bytes += c.bytes }
+func (l *loopbackUsage) remove(c *loopbackMessage) { l.messages--; l.bytes -= c.bytes }
 
-// loopBack queues m for the subscriptions that read its key. It reports false if there
-// are none or if it returns a fault. done is called only if it reports true.
+// loopBack queues m for the subscriptions that read its key. It reports whether it
+// queued m, which it does not if there are none or if it returns a fault. The done
+// callback is called only for a queued message.
 func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) (bool, *core.Fault) {
 	var due dueReceipts
 	defer due.confirm()
@@ -64,7 +66,7 @@ func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(plugina
 	switch {
 	case i.abortFault != nil:
 		return false, i.abortFault
-	case !i.hasReceiver(m.Name):
+	case !i.hasSubscriber(m.Name):
 		return false, nil
 	case i.loopback.messages >= maxLoopback, i.loopback.bytes >= maxLoopbackBytes:
 		return false, &core.Fault{
@@ -72,57 +74,60 @@ func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(plugina
 			Message: "publish: " + strconv.Itoa(i.loopback.messages) + " loopback messages are already queued for " + m.Name,
 		}
 	}
-	r := &heldReceipt{done: done}
+	r := &delayedReceipt{done: done}
 	number := i.sequences.next(m.Name)
 	for _, s := range i.subs {
 		if s.key != m.Name || s.stopped {
 			continue
 		}
-		c := m.Clone() // the publisher may reuse m's bytes once it has the receipt
+		c := m.Clone() // clone, because the publisher may reuse m's bytes once it has the receipt
 		c.Headers = envelope.SetSequence(c.Headers, strconv.AppendUint(nil, number, 10))
-		l := &loopMessage{message: c, purpose: p, bytes: c.Size(), receipt: r}
+		l := &loopbackMessage{message: c, purpose: p, bytes: c.Size(), receipt: r}
 		i.loopback.add(l)
-		s.loopQueue = append(s.loopQueue, l)
-		s.holdReceipt(r, &due)
+		s.loopbackQueue = append(s.loopbackQueue, l)
+		s.delayReceipt(r, &due)
 		s.signal()
 	}
 	return true, nil
 }
 
-// holdReceipt holds back r and releases the receipt that was held before.
-func (s *subscription) holdReceipt(r *heldReceipt, due *dueReceipts) {
-	if s.heldBack != nil {
-		s.heldBack.release(due)
+// delayReceipt makes the subscription delay r instead of its previous receipt.
+func (s *subscription) delayReceipt(r *delayedReceipt, due *dueReceipts) {
+	if s.delayedReceipt != nil {
+		s.delayedReceipt.endDelay(due)
 	}
-	s.heldBack = r
-	r.holders++
+	s.delayedReceipt = r
+	r.waitingSubs++
 }
 
-func (r *heldReceipt) release(due *dueReceipts) {
-	if r.holders--; r.holders == 0 {
+// endDelay records that one subscription has stopped delaying r. After the last one, it
+// adds r to the receipts to confirm.
+func (r *delayedReceipt) endDelay(due *dueReceipts) {
+	if r.waitingSubs--; r.waitingSubs == 0 {
 		*due = append(*due, r)
 	}
 }
 
-// releaseReceipt releases the held receipt. Call it when the subscription has no
-// credit, because holding the receipt could then deadlock: the copy's delivery needs
-// credit, and the deliveries that use up the credit may be waiting for this receipt.
+// stopDelayingReceipt stops delaying the subscription's receipt. Call it when the
+// subscription has no credit, because the delay could then deadlock: the copy's
+// delivery needs credit, and the deliveries that use up the credit may be waiting for
+// this receipt.
 //
-// The host will not shut down early. If it gives no credit, it has either paused the
-// subscription or not yet been sent CaughtUp.
-func (s *subscription) releaseReceipt(due *dueReceipts) {
-	if s.heldBack != nil {
-		s.heldBack.release(due)
-		s.heldBack = nil
+// This cannot make the host shut down early. A host that gives no credit has either
+// paused the subscription or not yet been told that the input has ended.
+func (s *subscription) stopDelayingReceipt(due *dueReceipts) {
+	if s.delayedReceipt != nil {
+		s.delayedReceipt.endDelay(due)
+		s.delayedReceipt = nil
 	}
 }
 
-// markSent records that l's delivery has been sent to the host, so its receipt can
-// follow.
-func (s *subscription) markSent(l *loopMessage, due *dueReceipts) {
-	if s.heldBack == l.receipt {
-		s.heldBack = nil
-		l.receipt.release(due)
+// markSent records that l's delivery has been sent to the host, and stops delaying its
+// receipt.
+func (s *subscription) markSent(l *loopbackMessage, due *dueReceipts) {
+	if s.delayedReceipt == l.receipt {
+		s.delayedReceipt = nil
+		l.receipt.endDelay(due)
 	}
 }
 
@@ -133,48 +138,49 @@ type orphan struct {
 	done    func(pluginapi.Receipt)
 }
 
-// stopAndUnlock stops loopback to s and unlocks the intake. It prints the queued
-// loopback messages, unless another subscription still reads their key.
+// stopAndUnlock stops queuing loopback messages for s and unlocks intake.mu, which the
+// caller holds. It prints the queued loopback messages, unless another subscription
+// still reads their key.
 func (s *subscription) stopAndUnlock() {
 	i := s.intake
 	var due dueReceipts
 	s.stopped = true
-	for _, l := range s.loopInLastBatch {
+	for _, l := range s.sentLoopbacks {
 		s.markSent(l, &due)
 	}
-	s.loopInLastBatch = nil
+	s.sentLoopbacks = nil
 	var orphans []orphan
-	for _, l := range s.loopQueue {
+	for _, l := range s.loopbackQueue {
 		i.loopback.remove(l)
-		o := orphan{message: l.message, purpose: l.purpose, done: i.countRefusal}
-		if s.heldBack == l.receipt {
-			s.heldBack = nil
-			if l.receipt.holders--; l.receipt.holders == 0 {
+		o := orphan{message: l.message, purpose: l.purpose, done: i.countLossIfFailed}
+		if s.delayedReceipt == l.receipt {
+			s.delayedReceipt = nil
+			if l.receipt.waitingSubs--; l.receipt.waitingSubs == 0 {
 				o.done = l.receipt.done
 			}
 		}
-		if !i.hasReceiver(l.message.Name) {
+		if !i.hasSubscriber(l.message.Name) {
 			orphans = append(orphans, o)
 		} else {
 			o.done(pluginapi.Confirmed())
 		}
 	}
-	s.loopQueue = nil
+	s.loopbackQueue = nil
 	i.mu.Unlock()
 	due.confirm()
 	s.conn.printOrphans(orphans)
 }
 
-// countRefusal counts a loopback message as lost if printing it fails. The failure
+// countLossIfFailed counts a loopback message as lost if printing it fails. The failure
 // cannot be reported to the host, which has already received a confirmation.
-func (i *intake) countRefusal(r pluginapi.Receipt) {
+func (i *intake) countLossIfFailed(r pluginapi.Receipt) {
 	if r.Fault != nil {
 		i.losses.Add(1)
 	}
 }
 
-// hasReceiver reports whether a running subscription reads key.
-func (i *intake) hasReceiver(key string) bool {
+// hasSubscriber reports whether a running subscription reads key.
+func (i *intake) hasSubscriber(key string) bool {
 	return slices.ContainsFunc(i.subs, func(s *subscription) bool { return s.key == key && !s.stopped })
 }
 

@@ -94,7 +94,7 @@ func (l *lineScanner) fill(in io.Reader) error {
 }
 
 // discard drops the buffered lines, including a partial one, and returns their number.
-// The reader in must already be canceled, so that it returns only data that it has
+// The given reader must already be canceled, so that it returns only data that it has
 // buffered.
 func (l *lineScanner) discard(in io.Reader) (n int) {
 	for {

@@ -23,7 +23,8 @@ func (s *sequences) next(key string) uint64 {
 }
 
 // set records a sequence number that an input line gave explicitly. If the key's next
-// line has no number, it gets this same number again, as in RustStream.
+// line has no number, it gets this same number again, for compatibility with the
+// RustStream framework.
 func (s *sequences) set(key string, number uint64) { *s.counter(key) = number }
 
 // counter returns the counter of key, creating it if necessary.

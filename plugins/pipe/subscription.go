@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// subscription reads one stream key. The intake's mutex guards its fields.
+// subscription receives the lines that have one stream key. The mutex of the [intake],
+// which reads standard input for all subscriptions, guards its fields.
 type subscription struct {
 	conn   *conn
 	intake *intake
@@ -23,12 +24,12 @@ type subscription struct {
 	queue       []queuedLine
 	queuedBytes int
 	deliveries  []pluginapi.Delivery // the last batch; the next one reuses the slice
-	caughtUp    bool                 // CaughtUp was reported and nothing has been delivered since
+	caughtUp    bool                 // the host was told that the input has ended, and nothing has been delivered since
 
-	loopQueue       []*loopMessage
-	loopInLastBatch []*loopMessage // loopback messages in the last batch, which the host has by the next Receive
-	heldBack        *heldReceipt   // the receipt that this subscription holds back
-	stopped         bool           // the subscription has stopped and accepts no more loopback messages
+	loopbackQueue  []*loopbackMessage
+	sentLoopbacks  []*loopbackMessage // the last batch's loopback messages; they have reached the host by the next Receive
+	delayedReceipt *delayedReceipt    // the receipt that stays unconfirmed until its message reaches the host; may be nil
+	stopped        bool               // the subscription has stopped and accepts no more loopback messages
 }
 
 // queuedLine is a line that has been read but not yet delivered.
@@ -71,8 +72,9 @@ func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{s.conn.endpoint.capabilities(s.key)}
 }
 
-// Receive returns loopback messages and input lines. While it waits, the reader reads
-// as many lines as room allows.
+// Receive returns input lines and messages published to this key (see
+// [loopbackMessage]). While it waits, the intake reads as many lines as the room
+// allows.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	i := s.intake
 	var due dueReceipts
@@ -91,7 +93,7 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 		}
 		s.room = room
 		if !hasCredit(room) {
-			s.releaseReceipt(&due)
+			s.stopDelayingReceipt(&due)
 		}
 		i.wakeReader()
 		i.mu.Unlock()
@@ -105,13 +107,14 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 }
 
 // beginReceive starts a Receive call. The previous batch has been sent to the host by
-// now, so the receipts of its loopback messages are added to due.
+// now, so it adds the receipts of that batch's loopback messages to the list to
+// confirm.
 func (s *subscription) beginReceive(due *dueReceipts) {
 	s.receiving = true
-	for _, l := range s.loopInLastBatch {
+	for _, l := range s.sentLoopbacks {
 		s.markSent(l, due)
 	}
-	s.loopInLastBatch = s.loopInLastBatch[:0]
+	s.sentLoopbacks = s.sentLoopbacks[:0]
 }
 
 // hasCredit reports whether room allows at least one message.
@@ -134,11 +137,11 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	s.deliveries = s.deliveries[:0]
 	var taken int64
 	more := func() bool { return len(s.deliveries) < room.Messages && taken < room.Bytes }
-	for len(s.loopQueue) > 0 && more() {
-		l := s.loopQueue[0]
-		s.loopQueue = slices.Delete(s.loopQueue, 0, 1)
+	for len(s.loopbackQueue) > 0 && more() {
+		l := s.loopbackQueue[0]
+		s.loopbackQueue = slices.Delete(s.loopbackQueue, 0, 1)
 		i.loopback.remove(l)
-		s.loopInLastBatch = append(s.loopInLastBatch, l)
+		s.sentLoopbacks = append(s.sentLoopbacks, l)
 		s.deliveries = append(s.deliveries, pluginapi.Delivery{Handle: l, Message: l.message})
 		taken += int64(l.bytes)
 	}
@@ -154,13 +157,13 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 		b.Deliveries, s.caughtUp = s.deliveries, false
 		i.wakeReader()
 	}
-	if !i.inputEnded || len(s.queue)+len(s.loopQueue) > 0 {
+	if !i.inputEnded || len(s.queue)+len(s.loopbackQueue) > 0 {
 		return b, nil
 	}
 	switch {
 	case i.settings.Loopback && i.readFault == nil:
 		if !more() {
-			break // report CaughtUp only with credit left to deliver a new copy; see releaseReceipt
+			break // postpone CaughtUp until there is credit to deliver a new copy; see stopDelayingReceipt
 		}
 		b.CaughtUp = !s.caughtUp
 		s.caughtUp = true
@@ -178,12 +181,12 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }
 
-// Release confirms the held receipts of loopback messages that the host has handled.
+// Release confirms the delayed receipts of loopback messages that the host has handled.
 func (s *subscription) Release(handles []any) {
 	var due dueReceipts
 	s.intake.mu.Lock()
 	for _, h := range handles {
-		if l, ok := h.(*loopMessage); ok {
+		if l, ok := h.(*loopbackMessage); ok {
 			s.markSent(l, &due)
 		}
 	}

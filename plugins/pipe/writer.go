@@ -37,9 +37,9 @@ const writeSize = 64 << 10
 // Backoff and timeout for retrying a write that fails for lack of space, as on a full
 // disk. The timeout is shorter than the host's wait for a receipt.
 const (
-	retryFirst   = 50 * time.Millisecond
-	retryMax     = time.Second
-	retryTimeout = 30 * time.Second
+	firstRetryDelay = 50 * time.Millisecond
+	maxRetryDelay   = time.Second
+	retryTimeout    = 30 * time.Second
 )
 
 // writer prints all messages, on one goroutine.
@@ -67,7 +67,7 @@ type writer struct {
 	sequences       sequences
 	buf             []byte
 	printing        []entry
-	timestampSecond int64 // the Unix time, in seconds, that the field timestamp shows
+	timestampSecond int64 // the Unix time, in seconds, for which the timestamp field was formatted
 	timestamp       []byte
 }
 
@@ -96,7 +96,7 @@ func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginap
 			return fault.Permanent(core.FaultUnsupported,
 				"publish to %s: plain output carries no headers, and a retry copy needs one for its attempt count; send copies elsewhere or use loopback", m.Name)
 		}
-		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // appendLine adds the newline back
+		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // remove a final newline, because appendLine adds one
 		if bytes.IndexByte(m.Payload, '\n') >= 0 {
 			return fault.Permanent(core.FaultInvalid,
 				"publish to %s: plain output cannot carry a line break within a payload; publish each line separately, as exec.split_lines does", m.Name)
@@ -261,7 +261,7 @@ func (w *writer) waitToRetry(p *retryState, err error) bool {
 	if p.total >= w.retryTimeout {
 		return false
 	}
-	delay := backoff.Delay(retryFirst, retryMax, p.retries)
+	delay := backoff.Delay(firstRetryDelay, maxRetryDelay, p.retries)
 	t := time.NewTimer(delay)
 	defer t.Stop()
 	p.total += delay

@@ -149,7 +149,7 @@ func (d *dealer) await(ctx context.Context, r *request, writeFailed <-chan plugi
 		resend, f = d.handleUnsent(r, receipt)
 	case f = <-r.failure:
 		select {
-		case receipt := <-writeFailed: // a failed write also shows that the request was not sent, so prefer it
+		case receipt := <-writeFailed: // use the failed write's receipt instead, which tells whether the request can be resent
 			resend, f = d.handleUnsent(r, receipt)
 		default:
 		}

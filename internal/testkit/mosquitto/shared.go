@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// namespace is the prefix of each test's topics and client ids on a shared broker.
-const namespace = "test-"
+// namespacePrefix is the prefix of each test's topics and client ids on a shared broker.
+const namespacePrefix = "test-"
 
 // Shared is one broker with Mosquitto's default limits for all tests of a package.
 // The zero value is ready to use. TestMain must call Close.
@@ -40,7 +40,7 @@ func (s *Shared) For(tb testing.TB) *Broker {
 	if s.broker == nil {
 		tb.Fatal("the shared broker did not start: see the first test that failed")
 	}
-	b := &Broker{log: newLog(tb), tb: tb, port: s.broker.port, prefix: fmt.Sprint(namespace, s.tests.Add(1), "/")}
+	b := &Broker{log: newLog(tb), tb: tb, port: s.broker.port, prefix: fmt.Sprint(namespacePrefix, s.tests.Add(1), "/")}
 	s.logs.Store(b.prefix, b.log)
 	tb.Cleanup(func() {
 		s.logs.Delete(b.prefix)
@@ -68,9 +68,9 @@ func (s *Shared) launch(tb testing.TB) {
 
 // divert moves a line to the log of the test that it names, and reports whether it did.
 func (s *Shared) divert(line string) bool {
-	_, rest, _ := strings.Cut(line, namespace)
+	_, rest, _ := strings.Cut(line, namespacePrefix)
 	number, _, _ := strings.Cut(rest, "/")
-	prefix := namespace + number + "/"
+	prefix := namespacePrefix + number + "/"
 	l, ok := s.logs.Load(prefix)
 	if ok {
 		l.(*log).add(strings.ReplaceAll(line, prefix, ""))

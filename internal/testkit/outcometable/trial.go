@@ -216,13 +216,13 @@ type declaration struct {
 	headers    core.Headers
 }
 
-// scopeRE extracts the relevant declaration from a cell that describes two
+// twoRegistrationsRE extracts the relevant declaration from a cell that describes two
 // registrations.
-var scopeRE = regexp.MustCompile(`^(a|a/b): (.*?); q: -$`)
+var twoRegistrationsRE = regexp.MustCompile(`^(a|a/b): (.*?); q: -$`)
 
 func (r Row) declarations(label string) ([]declaration, error) {
 	cell := r.Declaration
-	if m := scopeRE.FindStringSubmatch(cell); m != nil {
+	if m := twoRegistrationsRE.FindStringSubmatch(cell); m != nil {
 		cell = m[2]
 	}
 	main, conditions, _ := strings.Cut(cell, "; ")

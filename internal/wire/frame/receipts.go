@@ -21,7 +21,7 @@ type ReceiptEncoder struct {
 // whole batch if a receipt is too large.
 func (e *ReceiptEncoder) Reset(rs []Receipt) *core.Fault {
 	*e = ReceiptEncoder{splitter: newSplitter(rs, MaxEntries, sizeReceipt)}
-	if !e.splitter.entriesFit() {
+	if !e.splitter.allWithinWireLimit() {
 		return entryTooLarge("a receipt")
 	}
 	return nil

@@ -45,8 +45,9 @@ func (sp *splitter[T]) fitsOneFrame() bool {
 	return sp.nextCount == len(sp.remaining) && sp.nextSize <= MaxBytes
 }
 
-// entriesFit reports whether every entry fits a wire message.
-func (sp *splitter[T]) entriesFit() bool {
+// allWithinWireLimit reports whether each remaining entry, sent in a frame of its own,
+// would be at most MaxWireSize bytes.
+func (sp *splitter[T]) allWithinWireLimit() bool {
 	if sp.fitsOneFrame() {
 		return true
 	}

@@ -30,7 +30,7 @@ func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Faul
 	case len(r.Settle) > 0:
 		e.controlMessagesLeft = 0
 		e.settle = newSplitter(r.Settle, MaxEntries, sizeVerdictRun)
-		if !e.settle.entriesFit() {
+		if !e.settle.allWithinWireLimit() {
 			return entryTooLarge("a reject reason")
 		}
 	case r.Credit != nil:

@@ -40,7 +40,7 @@ func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fa
 		}
 	case len(r.Settled) > 0:
 		e.settled = newSplitter(r.Settled, MaxEntries, sizeResult)
-		if !e.settled.entriesFit() {
+		if !e.settled.allWithinWireLimit() {
 			return entryTooLarge("a settlement result")
 		}
 	case r.CaughtUp:

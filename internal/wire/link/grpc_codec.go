@@ -53,7 +53,8 @@ func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
 // Name returns the name of the standard protobuf codec.
 func (codec) Name() string { return protocodec.Name }
 
-// maxUnpooledSize is the size up to which gRPC does not return buffers to a pool.
+// maxUnpooledSize is the largest message that Marshal allocates directly instead of
+// taking a pooled buffer. gRPC would never return a buffer this small to the pool.
 const maxUnpooledSize = 1 << 10
 
 // Marshal writes v into one buffer.

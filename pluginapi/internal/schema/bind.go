@@ -167,7 +167,7 @@ func (t *Type) applyDefaults(target reflect.Value) {
 		f := &t.Fields[i]
 		switch {
 		case f.Default != nil:
-			bindDefault(f, f.valueIn(target)) // cannot fail: the default was validated when the Type was derived
+			bindDefault(f, f.valueIn(target)) // ignore the diagnostics: Of has already validated the default
 		case f.Type.Kind == Object && !f.Pointer:
 			f.Type.applyDefaults(f.valueIn(target))
 		}

@@ -21,7 +21,7 @@ const (
 	keySecret      = "x-longshore-secret" // the value is redacted in output
 	keyMin         = "x-longshore-min"    // minimum duration
 	keyMax         = "x-longshore-max"
-	keyUnsupported = "x-longshore-unsupported" // maps rejected names to their fixes
+	keyUnsupported = "x-longshore-unsupported" // maps the name of each unsupported setting to advice on what to use instead
 )
 
 // pair is one member of an ordered object.

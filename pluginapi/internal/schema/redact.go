@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Redact returns raw with a placeholder for each secret and each URL password. Unknown
-// fields are also replaced, because they may hold secrets. If raw cannot be parsed,
-// Redact returns only the placeholder.
+// Redact returns the JSON object raw with a placeholder for each secret and each URL
+// password. Unknown fields are also replaced, because they may hold secrets. If raw
+// cannot be parsed, Redact returns only the placeholder.
 func (t *Type) Redact(raw []byte) string {
 	placeholder := core.NewSecret("?").String()
 	v, diags := parse(raw)

@@ -27,8 +27,8 @@ var encodeTable = sync.OnceValue(func() *[1 << 12]uint16 {
 // encodedLen returns the length of n bytes in padded base64.
 func encodedLen(n int) int { return (n + 2) / 3 * 4 }
 
-// encode writes src to dst as padded base64. src may be the tail of dst: if dst has the
-// size given by encodedLen, the output never overtakes unread input.
+// encode writes src to dst as padded base64. To encode in place, give dst the size from
+// encodedLen and put src at its end. No input is then overwritten before it is read.
 func encode(dst, src []byte) {
 	t := encodeTable()
 	for len(src) >= 8 && len(dst) >= 8 {
@@ -76,5 +76,5 @@ func decodedLen(text []byte) (int, bool) {
 func decode(dst, text []byte) bool {
 	want, _ := decodedLen(text)
 	n, err := strictBase64.Decode(dst, text)
-	return err == nil && n == want // a short result means that the decoder skipped line breaks, which are invalid here
+	return err == nil && n == want // fail on a short result, which means that the decoder skipped line breaks
 }

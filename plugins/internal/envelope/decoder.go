@@ -28,14 +28,15 @@ type Decoder struct {
 func (d *Decoder) Expect(payloads, size int) { d.expectedCount, d.expectedBytes = payloads, size }
 
 // Memory is reusable storage for decoded messages. The zero value is empty. It grows to
-// fit one [Decoder.Expect] batch, up to 512 KiB.
+// fit the payloads announced by one call of [Decoder.Expect], up to 512 KiB.
 type Memory struct {
 	bytes   []byte
 	headers []core.Header
 }
 
-// Invalidate marks every message decoded into m as no longer in use. Builds with
-// package poison enabled overwrite the messages, to expose a later use.
+// Invalidate declares that the messages decoded into m are no longer in use. In builds
+// with the race detector or the poison tag, it overwrites them with garbage, so that
+// tests notice a later use. Otherwise it does nothing.
 func (m *Memory) Invalidate() {
 	if !poison.On {
 		return

@@ -53,7 +53,7 @@ func NeededInLine(headers core.Headers, payload []byte) bool {
 
 // Len returns the number of bytes that Append appends.
 func Len(headers core.Headers, payload []byte) int {
-	return prefixLen + encodedLen(rawLen(headers, payload, allFitLines(headers)))
+	return prefixLen + encodedLen(rawLen(headers, payload, allSafeAsLines(headers)))
 }
 
 // rawLen returns the size of an envelope's content before base64 encoding.
@@ -72,7 +72,7 @@ func rawLen(headers core.Headers, payload []byte, inLines bool) int {
 
 // Append appends the envelope of a message to dst.
 func Append(dst []byte, headers core.Headers, payload []byte) []byte {
-	inLines := allFitLines(headers)
+	inLines := allSafeAsLines(headers)
 	n := rawLen(headers, payload, inLines)
 	prefix := prefixBinary
 	if inLines {
@@ -105,21 +105,21 @@ func hasPrefix(payload []byte) bool {
 	return bytes.HasPrefix(payload, []byte(prefixLines)) || bytes.HasPrefix(payload, []byte(prefixBinary))
 }
 
-// allFitLines reports whether every header can be written as a "name: value" line and
-// read back unchanged.
-func allFitLines(headers core.Headers) bool {
+// allSafeAsLines reports whether every header can be written as a "name: value" line
+// and read back unchanged.
+func allSafeAsLines(headers core.Headers) bool {
 	for i := range headers {
 		name, value := headers[i].Name, headers[i].Value
-		if name == "" || strings.IndexByte(name, ':') >= 0 || !fitsLine(name) || !fitsLine(value) {
+		if name == "" || strings.IndexByte(name, ':') >= 0 || !isSafeInLine(name) || !isSafeInLine(value) {
 			return false
 		}
 	}
 	return true
 }
 
-// fitsLine reports whether text is read back unchanged as a header line's name or
+// isSafeInLine reports whether text is read back unchanged as a header line's name or
 // value.
-func fitsLine[T string | []byte](text T) bool {
+func isSafeInLine[T string | []byte](text T) bool {
 	if isSimpleASCII(text) {
 		return true
 	}
@@ -127,8 +127,8 @@ func fitsLine[T string | []byte](text T) bool {
 	return utf8.Valid(b) && bytes.IndexByte(b, '\n') < 0 && bytes.IndexByte(b, '\r') < 0 && !hasOuterSpace(b)
 }
 
-// isSimpleASCII is the fast path of fitsLine. It reports whether text is ASCII without
-// control characters or leading or trailing spaces.
+// isSimpleASCII is the fast path of isSafeInLine. It reports whether text is ASCII
+// without control characters or leading or trailing spaces.
 func isSimpleASCII[T string | []byte](text T) bool {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c >= utf8.RuneSelf {

@@ -29,8 +29,8 @@ func (d *Decoder) parseHeaders(data, block []byte) (core.Headers, bool, error) {
 	return headers, err == nil, err
 }
 
-// parseLines parses an rs1 block of "name: value" lines. It skips lines without a
-// colon.
+// parseLines parses the header block of an "rs1:" envelope, which consists of "name:
+// value" lines. It skips lines without a colon.
 func (d *Decoder) parseLines(block []byte) (core.Headers, error) {
 	count := bytes.Count(block, []byte{'\n'})
 	if n := len(block); n > 0 && block[n-1] != '\n' {
@@ -83,8 +83,8 @@ func trim(value []byte) []byte {
 
 func isVisibleASCII(c byte) bool { return ' ' < c && c < utf8.RuneSelf }
 
-// parseBinary parses an rs2 block of length-prefixed names and values. It reports false
-// if the block is truncated.
+// parseBinary parses the header block of an "rs2:" envelope, which consists of
+// length-prefixed names and values. It reports false if the block is truncated.
 func (d *Decoder) parseBinary(block []byte) (core.Headers, bool, error) {
 	count := 0
 	for rest := block; len(rest) > 0; count++ {

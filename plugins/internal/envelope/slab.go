@@ -8,7 +8,7 @@ import "unsafe"
 type slab[T any] struct {
 	free     []T
 	large    []T  // the last reservation, if it was allocated separately
-	reusable *[]T // points to a Memory's slice, which gets each new slab for reuse; may be nil
+	reusable *[]T // if not nil, each new allocation is also saved here, so that a [Memory] can reuse it
 }
 
 // slabSize limits the bytes in one slab, because any retained slice keeps the whole

@@ -11,9 +11,10 @@ import "runtime"
 // full queue use a multiple of its memory limit.
 const headroom = 32 << 20
 
-// AddBallast makes garbage collection less frequent while the live heap is small. The
-// ballast is never touched, so it uses no resident memory. Call release to free it.
+// AddBallast makes garbage collection less frequent while the live heap is small, by
+// allocating a large block (the ballast). The block is never touched, so it uses no
+// resident memory. Call the returned function to free it.
 func AddBallast() (release func()) {
-	ballast := make([]byte, headroom/2) // the default GOGC=100 lets the heap grow to twice its live size
+	ballast := make([]byte, headroom/2) // allocate half, because the default GOGC=100 allows as much garbage as live data
 	return func() { runtime.KeepAlive(ballast) }
 }

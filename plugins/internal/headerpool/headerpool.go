@@ -22,8 +22,9 @@ type Memory struct {
 	headers []core.Header
 }
 
-// Invalidate marks every list allocated from m as no longer in use. Builds with package
-// poison enabled overwrite the lists, to expose a later use.
+// Invalidate declares that the header lists allocated from m are no longer in use. In
+// builds with the race detector or the poison tag, it overwrites them with garbage, so
+// that tests notice a later use. Otherwise it does nothing.
 func (m *Memory) Invalidate() {
 	if !poison.On {
 		return
@@ -66,8 +67,9 @@ func (a *Allocator) Reserve(n int) core.Headers {
 	return a.free[:0]
 }
 
-// Commit hands a list from Reserve over to the caller, with capacity for one more
-// header. The reservation must include that extra header.
+// Commit marks a list from Reserve as used, so that the next Reserve does not overwrite
+// it. The returned list has capacity for one more header, which the caller must have
+// included in the size given to Reserve.
 func (a *Allocator) Commit(h core.Headers) core.Headers {
 	n := len(h) + 1
 	if len(a.free) == 0 || unsafe.SliceData(h) != unsafe.SliceData(a.free) {

@@ -23,7 +23,7 @@ type Buffer struct {
 	source io.Reader
 	raw    syscall.RawConn // nil if the source cannot be polled
 
-	slab      *slab // the current slab; may be nil
+	slab      *slab // the block of pooled memory that reads go into; may be nil
 	start     int   // offset of the first byte not yet taken
 	end       int   // offset after the last byte read
 	takenFrom int   // offset of the first taken byte that is not yet lent or released
@@ -33,7 +33,7 @@ type Buffer struct {
 
 	claim Claim
 
-	retired []span // taken bytes in earlier slabs, not yet lent or released
+	retired []span // taken bytes in earlier slabs, not yet passed to Lend or Release
 
 	readFunc     func(fd uintptr) bool // the method readFD, stored to avoid allocating a closure per read
 	readableFunc func(fd uintptr) bool // the function readable, which Wait passes to raw.Read
@@ -41,8 +41,8 @@ type Buffer struct {
 	readErr      error                 // error of the last read
 }
 
-// A Claim is a buffer's share of a memory budget. Only slabs larger than MaxSize count
-// against it.
+// A Claim is a buffer's share of a memory budget that several buffers use. Only slabs
+// larger than [MaxSize] count against it.
 type Claim interface {
 	Acquire(n int64) error // waits until the claim can hold n bytes in total
 	Release()              // gives up the whole claim
@@ -163,7 +163,7 @@ func readable(fd uintptr) bool {
 // readFD reads once. If no input is available, it gives up an empty slab and reports
 // false, which makes the caller wait.
 func (b *Buffer) readFD(fd uintptr) bool {
-	if b.readErr = b.reserve(); b.readErr != nil { // never waits here, because Fill has already reserved any large slab
+	if b.readErr = b.reserve(); b.readErr != nil { // make room; this never waits, because Fill has already allocated any large slab
 		return true
 	}
 	for {

@@ -20,30 +20,32 @@ func (b *Buffer) reserve() error {
 }
 
 // canReadInPlace reports whether the next read should use the current slab. exclusive
-// is true if no taken bytes refer to that slab.
+// is true if no bytes consumed with [Buffer.Take] still refer to that slab.
 func (b *Buffer) canReadInPlace(exclusive bool) bool {
 	size, pending := len(b.slab.data), b.Buffered()
 	room := size - b.end
 	switch {
 	case size > MaxSize && b.needed <= MaxSize:
-		return false // the message that needed this large slab has been taken
+		return false // switch to a smaller slab: the message that needed this one has been consumed
 	case exclusive && size < b.nextSize && pending <= size/GrowthFactor:
-		return false // the peer sends enough to justify a larger slab
+		return false // switch to a larger slab: the peer sends enough to fill it
 	default:
 		return room >= size/GrowthFactor || b.missingBytes() <= room && pending > size/GrowthFactor
 	}
 }
 
-// missingBytes returns the number of needed bytes that have not arrived, and at least 1.
+// missingBytes returns how many of the bytes requested with [Buffer.Need] have not
+// arrived. It returns at least 1.
 func (b *Buffer) missingBytes() int { return max(b.needed-b.Buffered(), 1) }
 
 // minGrowthDivisor makes a new slab at least 1/8 larger than the data copied into it.
-// Otherwise small frames that follow a large one would copy it on every read.
+// Without that spare room, a large buffered message could be copied to a new slab on
+// every small read.
 const minGrowthDivisor = 8
 
-// switchSlab copies the buffered bytes to a new slab. An unpooled slab is at most
-// GrowthFactor times the size of the data received, so a peer cannot use up memory just
-// by announcing a large length.
+// switchSlab copies the buffered bytes to a new slab. A slab larger than [MaxSize] is
+// at most GrowthFactor times the size of the data received, so a peer cannot use up
+// memory just by announcing a large length.
 func (b *Buffer) switchSlab() error {
 	pending := b.slab.data[b.start:b.end]
 	more := min(b.missingBytes(), (GrowthFactor-1)*max(len(pending), MinSize))
@@ -65,7 +67,8 @@ func (b *Buffer) useSlab(s *slab) {
 	b.slab, b.start, b.end, b.takenFrom = s, 0, 0, 0
 }
 
-// retire gives up the current slab. Bytes taken from it stay valid.
+// retire gives up the current slab. Bytes consumed from it with [Buffer.Take] stay
+// valid.
 func (b *Buffer) retire() {
 	if b.takenFrom < b.start {
 		b.retired = append(b.retired, span{b.slab, b.takenFrom, b.start})

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package streamkey validates SeaStreamer stream keys, for stream files and pipes.
+// Package streamkey validates stream keys, the topic names of stream files and pipes.
+// The rules are those of the SeaStreamer library, whose formats these transports use.
 package streamkey
 
 // MaxLen is the maximum length of a key, in bytes.

@@ -103,7 +103,7 @@ func (a *App) dlqExportCommand() *cobra.Command {
 }
 
 func (a *App) dlqDeleteCommand() *cobra.Command {
-	c := letterChange{action: "permanently delete"}
+	c := dlqChangeArgs{action: "permanently delete"}
 	cmd := &cobra.Command{
 		Use:   "delete SERVICE_FILE [ID...]",
 		Short: "Delete dead letters permanently",

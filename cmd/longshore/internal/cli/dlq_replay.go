@@ -25,7 +25,7 @@ const (
 
 func (a *App) dlqReplayCommand() *cobra.Command {
 	var (
-		c      = letterChange{action: "replay"}
+		c      = dlqChangeArgs{action: "replay"}
 		o      dlq.ReplayOptions
 		noWait bool
 	)

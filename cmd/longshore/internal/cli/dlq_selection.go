@@ -71,14 +71,14 @@ func (s *letterSelection) checkExists(ctx context.Context, store *retries.Store)
 	return nil
 }
 
-// letterChange holds the arguments of a command that changes dead letters.
-type letterChange struct {
+// dlqChangeArgs holds the arguments of a command that changes dead letters.
+type dlqChangeArgs struct {
 	letterSelection
 	action, output string
 	dryRun, yes    bool
 }
 
-func (c *letterChange) addFlags(cmd *cobra.Command) {
+func (c *dlqChangeArgs) addFlags(cmd *cobra.Command) {
 	c.requireArgs(cmd, "--group 1")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "count the selected dead letters and change nothing")
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation")
@@ -87,7 +87,7 @@ func (c *letterChange) addFlags(cmd *cobra.Command) {
 
 // previewOrConfirm prints a dry run or asks for confirmation. It narrows the filter to
 // exclude dead letters that are stored while the prompt is waiting.
-func (a *App) previewOrConfirm(cmd *cobra.Command, s *retries.Store, c *letterChange) error {
+func (a *App) previewOrConfirm(cmd *cobra.Command, s *retries.Store, c *dlqChangeArgs) error {
 	if err := c.checkExists(cmd.Context(), s); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}

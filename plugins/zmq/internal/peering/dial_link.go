@@ -19,7 +19,7 @@ import (
 type linkTracker struct {
 	log       *slog.Logger
 	addresses []Address
-	onLink    func(connectedCount bool, reason string)
+	onLink    func(up bool, reason string)
 	logEach   bool // log when each address connects or disconnects
 
 	mu             sync.Mutex

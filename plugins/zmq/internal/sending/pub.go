@@ -52,7 +52,7 @@ type subscriber struct {
 	subscribed    bool // the peer has sent at least one subscription
 	dropped       uint64
 	unloggedDrops uint64 // drops that have not been logged yet
-	pace          pace
+	progress      subscriberProgress
 	memoryStall   struct { // progress tracking for updateStuckTime
 		progress  int64
 		checkedAt time.Time
@@ -200,7 +200,7 @@ func (p *Pub) fanOut(m *core.Message) bool {
 			p.losses.recordDrop(s, 1, msgQueueFull)
 			continue
 		}
-		s.pace.recordPush(size)
+		s.progress.recordPush(size)
 	}
 	if shared != nil {
 		shared.Release()

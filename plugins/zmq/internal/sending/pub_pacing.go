@@ -52,12 +52,12 @@ const (
 	slow                // the subscriber delayed others for too long; ends when it catches up
 )
 
-// pace tracks how fast a subscriber reads. The Pub's mutex guards it.
-type pace struct {
+// subscriberProgress tracks how fast a subscriber reads. The Pub's mutex guards it.
+type subscriberProgress struct {
 	state          readerState
 	free           sendqueue.Free // cached free space in the subscriber's queue; the real space can be larger
 	writtenAtStall uint64         // Queue.Written when the subscriber became stalled
-	progress       int64          // Queue.Progress at the last check
+	queueProgress  int64          // Queue.Progress at the last check
 	round          uint64         // pacing.round at the last check
 	progressAt     time.Time      // when Queue.Progress last changed
 	delayUsed      time.Duration  // how much of the delay budget is used; see stallTimeout
@@ -71,7 +71,7 @@ type pace struct {
 // underHalf reports whether the cached free space shows that the queue stays at most
 // half full with another size bytes.
 func (s *subscriber) underHalf(size int) bool {
-	return s.pace.free.HalfMessages > 0 && s.pace.free.HalfBytes >= int64(size)
+	return s.progress.free.HalfMessages > 0 && s.progress.free.HalfBytes >= int64(size)
 }
 
 // level returns the level of the subscriber's queue. It avoids locking the queue if
@@ -81,12 +81,12 @@ func (s *subscriber) level(size int) (sendqueue.Level, uint64) {
 		return sendqueue.UnderHalf, 0
 	}
 	level, free, written := s.peer.Out.Level(size)
-	s.pace.free = free
+	s.progress.free = free
 	return level, written
 }
 
 // recordPush subtracts a queued message from the cached free space.
-func (p *pace) recordPush(size int) {
+func (p *subscriberProgress) recordPush(size int) {
 	p.free.Messages--
 	p.free.HalfMessages--
 	p.free.Bytes -= int64(size)
@@ -106,18 +106,18 @@ func (p *Pub) canSend(m *core.Message) bool {
 		if !s.filter.matches(topic) {
 			continue
 		}
-		if s.pace.delaying {
-			s.pace.endDelay(&p.pacing, time.Now())
+		if s.progress.delaying {
+			s.progress.endDelay(&p.pacing, time.Now())
 		}
 		level, written := s.level(size)
 		switch {
 		case level == sendqueue.UnderHalf:
-			anyUnderHalf, s.pace.state = true, reading
-		case level == sendqueue.Ended || !s.pace.isReading(written):
+			anyUnderHalf, s.progress.state = true, reading
+		case level == sendqueue.Ended || !s.progress.isReading(written):
 		default:
 			anyReading = true
 			if level == sendqueue.Full {
-				s.pace.written = written
+				s.progress.written = written
 				p.fullSubscribers = append(p.fullSubscribers, s)
 			}
 		}
@@ -136,7 +136,7 @@ func (p *Pub) shouldWaitForFull() bool {
 	}
 	delay, now := false, time.Now()
 	for _, s := range p.fullSubscribers {
-		delay = s.pace.startDelay(p.pacing.stallTimeout, now) || delay
+		delay = s.progress.startDelay(p.pacing.stallTimeout, now) || delay
 	}
 	return delay
 }
@@ -144,7 +144,7 @@ func (p *Pub) shouldWaitForFull() bool {
 // startDelay reports whether the subscriber may delay a message, and starts timing the
 // delay if so. limit is the delay budget. The subscriber may not delay a message if it
 // has used up the budget, or has accepted no bytes for a quarter of that time.
-func (p *pace) startDelay(limit time.Duration, now time.Time) bool {
+func (p *subscriberProgress) startDelay(limit time.Duration, now time.Time) bool {
 	if p.written != p.prevWritten || p.writtenAt.IsZero() {
 		p.prevWritten, p.writtenAt = p.written, now
 	}
@@ -160,7 +160,7 @@ func (p *pace) startDelay(limit time.Duration, now time.Time) bool {
 }
 
 // endDelay charges the time since startDelay to the delay budget.
-func (p *pace) endDelay(c *pacing, now time.Time) {
+func (p *subscriberProgress) endDelay(c *pacing, now time.Time) {
 	pause := c.pausedFor(now.Sub(p.delayUpdated))
 	p.delayUsed += now.Sub(p.delayUpdated) - pause
 	p.writtenAt = p.writtenAt.Add(pause)
@@ -170,7 +170,7 @@ func (p *pace) endDelay(c *pacing, now time.Time) {
 // isReading reports whether the publisher should wait for this subscriber. written is
 // the current Queue.Written. A stalled subscriber counts as reading again once that
 // value changes.
-func (p *pace) isReading(written uint64) bool {
+func (p *subscriberProgress) isReading(written uint64) bool {
 	if p.state == stalled && written != p.writtenAtStall {
 		p.state = reading
 	}
@@ -196,24 +196,24 @@ func (p *Pub) checkProgress(now time.Time) {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
 		}
-		stalledFor := s.pace.updateStallTime(s.peer.Out.Progress(), p.pacing.round, now, pause)
-		if s.pace.state != reading {
+		stalledFor := s.progress.updateStallTime(s.peer.Out.Progress(), p.pacing.round, now, pause)
+		if s.progress.state != reading {
 			continue
 		}
 		switch {
 		case stalledFor >= p.pacing.stallTimeout:
-			s.pace.state, s.pace.writtenAtStall = stalled, s.peer.Out.Written()
+			s.progress.state, s.progress.writtenAtStall = stalled, s.peer.Out.Written()
 		case expired && s.filter.matches(topic):
-			s.pace.state = slow
+			s.progress.state = slow
 		}
 	}
 }
 
 // updateStallTime records the queue's progress and returns how long it has been unchanged
 // over consecutive checks, excluding process pauses.
-func (p *pace) updateStallTime(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
-	if progress != p.progress || p.round+1 != round || p.progressAt.IsZero() {
-		p.progress, p.progressAt = progress, now
+func (p *subscriberProgress) updateStallTime(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
+	if progress != p.queueProgress || p.round+1 != round || p.progressAt.IsZero() {
+		p.queueProgress, p.progressAt = progress, now
 	} else {
 		p.progressAt = p.progressAt.Add(pause)
 	}

@@ -27,19 +27,19 @@ func TestOwnPauseDoesNotCountAgainstSubscribers(t *testing.T) {
 
 		now := time.Now()
 		p.checkProgress(now)
-		s.pace.startDelay(stallTimeout, now)
+		s.progress.startDelay(stallTimeout, now)
 		s.updateStuckTime(now, stallTimeout/2)
 		now = now.Add(pause)
 		p.checkProgress(now)
-		s.pace.endDelay(&p.pacing, now)
-		if s.pace.state != reading || !s.pace.startDelay(stallTimeout, now) || s.updateStuckTime(now, stallTimeout/2) >= stallTimeout {
-			t.Errorf("gave up on the subscriber after a pause of %v: %+v", pause, s.pace)
+		s.progress.endDelay(&p.pacing, now)
+		if s.progress.state != reading || !s.progress.startDelay(stallTimeout, now) || s.updateStuckTime(now, stallTimeout/2) >= stallTimeout {
+			t.Errorf("gave up on the subscriber after a pause of %v: %+v", pause, s.progress)
 		}
 		for range stallTimeout / p.pacing.tickInterval() {
 			now = now.Add(p.pacing.tickInterval())
 			p.checkProgress(now)
 		}
-		if s.pace.state != stalled {
+		if s.progress.state != stalled {
 			t.Error("still waiting for a subscriber that reads nothing")
 		}
 	}
