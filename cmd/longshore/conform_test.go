@@ -132,11 +132,11 @@ func TestConformOutput(t *testing.T) {
 	}
 }
 
-// A lie turns the card red.
+// A defect fails the run.
 func TestConformFaultyPlugin(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "card.json")
-	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"lie: ignores-credit\n"),
+	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"defect: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
 	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin faulty failed ") || !strings.Contains(r.err, "credit/messages") {
 		t.Errorf("got status %d, %q; want 7 and the cases", r.status, r.err)

@@ -56,9 +56,9 @@ func TestDelayedRequeueReachesTheBrokerWhenDue(t *testing.T) {
 	run(t, queue, func(t *testing.T, b *broker) {
 		b.deliver("a1")
 		b.settle(pluginapi.Verdict{Kind: core.VerdictRequeue, Delay: time.Minute}, "a1", done)
-		time.Sleep(time.Minute - 1)
+		time.Sleep(time.Minute - time.Nanosecond)
 		b.wantCalls()
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		b.wantCalls("requeue a1")
 	})
 }

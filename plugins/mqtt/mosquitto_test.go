@@ -74,17 +74,17 @@ func (s *service) readsWith(name string, o settings.SubscribeOptions) *host.Subs
 
 func (s *service) to(topic string) core.Destination { return s.in.To(s.b.Name(topic)) }
 
-func (s *service) Ran(n int) []string {
+func (s *service) AwaitRuns(n int) []string {
 	s.t.Helper()
 	return s.local(s.Service.AwaitRuns(n))
 }
 
-func (s *service) Started(n int) []string {
+func (s *service) AwaitStarted(n int) []string {
 	s.t.Helper()
 	return s.local(s.Service.AwaitStarted(n))
 }
 
-func (s *service) Rest() []string { return s.local(s.Service.RemainingRuns()) }
+func (s *service) RemainingRuns() []string { return s.local(s.Service.RemainingRuns()) }
 
 // local removes the namespace from runs.
 func (s *service) local(runs []string) (out []string) {
@@ -150,7 +150,7 @@ func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
 		return nil
 	})
 	s.Start()
-	servicetest.Expect(t, "runs after a restart", s.Ran(1), "t 1 x")
+	servicetest.Expect(t, "runs after a restart", s.AwaitRuns(1), "t 1 x")
 	s.Stop()
 }
 
@@ -162,7 +162,7 @@ func expectNoRedelivery(t *testing.T, b *mosquitto.Broker, session func(*setting
 	s.Handle(s.reads("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.put("t", "new", 1)
-	servicetest.Expect(t, "runs after a restart", s.Ran(1), "t 1 new")
+	servicetest.Expect(t, "runs after a restart", s.AwaitRuns(1), "t 1 new")
 	s.Stop()
 }
 

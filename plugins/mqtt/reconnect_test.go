@@ -41,7 +41,7 @@ func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), t
 	}, append(rules, host.MaxAttempts(2))...)
 	h.Start()
 	h.put("t", "x", 1)
-	servicetest.Expect(t, "runs", h.Started(1), "t 1 x")
+	servicetest.Expect(t, "runs", h.AwaitStarted(1), "t 1 x")
 	return h
 }
 
@@ -73,7 +73,7 @@ func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	h.b.Stop()
 	h.b.Configure(restartable)
 	h.b.Start()
-	servicetest.Expect(t, "runs", h.Ran(1), "t 1 x")
+	servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
 	h.Eventually("the service is ready", func() bool { return h.Health().Ready })
 	h.stop()
 	h.codes(nil)
@@ -120,7 +120,7 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 			t.Run("session resumes", func(t *testing.T) {
 				h := hold(t, shared.For(t), keptSession, nil)
 				during(h, "resumed")
-				servicetest.Expect(t, "runs", h.Ran(1), "t 1 x")
+				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
 				h.stop()
 				h.sent("out PUBACK #1")
 				h.inOrder("in PUBLISH t q1 #1", "in PUBLISH t q1 dup #1", "out PUBACK #1")
@@ -129,7 +129,7 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 			t.Run("new session", func(t *testing.T) {
 				h := hold(t, shared.For(t), cleanSession, nil)
 				during(h, "lost")
-				servicetest.Expect(t, "runs", h.Ran(1), "t 2 x")
+				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 2 x")
 				h.stop()
 				h.sent("out PUBLISH t q1 @1", "out PUBACK #1") // the ack is the copy's
 				h.codes(nil)
@@ -145,9 +145,9 @@ func TestLateAckDoesNotSettleMessageWithSamePacketID(t *testing.T) {
 	h.back("lost")
 	h.b.Await(2, "Sending SUBACK to "+clientID) // the reconnect is logged before the broker has the subscription
 	h.put("t", "stranger", 1)
-	servicetest.Expect(t, "runs", h.Started(1), "t 1 stranger")
+	servicetest.Expect(t, "runs", h.AwaitStarted(1), "t 1 stranger")
 	h.goOn <- nil
-	h.Ran(0)
+	h.AwaitRuns(0)
 	h.stop()
 	if n := h.passed("in PUBLISH t q1 #1"); n != 2 {
 		t.Errorf("%d deliveries have this packet id", n)
@@ -176,7 +176,7 @@ func TestBrokerRestartAndPluginCrashLoseNothing(t *testing.T) {
 	}, host.Workers(2*busy))
 	s.Start()
 	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(busy + more)[:busy]...)
-	handled := s.Started(busy)
+	handled := s.AwaitStarted(busy)
 	s.b.Stop()
 	s.b.Start()
 	s.Eventually("the session is resumed", func() bool { return len(s.Log.Lines("session resumed")) > 0 })
@@ -185,7 +185,7 @@ func TestBrokerRestartAndPluginCrashLoseNothing(t *testing.T) {
 	s.kill()
 	all := map[string]bool{}
 	s.Eventually("all messages are handled", func() bool {
-		for _, r := range append(s.Rest(), handled...) {
+		for _, r := range append(s.RemainingRuns(), handled...) {
 			all[r] = true
 		}
 		return len(all) == busy+more
@@ -221,7 +221,7 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 		}
 		s.put("t", payload, 2)
 	}
-	runs := s.Ran(n)
+	runs := s.AwaitRuns(n)
 	// The handler can finish before the cuts take effect.
 	waittest.Until(t, "the plugin has reconnected twice", func() bool { return p.Accepted() >= 3 })
 	s.Stop()
@@ -247,7 +247,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 	})
 	s.Start()
 	s.put("t", "cut", 2)
-	s.Started(1)
+	s.AwaitStarted(1)
 	p.Stall(proxy.ToClient)
 	close(goOn)
 	s.b.Await(1, "Sending PUBREL to "+clientID) // which does not arrive
@@ -258,7 +258,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 	}
 	got := map[string]int{}
 	s.Eventually("all messages are handled", func() bool {
-		for _, r := range s.Rest() {
+		for _, r := range s.RemainingRuns() {
 			got[r]++
 		}
 		return len(got) >= n && got["t 1 5"] > 0
@@ -283,11 +283,11 @@ func TestRetainedMessageIsNotRepeatedOnReconnect(t *testing.T) {
 	s := newService(t, b, keptSession, through(p))
 	s.Handle(s.readsWith("r/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("b")))
 	s.Start()
-	servicetest.Expect(t, "runs", s.Ran(1), "r/1 1 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "r/1 1 x")
 	b.Await(1, "Received PUBACK from "+clientID)
 	p.Cut()
 	s.Eventually("the session is resumed", func() bool { return len(s.Log.Lines("session resumed")) > 0 })
 	b.Publish(mosquitto.Message{Topic: "r/2", Payload: []byte("last"), QoS: 1})
-	servicetest.Expect(t, "runs", s.Ran(1), "r/2 1 last")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "r/2 1 last")
 	s.stop()
 }

@@ -33,7 +33,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 			s.Start()
 			for i, payload := range []string{"ack", "drop"} {
 				s.put("t", payload, qos)
-				servicetest.Expect(t, "runs", s.Ran(1), "t 1 "+payload)
+				servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 "+payload)
 				if qos == 2 { // shutdown does not wait for PUBREL
 					s.b.Await(i+1, "Received PUBCOMP from "+clientID)
 				}
@@ -59,7 +59,7 @@ func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 			s.Handle(s.reads("t", qos, host.Window(1, 1<<20)), func(m *host.Message[[]byte]) error { return results[string(m.Value)] })
 			s.Start()
 			s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: qos}, "x", "next")
-			servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 1 next")
+			servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 1 next")
 			s.stop()
 			if s.passed(ack+" #1") != 0 || s.passed(ack+" #2") != 1 {
 				t.Errorf("got packets %q, want an ack of #2 only", s.trace())
@@ -76,7 +76,7 @@ func TestCleanSessionLosesUnackedMessagesAndLogsIt(t *testing.T) {
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Leave()))
 	s.Start()
 	s.put("t", "x", 1)
-	s.Ran(1)
+	s.AwaitRuns(1)
 	s.stop()
 	s.sent()
 	if n := len(s.Log.Lines("level=INFO", "does not guarantee redelivery")); n != 1 {
@@ -96,7 +96,7 @@ func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
 		Properties: []mosquitto.Property{{Name: "b", Value: "1"}, {Name: "A", Value: ""}, {Name: "b", Value: "2"}},
 	}
 	s.b.Publish(want)
-	servicetest.Expect(t, "runs", s.Ran(2), `t 1 {"id":7}`, `t 2 {"id":7}`)
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), `t 1 {"id":7}`, `t 2 {"id":7}`)
 	s.stop()
 	s.publishedBeforeAck("t", "t")
 	want.Text, want.Properties = true, append(want.Properties, mosquitto.Property{Name: "x-ruststream-retry-count", Value: "1"})
@@ -114,7 +114,7 @@ func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	s.Start()
 	s.b.Await(1, clientID+" 1 $share/g/t")
 	s.put("t", "x", 1)
-	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 2 x")
 	s.stop()
 	s.publishedBeforeAck("t", "t")
 	servicetest.Expect(t, "another group", other.Drain(), "t x", copied("t", "x", 1))
@@ -129,7 +129,7 @@ func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
 		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return s.in.To(m.Name), nil }))
 	s.Start()
 	s.put("a/x", "1", 1)
-	servicetest.Expect(t, "runs", s.Ran(2), "a/x 1 1", "a/x 2 1")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/x 1 1", "a/x 2 1")
 	s.stop()
 	s.publishedBeforeAck("a/x", "a/x")
 	s.codes(nil)
@@ -146,7 +146,7 @@ func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
 	})
 	s.Start()
 	s.put("t", "x", 1)
-	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 2 x")
 	s.stop()
 	if first, second := <-ran, <-ran; second.Sub(first) < delay {
 		t.Errorf("retried after %v, want at least %v", second.Sub(first), delay)
@@ -161,7 +161,7 @@ func TestAttemptLimitWithoutDeadLetterAcks(t *testing.T) {
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1))
 	s.Start()
 	s.put("t", "x", 1)
-	s.Ran(1)
+	s.AwaitRuns(1)
 	s.stop()
 	s.sent("out PUBACK #1")
 	s.codes(map[string]int{"L-CAP-RJ": 1})
@@ -173,7 +173,7 @@ func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("dlq/x")))
 	s.Start()
 	s.put("t", "x", 1)
-	s.Ran(1)
+	s.AwaitRuns(1)
 	s.stop()
 	s.publishedBeforeAck("t", "dlq/x")
 	s.codes(map[string]int{"L-CAP-DL": 1})
@@ -188,7 +188,7 @@ func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
 	s.Handle(s.reads("t", 2), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
 	s.put("t", "x", 2)
-	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 2 x")
 	s.stop()
 	s.inOrder("out PUBLISH t q2 @1", "in PUBCOMP @1", "out PUBREC #1")
 }
@@ -218,7 +218,7 @@ func TestShutdownPublishesDelayedCopy(t *testing.T) {
 	s.put("t", "x", 1)
 	s.ExpectCleanExit()
 	want := []string{"t x"}
-	for i := range s.Rest() { // more than one run if a copy returned before the shutdown began
+	for i := range s.RemainingRuns() { // more than one run if a copy returned before the shutdown began
 		want = append(want, copied("t", "x", i+1))
 	}
 	servicetest.Expect(t, "messages", other.Drain(), want...)
@@ -255,7 +255,7 @@ func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
 	}, host.Workers(10))
 	s.Start()
 	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
-	s.Started(n)
+	s.AwaitStarted(n)
 	s.b.Await(n-1, "Received PUBACK from "+clientID)
 	close(slow)
 	s.stop()
@@ -272,7 +272,7 @@ func TestOverlappingFiltersAckEachPacket(t *testing.T) {
 	s.Handle(s.readsWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("r")))
 	s.Start()
 	s.put("a/b", "x", 1)
-	servicetest.Expect(t, "runs", s.Ran(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/b 1 x", "a/b 1 x")
 	s.stop()
 	s.inOrder("in PUBLISH a/b q1 #1", "out PUBACK #1")
 	s.inOrder("in PUBLISH a/b q1 #2", "out PUBACK #2")

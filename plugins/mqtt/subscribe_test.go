@@ -180,7 +180,7 @@ func TestOversizedMessageIsSkippedWithoutDisconnect(t *testing.T) {
 	s.Start()
 	s.put("t", strings.Repeat("x", 2<<20), 1)
 	s.put("t", "small", 1)
-	servicetest.Expect(t, "runs", s.Ran(1), "t 1 small")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 small")
 	s.stop()
 	if lost := s.Log.Lines("no connection"); len(lost) > 0 {
 		t.Errorf("logged %q", lost)
@@ -198,7 +198,7 @@ func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
 			s.Handle(s.reads(topic, 1), servicetest.Always(nil))
 		}
 		s.Start()
-		s.Ran(want)
+		s.AwaitRuns(want)
 		if left > 0 {
 			s.Eventually("the held messages are logged", func() bool { return s.Log.CountCode("L-HELD") > 0 })
 		}

@@ -65,7 +65,7 @@ func newPrinter(d *disk) *printer {
 
 func (p *printer) put(t *testing.T, payload string) {
 	t.Helper()
-	f := p.writer.enqueue(core.Message{Name: "k", Payload: []byte(payload)}, pluginapi.PurposeApplication, func(r pluginapi.Receipt) {
+	f := p.enqueue(core.Message{Name: "k", Payload: []byte(payload)}, pluginapi.PurposeApplication, func(r pluginapi.Receipt) {
 		p.receipts <- fmt.Sprint(payload, " ", map[pluginapi.ReceiptStatus]string{
 			pluginapi.ReceiptConfirmed: "confirmed", pluginapi.ReceiptRefused: "refused", pluginapi.ReceiptUnknown: "unknown",
 		}[r.Status])
@@ -130,7 +130,7 @@ func TestFullDiskThatStaysFull(t *testing.T) {
 		if diff := cmp.Diff([]string{"one confirmed", "two unknown", "three refused"}, p.got(3)); diff != "" {
 			t.Error(diff)
 		}
-		if got := p.writer.enqueue(core.Message{Name: "k", Payload: []byte("x")}, pluginapi.PurposeApplication, nil); got != f {
+		if got := p.enqueue(core.Message{Name: "k", Payload: []byte("x")}, pluginapi.PurposeApplication, nil); got != f {
 			t.Errorf("later: %v", got)
 		}
 		if err := p.close(t.Context()); err != nil {

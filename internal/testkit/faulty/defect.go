@@ -12,7 +12,7 @@ type Defect struct {
 	Name            string
 	Description     string        // what the plugin does wrong
 	Case            string        // id of the conformance case that must fail
-	NeedsDisconnect bool          // the defect shows only after a disconnect; see the setting "cut"
+	NeedsDisconnect bool          // the defect shows only after a disconnect; see the setting "disconnect_file"
 	Hold            time.Duration // lease duration, for the plugin's setting "hold"; 0 means no lease
 	// NeedsRewind means that the defect shows only with the setting "requeue: rewinds".
 	NeedsRewind bool

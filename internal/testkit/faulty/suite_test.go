@@ -37,8 +37,8 @@ func subject(t *testing.T, defect faulty.Defect) conform.Subject {
 		set["requeue"] = "rewinds"
 	}
 	if defect.NeedsDisconnect || defect.Name == "" {
-		file := filepath.Join(t.TempDir(), "cut")
-		set["cut"] = file
+		file := filepath.Join(t.TempDir(), "disconnect_file")
+		set["disconnect_file"] = file
 		s.Disconnect = func(context.Context, conform.Place) error { return lengthen(file) }
 	}
 	return s

@@ -32,7 +32,7 @@ func Binary(tb testing.TB, defect string) string {
 			tb.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "lie"), []byte(defect), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "defect"), []byte(defect), 0o600); err != nil {
 		tb.Fatal(err)
 	}
 	return path

@@ -3,7 +3,7 @@
 // Command longshore-transport-faulty is a test plugin that keeps durable queues in a
 // directory. It was written from docs/protocol.md alone, with gRPC and the generated
 // messages but without the SDK or go-plugin. It follows the protocol unless the setting
-// "lie", or a file named "lie" beside the executable, names a defect from package
+// "defect", or a file named "defect" beside the executable, names a defect from package
 // faulty.
 //
 // A publisher appends each message to a queue, which the store opens by name and backs
@@ -57,17 +57,17 @@ func main() {
 	}
 }
 
-// loadBehavior returns the behavior that the file "lie" beside the executable selects.
+// loadBehavior returns the behavior that the file "defect" beside the executable selects.
 func loadBehavior() (*faulty.Behavior, error) {
 	name := ""
 	if exe, err := os.Executable(); err == nil {
-		if text, err := os.ReadFile(filepath.Join(filepath.Dir(exe), "lie")); err == nil {
+		if text, err := os.ReadFile(filepath.Join(filepath.Dir(exe), "defect")); err == nil {
 			name = strings.TrimSpace(string(text))
 		}
 	}
 	c, ok := faulty.Find(name)
 	if !ok {
-		return nil, fmt.Errorf("read the file \"lie\" beside the plugin: unknown defect %q", name)
+		return nil, fmt.Errorf("read the file \"defect\" beside the plugin: unknown defect %q", name)
 	}
 	return c, nil
 }

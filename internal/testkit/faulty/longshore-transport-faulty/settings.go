@@ -16,7 +16,7 @@ import (
 
 type settings struct {
 	dir                string // directory of the queues
-	defect             string // defect to simulate; if empty, the file "lie" beside the executable names it
+	defect             string // defect to simulate; if empty, the file "defect" beside the executable names it
 	stalledDestination string // name of the destination whose publishes get no receipt
 	leaseDuration      string // as a duration string; empty means unlimited
 	requeueMode        string // "rewinds" makes a requeue void all later deliveries
@@ -31,11 +31,11 @@ const settingsSchema = `{
   "required": ["dir"],
   "properties": {
     "dir": {"type": "string", "minLength": 1, "description": "folder that the queues are kept in; made where it is missing"},
-    "lie": {"type": "string", "default": "", "description": "name of the defect to simulate"},
+    "defect": {"type": "string", "default": "", "description": "name of the defect to simulate"},
     "stalled": {"type": "string", "default": "", "description": "destination that never answers"},
     "hold": {"type": "string", "default": "", "description": "how long a delivery may stay unsettled, as 1500ms; for ever without it"},
     "requeue": {"type": "string", "enum": ["", "rewinds"], "default": "", "description": "rewinds: what was delivered from behind it is void and comes again"},
-    "cut": {"type": "string", "default": "", "description": "file whose every change of size cuts the connection to the queues"},
+    "disconnect_file": {"type": "string", "default": "", "description": "file whose every change of size cuts the connection to the queues"},
     "token": {"type": "string", "default": "", "writeOnly": true, "x-longshore-secret": true, "description": "secret that is asked for nowhere"}
   }
 }`
@@ -49,7 +49,7 @@ const noOptions = `{
 
 func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 	var s settings
-	fields := map[string]*string{"dir": &s.dir, "lie": &s.defect, "stalled": &s.stalledDestination, "hold": &s.leaseDuration, "requeue": &s.requeueMode, "cut": &s.disconnectFile, "token": &s.token}
+	fields := map[string]*string{"dir": &s.dir, "defect": &s.defect, "stalled": &s.stalledDestination, "hold": &s.leaseDuration, "requeue": &s.requeueMode, "disconnect_file": &s.disconnectFile, "token": &s.token}
 	given, problem := parseObject(text)
 	if problem != nil {
 		return s, []*pb.Diagnostic{problem}
@@ -81,7 +81,7 @@ func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 		problems = append(problems, &pb.Diagnostic{Path: "requeue", Message: fmt.Sprintf("there is no %q", s.requeueMode), Fix: "write " + requeueRewinds + ", or leave it out"})
 	}
 	if _, ok := faulty.Find(s.defect); !ok {
-		problems = append(problems, &pb.Diagnostic{Path: "lie", Message: fmt.Sprintf("unknown defect %q", s.defect), Fix: "leave it out for a correct plugin"})
+		problems = append(problems, &pb.Diagnostic{Path: "defect", Message: fmt.Sprintf("unknown defect %q", s.defect), Fix: "leave it out for a correct plugin"})
 	}
 	return s, problems
 }
