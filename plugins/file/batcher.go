@@ -18,13 +18,16 @@ import (
 // batcher converts records to deliveries. Their contents stay valid until the batch's
 // memory is released, but the next call reuses the slice of deliveries.
 type batcher struct {
-	decoder          envelope.Decoder
-	deliveryBuf      []pluginapi.Delivery
-	messagesPerFrame int // estimated from the last batch; 0 if unknown
+	decoder     envelope.Decoder
+	deliveryBuf []pluginapi.Delivery
+	// messagesPerFrame estimates how many messages fit in frameBytes, judging by the
+	// last batch. It is 0 before the first batch.
+	messagesPerFrame int
 }
 
-// frameBytes is the approximate capacity of one frame sent to the host. Limiting a
-// batch to this size avoids sending a second, nearly empty frame.
+// frameBytes is the approximate capacity of one frame, a gRPC message that carries
+// deliveries to the host. Limiting a batch to this size avoids sending a second, nearly
+// empty frame.
 const frameBytes = 120 << 10
 
 // deliveryOverhead is the approximate framing cost of one delivery, in bytes.
@@ -62,9 +65,9 @@ func (b *batcher) fromCursor(c *reader.Cursor, records []reader.Record) ([]plugi
 	return ds, m
 }
 
-// deliveries converts records to deliveries, leaving Handle and Attempt unset. m owns
-// the deliveries' memory. allCopied is true if every payload was copied, so that the
-// records' buffers are no longer needed.
+// deliveries converts records to deliveries, leaving Handle and Attempt unset. The
+// result m owns the deliveries' memory. allCopied is true if every payload was copied,
+// so that the records' buffers are no longer needed.
 func (b *batcher) deliveries(records []reader.Record) (ds []pluginapi.Delivery, m *batchMemory, allCopied bool) {
 	size := 0
 	for i := range records {
@@ -110,8 +113,8 @@ func (b *batcher) capBatchSize(messages int) int {
 // sameMemory reports whether two payloads start at the same address.
 func sameMemory(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && &a[0] == &b[0] }
 
-// decode unwraps a record into m. If the record exceeds a limit, it leaves m without a
-// payload and returns a fault.
+// decode fills m with the record's key, headers and payload. If the record exceeds the
+// limit on size or header count, decode leaves m without a payload and returns a fault.
 func (b *batcher) decode(r *reader.Record, m *core.Message) *core.Fault {
 	m.Name = r.Key
 	var err error
@@ -119,26 +122,26 @@ func (b *batcher) decode(r *reader.Record, m *core.Message) *core.Fault {
 	switch {
 	case err != nil:
 		b.stripPayload(r, m)
-		return tooLarge(r, "%v", err)
+		return tooLargeFault(r, "%v", err)
 	case len(r.Payload) <= MaxPublish:
 		return nil // decoding adds only the sequence header, so m is within MaxMessage
 	}
 	if n := m.Size(); n > MaxMessage {
 		b.stripPayload(r, m)
-		return tooLarge(r, "payload and headers of %d bytes, the limit is %d", n, MaxMessage)
+		return tooLargeFault(r, "payload and headers of %d bytes, the limit is %d", n, MaxMessage)
 	}
 	return nil
 }
 
-// stripPayload removes the payload and headers of an oversized message, except for the
-// sequence header.
+// stripPayload removes the payload and headers of an oversized message. It keeps only
+// the header that holds the record's sequence number.
 func (b *batcher) stripPayload(r *reader.Record, m *core.Message) {
 	m.Headers, _, _ = b.decoder.DecodeWithSequence(nil, r.Sequence) // an empty payload cannot exceed a limit
 	m.Payload = nil
 }
 
-// tooLarge returns the fault for a record that exceeds a limit.
-func tooLarge(r *reader.Record, format string, args ...any) *core.Fault {
+// tooLargeFault returns the fault for a record that exceeds a limit.
+func tooLargeFault(r *reader.Record, format string, args ...any) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultTooLarge,
 		Message: fmt.Sprintf("record %d of key %s: ", r.Sequence, r.Key) + fmt.Sprintf(format, args...),

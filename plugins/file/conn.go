@@ -23,9 +23,9 @@ type conn struct {
 	lost      *pluginapi.LossCounter
 	output    *output
 	resume    *resumeState
-	replays   replays
+	replays   replayGroupSet
 
-	reader atomic.Pointer[reader.Reader] // nil until first needed
+	reader atomic.Pointer[reader.Reader] // nil until sharedReader first opens it
 
 	mu     sync.Mutex // held while the reader is opened
 	closed bool
@@ -79,14 +79,14 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 // Publish appends messages in order. A receipt is confirmed when the write returns or,
 // with fsync set to "each", when the record is on disk.
 func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	c.output.publish(ctx, msgs, c.replays.wrapDone(msgs, done))
+	c.output.publish(ctx, msgs, c.replays.wakeOnRetryReceipts(msgs, done))
 }
 
 // ReportResume registers save to receive the subscriptions' positions as they change.
 func (c *conn) ReportResume(save func([]byte)) { c.resume.setSaver(save) }
 
-// Close finishes pending writes, releases the lock and stops the reader. It returns the
-// final resume state.
+// Close finishes pending writes, releases the write lock on the file and stops the
+// reader. It returns the subscriptions' final positions, encoded for the host to store.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	c.closed = true

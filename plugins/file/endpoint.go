@@ -17,7 +17,7 @@ type endpoint struct {
 	settings  settings.Settings
 	log       *slog.Logger
 	lost      *pluginapi.LossCounter
-	usage     pluginapi.Usage // set by the last Inspect
+	usage     pluginapi.Usage // the service's subscriptions and destinations, as last passed to Inspect
 }
 
 func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Logger) *endpoint {
@@ -27,12 +27,13 @@ func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Log
 	return &endpoint{transport: t, name: name, settings: set, log: log}
 }
 
-// alwaysPublishes reports whether the endpoint should open the writer at startup, which
-// locks the path. Any destination requires that, except a retry destination that no
-// subscription's policy uses. A handler might still request a retry, but the writer is
-// then opened on demand. This lets many services read a file that another process
-// writes.
-func alwaysPublishes(u pluginapi.Usage) bool {
+// needsWriterAtStartup reports whether the endpoint should open the writer at startup,
+// which locks the path. It should if the service has any destination, other than a
+// retry destination that no subscription's policy uses.
+//
+// If a handler requests a retry anyway, the writer is opened on demand. Not locking
+// early lets many services read a file that another process writes.
+func needsWriterAtStartup(u pluginapi.Usage) bool {
 	return slices.ContainsFunc(u.Destinations, func(t pluginapi.Target) bool {
 		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // For is empty if the retried subscriptions are on another endpoint
 			return true
@@ -44,7 +45,8 @@ func alwaysPublishes(u pluginapi.Usage) bool {
 }
 
 // policyCanPublish reports whether a subscription's retry policy can cause a publish. A
-// group retries without publishing copies, unless RetryTo is set.
+// subscription with a consumer group retries without publishing copies, unless RetryTo
+// is set.
 func policyCanPublish(r *pluginapi.Registration) bool {
 	var o settings.Subscription
 	if err := r.Options.Bind(&o); err == nil && o.Group != "" {

@@ -40,7 +40,7 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 		_, _ = c.Close(context.WithoutCancel(ctx)) // nothing was written that could be lost
 		f := faultOf(op, err)
 		if f.Code == core.FaultConflict && len(f.Diagnostics) > 0 && !publishesOwnMessages(e.usage) {
-			f.Diagnostics[0].Fix = readerLockedFix
+			f.Diagnostics[0].Fix = lockedRetryPathFix
 		}
 		return nil, f
 	}
@@ -67,7 +67,7 @@ func resolveFault(op, path string, err error) *core.Fault {
 // service has subscriptions.
 func (e *endpoint) open(ctx context.Context, c *conn) error {
 	var err error
-	if alwaysPublishes(e.usage) {
+	if needsWriterAtStartup(e.usage) {
 		err = c.output.open(ctx)
 	} else {
 		err = e.ensureFile(ctx, c.path)
@@ -78,9 +78,9 @@ func (e *endpoint) open(ctx context.Context, c *conn) error {
 	return err
 }
 
-// readerLockedFix is the advice for a locked path when the service publishes only retry
-// copies and dead letters.
-const readerLockedFix = "dead letters and retry copies also write to the file: send them to another path with DeadLetterTo and RetryTo; a group retries without writing copies"
+// lockedRetryPathFix is the advice to show when another writer has locked the path, and
+// this service would write only retry copies and dead letters to it.
+const lockedRetryPathFix = "dead letters and retry copies also write to the file: send them to another path with DeadLetterTo and RetryTo; a group retries without writing copies"
 
 // publishesOwnMessages reports whether the service publishes anything besides retry
 // copies and dead letters.
@@ -90,7 +90,8 @@ func publishesOwnMessages(u pluginapi.Usage) bool {
 	})
 }
 
-// groupsSuffix is appended to the path to name the default groups directory.
+// groupsSuffix is appended to the stream's path to name the default directory in which
+// consumer groups save their positions.
 const groupsSuffix = ".groups"
 
 // ensureFile creates an empty stream file if necessary, so that readers can open it.
@@ -130,8 +131,9 @@ func (e *endpoint) fileReady(path string) (bool, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return false, err
 	case e.settings.ExistingOnly:
-		// During a rotation the active file is briefly missing, so a rotated file is
-		// enough.
+		// Rotation renames the file at path before the new one takes its place, so the
+		// path can be briefly missing. An older, rotated file proves that the stream
+		// exists.
 		if list, err := segment.List(path); err == nil && len(list) > 0 {
 			return true, nil
 		}

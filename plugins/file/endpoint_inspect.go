@@ -17,9 +17,9 @@ import (
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	e.usage = u
 	var in pluginapi.Inspection
-	taken := make(map[string]bool)
+	usedPositions := make(map[string]bool)
 	for i := range u.Registrations {
-		in.Registrations = append(in.Registrations, inspectRegistration(&u.Registrations[i], taken))
+		in.Registrations = append(in.Registrations, inspectRegistration(&u.Registrations[i], usedPositions))
 	}
 	for i := range u.Destinations {
 		in.Destinations = append(in.Destinations, e.inspectTarget(&u.Destinations[i], u.Registrations))
@@ -28,7 +28,8 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 }
 
 // inspectRegistration checks one subscription and reports its capabilities.
-// usedPositions holds the "group/name" of each earlier subscription that has a group.
+// usedPositions has a "group/name" key for each earlier subscription with a consumer
+// group, because two subscriptions cannot share one saved position.
 func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]bool) pluginapi.RegistrationReport {
 	var report pluginapi.RegistrationReport
 	add := func(option, message, fix string) {
@@ -37,8 +38,8 @@ func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]boo
 	if message, fix := checkPattern(r.Name); message != "" {
 		add("name", message, fix)
 	}
-	var o settings.Subscription
-	if err := r.Options.Bind(&o); err != nil {
+	var opts settings.Subscription
+	if err := r.Options.Bind(&opts); err != nil {
 		var f *core.Fault
 		if !errors.As(err, &f) {
 			f = &core.Fault{Diagnostics: []core.Diagnostic{{Message: err.Error()}}}
@@ -50,40 +51,41 @@ func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]boo
 	if len(report.Findings) > 0 {
 		return report
 	}
-	if o.Start.Kind() == settings.StartSequence && !isExactKey(r.Name) {
+	if opts.Start.Kind() == settings.StartSequence && !isExactKey(r.Name) {
 		add("start", "sequences are counted per key, and "+quoteName(r.Name)+" reads several",
 			"start at a timestamp, or subscribe to one key")
 	}
-	switch position := o.Group + "/" + r.Name; {
-	case o.Group == "":
-	case checkGroup(o.Group) != "":
-		add("group", checkGroup(o.Group), groupFix)
+	switch position := opts.Group + "/" + r.Name; {
+	case opts.Group == "":
+	case checkGroup(opts.Group) != "":
+		add("group", checkGroup(opts.Group), groupFix)
 	case usedPositions[position]:
-		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, o.Group),
+		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, opts.Group),
 			"give one of them another group, or handle its messages in one subscription")
 	default:
 		usedPositions[position] = true
 	}
-	if o.Replay && o.Group == "" && o.Start.Kind() == settings.StartEnd {
+	if opts.Replay && opts.Group == "" && opts.Start.Kind() == settings.StartEnd {
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "start",
 			Message: "a replay that starts at the end reads nothing",
 			Fix:     "choose another start, or remove replay to read new records",
 		})
 	}
-	if replayAppendsCopies(r, &o) {
+	if replayAppendsCopies(r, &opts) {
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "replay",
 			Message: "a failed message is appended as a copy, so the next replay reads both the original and the copy",
 			Fix:     "give it a group, or send the copies elsewhere with RetryTo",
 		})
 	}
-	report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(capabilitiesOf(r.Name, &o))}
+	report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(capabilitiesOf(r.Name, &opts))}
 	return report
 }
 
-// replayAppendsCopies reports whether r is a replay whose retries append copies to the
-// key that it reads. Each such replay can grow the file.
+// replayAppendsCopies reports whether r is a replay (a subscription that stops at the
+// end of the file) whose retries append copies to the key that it reads. Each such
+// replay can grow the file.
 func replayAppendsCopies(r *pluginapi.Registration, o *settings.Subscription) bool {
 	copies := r.Attempts > 1 || r.Attempts == 0 && (r.Elapsed > 0 || r.Backoff > 0 && r.DeadLetter == "")
 	return o.Replay && o.Group == "" && r.RetryTo == "" && copies
@@ -102,10 +104,10 @@ func checkGroup(name string) string {
 }
 
 // inspectTarget reports a destination's capabilities and the subscriptions that read
-// it. Replays are included, although they might see the published records only after
-// the service restarts.
+// it. That includes subscriptions with the replay option, although they stop at the end
+// of the file and might see the published records only after a restart.
 func (e *endpoint) inspectTarget(t *pluginapi.Target, rs []pluginapi.Registration) pluginapi.TargetReport {
-	report := pluginapi.TargetReport{Publishing: publishing(e.settings.Fsync)}
+	report := pluginapi.TargetReport{Publishing: publishCapabilities(e.settings.Fsync)}
 	if message, fix := checkKey(t.Name); message != "" {
 		report.Findings = []pluginapi.Finding{{Option: "name", Message: message, Fix: fix}}
 		return report
@@ -132,8 +134,9 @@ func capabilitiesOf(name string, o *settings.Subscription) core.Capabilities {
 	return capabilities(address, o.Group != "")
 }
 
-// capabilities returns a subscription's native capabilities, before pluginapi.Held adds
-// delayed requeues. Only a group supports acks and requeues.
+// capabilities returns a subscription's native capabilities, before [pluginapi.Held]
+// adds delayed requeues. Only a subscription with a consumer group supports acks and
+// requeues.
 func capabilities(address string, group bool) core.Capabilities {
 	if !group {
 		return core.Capabilities{Address: address, Order: core.OrderTotal}
@@ -144,8 +147,8 @@ func capabilities(address string, group bool) core.Capabilities {
 	}
 }
 
-// publishing returns the capabilities that all destinations share.
-func publishing(fsync string) core.Publishing {
+// publishCapabilities returns the capabilities that all destinations share.
+func publishCapabilities(fsync string) core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
 		MaxBytes: int64(MaxPublish), MaxHeaders: MaxPublishHeaders,

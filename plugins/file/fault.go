@@ -32,7 +32,8 @@ func faultOf(op string, err error) *core.Fault {
 	return f
 }
 
-// classify sets f.Code from err. It returns the relevant setting and a fix, if known.
+// classify sets f.Code from err. If it knows how to fix the error, it returns a
+// diagnostic with the fix and the setting involved.
 func classify(f *core.Fault, err error) core.Diagnostic {
 	switch {
 	case is[*reader.PositionError](err):
@@ -93,7 +94,8 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	return core.Diagnostic{}
 }
 
-// lockedDiagnostic describes the holder of the path's lock.
+// lockedDiagnostic returns a diagnostic that names the process that has locked the file
+// for writing. err must wrap a *segment.LockedError.
 func lockedDiagnostic(err error) core.Diagnostic {
 	e, _ := errors.AsType[*segment.LockedError](err)
 	holder := cmp.Or(e.Owner, "another owner")

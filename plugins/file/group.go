@@ -15,8 +15,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// group is a subscription with a consumer group. One goroutine calls Receive and Seek,
-// and another calls Settle and Release.
+// group is a subscription with a consumer group, which saves its position and its
+// unacked records on disk. One goroutine calls Receive and Seek, and another calls
+// Settle and Release.
 type group struct {
 	name        string
 	maxAttempts uint32 // the policy's attempt limit; 0 = none
@@ -25,29 +26,37 @@ type group struct {
 	lost        *pluginapi.LossCounter
 	tracker     *position.Tracker
 	cursor      *reader.Cursor
-	replays     *replays
+	replays     *replayGroupSet
 
 	// Owned by the goroutine that calls Receive.
-	batcher          batcher
-	records          []reader.Record // scratch space for redeliveries
-	refs             []position.RecordRef
-	entries          []*position.Entry
-	caughtUp         bool        // CaughtUp was reported and nothing has been delivered since
-	atEndMark        bool        // the cursor reached an end mark at the end of the file
-	awaitingStart    bool        // a new group has found no record after its start time, so it saves no position yet
-	overflowReported bool        // exceeding position.MaxUnsettled was already reported
+	batcher batcher
+	records []reader.Record // scratch space for redeliveries
+	refs    []position.RecordRef
+	entries []*position.Entry
+	// caughtUp is true if Receive has reported the end of a replay and has delivered
+	// nothing since.
+	caughtUp bool
+	// atEndMark is true if the file's last record is an end mark, which ends the
+	// stream, and the cursor has reached it.
+	atEndMark bool
+	// awaitingStartTime is true while a new group has found no record later than its
+	// configured start time. The group saves no position until it finds one.
+	awaitingStartTime bool
+	// overflowReported is true once the group has reported that it has more than
+	// [position.MaxUnsettled] unacked records.
+	overflowReported bool
 	fatalErr         *core.Fault // the error that ended the subscription
 
 	verdicts       []position.Verdict // scratch space for Settle
-	verdictIndexes []int              // index of each verdict in Settle's argument
+	verdictIndexes []int              // for each element of verdicts, its index in the slice passed to Settle
 
 	atEOF        atomic.Bool   // the cursor has read all current records
-	copyAppended atomic.Bool   // a retry copy was appended since Receive last checked
-	wake         chan struct{} // signals a pending redelivery or report
+	copyAppended atomic.Bool   // a retry copy was appended to the file since Receive last checked
+	wake         chan struct{} // wakes Receive when a redelivery or report is waiting
 	mu           sync.Mutex
 	cancelWait   context.CancelFunc // interrupts the wait for new records; nil if not waiting
 	reports      []pluginapi.Report
-	saveFailing  bool // the last save failed, and the failure was reported
+	saveFailing  bool // the last save of the position failed, and the failure was reported
 }
 
 // Profiles reports individual acks and native delivery counts.
@@ -55,8 +64,8 @@ func (g *group) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(g.name, &g.settings)}
 }
 
-// signal wakes Receive so that it checks the group's state again.
-func (g *group) signal() {
+// wakeReceive wakes Receive so that it checks the group's state again.
+func (g *group) wakeReceive() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
@@ -95,7 +104,7 @@ func (g *group) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Re
 	}
 	clear(g.verdicts)
 	if anyRequeued || g.atEOF.Load() {
-		g.signal()
+		g.wakeReceive()
 	}
 	return out
 }
@@ -108,12 +117,13 @@ func (g *group) Release(handles []any) {
 		}
 	}
 	if g.atEOF.Load() {
-		g.signal()
+		g.wakeReceive()
 	}
 }
 
-// reportSave reports a failed position save to the host. Of consecutive failures, only
-// the first is reported. A recreated position file is reported every time.
+// reportSave takes the result of saving the position and reports a failure to the host.
+// Of consecutive failures, only the first is reported. It also reports each time that
+// the position file was removed and had to be recreated.
 func (g *group) reportSave(err error) {
 	recreated := is[*position.RecreatedError](err)
 	g.mu.Lock()
@@ -128,7 +138,7 @@ func (g *group) reportSave(err error) {
 	}
 	g.mu.Unlock()
 	if report {
-		g.signal()
+		g.wakeReceive()
 	}
 }
 
@@ -142,14 +152,14 @@ func (g *group) Seek(ctx context.Context, to pluginapi.Position) error {
 		return f
 	}
 	g.atEOF.Store(false)
-	g.caughtUp, g.atEndMark, g.awaitingStart, g.overflowReported = false, false, false, false
+	g.caughtUp, g.atEndMark, g.awaitingStartTime, g.overflowReported = false, false, false, false
 	g.reportSave(g.tracker.Reset(position.Place(g.cursor.Place())))
 	return nil
 }
 
 // Finish is called at shutdown. It undoes the attempt count of deliveries that no
-// handler started. held lists the deliveries that wait for a delayed requeue. A handler
-// has run for those, so their attempts still count.
+// handler started. The held argument lists the deliveries that wait for a delayed
+// requeue. A handler has run for those, so their attempts still count.
 func (g *group) Finish(_ context.Context, held []any) {
 	var handled []*position.Entry
 	for _, h := range held {
@@ -164,7 +174,7 @@ func (g *group) Finish(_ context.Context, held []any) {
 
 // Close saves and unlocks the group's position.
 func (g *group) Close(context.Context) error {
-	if !g.awaitingStart {
+	if !g.awaitingStartTime {
 		g.tracker.Advance(position.Place(g.cursor.Place()))
 	}
 	g.replays.remove(g)

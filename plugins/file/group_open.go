@@ -17,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// subscribeGroup opens a subscription at its group's position.
+// subscribeGroup opens a subscription that continues from its consumer group's saved
+// position.
 func (c *conn) subscribeGroup(ctx context.Context, rd *reader.Reader, r *pluginapi.Registration, o settings.Subscription) (pluginapi.Subscription, error) {
 	op := fmt.Sprintf("subscribe to %s in the group %s", r.Name, o.Group)
 	t, err := c.openPosition(ctx, o.Group, r.Name)
@@ -38,8 +39,8 @@ func (c *conn) subscribeGroup(ctx context.Context, rd *reader.Reader, r *plugina
 	return pluginapi.Held(g, 0), nil
 }
 
-// openPosition opens a group's position. It waits briefly for a previous reader to
-// release the lock.
+// openPosition opens and locks the file that stores a consumer group's position. It
+// waits briefly for a previous reader to release the lock.
 func (c *conn) openPosition(ctx context.Context, group, name string) (t *position.Tracker, err error) {
 	retryWhileLocked(ctx, func() bool {
 		t, err = position.Open(c.groupsDir, group, name, c.output.options.Owner)
@@ -48,7 +49,8 @@ func (c *conn) openPosition(ctx context.Context, group, name string) (t *positio
 	return t, err
 }
 
-// openCursor opens the cursor at the saved position, or at a new group's start.
+// openCursor opens the cursor at the group's saved position. A new group has none, so
+// it uses the start option.
 func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 	match := reader.Pattern(g.name)
 	if g.tracker.IsNew() {
@@ -60,7 +62,7 @@ func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 		// The start time can be in the future. Saving the current position would then
 		// make a restarted group read records from before that time, so wait for the
 		// first matching record.
-		if g.awaitingStart = g.settings.Start.Kind() == settings.StartTime; g.awaitingStart {
+		if g.awaitingStartTime = g.settings.Start.Kind() == settings.StartTime; g.awaitingStartTime {
 			return nil
 		}
 		if err := g.tracker.Reset(position.Place(g.cursor.Place())); err != nil {
@@ -114,7 +116,8 @@ func (e *positionMismatchError) Error() string {
 
 func (e *positionMismatchError) Unwrap() error { return e.cause }
 
-// groupFault extends faultOf with the errors of group positions.
+// groupFault is like faultOf, but also recognizes errors about a consumer group's saved
+// position and adds a fix for them.
 func groupFault(op string, err error) *core.Fault {
 	f := &core.Fault{Code: core.FaultConflict, Message: op + ": " + err.Error()}
 	var fix string
@@ -136,8 +139,9 @@ func groupFault(op string, err error) *core.Fault {
 	return f
 }
 
-// positionFault is like groupFault, but attributes file system errors at path to the
-// groups setting.
+// positionFault is like groupFault, for an operation on the position file or directory
+// at path. If the error comes from the file system, the fault points the user to the
+// "groups" setting, which chooses that directory.
 func positionFault(op, path string, err error) *core.Fault {
 	f := groupFault(op, err)
 	if len(f.Diagnostics) > 0 && f.Diagnostics[0].Path == "group" || is[*position.RecreatedError](err) {

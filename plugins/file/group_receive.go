@@ -16,12 +16,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// idleSaveInterval is how often a group saves its position while no records match.
-// Otherwise the position could stay in a rotated file that is later removed.
+// idleSaveInterval is how often a group saves its position while it reads only records
+// of other keys. Without these saves, the saved position could keep pointing into an
+// old file until rotation deletes that file.
 const idleSaveInterval = time.Second
 
 // Receive returns redeliveries first, then new records. It reports the end of a replay
-// or an end mark only when no delivery is in flight, so that requeued records are
+// or of the stream only when no delivery is in flight, so that requeued records are
 // retried before the subscription ends.
 func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	if g.fatalErr != nil {
@@ -52,8 +53,9 @@ func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Bat
 	}
 }
 
-// finalBatch reports that all records are delivered and settled: io.EOF at an end mark,
-// and CaughtUp otherwise.
+// finalBatch returns the result of Receive once all records are delivered and settled.
+// That is io.EOF if the file ends with an end mark (the end-of-stream record), and a
+// batch with CaughtUp set otherwise.
 func (g *group) finalBatch() (pluginapi.Batch, error) {
 	if g.atEndMark {
 		return pluginapi.Batch{}, io.EOF
@@ -62,7 +64,8 @@ func (g *group) finalBatch() (pluginapi.Batch, error) {
 	return pluginapi.Batch{CaughtUp: true}, nil
 }
 
-// takeReports returns and clears the pending reports.
+// takeReports returns the error reports that wait to be sent to the host, and clears
+// the list.
 func (g *group) takeReports() []pluginapi.Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -71,7 +74,8 @@ func (g *group) takeReports() []pluginapi.Report {
 	return rs
 }
 
-// redeliver rereads queued records from the file and returns them as a batch.
+// redeliver reads the records that wait for redelivery from the file again, and returns
+// them as a batch.
 func (g *group) redeliver(ctx context.Context, room pluginapi.Room) (b pluginapi.Batch, err error) {
 	limit, bytes := min(room.Messages, maxBatch), min(room.Bytes, maxBatchBytes)
 	g.records, g.entries = g.records[:0], g.entries[:0]
@@ -105,8 +109,8 @@ func (g *group) redeliver(ctx context.Context, room pluginapi.Room) (b pluginapi
 	return b, err
 }
 
-// lostRecordReport returns the report for a queued record that is missing, damaged or
-// replaced. It returns false for any other read error.
+// lostRecordReport returns the report for a record that cannot be redelivered because
+// it is missing, corrupt or replaced. It returns false for any other read error.
 func lostRecordReport(at position.Place, r *reader.Record, err error) (pluginapi.Report, bool) {
 	if p, ok := errors.AsType[*reader.Problem](err); ok {
 		return reportOf(p), true
@@ -123,8 +127,8 @@ func lostRecordReport(at position.Place, r *reader.Record, err error) (pluginapi
 	return pluginapi.Report{}, false
 }
 
-// receiveNew waits for new records, problems or the end of the stream, and adds them to
-// b. It returns early if signal is called.
+// receiveNew waits for new records, for defects in the file or for the end of the
+// stream, and adds what it finds to b. It returns early if g.wakeReceive is called.
 func (g *group) receiveNew(ctx context.Context, room pluginapi.Room, b *pluginapi.Batch) error {
 	if room.Messages <= 0 || room.Bytes <= 0 || g.caughtUp {
 		select {
@@ -140,7 +144,7 @@ func (g *group) receiveNew(ctx context.Context, room pluginapi.Room, b *pluginap
 		g.reportSave(g.tracker.Save())
 		b.Deliveries, b.Memory = g.batcher.fromCursor(g.cursor, got.Records)
 		g.attachEntries(b.Deliveries)
-	case !g.awaitingStart:
+	case !g.awaitingStartTime:
 		g.tracker.Advance(position.Place(g.cursor.Place()))
 		g.reportSave(g.tracker.Save())
 	}
@@ -154,7 +158,7 @@ func (g *group) receiveNew(ctx context.Context, room pluginapi.Room, b *pluginap
 	return err
 }
 
-// readNext calls the cursor's Next. It stops waiting when g.signal is called or
+// readNext calls the cursor's Next. It stops waiting when g.wakeReceive is called or
 // idleSaveInterval has passed.
 func (g *group) readNext(ctx context.Context, room pluginapi.Room) (reader.Batch, error) {
 	waitCtx, cancel := context.WithTimeout(ctx, idleSaveInterval)
@@ -174,15 +178,16 @@ func (g *group) readNext(ctx context.Context, room pluginapi.Room) (reader.Batch
 	}
 	got, err := g.cursor.Next(waitCtx, g.batcher.capBatchSize(room.Messages), min(room.Bytes, maxBatchBytes))
 	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
-		return got, nil // interrupted by signal or idleSaveInterval
+		return got, nil // g.wakeReceive or the timeout interrupted the wait
 	}
 	return got, err
 }
 
-// trackDeliveries adds records to the tracker when they are first delivered.
+// trackDeliveries adds records to the group's position as unacked, when they are first
+// delivered.
 func (g *group) trackDeliveries(records []reader.Record) {
-	if g.awaitingStart {
-		g.awaitingStart = false
+	if g.awaitingStartTime {
+		g.awaitingStartTime = false
 		g.reportSave(g.tracker.Reset(position.Place(records[0].At)))
 	}
 	g.refs = g.refs[:0]
@@ -216,10 +221,12 @@ func (g *group) attachEntries(ds []pluginapi.Delivery) {
 	g.caughtUp = false
 }
 
-// attempt returns a delivery's attempt number: the group's delivery count plus the
-// value of the retry count header, if any. The header's value is capped so that the
-// first delivery never exceeds maxAttempts. A dead letter with a high count therefore
-// still reaches the handler once, as it would without a group.
+// attempt returns a delivery's attempt number: the number of times that the group has
+// delivered the record, plus the value of its retry count header, if any.
+//
+// The header's value is capped so that the first delivery never exceeds maxAttempts. A
+// dead letter with a high count therefore still reaches the handler once, as it would
+// without a group.
 func (g *group) attempt(delivered uint32, hs core.Headers) uint32 {
 	copies, _ := hs.Count()
 	if g.maxAttempts > 0 {

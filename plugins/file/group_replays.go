@@ -10,29 +10,29 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// replays lists an endpoint's groups that have the replay option. When the endpoint
-// appends a retry copy, these groups continue past the old end of the file, so that
-// they handle the retry before they finish.
-type replays struct {
+// replayGroupSet lists an endpoint's consumer groups that have the replay option, which
+// makes them stop at the end of the file. When the endpoint appends a retry copy, these
+// groups continue past the old end, so that they handle the retry before they finish.
+type replayGroupSet struct {
 	mu     sync.Mutex
 	groups []*group
 }
 
-func (r *replays) add(g *group) {
+func (r *replayGroupSet) add(g *group) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.groups = append(r.groups, g)
 }
 
-func (r *replays) remove(g *group) {
+func (r *replayGroupSet) remove(g *group) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.groups = slices.DeleteFunc(r.groups, func(other *group) bool { return other == g })
 }
 
-// wrapDone wraps the receipt callback of msgs. When a retry copy has been published,
-// the new callback wakes the groups that read its key.
-func (r *replays) wrapDone(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
+// wakeOnRetryReceipts wraps done, the receipt callback for msgs. When a retry copy has
+// been published, the returned callback wakes the groups that read the copy's key.
+func (r *replayGroupSet) wakeOnRetryReceipts(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
 	var keys []string // the names are copied, because a receipt can arrive after msgs is reused
 	for i := range msgs {
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
@@ -53,13 +53,13 @@ func (r *replays) wrapDone(msgs []pluginapi.Outgoing, done func(int, pluginapi.R
 	}
 }
 
-func (r *replays) wake(key string) {
+func (r *replayGroupSet) wake(key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, g := range r.groups {
 		if matchesKey(g.name, key) {
 			g.copyAppended.Store(true)
-			g.signal()
+			g.wakeReceive()
 		}
 	}
 }

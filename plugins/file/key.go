@@ -48,7 +48,8 @@ func checkPattern(name string) (message, fix string) {
 // isExactKey reports whether a valid subscription name is a single key, not a pattern.
 func isExactKey(name string) bool { return !strings.HasSuffix(name, "*") }
 
-// matchesKey reports whether the subscription with the valid name reads key.
+// matchesKey reports whether a subscription reads key. name is the subscription's key
+// or pattern, and must be valid.
 func matchesKey(name, key string) bool {
 	if prefix, pattern := strings.CutSuffix(name, "*"); pattern {
 		return strings.HasPrefix(key, prefix) && key != format.PrimeKey && key != format.EndKey

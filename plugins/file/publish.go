@@ -78,9 +78,10 @@ func checkOutgoing(m *pluginapi.Outgoing) *core.Fault {
 	return nil
 }
 
-// entryOf converts a message to a writer entry. It strips the sequence header from
-// application messages: the reader adds a new one, and a message without other headers
-// then needs no envelope. Copies and dead letters keep the header, as in RustStream.
+// entryOf converts a message to a writer entry. It strips the sequence number header
+// from application messages, because the reader adds a new one. A message with no other
+// headers can then be stored as a bare payload. Copies and dead letters keep the
+// header, as they do in RustStream.
 func entryOf(m *pluginapi.Outgoing) writer.Entry {
 	e := writer.Entry{Key: m.Message.Name, Headers: m.Message.Headers, Payload: m.Message.Payload}
 	if m.Purpose == pluginapi.PurposeApplication {
@@ -105,7 +106,7 @@ func receiptOf(sequence uint64, err error) pluginapi.Receipt {
 		return pluginapi.Refused(f)
 	}
 	r := pluginapi.Confirmed()
-	const prefix = "sequence " // a position is a start string, so it can be passed to Seek
+	const prefix = "sequence " // same syntax as the start option, so Seek accepts the receipt's position
 	r.Position = strconv.AppendUint(append(make([]byte, 0, len(prefix)+envelope.MaxDigits), prefix...), sequence, 10)
 	return r
 }

@@ -16,17 +16,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// output is the writing side of a connection. Its writer is opened at Connect or
-// by the first publish, and holds the lock of the path from then on.
+// output is the writing side of a connection. Connect or the first publish opens its
+// writer, which then keeps other processes from writing to the path.
 type output struct {
 	path          string
 	options       writer.Options
 	copyPublished atomic.Bool // a retry copy was published
 
-	sem            chan struct{} // a cancelable mutex that guards the fields below
-	writer         *writer.Writer
-	closed         bool
-	lastLockHolder segment.LockedError // who held the lock when the last wait timed out; later publishes do not wait for the same holder
+	sem    chan struct{} // a cancelable mutex that guards the fields below
+	writer *writer.Writer
+	closed bool
+	// lastLockHolder identifies the process that held the file lock when the last wait
+	// for it timed out. While that process still holds the lock, publishes fail without
+	// waiting.
+	lastLockHolder segment.LockedError
 
 	entries []writer.Entry // scratch space, reused between batches
 }
@@ -93,9 +96,9 @@ func (o *output) open(ctx context.Context) error {
 	return nil
 }
 
-// openWriter opens the writer. It waits for the lock, because the lock is often held
-// only briefly: by a reader that creates the file, a one-off publisher or the plugin of
-// a killed host.
+// openWriter opens the writer. It waits for the file lock, because other processes
+// often hold it only briefly. Examples are a reader that creates the file, a one-off
+// publisher and the plugin of a killed host.
 func (o *output) openWriter(ctx context.Context) (w *writer.Writer, err error) {
 	var held *segment.LockedError
 	retryWhileLocked(ctx, func() bool {

@@ -13,8 +13,8 @@ import (
 )
 
 // A delivery's position is encoded as a version byte and three 8-byte integers: the
-// file's creation time, the record's offset and the record's sequence. Seek also
-// accepts a start string, such as "sequence 7".
+// file's creation time, the record's offset and the record's sequence number. Seek also
+// accepts a position in the syntax of the start option, such as "sequence 7".
 const (
 	positionVersion = 1
 	positionLen     = 1 + 3*8
@@ -33,7 +33,8 @@ func appendPosition(dst []byte, r *reader.Record) []byte {
 	return binary.BigEndian.AppendUint64(dst, r.Sequence)
 }
 
-// parsePosition reads what appendPosition wrote.
+// parsePosition decodes a position that appendPosition encoded. It reports false if b
+// is not one.
 func parsePosition(b []byte) (recordPosition, bool) {
 	if len(b) != positionLen || b[0] != positionVersion {
 		return recordPosition{}, false
@@ -64,9 +65,9 @@ func startOf(s settings.Start, defaultKind reader.StartKind) reader.Start {
 	}
 }
 
-// seekStart converts a seek target to a reader.Start. If the target is a delivery's
+// startOfSeekTarget converts a seek target to a reader.Start. If the target is a delivery's
 // position, it also returns that position for the caller to verify.
-func seekStart(to pluginapi.Position, name string) (reader.Start, *recordPosition, error) {
+func startOfSeekTarget(to pluginapi.Position, name string) (reader.Start, *recordPosition, error) {
 	switch to.Kind {
 	case pluginapi.PositionBeginning:
 		return reader.Start{Kind: reader.Beginning}, nil, nil
@@ -81,15 +82,15 @@ func seekStart(to pluginapi.Position, name string) (reader.Start, *recordPositio
 	s, err := settings.ParseStart(string(to.Value))
 	switch {
 	case err != nil:
-		return reader.Start{}, nil, badPosition("it is neither the position of a delivery nor a start", "use the position of a delivery, or a start such as \"sequence 7\"")
+		return reader.Start{}, nil, badPositionFault("it is neither the position of a delivery nor a start", "use the position of a delivery, or a start such as \"sequence 7\"")
 	case s.Kind() == settings.StartSequence && !isExactKey(name):
-		return reader.Start{}, nil, badPosition("sequences are counted per key, and "+quoteName(name)+" reads several", "seek to a time")
+		return reader.Start{}, nil, badPositionFault("sequences are counted per key, and "+quoteName(name)+" reads several", "seek to a time")
 	}
 	return startOf(s, reader.Beginning), nil, nil
 }
 
-// badPosition returns the fault for an invalid seek target.
-func badPosition(message, fix string) *core.Fault {
+// badPositionFault returns the fault for an invalid seek target.
+func badPositionFault(message, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,
 		Message:     "seek",

@@ -17,7 +17,7 @@ func FuzzSeekPosition(f *testing.F) {
 	f.Add([]byte{}, "k")
 	f.Add(appendPosition(nil, &reader.Record{Sequence: 7, At: reader.Place{Created: 1700000000000, Offset: 128}}), "k")
 	f.Fuzz(func(t *testing.T, value []byte, name string) {
-		start, record, err := seekStart(pluginapi.Position{Kind: pluginapi.PositionExact, Value: value}, name)
+		start, record, err := startOfSeekTarget(pluginapi.Position{Kind: pluginapi.PositionExact, Value: value}, name)
 		switch {
 		case err != nil:
 		case record != nil:

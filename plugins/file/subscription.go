@@ -20,7 +20,8 @@ const (
 	maxBatchBytes = 1 << 20
 )
 
-// subscription is a subscription without a group. One goroutine calls Receive and Seek.
+// subscription is a subscription without a consumer group, so it has no acks. One
+// goroutine calls Receive and Seek.
 type subscription struct {
 	registration pluginapi.Registration
 	options      string // the registration's options, as JSON
@@ -103,13 +104,14 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	return b, nil
 }
 
-// savePosition records the cursor's position in the resume state.
+// savePosition records the cursor's position, so that a restarted plugin can continue
+// from there.
 func (s *subscription) savePosition(caughtUp bool) {
 	s.resume.update(&s.registration, s.options, s.cursor.Place(), caughtUp)
 }
 
-// Seek moves the subscription. Seeking past the end of the stream returns an error, and
-// also ends the subscription unless it is a replay.
+// Seek moves the subscription. Seeking past the end of the stream returns an error. It
+// also ends the subscription, unless the replay option is set.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	err := seekCursor(ctx, s.cursor, s.registration.Name, to)
 	if err == nil {
@@ -123,11 +125,11 @@ func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	return f
 }
 
-// seekCursor moves cursor to the position to. name is the subscription's key or
+// seekCursor moves cursor to the given position. name is the subscription's key or
 // pattern. If the position comes from a delivery, seekCursor first checks that the same
-// record is still there and that its key matches name.
+// record is still in the file and that its key matches name.
 func seekCursor(ctx context.Context, cursor *reader.Cursor, name string, to pluginapi.Position) error {
-	start, target, err := seekStart(to, name)
+	start, target, err := startOfSeekTarget(to, name)
 	if err != nil {
 		return err
 	}
@@ -137,13 +139,13 @@ func seekCursor(ctx context.Context, cursor *reader.Cursor, name string, to plug
 			return err
 		}
 		if r.Sequence != target.sequence || !matchesKey(name, r.Key) {
-			return badPosition("there is another record at "+target.String(), "use the position of a delivery of this subscription")
+			return badPositionFault("there is another record at "+target.String(), "use the position of a delivery of this subscription")
 		}
 	}
 	return cursor.Seek(ctx, start)
 }
 
-// Settle rejects all verdicts, because only groups support them.
+// Settle answers every verdict as unsupported, because only consumer groups have acks.
 func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// Saves of the resume state are rate limited. The minimum time between saves is
-// resumeMinInterval, and grows by that amount for every resumeBytesPerInterval bytes of
-// state. A state larger than maxResumeBytes is not saved.
+// These constants limit how often a resumeState is sent to the host. The minimum time
+// between saves is resumeMinInterval, and grows by that amount for every
+// resumeBytesPerInterval bytes of state. A state larger than maxResumeBytes is not
+// saved.
 const (
 	resumeMinInterval      = time.Millisecond
 	resumeBytesPerInterval = 1 << 10
@@ -27,7 +28,7 @@ type resumePoint struct {
 	Options string `json:"options"`
 	Created int64  `json:"created"`
 	Offset  int64  `json:"offset"`
-	Caught  bool   `json:"caught_up,omitempty"` // the replay has finished and must not read later records
+	Caught  bool   `json:"caught_up,omitempty"` // the subscription is a replay that reached the end, and must not read later records
 }
 
 // resumeState tracks the positions of subscriptions without a group, by registration
@@ -41,20 +42,20 @@ type resumeState struct {
 	save       func([]byte)
 	lastSave   time.Time
 	interval   time.Duration // minimum time between saves
-	timer      *time.Timer   // set while a delayed save is scheduled
+	timer      *time.Timer   // calls runPostponedSave; nil if no save is postponed
 	closed     bool
-	sizeWarned bool // the maxResumeBytes warning was logged
+	sizeWarned bool // the warning that the state exceeds maxResumeBytes was logged
 }
 
 // newResumeState decodes the state that the previous plugin process saved.
 func newResumeState(resume []byte, log *slog.Logger) *resumeState {
 	rs := &resumeState{log: log, points: make(map[uint32]resumePoint), interval: resumeMinInterval}
 	if len(resume) > 0 {
-		var at map[uint32]resumePoint
-		if err := json.Unmarshal(resume, &at); err != nil {
+		var saved map[uint32]resumePoint
+		if err := json.Unmarshal(resume, &saved); err != nil {
 			log.Warn("cannot read saved subscription positions; using the configured starts", "error", err)
-		} else if at != nil {
-			rs.points = at
+		} else if saved != nil {
+			rs.points = saved
 		}
 	}
 	return rs
@@ -68,8 +69,8 @@ func (rs *resumeState) lookup(r *pluginapi.Registration) (resumePoint, bool) {
 	return at, ok && at.Name == r.Name && at.Options == string(r.Options.JSON())
 }
 
-// finishedReplays returns the final position of each replay that has reached the end of
-// the file.
+// finishedReplays returns the final position of each subscription that has the replay
+// option and has reached the end of the file.
 func (rs *resumeState) finishedReplays() (ends []resumePoint) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -91,7 +92,7 @@ func (rs *resumeState) update(r *pluginapi.Registration, options string, at read
 	switch wait := rs.interval - time.Since(rs.lastSave); {
 	case save == nil || rs.timer != nil || rs.closed:
 	case wait > 0:
-		rs.timer = time.AfterFunc(wait, rs.saveDelayed)
+		rs.timer = time.AfterFunc(wait, rs.runPostponedSave)
 	default:
 		data = rs.encode()
 	}
@@ -101,8 +102,9 @@ func (rs *resumeState) update(r *pluginapi.Registration, options string, at read
 	}
 }
 
-// saveDelayed runs a save that update postponed.
-func (rs *resumeState) saveDelayed() {
+// runPostponedSave saves the state when rs.timer fires. [resumeState.update] starts
+// that timer if the previous save was too recent.
+func (rs *resumeState) runPostponedSave() {
 	rs.mu.Lock()
 	rs.timer = nil
 	var data []byte

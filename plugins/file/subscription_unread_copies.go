@@ -15,8 +15,9 @@ import (
 // delays shutdown.
 const countCopiesTimeout = 2 * time.Second
 
-// logUnreadCopies logs a warning for each replay that finished before some of its retry
-// copies were appended.
+// logUnreadCopies logs a warning for each replay that left retry copies unread. A
+// replay is a subscription that stops at the end of the file, so it misses copies that
+// are appended afterwards.
 func (c *conn) logUnreadCopies(ctx context.Context, r *reader.Reader) {
 	ctx, cancel := context.WithTimeout(ctx, countCopiesTimeout)
 	defer cancel()
@@ -31,8 +32,8 @@ func (c *conn) logUnreadCopies(ctx context.Context, r *reader.Reader) {
 	}
 }
 
-// countCopies counts the subscription's records that follow the resume point and have a
-// retry count header.
+// countCopies counts the retry copies after a subscription's final position. It
+// recognizes a copy by its retry count header.
 func countCopies(ctx context.Context, r *reader.Reader, at resumePoint) (n int, err error) {
 	at.Caught = false
 	cursor, err := r.Cursor(reader.Pattern(at.Name), at.start(), true)
@@ -43,7 +44,7 @@ func countCopies(ctx context.Context, r *reader.Reader, at resumePoint) (n int, 
 	for {
 		b, err := cursor.Next(ctx, maxBatch, maxBatchBytes)
 		for i := range b.Records {
-			headers, _, _ := envelope.Decode(b.Records[i].Payload) // a copy always decodes
+			headers, _, _ := envelope.Decode(b.Records[i].Payload) // a record that fails to decode is not a copy
 			if _, ok := headers.Get(core.CountHeader); ok {
 				n++
 			}

@@ -84,7 +84,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 			capabilities(anyKey, false),
 			pluginapi.HeldCapabilities(capabilities(anyKey, true)),
 		},
-		Publishing: publishing(settings.FsyncEach),
+		Publishing: publishCapabilities(settings.FsyncEach),
 		Seeks:      true,
 	}
 }

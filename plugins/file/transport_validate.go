@@ -14,7 +14,8 @@ import (
 
 // Limits on settings.
 const (
-	// beaconUnit is the granularity of beacon_interval, in bytes.
+	// beaconUnit is the number of bytes of which the beacon_interval setting must be a
+	// multiple.
 	beaconUnit = 1024
 	// maxFileName is the maximum length of the file name. It leaves room for the suffixes
 	// of rotated and auxiliary files within the usual 255-byte limit.

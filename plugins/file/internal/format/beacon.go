@@ -14,18 +14,19 @@ const (
 	// length of the fields before the markers: delimiter, Remaining and marker count.
 	minBeaconLen  = 1 + 4 + 1 + 1
 	beaconHeadLen = minBeaconLen - 1
-	// markerFixedLen is the length of the fields after a marker's key: shard, sequence,
-	// time and running checksum.
+	// markerFixedLen is the length of the fields that follow the key in an encoded
+	// [Marker]: shard, sequence, time and checksum.
 	markerFixedLen = 8 + 8 + 8 + 2
-	// maxMarkerLen is the size that the format assumes for each marker.
+	// maxMarkerLen is the number of bytes that [MarkerCapacity] reserves for each
+	// marker.
 	maxMarkerLen = 282
 	// maxMarkers is the highest value of the one-byte marker count.
 	maxMarkers = 255
 )
 
-// Marker describes the latest record of a key, which can be the record that the beacon
-// splits. Checksum is the key's running checksum: a checksum over the checksums of the
-// key's records so far.
+// Marker is the part of a [Beacon] that describes the latest record of one key. That
+// can be the record that the beacon splits. Checksum is the key's running checksum: a
+// checksum over the checksums of the key's records so far.
 //
 // Readers do not verify the running checksum. When a writer reopens a file, it restarts
 // the running checksum from the last record's checksum.
@@ -34,9 +35,12 @@ type Marker struct {
 	Checksum uint16
 }
 
-// Beacon is the index entry at each multiple of the beacon interval.
+// Beacon is an index entry that is written at each multiple of [Header].Interval bytes.
+// If that offset falls inside a record, the beacon splits the record in two.
 type Beacon struct {
-	Remaining uint32 // number of bytes of the split record after this beacon, excluding later beacons
+	// Remaining is the number of bytes of the split record that follow this beacon, not
+	// counting later beacons. It is 0 if the beacon splits no record.
+	Remaining uint32
 	Markers   []Marker
 }
 
@@ -46,8 +50,9 @@ type BeaconError struct{ Reason string }
 // Error implements error.
 func (e *BeaconError) Error() string { return "invalid beacon: " + e.Reason }
 
-// MarkerCapacity returns the maximum number of markers per beacon for a beacon
-// interval. If a file has more keys, successive beacons rotate through them.
+// MarkerCapacity returns the maximum number of markers per beacon, for beacons that are
+// interval bytes apart. If a file has more keys than that, successive beacons take
+// turns listing them.
 func MarkerCapacity(interval uint32) int {
 	if interval < minBeaconLen {
 		return 0
@@ -105,7 +110,8 @@ func ParseBeacon(b []byte) (Beacon, int, error) {
 	return out, size, nil
 }
 
-// beaconRemaining returns the Remaining field of a beacon that beaconLen has accepted.
+// beaconRemaining returns the Remaining field of the encoded beacon in b. The caller
+// must have checked b with beaconLen.
 func beaconRemaining(b []byte) uint32 { return binary.BigEndian.Uint32(b[1:]) }
 
 // beaconLen returns the length of the beacon at the start of b. It checks only lengths

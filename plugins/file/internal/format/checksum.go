@@ -4,8 +4,8 @@ package format
 
 // The checksum is CRC-16/CDMA2000, with no reflection and no final XOR.
 const (
-	// InitialChecksum is the checksum of empty input, and the initial value of a
-	// running checksum.
+	// InitialChecksum is the checksum of empty input. Pass it to the first call of
+	// [UpdateChecksum] or [UpdateRunning].
 	InitialChecksum = 0xffff
 
 	polynomial = 0xc867
@@ -59,7 +59,8 @@ func UpdateChecksum(crc uint16, p []byte) uint16 {
 	return crc
 }
 
-// UpdateRunning adds a record's checksum to its key's running checksum, which starts at
+// UpdateRunning adds a record's checksum to its key's running checksum, which is a
+// checksum over the checksums of all the key's records. The running checksum starts at
 // InitialChecksum.
 func UpdateRunning(running, checksum uint16) uint16 {
 	return UpdateChecksum(running, []byte{byte(checksum >> 8), byte(checksum)})

@@ -4,22 +4,22 @@ package format
 
 import "bytes"
 
-// EndLen is the length of an end mark.
+// EndLen is the length of an end mark, the record that ends a stream.
 const EndLen = RecordOverhead + len(EndKey) + len(EndPayload)
 
-// AppendEnd appends an end mark.
+// AppendEnd appends an end mark, the record that ends a stream.
 func AppendEnd(dst []byte, time int64) []byte {
 	return AppendRecord(dst, Head{Key: EndKey, Time: time}, []byte(EndPayload))
 }
 
-// IsEnd reports whether the record is an end mark.
+// IsEnd reports whether the record is an end mark, which ends the stream.
 func (r *Record) IsEnd() bool {
 	return string(r.Key) == EndKey && string(r.Payload) == EndPayload
 }
 
-// IsEndRemnant reports whether b, the last bytes of a file, is a proper suffix of an
-// end mark. RustStream writes the next record over an end mark without truncating the
-// file, so a shorter record leaves such a remnant.
+// IsEndRemnant reports whether b, the last bytes of a file, is the leftover end of a
+// partly overwritten end mark. RustStream writes the next record over an end mark
+// without truncating the file, so a shorter record leaves such a remnant.
 func IsEndRemnant(b []byte) bool {
 	if len(b) == 0 || len(b) >= EndLen {
 		return false
@@ -35,10 +35,10 @@ func IsEndRemnant(b []byte) bool {
 	return bytes.Equal(mark[cut:], b)
 }
 
-// MatchBeaconRemnant reports whether b could be what remains of a beacon whose start
-// was overwritten: part of a marker, then complete markers of shard 0, then the
-// delimiter. It also returns the number of complete markers. If that is 0, the match
-// can easily be accidental.
+// MatchBeaconRemnant reports whether b could be what remains of a [Beacon] whose start
+// was overwritten. Such a remnant consists of part of a [Marker], then complete markers
+// of shard 0, then the delimiter. It also returns the number of complete markers. If
+// that is 0, the match can easily be accidental.
 func MatchBeaconRemnant(b []byte) (markers int, ok bool) {
 	if len(b) == 0 || b[len(b)-1] != delimiter {
 		return 0, len(b) == 0

@@ -29,8 +29,9 @@ type DamageError struct {
 	Sequence uint64 // record sequence, or 0 if unknown
 	Reason   string
 	// Resume is the index in the parser's input at which parsing can continue. It is
-	// set only if the damage is limited to the payload. Otherwise it is 0, and callers
-	// find the next record with [Parser.BoundaryAfterBeacon].
+	// set only if just the payload is corrupt, so that the record's length can be
+	// trusted. Otherwise it is 0, and callers find the next record with
+	// [Parser.BoundaryAfterBeacon].
 	Resume int
 }
 

@@ -14,7 +14,7 @@
 //     in a beacon describes the latest record of one key.
 //   - A record boundary is an offset between two records, where parsing can start.
 //   - The priming record is the first record of a file. Its key is [PrimeKey].
-//   - An end mark is a record that ends the stream. Its key is [EndKey].
+//   - An end mark, or end-of-stream record, ends the stream. Its key is [EndKey].
 //   - A torn record is an incomplete last record, left by an interrupted write.
 //
 // # Caveats
@@ -39,8 +39,9 @@ const (
 	TailLen = 2 + 1
 	// MaxRecord is the maximum record length, excluding beacons.
 	MaxRecord = RecordOverhead + MaxKey + MaxPayload
-	// MaxPayload is the maximum payload length: the envelope of a 64 MiB message with
-	// the maximum number of headers. A record that claims more is damaged.
+	// MaxPayload is the maximum payload length. It fits a 64 MiB message with the
+	// maximum number of headers, as package envelope encodes it. A record that declares
+	// a longer payload is corrupt.
 	MaxPayload = len("rs1:") + (maxMessage+8*envelope.MaxHeaders+4+2)/3*4
 
 	maxMessage = 64 << 20
@@ -51,7 +52,8 @@ const (
 	delimiter = 0x0d
 )
 
-// Reserved records, which are not delivered as messages.
+// These keys and payloads belong to the format's own records, which are not delivered
+// as messages.
 const (
 	// PrimeKey is the key of the priming record, which RustStream expects at the start
 	// of every file.

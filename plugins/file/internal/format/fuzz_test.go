@@ -65,7 +65,7 @@ func FuzzParser(f *testing.F) {
 		for off = off & 0xffff_ffff; ; {
 			var rec Record
 			n, err := p.Next(in, off, &rec)
-			if len(p.Spill) > len(in) || cap(p.Spill) > 2*len(in)+minSpill {
+			if len(p.Spill) > len(in) || cap(p.Spill) > 2*len(in)+minSpillCapacity {
 				t.Fatalf("%d bytes made a spill of %d", len(in), cap(p.Spill))
 			}
 			if short, ok := errors.AsType[*ShortError](err); ok {

@@ -13,7 +13,7 @@ const (
 	HeaderSize = 128
 	// MaxName is the longest file name a header holds.
 	MaxName = HeaderSize - len(magic) - 1 - 1 - 8 - 4 - 1
-	// IntervalUnit is the granularity of beacon intervals, in bytes.
+	// IntervalUnit is the number of bytes of which Header.Interval must be a multiple.
 	IntervalUnit = 1024
 
 	magic   = "Ss"
@@ -24,7 +24,7 @@ const (
 type Header struct {
 	Name     string // base name at the time of creation
 	Created  int64  // ms since the epoch
-	Interval uint32 // bytes between beacons, a positive multiple of IntervalUnit
+	Interval uint32 // bytes from one [Beacon] to the next; a positive multiple of IntervalUnit
 }
 
 // HeaderError reports an invalid stream file header.

@@ -11,16 +11,17 @@ import (
 
 // Parser decodes the records of one file.
 type Parser struct {
-	// Interval is the file's beacon interval.
+	// Interval is the number of bytes from one [Beacon] to the next, from the file's
+	// header.
 	Interval uint32
-	// Spill holds the reassembled copies of records that beacons split. When it is
-	// full, the parser replaces it with a new array and never moves existing data.
-	// Records therefore stay valid until the caller reuses the buffer with Spill[:0].
-	// Set it to nil to release the memory.
+	// Spill is a buffer in which the parser reassembles records that a [Beacon] splits.
+	// When it is full, the parser replaces it with a new array and never moves existing
+	// data. Records therefore stay valid until the caller reuses the buffer with
+	// Spill[:0]. Set it to nil to release the memory.
 	Spill []byte
 
-	spans []span                          // fragments of the current record
-	head  [1 + MaxKey + headFixedLen]byte // scratch space for a head that a beacon splits
+	spans []span                          // the pieces of the current record, if beacons split it
+	head  [1 + MaxKey + headFixedLen]byte // scratch space to reassemble the fields before the payload
 }
 
 // Next decodes one record into rec and returns the number of bytes consumed. b starts
@@ -51,9 +52,9 @@ func (p *Parser) Next(b []byte, off int64, rec *Record) (int, error) {
 	return p.verifyRecord(b[begin:end], b, off, begin, end, headLen, rec)
 }
 
-// ReadHead is like Next but decodes only the record's head. It returns the record's
-// index in b and its payload length. If a beacon splits the head, rec.Key is valid only
-// until the next call.
+// ReadHead is like Next but decodes only the record's head, the fields before the
+// payload. It returns the record's index in b and its payload length. If a [Beacon]
+// splits the head, rec.Key is valid only until the next call.
 func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payloadLen int, err error) {
 	*rec = Record{}
 	room := p.bytesToBeacon(off)
@@ -75,7 +76,7 @@ func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payloadLen i
 	headLen := 1 + k + headFixedLen
 	if int64(headLen) > room || headLen > len(r) {
 		if keyPrefix := r[1:min(int64(len(r)), int64(1+k), room)]; !streamkey.ValidChars(keyPrefix) {
-			return 0, 0, keyDamage(keyPrefix, at)
+			return 0, 0, newKeyDamageError(keyPrefix, at)
 		}
 		if _, err := p.findSpans(b, off, begin, headLen, 0, rec); err != nil {
 			return 0, 0, err
@@ -87,15 +88,16 @@ func (p *Parser) ReadHead(b []byte, off int64, rec *Record) (begin, payloadLen i
 	}
 	n := rec.decodeHead(r, k)
 	if !streamkey.ValidChars(rec.Key) {
-		return 0, 0, keyDamage(rec.Key, at)
+		return 0, 0, newKeyDamageError(rec.Key, at)
 	}
 	if n > int64(MaxPayload) {
-		return 0, 0, recordDamage(rec, at, "a payload of %d bytes, at most %d are possible", n, MaxPayload)
+		return 0, 0, newRecordDamageError(rec, at, "a payload of %d bytes, at most %d are possible", n, MaxPayload)
 	}
 	return begin, int(n), nil
 }
 
-// bytesToBeacon returns the distance from off to the next beacon offset.
+// bytesToBeacon returns the distance from the file offset off to the next multiple of
+// p.Interval, where a [Beacon] starts.
 func (p *Parser) bytesToBeacon(off int64) int64 {
 	return int64(p.Interval) - off%int64(p.Interval)
 }
@@ -108,11 +110,11 @@ func (p *Parser) verifyRecord(r, b []byte, off int64, begin, end, headLen int, r
 	rec.Payload = r[headLen:tail:tail]
 	rec.Checksum = binary.BigEndian.Uint16(r[tail:])
 	if last := r[len(r)-1]; last != delimiter {
-		return 0, recordDamage(rec, at, "it closes with %02x, not with %02x", last, delimiter)
+		return 0, newRecordDamageError(rec, at, "it closes with %02x, not with %02x", last, delimiter)
 	}
 	if crc := Checksum(rec.Payload); crc != rec.Checksum {
-		err := recordDamage(rec, at, "the payload has the checksum %04x, the record says %04x", crc, rec.Checksum)
-		if p.plausibleStart(b[end:], off+int64(end)) {
+		err := newRecordDamageError(rec, at, "the payload has the checksum %04x, the record says %04x", crc, rec.Checksum)
+		if p.couldStartRecordOrBeacon(b[end:], off+int64(end)) {
 			err.Resume = end
 		}
 		return 0, err
@@ -120,9 +122,9 @@ func (p *Parser) verifyRecord(r, b []byte, off int64, begin, end, headLen int, r
 	return end, nil
 }
 
-// plausibleStart reports whether b, at the file offset off, could be the start of a
+// couldStartRecordOrBeacon reports whether b, at the file offset off, could be the start of a
 // record or beacon. It reports true if b is empty.
-func (p *Parser) plausibleStart(b []byte, off int64) bool {
+func (p *Parser) couldStartRecordOrBeacon(b []byte, off int64) bool {
 	if len(b) == 0 {
 		return true
 	}
@@ -133,10 +135,10 @@ func (p *Parser) plausibleStart(b []byte, off int64) bool {
 	return k > 0 && k <= MaxKey && streamkey.ValidChars(b[1:min(len(b), 1+k, int(p.bytesToBeacon(off)))])
 }
 
-func keyDamage(key []byte, off int64) *DamageError {
+func newKeyDamageError(key []byte, off int64) *DamageError {
 	return &DamageError{Offset: off, Reason: "a record with the key " + quote(key)}
 }
 
-func recordDamage(rec *Record, off int64, format string, args ...any) *DamageError {
+func newRecordDamageError(rec *Record, off int64, format string, args ...any) *DamageError {
 	return &DamageError{Offset: off, Key: string(rec.Key), Sequence: rec.Sequence, Reason: fmt.Sprintf(format, args...)}
 }

@@ -2,14 +2,17 @@
 
 package format
 
-// span is the input range of one fragment of a record.
+// span is the range, in the parser's input, of one fragment of a record. A record has
+// several fragments if a [Beacon] splits it.
 type span struct{ from, to int }
 
-// findSpans locates the first wantLen bytes of the record that starts at b[begin]. It
-// stores their fragments in p.spans and returns the index after the last fragment.
-// recordLen is the record's length, or 0 if unknown. A beacon whose Remaining field
-// contradicts recordLen is reported as damage, even if b is too short for the whole
-// record.
+// findSpans locates the first wantLen bytes of the record that starts at b[begin],
+// leaving out each [Beacon] among them. It stores the fragments in p.spans and returns
+// the index after the last one.
+//
+// recordLen is the record's length, or 0 if unknown. If a beacon's Remaining field
+// contradicts recordLen, findSpans returns a *DamageError, even if b is too short for
+// the whole record.
 func (p *Parser) findSpans(b []byte, off int64, begin, wantLen, recordLen int, rec *Record) (int, error) {
 	p.spans = p.spans[:0]
 	at, got := begin, 0
@@ -27,26 +30,27 @@ func (p *Parser) findSpans(b []byte, off int64, begin, wantLen, recordLen int, r
 		if got += part; got == wantLen {
 			return at, nil
 		}
-		size, left, err := p.MeasureBeacon(b[at:])
+		size, remaining, err := p.MeasureBeacon(b[at:])
 		switch err := err.(type) { //nolint:errorlint // MeasureBeacon does not wrap errors
 		case nil:
 		case *ShortError:
 			return 0, &ShortError{Need: at + err.Need + wantLen - got}
 		default:
-			return 0, recordDamage(rec, off+int64(begin), "%v at offset %d, within the record", err, off+int64(at))
+			return 0, newRecordDamageError(rec, off+int64(begin), "%v at offset %d, within the record", err, off+int64(at))
 		}
-		if recordLen > 0 && int64(left) != int64(recordLen-got) {
-			return 0, recordDamage(rec, off+int64(begin), "of its %d bytes %d follow the beacon at offset %d, which says %d",
-				recordLen, recordLen-got, off+int64(at), left)
+		if recordLen > 0 && int64(remaining) != int64(recordLen-got) {
+			return 0, newRecordDamageError(rec, off+int64(begin), "of its %d bytes %d follow the beacon at offset %d, which says %d",
+				recordLen, recordLen-got, off+int64(at), remaining)
 		}
 		at += size
 	}
 }
 
-// joinSpans concatenates p.spans in p.Spill and returns the result.
+// joinSpans copies the fragments listed in p.spans from b to p.Spill, and returns the
+// reassembled record.
 func (p *Parser) joinSpans(b []byte, total int) []byte {
 	if cap(p.Spill)-len(p.Spill) < total {
-		p.Spill = make([]byte, 0, max(total, minSpill))
+		p.Spill = make([]byte, 0, max(total, minSpillCapacity))
 	}
 	begin := len(p.Spill)
 	for _, s := range p.spans {
@@ -55,5 +59,6 @@ func (p *Parser) joinSpans(b []byte, total int) []byte {
 	return p.Spill[begin:len(p.Spill):len(p.Spill)]
 }
 
-// minSpill is the minimum capacity of Spill, so small records share an array.
-const minSpill = 4 << 10
+// minSpillCapacity is the minimum capacity of Parser.Spill, so that small records share
+// an array.
+const minSpillCapacity = 4 << 10

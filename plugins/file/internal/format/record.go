@@ -4,8 +4,8 @@ package format
 
 import "encoding/binary"
 
-// Record is a decoded record. Key and Payload refer to the parser's input, or to
-// Parser.Spill if a beacon splits the record.
+// Record is a decoded record. Key and Payload point into the parser's input. If a
+// [Beacon] splits the record, they point into the reassembled copy in Parser.Spill.
 type Record struct {
 	Key      []byte
 	Shard    uint64
@@ -15,20 +15,23 @@ type Record struct {
 	Checksum uint16 // as stored in the file
 }
 
-// RecordLen returns the length of a record, excluding beacons.
+// RecordLen returns the encoded length of a record, not counting any [Beacon] that
+// splits it.
 func RecordLen[T string | []byte](key T, payloadLen int) int {
 	return RecordOverhead + len(key) + payloadLen
 }
 
-// AppendRecord appends a record without a beacon in it. The key must be valid,
-// the payload no longer than MaxPayload.
+// AppendRecord appends an encoded record. The caller must insert any [Beacon] that
+// falls inside it. The key must be valid, and the payload must not be longer than
+// MaxPayload.
 func AppendRecord(dst []byte, h Head, payload []byte) []byte {
 	dst = AppendHead(dst, h, len(payload))
 	dst = append(dst, payload...)
 	return AppendTail(dst, Checksum(payload))
 }
 
-// AppendHead appends the head of a record with the given payload length.
+// AppendHead appends the fields that precede a record's payload: those of h, and the
+// payload length.
 func AppendHead(dst []byte, h Head, payloadLen int) []byte {
 	return binary.BigEndian.AppendUint32(appendHead(dst, h), uint32(payloadLen))
 }
@@ -44,7 +47,8 @@ func ParseTail(b []byte) (checksum uint16, ok bool) {
 	return binary.BigEndian.Uint16(b), b[TailLen-1] == delimiter
 }
 
-// IsDelimiter reports whether b is the byte that ends records and frames beacons.
+// IsDelimiter reports whether b is the byte that ends each record, and that starts and
+// ends each [Beacon].
 func IsDelimiter(b byte) bool { return b == delimiter }
 
 func appendHead(dst []byte, h Head) []byte {
@@ -55,7 +59,8 @@ func appendHead(dst []byte, h Head) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.Time))
 }
 
-// decodeHead fills r from an encoded head and returns the payload length.
+// decodeHead fills r from head, the encoded fields before the payload, and returns the
+// payload length.
 func (r *Record) decodeHead(head []byte, keyLen int) (payloadLen int64) {
 	fixed := head[1+keyLen : 1+keyLen+headFixedLen]
 	r.Key = head[1 : 1+keyLen : 1+keyLen]

@@ -2,12 +2,14 @@
 
 // Package index searches a stream file without reading all of it. [FindTail] finds the
 // end of the file and the latest record of each key. [FindSequence] and [FindTime] find
-// a record. Each function uses the beacons to get close, and then scans records from
-// there. [CheckTail] distinguishes a torn record from damage. See package format for
-// the terms.
+// a record. [CheckTail] tells an interrupted write from corrupt data.
 //
-// Markers and record heads have no checksum, so this package trusts them if they are
-// plausible. It does not read large payloads and cannot detect damage in them.
+// A file has an index entry, a [format.Beacon], at regular intervals. Each search uses
+// the beacons to get close, and then scans records from there. See package format for
+// the other terms.
+//
+// Only payloads have a checksum, so this package trusts the other fields if they are
+// plausible. It does not read large payloads and cannot detect corruption in them.
 package index
 
 import (
@@ -21,8 +23,9 @@ import (
 const (
 	// readAhead is the read size for sequential scans.
 	readAhead = 64 << 10
-	// probeSize is the read size for a single beacon or record head.
-	probeSize = 4 << 10
+	// smallReadSize is the read size for a single [format.Beacon], or for the fields
+	// before a record's payload.
+	smallReadSize = 4 << 10
 	// largeRecordLen is the record length above which scans skip the payload.
 	largeRecordLen = 256 << 10
 )
@@ -88,11 +91,11 @@ func (f *file) parse(off int64, readSize int, parseFn func(b []byte) error) erro
 	}
 }
 
-// readBeacon decodes the beacon at beaconOff and returns its end offset. ok is false if
-// the beacon is incomplete or invalid.
+// readBeacon decodes the [format.Beacon] at beaconOff and returns its end offset. ok is
+// false if the beacon is incomplete or invalid.
 func (f *file) readBeacon(beaconOff int64) (b format.Beacon, end int64, ok bool, err error) {
-	readSize := probeSize
-	if f.interval() < readAhead { // one read also covers the next beacons
+	readSize := smallReadSize
+	if f.interval() < readAhead { // beacons are close together, so one larger read also fetches the next ones
 		readSize = readAhead
 	}
 	first, err := f.peek(beaconOff, 1, readSize)

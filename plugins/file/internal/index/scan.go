@@ -8,24 +8,26 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// scanner iterates over the records of a file, skipping damage.
+// scanner iterates over the records of a file. After corrupt data it resyncs: it uses
+// the next valid [format.Beacon] to find where a record starts, and continues there.
 type scanner struct {
 	f   *file
-	end int64 // offset after the last complete record and any beacon that follows it
+	end int64 // offset after the last complete record, and after a beacon that directly follows it
 
 	// onRecord is called for every complete record, even one with a damaged payload.
 	// Returning false stops the scan.
 	onRecord func(at int64, rec *format.Record) bool
-	// onResync is called for each beacon that the scan used to skip damage, but only
-	// after a complete record has been found beyond it.
+	// onResync is called for each [format.Beacon] that the scan used to get past
+	// corrupt data. The call comes only after a complete record has been found beyond
+	// the beacon.
 	onResync func(format.Beacon)
 
-	damage          *format.DamageError // first damage skipped since the last complete record
-	endBeforeDamage int64               // value of s.end when that damage was found
-	resyncBeacons   []format.Beacon     // beacons used to skip damage since the last complete record
+	damage          *format.DamageError // the first corrupt data skipped since the last complete record
+	endBeforeDamage int64               // value of end when that corrupt data was found
+	resyncBeacons   []format.Beacon     // beacons to pass to onResync at the next complete record
 }
 
-// run scans from start, which must be a record boundary. parseErr is the
+// run scans from start, which must be an offset between two records. parseErr is the
 // *format.ShortError or *format.DamageError for the bytes after the last complete
 // record, or nil if the file ends cleanly. err is an I/O error.
 func (s *scanner) run(start int64) (parseErr, err error) {
@@ -46,7 +48,7 @@ func (s *scanner) run(start int64) (parseErr, err error) {
 		} else if err != nil && !ok {
 			return nil, err
 		}
-		s.confirmResync()
+		s.reportResyncBeacons()
 		if !s.onRecord(s.end, &rec) {
 			return nil, nil
 		}
@@ -60,8 +62,9 @@ func (s *scanner) run(start int64) (parseErr, err error) {
 	return parseErr, nil
 }
 
-// skipDamage moves the scan to the first record boundary that a later beacon
-// identifies. If there is no such beacon, it returns bad as parseErr.
+// skipDamage moves the scan past corrupt data, to the first record that a later
+// [format.Beacon] locates. If there is no such beacon, it returns its argument as
+// parseErr.
 func (s *scanner) skipDamage(bad *format.DamageError) (parseErr, err error) {
 	b, resumeAt, err := s.findResyncPoint(bad)
 	if err != nil {
@@ -77,9 +80,10 @@ func (s *scanner) skipDamage(bad *format.DamageError) (parseErr, err error) {
 	return nil, nil
 }
 
-// confirmResync is called for each complete record. If the scan skipped damage to reach
-// that record, it passes the beacons that it used to onResync and clears s.damage.
-func (s *scanner) confirmResync() {
+// reportResyncBeacons is called for each complete record. If the scan skipped corrupt
+// data to reach that record, it passes each [format.Beacon] that it used to s.onResync,
+// and clears s.damage.
+func (s *scanner) reportResyncBeacons() {
 	for _, b := range s.resyncBeacons {
 		if s.onResync != nil {
 			s.onResync(b)
@@ -88,8 +92,8 @@ func (s *scanner) confirmResync() {
 	s.damage, s.resyncBeacons = nil, s.resyncBeacons[:0]
 }
 
-// skipBeacon returns the offset after the beacon at the record boundary off. It returns
-// off if no valid beacon starts there.
+// skipBeacon returns the offset after the [format.Beacon] at off, which must be between
+// two records. It returns off if no valid beacon starts there.
 func (f *file) skipBeacon(off int64) (int64, error) {
 	if off%f.interval() != 0 {
 		return off, nil
@@ -108,8 +112,9 @@ func (f *file) skipBeacon(off int64) (int64, error) {
 	return end, nil
 }
 
-// findResyncPoint returns the first usable beacon after the damage, and the offset of
-// the next record. The offset is 0 if there is no such beacon.
+// findResyncPoint returns the first usable [format.Beacon] after the corrupt data, and
+// the offset of the first record after that beacon. The offset is 0 if there is no such
+// beacon.
 func (s *scanner) findResyncPoint(bad *format.DamageError) (format.Beacon, int64, error) {
 	for beaconOff := format.NextBeaconOffset(bad.Offset, s.f.parser.Interval); beaconOff < s.f.size; beaconOff += s.f.interval() {
 		b, off, err := s.f.boundaryAfterBeacon(beaconOff)
@@ -124,9 +129,9 @@ func (s *scanner) findResyncPoint(bad *format.DamageError) (format.Beacon, int64
 	return format.Beacon{}, 0, nil
 }
 
-// boundaryAfterBeacon returns the beacon at beaconOff and the first record boundary
-// after it. The offset is 0 if the beacon is invalid or the split record extends past
-// the next beacon.
+// boundaryAfterBeacon returns the [format.Beacon] at beaconOff and the first offset
+// after it at which a record can start. The offset is 0 if the beacon is invalid, or if
+// the record that it splits extends past the next beacon.
 func (f *file) boundaryAfterBeacon(beaconOff int64) (b format.Beacon, off int64, err error) {
 	b, end, ok, err := f.readBeacon(beaconOff)
 	if err != nil || !ok {

@@ -30,17 +30,18 @@ func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) 
 		return err
 	})
 	if errors.Is(err, errLargeRecord) {
-		end, _, err = f.skim(off, rec)
+		end, _, err = f.readWithoutPayload(off, rec)
 	}
 	return end, err
 }
 
-// skim reads the record at off without its payload: only the head, the beacons inside
-// it and the tail. confirmations counts the beacons that agree with the record's
-// length. Errors are the same as for readRecord.
-func (f *file) skim(off int64, rec *format.Record) (end int64, confirmations int, err error) {
+// readWithoutPayload reads the record at off, except for its payload. It reads the
+// fields before and after the payload, and each [format.Beacon] inside the record.
+// confirmations counts the beacons that agree with the record's length. Errors are the
+// same as for readRecord.
+func (f *file) readWithoutPayload(off int64, rec *format.Record) (end int64, confirmations int, err error) {
 	var payload int
-	err = f.parse(off, probeSize, func(b []byte) (err error) {
+	err = f.parse(off, smallReadSize, func(b []byte) (err error) {
 		_, payload, err = f.parser.ReadHead(b, off, rec)
 		return err
 	})
@@ -48,7 +49,7 @@ func (f *file) skim(off int64, rec *format.Record) (end int64, confirmations int
 		return 0, 0, err
 	}
 	rec.Key = append([]byte(nil), rec.Key...)
-	s := skimmer{f: f, rec: rec, begin: off, off: off, remaining: int64(format.RecordLen(rec.Key, payload))}
+	s := payloadSkipper{f: f, rec: rec, begin: off, off: off, remaining: int64(format.RecordLen(rec.Key, payload))}
 	var last [format.TailLen]byte
 	err = s.advance(s.remaining-int64(len(last)), nil)
 	for i := 0; err == nil && i < len(last); i++ {
@@ -64,23 +65,24 @@ func (f *file) skim(off int64, rec *format.Record) (end int64, confirmations int
 	return s.off, s.confirmations, nil
 }
 
-// skimmer steps through one record from beacon to beacon.
-type skimmer struct {
+// payloadSkipper moves through one record without reading its payload. It stops only to
+// check each [format.Beacon] that splits the record.
+type payloadSkipper struct {
 	f             *file
 	rec           *format.Record
 	begin         int64
 	off           int64 // current file offset
 	remaining     int64 // unread bytes of the record
-	confirmations int   // beacons that agree with the record's length
+	confirmations int   // number of beacons passed so far that agree with the record's length
 }
 
-func (s *skimmer) damageError(reason string) error {
+func (s *payloadSkipper) damageError(reason string) error {
 	return &format.DamageError{Offset: s.begin, Key: string(s.rec.Key), Sequence: s.rec.Sequence, Reason: reason}
 }
 
 // advance moves forward by n record bytes, skipping beacons. If dst is not empty, it
 // stores the last of those bytes in dst[0].
-func (s *skimmer) advance(n int64, dst []byte) error {
+func (s *payloadSkipper) advance(n int64, dst []byte) error {
 	for n > 0 {
 		if s.off%s.f.interval() == 0 && s.off > s.begin {
 			if err := s.skipBeacon(); err != nil {
@@ -96,16 +98,17 @@ func (s *skimmer) advance(n int64, dst []byte) error {
 	if len(dst) == 0 {
 		return nil
 	}
-	b, err := s.f.peek(s.off-1, 1, probeSize)
+	b, err := s.f.peek(s.off-1, 1, smallReadSize)
 	if err == nil {
 		dst[0] = b[0]
 	}
 	return err
 }
 
-// skipBeacon checks the beacon at the current offset and moves past it.
-func (s *skimmer) skipBeacon() error {
-	return s.f.parse(s.off, probeSize, func(b []byte) error {
+// skipBeacon moves past the [format.Beacon] at the current offset. It fails if the
+// beacon disagrees with s.remaining about how much of the record is left.
+func (s *payloadSkipper) skipBeacon() error {
+	return s.f.parse(s.off, smallReadSize, func(b []byte) error {
 		size, left, err := s.f.parser.MeasureBeacon(b)
 		if bad, ok := errors.AsType[*format.BeaconError](err); ok {
 			return s.damageError(fmt.Sprintf("%v at offset %d, within the record", bad, s.off))

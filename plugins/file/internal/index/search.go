@@ -21,10 +21,12 @@ type SearchResult struct {
 	Last uint64
 }
 
-// FindSequence finds the first record of key with a sequence of at least seq, by binary
-// search over the beacons that list the key. A beacon can omit the key if the file has
-// too many keys or RustStream reopened it. The search then tries the following beacons,
-// and falls back to scanning record heads.
+// FindSequence finds the first record of key with a sequence of at least seq. It does a
+// binary search over the file's index entries ([format.Beacon]), which list the latest
+// sequence of each key.
+//
+// A beacon can omit the key if the file has too many keys or RustStream reopened it.
+// The search then tries the following beacons, and falls back to scanning the records.
 func FindSequence(src io.ReaderAt, size int64, h format.Header, key string, seq uint64) (SearchResult, error) {
 	f := open(src, size, h)
 	var last uint64
@@ -33,7 +35,8 @@ func FindSequence(src io.ReaderAt, size int64, h format.Header, key string, seq 
 		if err != nil || !ok {
 			return false, false, err
 		}
-		// Use the highest sequence of all shards, as FindTail does.
+		// A beacon can list a key once for each shard. Use the highest sequence, as
+		// [FindTail] does.
 		var highest uint64
 		listsKey := false
 		for _, m := range b.Markers {
@@ -65,9 +68,9 @@ func FindSequence(src io.ReaderAt, size int64, h format.Header, key string, seq 
 // FindTime finds the first record that is later than ms (milliseconds since the epoch)
 // and has a key for which match returns true. A nil match accepts all keys.
 //
-// It does a binary search over the first record after each beacon, so it assumes that
-// timestamps never decrease. If the writer's clock went back, the result can be any
-// point where the timestamps cross ms, or the first record.
+// It does a binary search over the first record after each [format.Beacon], so it
+// assumes that timestamps never decrease. If the writer's clock went back, the result
+// can be any point where the timestamps cross ms, or the first record.
 func FindTime(src io.ReaderAt, size int64, h format.Header, match func(key []byte) bool, ms int64) (SearchResult, error) {
 	f := open(src, size, h)
 	start, err := f.bisect(func(beaconOff int64) (before, ok bool, err error) {
@@ -76,7 +79,7 @@ func FindTime(src io.ReaderAt, size int64, h format.Header, match func(key []byt
 			return false, false, err
 		}
 		var rec format.Record
-		err = f.parse(off, probeSize, func(b []byte) error {
+		err = f.parse(off, smallReadSize, func(b []byte) error {
 			_, _, err := f.parser.ReadHead(b, off, &rec)
 			return err
 		})
@@ -93,11 +96,13 @@ func FindTime(src io.ReaderAt, size int64, h format.Header, match func(key []byt
 	})
 }
 
-// bisect does a binary search over the beacons and returns a record boundary at or
-// before the wanted record. compare reports whether all records before a beacon precede
-// the wanted record. It returns ok == false if the beacon does not show that.
+// bisect does a binary search over the file's index entries ([format.Beacon]). It
+// returns an offset, at or before the wanted record, from which to scan.
+//
+// The compare function reports whether all records before a beacon precede the wanted
+// record. It returns ok == false if it cannot tell from that beacon.
 func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)) (int64, error) {
-	low, high := int64(0), max(0, f.size-1)/f.interval()+1 // beacon numbers; 0 is the header
+	low, high := int64(0), max(0, f.size-1)/f.interval()+1 // beacon n is at offset n*interval; 0 stands for the start of the file
 	for high-low > 1 {
 		middle := low + (high-low)/2
 		at := middle
@@ -114,7 +119,7 @@ func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)
 			}
 		}
 		if low < middle {
-			high = middle // no beacon from middle on is known to precede the target
+			high = middle // no beacon in the upper half is known to precede the wanted record
 		}
 	}
 	for ; low > 0; low-- {

@@ -12,20 +12,22 @@ import (
 type KeyState struct {
 	Sequence uint64
 	Time     int64 // ms since the epoch
-	// Checksum is the record's checksum. If the state comes from a beacon, it is the
-	// key's running checksum instead.
+	// Checksum is the record's checksum. If the state was read from a [format.Marker],
+	// it is the marker's checksum instead, which covers all the key's records.
 	Checksum uint16
 }
 
 // Tail describes the end of a file.
 type Tail struct {
-	// End is the offset for the next record. It follows the last complete record and
-	// any complete beacon after it. If that record is an end mark, End equals EndMark.
+	// End is the offset at which to append the next record. It follows the last
+	// complete record and any complete [format.Beacon] after it. If that record is an
+	// end mark, End equals EndMark, so that the next record replaces the mark.
 	End int64
-	// EndMark is the offset of a final end mark, or -1.
+	// EndMark is the offset of the last record if that is an end mark, the record that
+	// ends a stream. Otherwise it is -1.
 	EndMark int64
 	// TornBytes counts the trailing bytes that are safe to truncate: an incomplete
-	// record or beacon, zeros, or the remnant of an overwritten end mark.
+	// record or [format.Beacon], zeros, or the leftover of a partly overwritten record.
 	TornBytes int64
 	// Damage is set if the bytes after the last complete record are corrupt. Callers
 	// must not append to such a file.
@@ -38,15 +40,15 @@ type Tail struct {
 	BytesRead int64
 }
 
-// FindTail finds the end of a file by scanning from the last valid beacon. It collects
-// keys from that beacon and the records after it.
+// FindTail finds the end of a file by scanning from the last valid [format.Beacon]. It
+// collects keys from that beacon and the records after it.
 //
-// The beacon is known to list every key if it has room for more markers and lists the
-// priming record. The second condition detects a file that RustStream reopened: from
-// then on, its beacons omit all earlier keys, including the priming record's.
+// The beacon is known to list every key if it has room for more keys and lists
+// [format.PrimeKey], the key of the file's first record. The second condition detects a
+// file that RustStream reopened, because its later beacons omit all earlier keys.
 func FindTail(src io.ReaderAt, size int64, h format.Header) (*Tail, error) {
 	f := open(src, size, h)
-	start, beaconOff, b, err := f.lastBoundary(size)
+	start, beaconOff, b, err := f.boundaryAfterLastBeacon(size)
 	if err != nil {
 		return nil, err
 	}
@@ -60,11 +62,11 @@ func FindTail(src io.ReaderAt, size int64, h format.Header) (*Tail, error) {
 	return t, err
 }
 
-// scanBeforeBeacon rescans from the beacon before beaconOff. It is needed when no
-// complete record follows the last beacon, because the last record could be an end
-// mark.
+// scanBeforeBeacon scans again, starting one [format.Beacon] earlier than beaconOff. It
+// is needed when no complete record follows the last beacon. The first scan then misses
+// the file's last record, which could be the end-of-stream record.
 func (t *Tail) scanBeforeBeacon(f *file, beaconOff int64) error {
-	start, _, _, err := f.lastBoundary(beaconOff)
+	start, _, _, err := f.boundaryAfterLastBeacon(beaconOff)
 	if err != nil {
 		return err
 	}
@@ -81,10 +83,13 @@ func (t *Tail) scanBeforeBeacon(f *file, beaconOff int64) error {
 	return nil
 }
 
-// ScanHeads is like FindTail, but reads every record head from start, which must be a
-// record boundary. Tail.Keys is complete if start is format.HeaderSize. It skips large
-// payloads. After damage, it takes the keys of unreadable records from the next beacon.
-// If visit is not nil, it is called for every record and must not retain rec.
+// ScanHeads is like FindTail, but reads the metadata of every record from start, which
+// must be an offset between two records. Tail.Keys is complete if start is
+// format.HeaderSize.
+//
+// It skips large payloads. After corrupt data, it takes the keys of the unreadable
+// records from the next [format.Beacon]. If visit is not nil, it is called for every
+// record and must not retain rec.
 func ScanHeads(src io.ReaderAt, size int64, h format.Header, start int64, visit func(at int64, rec *format.Record)) (*Tail, error) {
 	f := open(src, size, h)
 	t := newTail()
@@ -106,14 +111,14 @@ func (t *Tail) updateKey(key string, s KeyState) {
 	}
 }
 
-// updateKeys calls updateKey for each marker. It reports whether one of them describes
-// the priming record.
-func (t *Tail) updateKeys(markers []format.Marker) (primed bool) {
+// updateKeys records the key state in each [format.Marker]. It reports whether one of
+// the keys is [format.PrimeKey].
+func (t *Tail) updateKeys(markers []format.Marker) (listsPrimeKey bool) {
 	for _, m := range markers {
 		t.updateKey(m.Key, KeyState{Sequence: m.Sequence, Time: m.Time, Checksum: m.Checksum})
-		primed = primed || m.Key == format.PrimeKey
+		listsPrimeKey = listsPrimeKey || m.Key == format.PrimeKey
 	}
-	return primed
+	return listsPrimeKey
 }
 
 // scanToEnd fills t by scanning from start to the end of the file. It returns the
@@ -156,13 +161,15 @@ func (t *Tail) scanToEnd(f *file, start int64, visit func(at int64, rec *format.
 	return records, nil
 }
 
-// lastBoundary finds the last usable beacon that starts before limit. It returns the
-// first record boundary after the beacon, the beacon's offset and the beacon. A beacon
-// is usable if the record that it splits ends with a delimiter. If no beacon is usable,
-// off is the end of the header and beaconOff is 0.
-func (f *file) lastBoundary(limit int64) (off, beaconOff int64, b format.Beacon, err error) {
+// boundaryAfterLastBeacon finds the last usable [format.Beacon] that starts before
+// limit. It returns the first offset after the beacon at which a record can start, the
+// beacon's offset and the beacon.
+//
+// A beacon is usable if the record that it splits ends with a delimiter. If no beacon
+// is usable, off is the end of the header and beaconOff is 0.
+func (f *file) boundaryAfterLastBeacon(limit int64) (off, beaconOff int64, b format.Beacon, err error) {
 	for beaconOff = (limit - 1) / f.interval() * f.interval(); beaconOff > 0; beaconOff -= f.interval() {
-		if beaconOff < f.bufOff && f.interval() < readAhead { // buffer the preceding beacons with the same read
+		if beaconOff < f.bufOff && f.interval() < readAhead { // the loop goes backwards, so read ahead in that direction
 			from := max(0, beaconOff+f.interval()-readAhead)
 			if _, err := f.peek(from, int(beaconOff+f.interval()-from), 0); err != nil {
 				return 0, 0, b, err
@@ -175,7 +182,7 @@ func (f *file) lastBoundary(limit int64) (off, beaconOff int64, b format.Beacon,
 			continue
 		}
 		if b.Remaining > 0 {
-			last, err := f.peek(off-1, 1, probeSize)
+			last, err := f.peek(off-1, 1, smallReadSize)
 			if err != nil {
 				return 0, 0, b, err
 			}

@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// maxRemnantLen is an upper bound on the length of a remnant, which is at most a
-	// beacon plus an end mark.
+	// maxRemnantLen is an upper bound on the number of leftover bytes that isRemnant
+	// accepts. They are at most one [format.Beacon] plus one end-of-stream record.
 	maxRemnantLen = 1 << 17
-	// endSignatureLen is the length of the suffix that identifies an end mark: payload,
-	// checksum and delimiter.
+	// endSignatureLen is the number of final bytes that are enough to recognize the
+	// end-of-stream record: its payload, checksum and delimiter.
 	endSignatureLen = len(format.EndPayload) + format.TailLen
 )
 
 // isRemnant reports whether the bytes from begin to the end of the file are leftovers
-// of overwritten data. RustStream writes new records over an end mark without
-// truncating the file. It also rewrites a beacon inside or before the mark, and the new
-// beacon can be shorter. Anything shorter than a record also counts as a remnant.
+// of overwritten data. Anything shorter than a record also counts as such a remnant.
+//
+// RustStream writes new records over an end mark (the record that ends a stream)
+// without truncating the file. It also rewrites a [format.Beacon] inside or before the
+// mark, and the new beacon can be shorter.
 func (f *file) isRemnant(begin int64) (bool, error) {
 	if f.size-begin > maxRemnantLen {
 		return false, nil
@@ -55,8 +57,8 @@ func (f *file) isRemnant(begin int64) (bool, error) {
 	return ok, nil
 }
 
-// isSplitEndRemnant is like format.IsEndRemnant for an end mark with a complete beacon
-// inside or after it.
+// isSplitEndRemnant is like [format.IsEndRemnant], but allows a complete
+// [format.Beacon] inside or after the leftover bytes.
 func (f *file) isSplitEndRemnant(region []byte, begin int64) bool {
 	beaconOff := int(format.NextBeaconOffset(begin, f.parser.Interval) - begin)
 	if beaconOff >= min(len(region), format.EndLen) {
@@ -67,7 +69,7 @@ func (f *file) isSplitEndRemnant(region []byte, begin int64) bool {
 		format.IsEndRemnant(slices.Concat(region[:beaconOff], region[beaconOff+size:]))
 }
 
-// isEndMark reports whether b is exactly one end mark.
+// isEndMark reports whether b is exactly one end mark, the record that ends a stream.
 func isEndMark(b []byte) bool {
 	p := format.Parser{Interval: format.DefaultInterval}
 	var rec format.Record

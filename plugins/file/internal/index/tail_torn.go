@@ -11,13 +11,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// checksumBudget is the maximum number of payload bytes that findCompleteRecord
+// maxBytesToVerify is the maximum number of payload bytes that findCompleteRecord
 // verifies in one call.
-const checksumBudget = 1 << 30
+const maxBytesToVerify = 1 << 30
 
-// CheckTail classifies the unparsable bytes from the record boundary off to the end of
-// the file. It returns nil for a torn record or the remnant of an end mark. It returns
-// damage if complete records follow off, or if no writer could have produced the bytes.
+// CheckTail classifies the unparsable bytes from off, which is between two records, to
+// the end of the file. It returns nil if an interrupted write or a partly overwritten
+// record explains them. It returns a *format.DamageError if complete records follow
+// off, or if no writer could have produced the bytes.
 func CheckTail(src io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
 	f := open(src, size, h)
 	begin, err := f.skipBeacon(off)
@@ -43,11 +44,11 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 	if err != nil || dataEnd == begin {
 		return nil, err
 	}
-	// A crash can extend a file before its data reaches the disk. A torn record
-	// followed by zeros then looks damaged, so parse it again without the zeros.
+	// A crash can extend a file before its data reaches the disk. An incomplete record
+	// followed by zeros then looks corrupt, so parse it again without the zeros.
 	size := f.size
 	f.size = dataEnd
-	_, confirmations, err := f.skim(begin, new(format.Record))
+	_, confirmations, err := f.readWithoutPayload(begin, new(format.Record))
 	f.size = size
 	if err != nil && !isFormatError(err) {
 		return nil, err
@@ -57,7 +58,7 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 		return damaged, nil
 	}
 	if confirmations > 0 {
-		return nil, nil // a beacon inside the record confirms its length
+		return nil, nil // a [format.Beacon] confirms the record's length, so the write was just interrupted
 	}
 	recordOff, err := f.findCompleteRecord(begin, dataEnd)
 	if err != nil || recordOff == 0 {
@@ -90,9 +91,9 @@ func (f *file) trailingZerosStart(begin int64) (int64, error) {
 }
 
 // findCompleteRecord returns the offset of the first complete record that starts after
-// begin and fits before end, or 0 if there is none. When checksumBudget runs out, it
-// returns the current candidate unverified, so the tail counts as damaged and is not
-// truncated.
+// begin and fits before end, or 0 if there is none. After maxBytesToVerify bytes, it
+// returns the current candidate unverified. The end of the file then counts as corrupt
+// and is not truncated.
 func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 	region, err := f.peek(begin, int(end-begin), 0)
 	if err != nil {
@@ -101,11 +102,11 @@ func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 	region = region[:min(int64(len(region)), end-begin)]
 	checked := 0
 	for i := 1; i < len(region); i++ {
-		payload, ok := f.plausibleRecord(region[i:], begin+int64(i))
+		payload, ok := f.couldBeCompleteRecord(region[i:], begin+int64(i))
 		if !ok {
 			continue
 		}
-		if checked += payload; checked > checksumBudget {
+		if checked += payload; checked > maxBytesToVerify {
 			return begin + int64(i), nil
 		}
 		f.parser.Spill = f.parser.Spill[:0]
@@ -116,10 +117,10 @@ func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 	return 0, nil
 }
 
-// plausibleRecord is a cheap test of whether b, at the file offset off, could start
-// with a complete record. It also returns the payload length, or 0 if a beacon splits
-// the head.
-func (f *file) plausibleRecord(b []byte, off int64) (payloadLen int, ok bool) {
+// couldBeCompleteRecord is a cheap test of whether b, at the file offset off, could
+// start with a complete record. It also returns the payload length, or 0 if a
+// [format.Beacon] interrupts the record before its payload.
+func (f *file) couldBeCompleteRecord(b []byte, off int64) (payloadLen int, ok bool) {
 	k := int(b[0])
 	if k == 0 || k > format.MaxKey || len(b) < format.RecordOverhead+k || off%f.interval() == 0 {
 		return 0, false

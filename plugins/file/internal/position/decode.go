@@ -8,11 +8,13 @@ import (
 	"math"
 )
 
-// slot is a decoded slot of a position file.
+// slot is one of the two areas in which a position file stores the state, after
+// decoding. Each holds a snapshot followed by a log of changes. See encode.go for the
+// layout.
 type slot struct {
 	counter  uint64
-	end      int    // offset after the last valid change
-	checksum uint32 // checksum of that change, or of the snapshot if there is none
+	end      int    // offset in the slot after the last valid change
+	checksum uint32 // checksum of the last valid change, or of the snapshot if there is none
 	state    state
 }
 
@@ -73,7 +75,7 @@ type decoder struct {
 	decoded        state
 	settled        []bool // whether each element of decoded.unsettled has since been settled
 	unsettledCount int
-	deltaBase      Place // place of the previous entry
+	deltaBase      Place // location of the previous record; the next location is stored relative to it
 }
 
 func (d *decoder) fail(reason string) {
@@ -125,7 +127,8 @@ func (d *decoder) expectEnd() {
 	}
 }
 
-// readEntries reads a list of unsettled records.
+// readEntries decodes a list of unsettled records and appends them to
+// d.decoded.unsettled.
 func (d *decoder) readEntries() {
 	n := d.uint(MaxUnsettled)
 	if d.unsettledCount += int(n); d.unsettledCount > MaxUnsettled {
@@ -173,7 +176,8 @@ func (d *decoder) applyDeliver() {
 	d.decoded.next = d.readDelta(d.deltaBase)
 }
 
-// readRuns decodes run-length encoded record ids and calls visit for each id.
+// readRuns decodes a run-length encoded list of indexes into d.decoded.unsettled, and
+// calls visit for each index.
 func (d *decoder) readRuns(visit func(i uint64)) {
 	at, entryCount := uint64(0), uint64(len(d.decoded.unsettled))
 	for n := d.uint(entryCount); n > 0 && d.errReason == ""; n-- {

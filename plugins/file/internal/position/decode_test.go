@@ -125,10 +125,10 @@ func withValidChecksums(b []byte) []byte {
 	}
 	n := min(int(binary.BigEndian.Uint32(b[12:])), len(b)-slotHeadLen)
 	end := slotHeadLen + n
-	sum := sealSlot(b[:end], 1)
+	sum := fillSlotHead(b[:end], 1)
 	for len(b)-end > changeHeadLen {
 		n := min(int(binary.BigEndian.Uint32(b[end:])), len(b)-end-changeHeadLen)
-		sum = sealChange(b[end:end+changeHeadLen+n], sum)
+		sum = fillChangeHead(b[end:end+changeHeadLen+n], sum)
 		end += changeHeadLen + n
 	}
 	return b

@@ -50,7 +50,8 @@ import (
 // Unsettled records have ids from 0 in the order of their entries. "Runs" is u,
 // the number of runs, then for each run u ids to skip and u ids to include.
 
-// The kinds of change.
+// These constants are the kinds of change that can follow a snapshot. See the layout
+// above.
 const (
 	changeDeliver   = 1
 	changeRedeliver = 2
@@ -68,8 +69,9 @@ var slotMagic = [4]byte{'l', 's', 'p', 's'}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendEntry encodes an unsettled record: its delivery count and its place p. The
-// place is stored relative to from, the previous entry's place.
+// appendEntry encodes an unsettled record: its delivery count and its location p. The
+// location is stored as the difference between p and the previous record's location,
+// from.
 func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	head := uint64(count) << 1
 	if p.Created != from.Created {
@@ -81,7 +83,7 @@ func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	return binary.AppendVarint(b, p.Offset-from.Offset)
 }
 
-// appendDelta encodes the difference between two places.
+// appendDelta encodes the difference between two record locations.
 func appendDelta(b []byte, from, to Place) []byte {
 	b = binary.AppendVarint(b, to.Created-from.Created)
 	return binary.AppendVarint(b, to.Offset-from.Offset)
@@ -111,8 +113,8 @@ func appendRuns(b []byte, ids []uint32) []byte {
 	return b
 }
 
-// appendState encodes the start of a snapshot with n entries. The caller appends the
-// entries.
+// appendState encodes the start of a snapshot that lists n unsettled records. The
+// caller then calls appendEntry for each of them.
 func appendState(b []byte, s *state, n int) []byte {
 	b = appendDelta(b, Place{}, s.next)
 	if s.hasLast {
@@ -126,9 +128,10 @@ func appendState(b []byte, s *state, n int) []byte {
 	return binary.AppendUvarint(b, uint64(n))
 }
 
-// sealSlot fills in the slot head at the start of b and returns the checksum. The
-// snapshot must follow the head.
-func sealSlot(b []byte, counter uint64) uint32 {
+// fillSlotHead fills in the fixed fields that precede a snapshot: magic, counter,
+// length and checksum. b holds space for them, followed by the snapshot. It returns the
+// checksum.
+func fillSlotHead(b []byte, counter uint64) uint32 {
 	copy(b, slotMagic[:])
 	binary.BigEndian.PutUint64(b[4:], counter)
 	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-slotHeadLen))
@@ -141,9 +144,10 @@ func slotChecksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[4:16], castagnoli), castagnoli, b[slotHeadLen:])
 }
 
-// sealChange fills in the change head at the start of b and returns the checksum. The
-// checksum covers prevSum, so stale changes from an older snapshot never validate.
-func sealChange(b []byte, prevSum uint32) uint32 {
+// fillChangeHead fills in the length and checksum that precede the change in b, and
+// returns the checksum. The checksum also covers prevSum, the previous checksum, so
+// changes left over from an older snapshot never pass as valid.
+func fillChangeHead(b []byte, prevSum uint32) uint32 {
 	sum := changeChecksum(b[changeHeadLen:], prevSum)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-changeHeadLen))
 	binary.BigEndian.PutUint32(b[4:], sum)

@@ -8,10 +8,14 @@ type Entry struct {
 	Place   Place
 	Attempt uint32 // number of deliveries of the record, including this one
 
-	stage      stage
-	untracked  bool   // the record was delivered beyond the MaxUnsettled limit, so it is not saved
-	id         uint32 // record id in the active slot
-	prev, next *Entry // neighbors in stream order
+	stage stage
+	// unsaved is true if the record is left out of the position file, because it was
+	// delivered after the MaxUnsettled limit was exceeded.
+	unsaved bool
+	// id is the number by which the position file refers to this record. Each new
+	// snapshot of the position renumbers the records from 0.
+	id         uint32
+	prev, next *Entry // neighbors in the entryList, which is in stream order
 }
 
 // stage is the lifecycle state of a delivery.
@@ -21,13 +25,13 @@ const (
 	inFlight stage = iota // delivered to the host
 	released              // released by the host; redelivered when the group is reopened
 	queued                // waiting for redelivery
-	finished              // settled, superseded by a redelivery, or voided
+	finished              // settled, replaced by a redelivery's entry, or forgotten by Tracker.Reset
 )
 
 // entryList is a doubly linked list of entries.
 type entryList struct {
-	first, last    *Entry
-	total, tracked int // number of all entries, and of those that are saved
+	first, last       *Entry
+	total, savedCount int // number of all entries, and of those that go into the position file
 }
 
 func (l *entryList) push(e *Entry) {
@@ -39,8 +43,8 @@ func (l *entryList) push(e *Entry) {
 	}
 	l.last = e
 	l.total++
-	if !e.untracked {
-		l.tracked++
+	if !e.unsaved {
+		l.savedCount++
 	}
 }
 
@@ -48,12 +52,12 @@ func (l *entryList) remove(e *Entry) {
 	l.relink(e, e.next, e.prev)
 	e.prev, e.next = nil, nil
 	l.total--
-	if !e.untracked {
-		l.tracked--
+	if !e.unsaved {
+		l.savedCount--
 	}
 }
 
-// replace puts a new entry in the place of an old one.
+// replace puts e into the list where old was.
 func (l *entryList) replace(old, e *Entry) {
 	e.prev, e.next = old.prev, old.next
 	l.relink(old, e, e)

@@ -4,13 +4,14 @@ package position
 
 import "fmt"
 
-// Place locates a record by its segment's creation time and its offset in that segment.
+// Place is the location of a record. It identifies one of the stream's files by its
+// creation time, because rotation renames files, and gives an offset in that file.
 type Place struct {
-	Created int64 // from the segment header, in ms since the epoch
+	Created int64 // the file's creation time, from its header, in ms since the epoch
 	Offset  int64
 }
 
-// String formats the place for messages.
+// String describes the location for use in error messages.
 func (p Place) String() string {
 	return fmt.Sprintf("offset %d of the file created at %d", p.Offset, p.Created)
 }
@@ -25,7 +26,7 @@ type RecordRef struct {
 // savedEntry is the stored form of an unsettled record.
 type savedEntry struct {
 	place      Place
-	deliveries uint32 // number of deliveries, excluding refunded attempts
+	deliveries uint32 // number of deliveries, minus those undone by Tracker.RefundAttempts
 }
 
 // state is the stored form of a position.

@@ -25,14 +25,16 @@ type disk interface {
 	Truncate(size int64) error
 }
 
-// store writes snapshots and changes to a position file.
+// store writes to a position file. The file has two areas, called slots, that each hold
+// a snapshot followed by a log of changes. Changes go to the newer slot, the active
+// one. A new snapshot goes to the other slot, which then becomes active.
 type store struct {
-	disk    disk
-	path    string
-	active  int    // index of the newer slot
-	counter uint64 // counter of the active slot; 0 if nothing is saved
-	end     int    // bytes used in the active slot
-	limit   int    // capacity of the active slot; 0 until this store writes a snapshot
+	disk       disk
+	path       string
+	activeSlot int    // 0 or 1: the slot with the newer snapshot
+	counter    uint64 // serial number of the newer snapshot; 0 if nothing is saved
+	end        int    // bytes used in the active slot
+	limit      int    // capacity of the active slot; 0 until this store writes a snapshot
 }
 
 // openFile opens and locks a position file, creating it if necessary.
@@ -46,15 +48,16 @@ func openFile(groupsDir, group, name, owner string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open position: %w", err)
 	}
-	if err := claimFile(f, group, name, owner); err != nil {
+	if err := lockAndInitFile(f, group, name, owner); err != nil {
 		f.Close() //nolint:errcheck // nothing was written
 		return nil, err
 	}
 	return f, nil
 }
 
-// claimFile locks f, checks its head and records this process as the holder.
-func claimFile(f *os.File, group, name, owner string) error {
+// lockAndInitFile locks f, writes or verifies its header, and records this process in
+// it as the lock holder.
+func lockAndInitFile(f *os.File, group, name, owner string) error {
 	switch err := lock(f); {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		return &LockedError{Path: f.Name(), Group: group, Name: name, Holder: readHolder(f)}
@@ -81,7 +84,8 @@ func lock(f *os.File) error {
 	}
 }
 
-// initHead writes the head of a new file, or verifies an existing head.
+// initHead writes the header, which names the group and subscription, to a new position
+// file. In an existing file it checks that the header has those names.
 func initHead(f *os.File, path, group, name string) error {
 	head := make([]byte, slotsOffset+1)
 	n, err := f.ReadAt(head, 0)
@@ -112,7 +116,8 @@ func initHead(f *os.File, path, group, name string) error {
 	return nil
 }
 
-// load returns the state in the newer valid slot, or nil if nothing has been saved.
+// load decodes both of the file's slots (see [store]) and returns the state in the
+// newer valid one. It returns nil if nothing has been saved.
 func (s *store) load() (*state, error) {
 	var best *slot
 	empty := true
@@ -127,7 +132,7 @@ func (s *store) load() (*state, error) {
 			return nil, corruptError(s.path, err.Error())
 		}
 		if found != nil && (best == nil || found.counter > best.counter) {
-			best, s.active, s.counter, s.end = found, i, found.counter, found.end
+			best, s.activeSlot, s.counter, s.end = found, i, found.counter, found.end
 		}
 	}
 	if empty {
@@ -139,7 +144,8 @@ func (s *store) load() (*state, error) {
 	return &best.state, nil
 }
 
-// readSlot reads slot i. The snapshot length determines how much to read.
+// readSlot returns the bytes of slot i, which is 0 or 1 (see [store]). It first reads
+// the snapshot's length, which determines how much more to read.
 func (s *store) readSlot(i int) ([]byte, error) {
 	at := int64(slotsOffset + i*slotSize)
 	b := make([]byte, slotHeadLen)
@@ -151,35 +157,38 @@ func (s *store) readSlot(i int) ([]byte, error) {
 		if n < slotHeadLen || len(b) > slotHeadLen {
 			return b[:n], nil
 		}
-		b = make([]byte, slotLimit(slotHeadLen+int(min(slotSize, binary.BigEndian.Uint32(b[12:])))))
+		b = make([]byte, slotCapacity(slotHeadLen+int(min(slotSize, binary.BigEndian.Uint32(b[12:])))))
 	}
 }
 
-// slotLimit returns the capacity of a slot whose head and snapshot take n bytes.
-func slotLimit(n int) int { return min(slotSize, n+max(minLogSize, n)) }
+// slotCapacity returns how many bytes a snapshot and its later changes can take
+// together. n is the length of the snapshot, including the fixed fields before it.
+func slotCapacity(n int) int { return min(slotSize, n+max(minLogSize, n)) }
 
 func allZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
-// fits reports whether the active slot has room for n more bytes.
+// fits reports whether n more bytes of changes fit after the current snapshot.
 func (s *store) fits(n int) bool { return s.counter > 0 && s.end+n <= s.limit }
 
-// append writes encoded changes, with their checksums, to the active slot.
+// append writes encoded changes, with their checksums, after the current snapshot and
+// its earlier changes.
 func (s *store) append(b []byte) error {
-	if err := s.write(b, s.active, s.end); err != nil {
+	if err := s.write(b, s.activeSlot, s.end); err != nil {
 		return err
 	}
 	s.end += len(b)
 	return nil
 }
 
-// switchSlot writes a snapshot to the inactive slot, makes that slot active and returns
-// its checksum. b holds space for the slot head, followed by the snapshot.
+// switchSlot writes a snapshot to the slot that is not in use (see [store]), makes that
+// slot active and returns the snapshot's checksum. b holds slotHeadLen bytes for
+// switchSlot to fill in, followed by the snapshot.
 func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 	to := 0
 	if s.counter > 0 {
-		to = 1 - s.active
+		to = 1 - s.activeSlot
 	}
-	sum = sealSlot(b, s.counter+1)
+	sum = fillSlotHead(b, s.counter+1)
 	if err := s.write(b, to, 0); err != nil {
 		if s.counter == 0 {
 			// Remove a partial first snapshot, or the group would load as corrupt.
@@ -187,8 +196,8 @@ func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 		}
 		return 0, err
 	}
-	s.active, s.counter, s.end = to, s.counter+1, len(b)
-	s.limit = slotLimit(len(b))
+	s.activeSlot, s.counter, s.end = to, s.counter+1, len(b)
+	s.limit = slotCapacity(len(b))
 	return sum, nil
 }
 

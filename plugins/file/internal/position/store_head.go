@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Offsets and sizes within a position file.
+// These constants are offsets and sizes within a position file. See encode.go for the
+// layout.
 const (
 	holderOffset = 2048
 	slotsOffset  = 4096
@@ -56,7 +57,8 @@ func cutString(b []byte) (s string, rest []byte, ok bool) {
 	return string(b[2 : 2+n]), b[2+n:], true
 }
 
-// appendHead encodes the file head, which names the group and subscription.
+// appendHead encodes the header of a position file, which names the group and
+// subscription.
 func appendHead(b []byte, group, name string) []byte {
 	start := len(b)
 	b = append(b, headMagic[:]...)
@@ -64,7 +66,8 @@ func appendHead(b []byte, group, name string) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// readHead decodes the file head. If the head is invalid, reason explains why.
+// readHead decodes the header of a position file. If the header is invalid, reason
+// explains why.
 func readHead(b []byte) (group, name, reason string) {
 	if len(b) < len(headMagic) || string(b[:5]) != string(headMagic[:5]) {
 		return "", "", "it is not a position file"
@@ -80,7 +83,8 @@ func readHead(b []byte) (group, name, reason string) {
 	return group, name, ""
 }
 
-// readHolder returns the lock holder recorded in the file.
+// readHolder returns the "pid owner" string that the latest holder of the lock wrote to
+// the file.
 func readHolder(f io.ReaderAt) string {
 	var b [512]byte
 	n, _ := f.ReadAt(b[:], holderOffset)

@@ -22,29 +22,29 @@ type Tracker struct {
 	store store
 	isNew bool
 
-	stored state // the position to save; stored.unsettled is unused, because list holds those records
-	list   entryList
-	queue  queue
-	slab   slab
-	frozen bool // MaxUnsettled was exceeded, so stored.next no longer advances
+	stored     state // the position to save, except for its unsettled records, which are in list
+	list       entryList
+	queue      queue
+	slab       slab
+	overflowed bool // MaxUnsettled was exceeded, so stored.next no longer advances
 
-	releasedCount int // number of released entries in list
+	releasedCount int // number of entries in list that were released without a verdict
 
-	needSnapshot   bool     // the next write must be a full snapshot
-	dirty          bool     // there are unsaved changes
-	nextMoved      bool     // stored.next changed without a delivery
-	redeliveredIDs []uint32 // records redelivered since the last encoded change
-	settledIDs     []uint32 // records settled since the last encoded change
-	pending        []byte   // changes encoded but not yet written
-	lastChecksum   uint32   // checksum of the last change or snapshot
-	nextID         uint32   // next record id in the active slot
-	deltaBase      Place    // place of the last entry encoded for the active slot
+	needSnapshot      bool     // the next write must store the whole state, not just the changes
+	dirty             bool     // there are unsaved changes
+	readPositionMoved bool     // stored.next changed without a delivery
+	redeliveredIDs    []uint32 // records redelivered but not yet encoded in pending
+	settledIDs        []uint32 // records settled but not yet encoded in pending
+	pending           []byte   // changes encoded but not yet written
+	lastChecksum      uint32   // checksum of the last change or snapshot
+	nextID            uint32   // Entry.id for the next new record
+	deltaBase         Place    // location of the last encoded record; the next is stored relative to it
 }
 
 // Outcome is the result of applying a verdict.
 type Outcome uint8
 
-// Verdict outcomes.
+// These are the values that [Tracker.Settle] stores in Verdict.Outcome.
 const (
 	Done  Outcome = iota
 	Stale         // the delivery is no longer in flight
@@ -109,7 +109,7 @@ func (t *Tracker) IsNew() bool {
 	return t.isNew
 }
 
-// Next returns the place at which to read new records.
+// Next returns the location in the stream at which to read new records.
 func (t *Tracker) Next() Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +128,7 @@ func (t *Tracker) Last() (RecordRef, bool) {
 func (t *Tracker) Unsettled() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.list.tracked
+	return t.list.savedCount
 }
 
 // Idle reports whether no delivery is in flight or queued for redelivery. Released
@@ -145,31 +145,31 @@ func (t *Tracker) Idle() bool {
 func (t *Tracker) Full() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.frozen
+	return t.overflowed
 }
 
-// Reset moves the position to at and forgets all unsettled deliveries, so their
-// verdicts become stale. It saves immediately. If the save fails, the reset still
-// applies and is saved with the next change.
+// Reset moves the position to the given location and forgets all unsettled deliveries,
+// so their verdicts become stale. It saves immediately. If the save fails, the reset
+// still applies and is saved with the next change.
 func (t *Tracker) Reset(at Place) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for e := t.list.first; e != nil; e = e.next {
 		e.stage = finished
 	}
-	t.list, t.queue, t.releasedCount, t.frozen, t.isNew = entryList{}, queue{}, 0, false, false
+	t.list, t.queue, t.releasedCount, t.overflowed, t.isNew = entryList{}, queue{}, 0, false, false
 	t.stored = state{next: at}
 	t.needSnapshot, t.dirty = true, true
 	return t.flush()
 }
 
-// Advance moves the read position without delivering records. It is written with the
-// next change or Save.
+// Advance moves the read position without delivering records. It does not write the
+// file, so the new position is stored by the next save.
 func (t *Tracker) Advance(next Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.frozen && next != t.stored.next {
-		t.stored.next, t.nextMoved, t.dirty = next, true, true
+	if !t.overflowed && next != t.stored.next {
+		t.stored.next, t.readPositionMoved, t.dirty = next, true, true
 	}
 }
 

@@ -4,20 +4,20 @@ package position
 
 import "slices"
 
-// Deliver records first deliveries and appends their entries to dst. The records must
-// be in stream order, and next is the read position after them. Call Save before
-// passing them to the host.
+// Deliver notes that the given records are being delivered for the first time, and
+// appends an [Entry] for each to dst. The records must be in stream order, and next is
+// the read position after them. Call Save before passing them to the host.
 func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entry {
 	if len(records) == 0 {
 		return dst
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.encodeCollectedIDs()
-	tracked := t.track(records, next)
+	t.encodePendingIDs()
+	tracked := t.addToStoredState(records, next)
 	for i, r := range records {
 		e := t.slab.alloc()
-		*e = Entry{Place: r.Place, Attempt: 1, untracked: i >= tracked}
+		*e = Entry{Place: r.Place, Attempt: 1, unsaved: i >= tracked}
 		if i < tracked {
 			e.id = t.nextID
 			t.nextID++
@@ -28,17 +28,17 @@ func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entr
 	return dst
 }
 
-// track adds as many records to the stored position as MaxUnsettled allows, and returns
+// addToStoredState adds as many records to the stored position as MaxUnsettled allows, and returns
 // how many it added.
-func (t *Tracker) track(records []RecordRef, next Place) int {
-	if t.frozen {
+func (t *Tracker) addToStoredState(records []RecordRef, next Place) int {
+	if t.overflowed {
 		return 0
 	}
-	n := min(len(records), MaxUnsettled-t.list.tracked)
+	n := min(len(records), MaxUnsettled-t.list.savedCount)
 	if n < len(records) {
-		t.frozen, next = true, records[n].Place
+		t.overflowed, next = true, records[n].Place
 	}
-	t.stored.next, t.nextMoved, t.dirty = next, n == 0, true
+	t.stored.next, t.readPositionMoved, t.dirty = next, n == 0, true
 	if n > 0 {
 		t.stored.last, t.stored.hasLast = records[n-1], true
 		t.addDeliverChange(records[:n])
@@ -65,7 +65,7 @@ func (t *Tracker) Redeliver() *Entry {
 	e.Attempt, e.stage = saturatingInc(old.Attempt), inFlight
 	t.list.replace(old, e)
 	old.stage = finished
-	if !e.untracked {
+	if !e.unsaved {
 		t.redeliveredIDs = append(t.redeliveredIDs, e.id)
 		t.dirty = true
 	}
@@ -80,7 +80,7 @@ func (t *Tracker) DropRedelivery() {
 	e := t.queue.pop()
 	e.stage = finished
 	t.list.remove(e)
-	t.recordSettled(e)
+	t.markSettled(e)
 }
 
 // Settle applies the verdicts, sets their outcomes and saves the position. If the save
@@ -101,15 +101,15 @@ func (t *Tracker) Settle(vs []Verdict) error {
 		default:
 			e.stage = finished
 			t.list.remove(e)
-			t.recordSettled(e)
+			t.markSettled(e)
 		}
 	}
 	return t.flush()
 }
 
-// recordSettled adds e to the settled records of the next save.
-func (t *Tracker) recordSettled(e *Entry) {
-	if !e.untracked {
+// markSettled makes the next save store e as settled.
+func (t *Tracker) markSettled(e *Entry) {
+	if !e.unsaved {
 		t.settledIDs = append(t.settledIDs, e.id)
 		t.dirty = true
 	}
@@ -133,12 +133,12 @@ func (t *Tracker) release(e *Entry) {
 }
 
 // RefundAttempts decrements the attempt count of each in-flight delivery, on the
-// assumption that no handler started it. Released deliveries and the entries in handled
-// keep their counts. The caller must not deliver or settle afterwards.
+// assumption that no handler started it. Released deliveries and the entries passed as
+// arguments keep their counts. The caller must not deliver or settle afterwards.
 //
-// Close saves the new counts as a snapshot. If that write fails, the old counts remain.
-// RefundAttempts saves pending changes first, because that smaller write can succeed
-// even if the snapshot does not.
+// [Tracker.Close] saves the new counts, which requires rewriting the whole position. If
+// that write fails, the old counts remain. RefundAttempts therefore saves pending
+// changes first, because that smaller write is more likely to succeed.
 func (t *Tracker) RefundAttempts(handled ...*Entry) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +152,7 @@ func (t *Tracker) RefundAttempts(handled ...*Entry) error {
 		}
 		e.stage = finished
 		e.Attempt--
-		if !e.untracked {
+		if !e.unsaved {
 			t.needSnapshot, t.dirty = true, true
 		}
 	}

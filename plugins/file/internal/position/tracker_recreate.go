@@ -27,9 +27,9 @@ type file struct {
 	lastCheck time.Time
 }
 
-// detached reports whether the file was removed or replaced. It checks at most once per
+// isRemovedOrReplaced reports whether the file was removed or replaced. It checks at most once per
 // pathCheckInterval.
-func (f *file) detached(now time.Time) bool {
+func (f *file) isRemovedOrReplaced(now time.Time) bool {
 	if now.Sub(f.lastCheck) < pathCheckInterval {
 		return false
 	}
@@ -42,12 +42,12 @@ func (f *file) detached(now time.Time) bool {
 	return os.IsNotExist(err) || err == nil && !os.SameFile(opened, current)
 }
 
-// recreateIfDetached reopens the path if the position file was removed or replaced, and
-// reports whether it did. The next write overwrites any state found there, because this
-// tracker is the group's reader. The caller holds t.mu.
-func (t *Tracker) recreateIfDetached() (bool, error) {
+// recreateIfRemoved reopens the path if the position file was removed or replaced, and
+// reports whether it did. The next write overwrites any state in the new file, because
+// this tracker has the group's current position. The caller holds t.mu.
+func (t *Tracker) recreateIfRemoved() (bool, error) {
 	old, ok := t.store.disk.(*file)
-	if !ok || !old.detached(time.Now()) {
+	if !ok || !old.isRemovedOrReplaced(time.Now()) {
 		return false, nil
 	}
 	fail := func(err error) (bool, error) {

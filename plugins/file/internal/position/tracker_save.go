@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// flush appends the unsaved changes. It writes a snapshot instead if the slot is full,
-// the last write failed or the file was just opened. The caller holds t.mu.
+// flush appends the unsaved changes to the position file. It writes a snapshot of the
+// whole position instead if there is no room for the changes, the last write failed or
+// the file was just opened. The caller holds t.mu.
 func (t *Tracker) flush() error {
 	if !t.dirty {
 		return nil
 	}
-	recreated, err := t.recreateIfDetached()
+	recreated, err := t.recreateIfRemoved()
 	if err != nil {
 		return err
 	}
-	t.encodeCollectedIDs()
-	if t.nextMoved {
+	t.encodePendingIDs()
+	if t.readPositionMoved {
 		t.addChange(changeMoved, func(b []byte) []byte { return appendDelta(b, t.deltaBase, t.stored.next) })
 	}
 	if !t.needSnapshot && t.store.fits(len(t.pending)) {
@@ -26,7 +27,7 @@ func (t *Tracker) flush() error {
 	} else {
 		t.lastChecksum, err = t.store.switchSlot(t.encodeSnapshot())
 	}
-	t.pending, t.nextMoved = t.pending[:0], false
+	t.pending, t.readPositionMoved = t.pending[:0], false
 	t.needSnapshot, t.dirty = err != nil, err != nil
 	if err == nil && recreated {
 		err = &RecreatedError{Path: t.store.path}
@@ -34,8 +35,8 @@ func (t *Tracker) flush() error {
 	return err
 }
 
-// encodeCollectedIDs encodes t.settledIDs and t.redeliveredIDs as changes in t.pending.
-func (t *Tracker) encodeCollectedIDs() {
+// encodePendingIDs encodes t.settledIDs and t.redeliveredIDs as changes in t.pending.
+func (t *Tracker) encodePendingIDs() {
 	if len(t.settledIDs) > 0 {
 		t.addChange(changeSettled, func(b []byte) []byte { return appendRuns(b, t.settledIDs) })
 		t.settledIDs = t.settledIDs[:0]
@@ -46,7 +47,8 @@ func (t *Tracker) encodeCollectedIDs() {
 	}
 }
 
-// addChange appends a change to t.pending, unless the next write is a snapshot.
+// addChange encodes one change to the position and appends it to t.pending. It does
+// nothing if the next write is a snapshot, which includes the change anyway.
 func (t *Tracker) addChange(kind byte, body func(b []byte) []byte) {
 	if t.needSnapshot {
 		return
@@ -54,7 +56,7 @@ func (t *Tracker) addChange(kind byte, body func(b []byte) []byte) {
 	at := len(t.pending)
 	t.pending = append(t.pending, make([]byte, changeHeadLen)...)
 	t.pending = body(append(t.pending, kind))
-	t.lastChecksum = sealChange(t.pending[at:], t.lastChecksum)
+	t.lastChecksum = fillChangeHead(t.pending[at:], t.lastChecksum)
 }
 
 func (t *Tracker) addDeliverChange(records []RecordRef) {
@@ -71,15 +73,15 @@ func (t *Tracker) addDeliverChange(records []RecordRef) {
 	})
 }
 
-// encodeSnapshot returns a snapshot of the position, preceded by space for the slot
-// head. It assigns new ids to the entries, starting at 0.
+// encodeSnapshot encodes the whole position, after slotHeadLen bytes that
+// [store.switchSlot] fills in. It assigns new ids to the entries, starting at 0.
 func (t *Tracker) encodeSnapshot() []byte {
 	b := append(t.pending[:0], make([]byte, slotHeadLen)...)
-	b = appendState(b, &t.stored, t.list.tracked)
+	b = appendState(b, &t.stored, t.list.savedCount)
 	t.deltaBase, t.nextID = t.stored.next, 0
-	b = slices.Grow(b, 4*t.list.tracked)
+	b = slices.Grow(b, 4*t.list.savedCount)
 	for e := t.list.first; e != nil; e = e.next {
-		if e.untracked {
+		if e.unsaved {
 			continue
 		}
 		b = appendEntry(b, t.deltaBase, e.Place, e.Attempt)

@@ -203,7 +203,7 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 		"state":          func(b []byte) []byte { b[slotsOffset+slotHeadLen] ^= 1; return b },
 		"cut":            func(b []byte) []byte { return b[:len(b)-1] },
 		"another name":   func(b []byte) []byte { copy(b, appendHead(nil, "g", "Orders")); return b },
-		"too much":       func(b []byte) []byte { b = append(b, 7); sealSlot(b[slotsOffset:], 9); return b },
+		"too much":       func(b []byte) []byte { b = append(b, 7); fillSlotHead(b[slotsOffset:], 9); return b },
 		"unknown change": func(b []byte) []byte { return withChange(b, 99, 1) },
 		"no such record": func(b []byte) []byte { return withChange(b, changeSettled, 1, 0, 1) },
 	} {
@@ -248,7 +248,7 @@ func withChange(b []byte, body ...byte) []byte {
 		panic(err)
 	}
 	c := append(make([]byte, changeHeadLen), body...)
-	sealChange(c, s.checksum)
+	fillChangeHead(c, s.checksum)
 	return append(b[:slotsOffset+s.end], c...)
 }
 

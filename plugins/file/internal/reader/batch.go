@@ -2,9 +2,10 @@
 
 package reader
 
-// Place locates a record by its segment's creation time and its offset in that segment.
+// Place is the location of a record. It identifies one of the stream's files by its
+// creation time, because rotation renames files, and gives an offset in that file.
 type Place struct {
-	Created int64 // ms since the epoch
+	Created int64 // the file's creation time, in ms since the epoch
 	Offset  int64
 }
 
@@ -13,9 +14,9 @@ type StartKind int
 
 // The kinds of start position.
 const (
-	// Beginning is the first record of the oldest segment.
+	// Beginning starts at the first record of the stream's oldest file.
 	Beginning StartKind = iota
-	// End is the current end of the active file.
+	// End starts at the current end of the stream's newest file.
 	End
 	// Sequence is the key's first record with a sequence of at least Start.Sequence. 0
 	// and 1 mean the beginning. If Start.Sequence is one past the key's last sequence,
@@ -35,9 +36,9 @@ type Start struct {
 	At       Place
 }
 
-// Record is a record returned by a cursor. Payload is the stored payload, including any
-// envelope. It stays valid until the caller releases it with [Cursor.ReleaseBatch] or
-// [Loan.Release].
+// Record is a record returned by a cursor. Payload is the payload as stored, so it
+// still includes any encoded headers. It stays valid until the caller releases it with
+// [Cursor.ReleaseBatch] or [Loan.Release].
 type Record struct {
 	Key      string
 	Sequence uint64
@@ -50,9 +51,11 @@ type Record struct {
 type Batch struct {
 	Records  []Record
 	Problems []*Problem // defects that follow Records in the file
-	// CaughtUp means that a replay has reached the end of the stream.
+	// CaughtUp means that a replay, a cursor that does not wait for new records, has
+	// reached the end of the stream.
 	CaughtUp bool
-	// Ended means that a live cursor has reached an end mark with nothing after it.
+	// Ended means that a cursor that waits for new records has reached the
+	// end-of-stream record, and nothing follows it.
 	Ended bool
 }
 

@@ -10,19 +10,23 @@ import (
 	"sync"
 )
 
-// probeKind classifies the contents of a file at an offset.
+// probeKind says what [Reader.probe] found in a file at an offset.
 type probeKind int
 
 const (
-	// foundChunk means that the probe returned a chunk.
+	// foundChunk means that the probe read a range of the file, which is in
+	// probeResult.chunk.
 	foundChunk probeKind = iota
-	// foundEOF is the end of the file, or the remnant of an overwritten end mark.
+	// foundEOF means that the file ends here, or has only the leftover bytes of an
+	// overwritten end-of-stream record.
 	foundEOF
-	// foundPartial is an incomplete record, or zeros.
+	// foundPartial means that the probe found an incomplete record, or zeros.
 	foundPartial
-	// foundDamage is corrupt data with no later beacon to resume from.
+	// foundDamage means that the probe found corrupt data, and no later [format.Beacon]
+	// shows where to continue.
 	foundDamage
-	// foundEndMark is an end mark at the end of the file.
+	// foundEndMark means that the probe found the end-of-stream record, and nothing
+	// follows it.
 	foundEndMark
 	// foundChange means that the file was rewritten or truncated.
 	foundChange
@@ -32,8 +36,8 @@ const (
 type probeResult struct {
 	kind    probeKind
 	chunk   *chunk
-	epoch   uint64   // watcher epoch before the read
-	sealed  bool     // the segment was sealed, so it cannot grow
+	epoch   uint64   // the [watcher]'s wake count before the read
+	sealed  bool     // a newer file has replaced this one for writing, so it cannot grow
 	off     int64    // probed offset
 	size    int64    // file size at the time of the read
 	problem *Problem // set for foundPartial and foundDamage
@@ -59,13 +63,17 @@ type cache struct {
 	newest, oldest *chunk
 }
 
-// forceRead is an epoch higher than any real one. Passing it to probe makes probe
-// ignore the remembered end of the file and read again.
+// forceRead is a special epoch argument for [Reader.probe], higher than any real
+// [watcher] epoch. It makes the probe read the file again instead of reusing an earlier
+// end-of-file result.
 const forceRead = math.MaxUint64
 
-// probe returns the contents of s at off. It uses a cached chunk if possible. It reuses
-// a result without a chunk, such as the end of the file, only if that result is from
-// the given watcher epoch or a later one. Concurrent callers share one read.
+// probe returns the contents of the file s at off. It uses a cached [chunk] if
+// possible, and concurrent callers share one read.
+//
+// A result without a chunk, such as the end of the file, goes stale when the file
+// changes. The epoch argument is the [watcher]'s count of possible changes, and such a
+// result is reused only if it is from that epoch or a later one.
 func (r *Reader) probe(ctx context.Context, s *source, off int64, epoch uint64) (probeResult, error) {
 	c := &r.cache
 	c.mu.Lock()
@@ -105,7 +113,7 @@ func (r *Reader) probe(ctx context.Context, s *source, off int64, epoch uint64) 
 		epoch = r.watcher.epoch()
 	}
 
-	read.result, read.err = s.fill(off, limit)
+	read.result, read.err = s.readChunkAt(off, limit)
 	read.result.epoch, read.result.sealed, read.result.off = epoch, sealed, off
 
 	c.mu.Lock()
@@ -217,7 +225,7 @@ func (c *cache) unlink(ch *chunk) {
 	ch.newer, ch.older = nil, nil
 }
 
-// drop evicts all chunks of a source.
+// drop evicts all chunks that were read from the file s.
 func (c *cache) drop(s *source) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

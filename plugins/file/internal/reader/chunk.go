@@ -14,66 +14,69 @@ type entry struct {
 	sequence   uint64
 	time       int64
 	at, end    uint32 // byte range, relative to chunk.off
-	payloadAt  uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joined
+	payloadAt  uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joinedPayloads
 	payloadLen uint32
 	key        uint32 // index in chunk.keys
 	next       uint32 // index of the next entry with the same key; 0 = none
 }
 
-// joinedFlag is set in entry.payloadAt if a beacon splits the record. The reassembled
-// payload is then in chunk.joined. Offsets within a chunk never reach this bit.
+// joinedFlag is set in entry.payloadAt if the record is stored in pieces, because a
+// [format.Beacon] splits it. The reassembled payload is then in chunk.joinedPayloads.
+// Offsets within a chunk never reach this bit.
 const joinedFlag = 1 << 31
 
 // entrySize is the size of an entry, for cache accounting.
 const entrySize = 40
 
-// damagedRange is a skipped part of a chunk and the problem to report for it.
+// damagedRange is a corrupt part of a chunk that cursors skip, and the problem to
+// report for it.
 type damagedRange struct {
 	at, end uint32 // relative to chunk.off; end is 0 if the range is the whole chunk
 	problem *Problem
 }
 
-// chunk is a range of a segment that is read and parsed once for all cursors. Its
-// records are immutable.
+// chunk is a byte range of a stream file that is read and parsed once for all cursors.
+// Its records are immutable.
 type chunk struct {
-	src          *source
-	off, next    int64 // file range; both are record boundaries
-	entries      []entry
-	buf          []byte
-	pinnedBytes  int      // size of the allocation that buf keeps alive
-	joined       [][]byte // reassembled payloads that beacons split
-	keys         []string
-	firstEntries []uint32          // index of each key's first entry
-	keyIndexes   map[string]uint32 // maps a key to its index in keys; nil for maxLinearKeys keys or fewer
-	damaged      []damagedRange
+	src             *source
+	off, next       int64 // start and end offset in the file; neither is inside a record
+	entries         []entry
+	buf             []byte
+	pinnedBytes     int      // size of the allocation that buf keeps alive
+	joinedPayloads  [][]byte // payloads that are stored in pieces, reassembled; see joinedFlag
+	keys            []string
+	firstEntryByKey []uint32          // for each element of keys, the index of its first entry
+	keyIndexes      map[string]uint32 // maps a key to its index in keys; nil for maxLinearKeys keys or fewer
+	damaged         []damagedRange
 
-	memory  []byte       // backing array of buf, if it can be recycled
-	loans   atomic.Int32 // unreleased batches that refer to buf
-	escaped bool         // Cursor.Read returned a payload, so buf is never recycled
-	evicted bool         // removed from the cache after the only cursor consumed it
+	recyclableBuf []byte       // backing array of buf, if it can be recycled
+	loanCount     atomic.Int32 // number of unreleased batches whose payloads point into buf
+	neverRecycle  bool         // Cursor.Read returned a payload in buf, and such payloads are never released
+	evicted       bool         // the chunk was removed from the cache after the only cursor read all of it
 
 	newer, older *chunk // LRU links, owned by the cache
 
 	// inline backs the slices of a single-record chunk, to save allocations.
 	inline struct {
-		entries      [1]entry
-		keys         [1]string
-		firstEntries [1]uint32
+		entries         [1]entry
+		keys            [1]string
+		firstEntryByKey [1]uint32
 	}
 }
 
 // maxLinearKeys is the number of keys above which a chunk indexes them in a map.
 const maxLinearKeys = 8
 
-// chunkOverhead is the fixed cache cost of a chunk. It is high to limit the number of
-// tiny chunks that live cursors create.
+// chunkOverhead is the number of bytes that each chunk adds to the cache's size, on top
+// of its data. It is high to limit the number of cached chunks, because cursors that
+// keep up with the writer create many tiny ones.
 const chunkOverhead = 2 << 10
 
 // bytes returns the chunk's size for cache accounting.
 func (c *chunk) bytes() int64 {
 	const perKey = 64
 	n := chunkOverhead + c.pinnedBytes + len(c.entries)*entrySize + len(c.keys)*perKey
-	for _, p := range c.joined {
+	for _, p := range c.joinedPayloads {
 		n += len(p)
 	}
 	return int64(n)
@@ -98,7 +101,7 @@ func (c *chunk) search(at uint32) int {
 // payload returns an entry's payload. It cannot be appended to in place.
 func (c *chunk) payload(e *entry) []byte {
 	if e.payloadAt&joinedFlag != 0 {
-		return c.joined[e.payloadAt&^joinedFlag]
+		return c.joinedPayloads[e.payloadAt&^joinedFlag]
 	}
 	return c.buf[e.payloadAt : e.payloadAt+e.payloadLen : e.payloadAt+e.payloadLen]
 }

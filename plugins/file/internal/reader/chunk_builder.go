@@ -9,24 +9,25 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// builder parses a buffer into a chunk's index. It is reused between chunks.
+// builder parses a buffer and collects the location and key of each record, to make a
+// [chunk]. It is reused between chunks.
 type builder struct {
-	entries      []entry
-	keys         []string
-	firstEntries []uint32
-	lastEntries  []uint32
-	keyIndexes   map[string]uint32
-	joined       [][]byte
-	damaged      []damagedRange
-	parser       format.Parser
+	entries         []entry
+	keys            []string
+	firstEntryByKey []uint32
+	lastEntryByKey  []uint32
+	keyIndexes      map[string]uint32
+	joinedPayloads  [][]byte
+	damaged         []damagedRange
+	parser          format.Parser
 }
 
 // reset makes the builder ready for another chunk.
 func (b *builder) reset(interval uint32) {
-	b.entries, b.firstEntries, b.lastEntries, b.damaged = b.entries[:0], b.firstEntries[:0], b.lastEntries[:0], nil
+	b.entries, b.firstEntryByKey, b.lastEntryByKey, b.damaged = b.entries[:0], b.firstEntryByKey[:0], b.lastEntryByKey[:0], nil
 	clear(b.keys)
-	clear(b.joined)
-	b.keys, b.joined = b.keys[:0], b.joined[:0]
+	clear(b.joinedPayloads)
+	b.keys, b.joinedPayloads = b.keys[:0], b.joinedPayloads[:0]
 	b.keyIndexes = nil
 	b.parser.Interval, b.parser.Spill = interval, nil
 }
@@ -70,25 +71,25 @@ func (b *builder) add(e entry, name []byte, intern func([]byte) string) {
 	k, known := b.keyIndex(name, intern)
 	e.key = k
 	if known {
-		b.entries[b.lastEntries[k]].next = i
-		b.lastEntries[k] = i
+		b.entries[b.lastEntryByKey[k]].next = i
+		b.lastEntryByKey[k] = i
 	} else {
-		b.firstEntries = append(b.firstEntries, i)
-		b.lastEntries = append(b.lastEntries, i)
+		b.firstEntryByKey = append(b.firstEntryByKey, i)
+		b.lastEntryByKey = append(b.lastEntryByKey, i)
 	}
 	b.entries = append(b.entries, e)
 }
 
-// build copies the parsed index into a new chunk. pinnedBytes is the size of the
-// allocation that buf keeps alive.
+// build copies the parsed entries and keys into a new chunk. pinnedBytes is the size of
+// the allocation that buf keeps alive.
 func (b *builder) build(s *source, off, next int64, buf []byte, pinnedBytes int) *chunk {
 	c := &chunk{src: s, off: off, next: next, buf: buf, pinnedBytes: pinnedBytes, keyIndexes: b.keyIndexes, damaged: b.damaged}
-	if len(b.joined) > 0 {
-		c.joined = slices.Clone(b.joined)
+	if len(b.joinedPayloads) > 0 {
+		c.joinedPayloads = slices.Clone(b.joinedPayloads)
 	}
 	c.entries = append(c.inline.entries[:0:1], b.entries...)
 	c.keys = append(c.inline.keys[:0:1], b.keys...)
-	c.firstEntries = append(c.inline.firstEntries[:0:1], b.firstEntries...)
+	c.firstEntryByKey = append(c.inline.firstEntryByKey[:0:1], b.firstEntryByKey...)
 	return c
 }
 
@@ -96,13 +97,13 @@ func (b *builder) build(s *source, off, next int64, buf []byte, pinnedBytes int)
 // complete record, and the other fields describe the bytes there.
 type parseEnd struct {
 	at      int
-	need    int // minimum length of the incomplete record at that index
+	need    int // if the record there is incomplete, the minimum number of bytes that it needs
 	damage  *format.DamageError
 	endMark bool
 }
 
-// parse indexes the records in buf, which starts at the record boundary off. size is
-// the file size.
+// parse adds an entry for each record in buf. The buffer was read from the file offset
+// off, which must be between two records. size is the file size.
 func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string) parseEnd {
 	var rec format.Record
 	at := 0
@@ -114,7 +115,7 @@ func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string)
 			if s.damage == nil || s.damage.Resume == 0 {
 				return s
 			}
-			b.damaged = append(b.damaged, damagedRange{at: uint32(at), end: uint32(at + s.damage.Resume), problem: skippedRecord(s.damage)})
+			b.damaged = append(b.damaged, damagedRange{at: uint32(at), end: uint32(at + s.damage.Resume), problem: skippedRecordProblem(s.damage)})
 			at += s.damage.Resume
 			continue
 		}
@@ -131,7 +132,8 @@ func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string)
 	return parseEnd{at: at}
 }
 
-// atEOF reports whether the file ends at buf[at], ignoring a final beacon.
+// atEOF reports whether the file ends at buf[at], or has only a [format.Beacon] after
+// that.
 func (b *builder) atEOF(buf []byte, at int, off, size int64) bool {
 	fileOff := off + int64(at)
 	if fileOff == size {
@@ -152,14 +154,14 @@ func (b *builder) makeEntry(buf []byte, off int64, at, n int, rec *format.Record
 		at: uint32(at), end: uint32(at + n), payloadAt: uint32(at + n - recordTailLen - size), payloadLen: uint32(size),
 	}
 	if (off+int64(at))%int64(b.parser.Interval) == 0 {
-		// A beacon precedes the record, so the record starts after it.
+		// The parsed bytes begin with a [format.Beacon], so the record starts after it.
 		if next, _, err := b.parser.BoundaryAfterBeacon(buf[at:], off+int64(at)); err == nil {
 			e.at = uint32(next - off)
 		}
 	}
 	if int(e.end-e.at) != format.RecordLen(rec.Key, size) {
-		e.payloadAt = uint32(len(b.joined)) | joinedFlag
-		b.joined = append(b.joined, rec.Payload)
+		e.payloadAt = uint32(len(b.joinedPayloads)) | joinedFlag
+		b.joinedPayloads = append(b.joinedPayloads, rec.Payload)
 	}
 	return e
 }
@@ -167,12 +169,13 @@ func (b *builder) makeEntry(buf []byte, off int64, at, n int, rec *format.Record
 // recordTailLen is the length of the checksum and delimiter after a payload.
 const recordTailLen = 3
 
-// classifyError converts a parse error at the file offset off to a parseEnd. have is
-// the number of bytes that the parser was given.
+// classifyError converts a parse error at the file offset off to a parseEnd. The have
+// argument is the number of bytes that the parser was given.
 //
 // A record with a bad checksum is safe to skip only if a plausible record follows. If
 // the buffer ends too early to check that, classifyError asks for more bytes. If
-// nothing follows in the file, it clears Resume so that the record is not skipped.
+// nothing follows in the file, it clears [format.DamageError].Resume so that the record
+// is not skipped.
 func (b *builder) classifyError(err error, have int, off, size int64) parseEnd {
 	if short, ok := errors.AsType[*format.ShortError](err); ok {
 		return parseEnd{need: short.Need}
@@ -194,7 +197,8 @@ func (b *builder) classifyError(err error, have int, off, size int64) parseEnd {
 	return parseEnd{damage: damage}
 }
 
-// skippedRecord returns the problem for a single skipped record.
-func skippedRecord(d *format.DamageError) *Problem {
+// skippedRecordProblem returns the [Problem] to report when one corrupt record is
+// skipped.
+func skippedRecordProblem(d *format.DamageError) *Problem {
 	return &Problem{Kind: Damage, Offset: d.Offset, Key: d.Key, Sequence: d.Sequence, Skipped: int64(d.Resume), Reason: d.Reason + "; the record is skipped"}
 }

@@ -8,9 +8,12 @@ import (
 	"time"
 )
 
-// Cursor returns matching records in file order. Only one goroutine at a time can call
-// Next or Seek. Place, Read and Close are safe to call concurrently with them. Seek and
-// Place block while Next runs, so cancel its context first.
+// Cursor returns matching records in file order. A replay cursor stops at the end of
+// the stream, and a live cursor waits for new records.
+//
+// Only one goroutine at a time can call Next or Seek. The methods Place, Read and Close
+// are safe to call concurrently with them. Seek and Place block while Next runs, so
+// cancel its context first.
 type Cursor struct {
 	r         *Reader
 	match     Match
@@ -19,16 +22,16 @@ type Cursor struct {
 	closeOnce sync.Once
 
 	mu               sync.Mutex
-	src              *source // nil while there is no file to read
-	off              int64   // record boundary at which reading continues
-	created          int64   // creation time of src, or of the previous source if src is nil
+	src              *source // the file being read; nil while there is none
+	off              int64   // offset in src at which reading continues; never inside a record
+	created          int64   // creation time of src, or of the previous file if src is nil
 	filter           startFilter
-	paused           bool  // the replay has caught up and waits for Resume or Seek
-	reportedEndAt    int64 // offset of the end mark already reported, or -1
-	reportedDamageAt int64 // offset of the damage already reported, or -1
+	paused           bool  // a replay has reached the end of the stream and waits for Resume or Seek
+	reportedEndAt    int64 // offset of the end-of-stream record that was already reported, or -1
+	reportedDamageAt int64 // offset of the corrupt data that was already reported, or -1
 	tailWait         tailWait
 	missingWait      missingWait
-	pendingProblems  []*Problem // reported in the next batch
+	pendingProblems  []*Problem // problems to report in the next batch
 	keyMatches       []bool     // scratch space: whether each key of the current chunk matches
 	records          []Record
 	problems         []*Problem
@@ -36,13 +39,15 @@ type Cursor struct {
 	consumed         []*chunk // chunks that the last batch read to their end
 }
 
-// tailWait tracks the grace period for an incomplete record at the end of the file.
+// tailWait tracks how long a cursor waits for an incomplete last record to be finished
+// before reporting it.
 type tailWait struct {
 	off, size int64
 	deadline  time.Time
 }
 
-// missingWait tracks the grace period for a missing active file.
+// missingWait tracks how long a cursor waits for the stream's path to have a file again
+// before reporting it as missing.
 type missingWait struct {
 	deadline time.Time // when to report the missing file
 	reported bool
@@ -53,8 +58,8 @@ type startFilter struct {
 	sequence  uint64 // minimum sequence
 	time      int64  // if hasTime is set, records must be later than this
 	hasTime   bool
-	minOffset int64 // minimum offset within one segment
-	created   int64 // creation time of the segment that minOffset applies to
+	minOffset int64 // minimum offset; applies to only one file
+	created   int64 // creation time of the file that minOffset applies to
 }
 
 // passes reports whether a record is at or after the start position. The first such
@@ -102,7 +107,8 @@ func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batc
 	return b, nil
 }
 
-// extendBatch adds records from the following chunks while more data is known to exist.
+// extendBatch adds more records to b, up to the limits, as long as the file is known to
+// have more. It does not wait for new records.
 func (c *Cursor) extendBatch(ctx context.Context, l limits, b *Batch) {
 	for n := len(b.Records); n > 0 && n < l.records && len(b.Problems) == 0 && c.hasMoreData(); n = len(b.Records) {
 		rest := limits{l.records - n, l.bytes}
@@ -138,7 +144,8 @@ func (c *Cursor) checkOpen(ctx context.Context) error {
 	}
 }
 
-// step reads one chunk, moves to the next segment or waits for the file to change.
+// step does one unit of work for Next. It reads one [chunk], moves to the stream's next
+// file or waits for the file to change.
 func (c *Cursor) step(ctx context.Context, l limits, b *Batch) error {
 	if c.paused {
 		return c.waitForClose(ctx)
@@ -166,7 +173,7 @@ func (c *Cursor) step(ctx context.Context, l limits, b *Batch) error {
 	sealed, missing, err := c.r.checkSealed(c.src, minEpoch)
 	switch {
 	case sealed || err != nil:
-		return err // the next step probes again for the segment's last records
+		return err // if the file was rotated, the next step rereads it for its last records
 	case !missing:
 		c.missingWait = missingWait{}
 	case !c.replay && !c.missingWait.reported:
@@ -192,7 +199,8 @@ func (c *Cursor) Place() Place {
 	return Place{Created: c.created, Offset: c.off}
 }
 
-// Resume lets a replay that has caught up continue to the new end of the file.
+// Resume lets a replay cursor that has stopped at the end of the stream continue with
+// the records appended since.
 func (c *Cursor) Resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,8 +213,9 @@ func (c *Cursor) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.moveTo(nil, c.off)
-	// Forget the consumed chunks without evicting them. Once this cursor leaves
-	// cursorCount, evictConsumed cannot tell whether another cursor uses them.
+	// Forget the fully read chunks without evicting them from the cache.
+	// [Reader.evictConsumed] assumes that its caller is one of the open cursors, and
+	// this cursor no longer is.
 	clear(c.consumed)
 	c.consumed = c.consumed[:0]
 	c.r.mu.Lock()
@@ -217,8 +226,8 @@ func (c *Cursor) Close() {
 	}
 }
 
-// moveTo moves the cursor to a record boundary of s. It takes over the caller's
-// reference to s and releases the previous source.
+// moveTo moves the cursor to the offset off in the file s, which must be between two
+// records. It takes over the caller's reference to s and releases the previous file.
 func (c *Cursor) moveTo(s *source, off int64) {
 	old := c.src
 	c.src, c.off, c.reportedDamageAt, c.reportedEndAt = s, off, -1, -1

@@ -50,7 +50,8 @@ func (c *Cursor) handleChange(probed *probeResult, b *Batch) error {
 	return nil
 }
 
-// reopen moves the cursor to the start of the active file, once that exists.
+// reopen moves the cursor to the start of the stream's newest file. If there is no file
+// yet, it waits for one.
 func (c *Cursor) reopen(ctx context.Context, epoch uint64, b *Batch) error {
 	s, err := c.r.openActive()
 	if err == nil {
@@ -78,7 +79,7 @@ func (r *Reader) resumeAfterTruncation(s *source) (startPoint, error) {
 	if err != nil {
 		return startPoint{}, err
 	}
-	same, err := r.samePrefix(s, current)
+	same, err := r.hasSamePrefix(s, current)
 	if err != nil || !same {
 		r.release(current)
 		return startPoint{}, err
@@ -91,10 +92,11 @@ func (r *Reader) resumeAfterTruncation(s *source) (startPoint, error) {
 	return r.skipToEnd(current, off)
 }
 
-// samePrefix reports whether a truncated file still has its earlier contents. current
-// must be the same file as s, and must match the last cached chunk of s that starts
-// before the new end.
-func (r *Reader) samePrefix(s, current *source) (bool, error) {
+// hasSamePrefix reports whether a truncated file still has its earlier contents. s is
+// the file as it was opened earlier, and current is the same path opened again. Both
+// must be the same file, and its bytes must match the last cached [chunk] of s that
+// starts before the new end.
+func (r *Reader) hasSamePrefix(s, current *source) (bool, error) {
 	if current.key() != s.key() {
 		return false, nil
 	}

@@ -5,7 +5,7 @@ package reader
 import "math"
 
 // readChunk adds the matching records of ch to b, up to the limits, and advances the
-// cursor. It stops after a damaged range, because a batch's problems must come after
+// cursor. It stops after a corrupt range, because a batch's problems must come after
 // all its records.
 func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	if l.records <= 0 {
@@ -45,11 +45,12 @@ func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	}
 }
 
-// trackChunk adds ch to c.borrowed if the batch took any records from it (n > 0), and
-// to c.consumed if the cursor has reached its end.
+// trackChunk notes how the current batch used ch, so that its memory can be recycled
+// later. It adds ch to c.borrowed if the batch took any records from it (n > 0), and to
+// c.consumed if the cursor has reached its end.
 func (c *Cursor) trackChunk(ch *chunk, n int) {
 	if n > 0 {
-		ch.loans.Add(1)
+		ch.loanCount.Add(1)
 		c.borrowed = append(c.borrowed, ch)
 	}
 	if c.off == ch.next {
@@ -57,8 +58,9 @@ func (c *Cursor) trackChunk(ch *chunk, n int) {
 	}
 }
 
-// nextDamage returns the first damaged range at or after the relative offset at, and
-// its start. Without one it returns nil and math.MaxUint32.
+// nextDamage returns the chunk's first corrupt range that starts at or after the given
+// offset within the chunk, and the start of that range. Without one it returns nil and
+// math.MaxUint32.
 func (c *chunk) nextDamage(at uint32) (*damagedRange, uint32) {
 	for i := range c.damaged {
 		if f := &c.damaged[i]; f.at >= at {
@@ -72,8 +74,8 @@ func (c *chunk) nextDamage(at uint32) (*damagedRange, uint32) {
 type entryIter struct {
 	ch         *chunk
 	index      int
-	until      uint32 // relative offset at which to stop
-	singleKey  bool   // follow the entry.next links of a single key
+	until      uint32 // offset within the chunk at which to stop
+	singleKey  bool   // only one key matches, so the iterator follows the entry.next links
 	done       bool
 	keyMatches []bool // whether each key in ch.keys matches; nil if all do
 }
@@ -104,10 +106,10 @@ func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
 	return it
 }
 
-// seekKey moves to the key's first entry at or after the relative offset at.
+// seekKey moves to the key's first entry at or after the given offset within the chunk.
 func (it *entryIter) seekKey(key, at uint32) {
 	entries := it.ch.entries
-	it.index = int(it.ch.firstEntries[key])
+	it.index = int(it.ch.firstEntryByKey[key])
 	if entries[it.index].at >= at {
 		return
 	}

@@ -13,17 +13,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// tailGrace is how long an incomplete record must stay unchanged before it is reported
-// as torn or damaged. It allows for a write in progress.
+// tailGrace is how long an incomplete last record must stay unchanged before it is
+// reported as a [Problem]. The delay lets a write in progress finish.
 const tailGrace = 50 * time.Millisecond
 
-// missingGrace is how long the active file must be missing before that is reported. The
-// file is also missing during a rotation, but for much less time.
+// missingGrace is how long the file at the stream's path must be missing before that is
+// reported. The file is also missing during a rotation, but for much less time.
 const missingGrace = time.Second
 
-// pauseIfCaughtUp pauses a replay and reports true if no records follow the current
-// batch. Deciding this before the batch is delivered keeps the replay from reading
-// records that the batch's handlers publish.
+// pauseIfCaughtUp pauses a replay cursor and reports true if no records follow the
+// current batch. Deciding this before the batch is delivered keeps the cursor from
+// reading records that the batch's handlers publish.
 func (c *Cursor) pauseIfCaughtUp(ctx context.Context) bool {
 	if c.hasMoreData() {
 		return false
@@ -37,16 +37,18 @@ func (c *Cursor) pauseIfCaughtUp(ctx context.Context) bool {
 	return c.paused
 }
 
-// hasMoreData reports whether, at the last known file size, more bytes follow the
-// cursor than an end mark would take.
+// hasMoreData reports whether more records follow the cursor, judging by the last known
+// file size. It ignores the last format.EndLen bytes, which could be just the
+// end-of-stream record.
 func (c *Cursor) hasMoreData() bool {
 	c.r.cache.mu.Lock()
 	defer c.r.cache.mu.Unlock()
 	return c.src.size-c.off > int64(format.EndLen)
 }
 
-// handleEOF handles the end of the active file. It reports a torn or damaged last
-// record, an end mark or the end of a replay. Otherwise it waits for a change.
+// handleEOF handles the end of the stream's newest file. It reports an incomplete or
+// corrupt last record, an end-of-stream record or the end of a replay in b. If there is
+// nothing to report, it waits for the file to change.
 func (c *Cursor) handleEOF(ctx context.Context, epoch uint64, probed *probeResult, b *Batch) error {
 	if probed.kind == foundDamage && c.reportedDamageAt != c.off || probed.kind == foundPartial && c.replay {
 		if wait, err := c.waitForStableTail(ctx, epoch, probed); wait || err != nil {
@@ -55,7 +57,7 @@ func (c *Cursor) handleEOF(ctx context.Context, epoch uint64, probed *probeResul
 	}
 	switch {
 	case probed.kind == foundDamage, probed.kind == foundPartial && c.replay:
-		if err := c.reportTail(probed, b); err != nil {
+		if err := c.reportBadTail(probed, b); err != nil {
 			return err
 		}
 	case probed.kind == foundEndMark && !c.replay && c.reportedEndAt != c.off:
@@ -71,8 +73,9 @@ func (c *Cursor) handleEOF(ctx context.Context, epoch uint64, probed *probeResul
 	return nil
 }
 
-// waitForStableTail waits for an incomplete or damaged tail to change. It returns false
-// without waiting once the tail has been unchanged for tailGrace.
+// waitForStableTail waits for a writer to finish the incomplete or corrupt bytes at the
+// end of the file. Once those bytes have been unchanged for tailGrace, it returns false
+// without waiting.
 func (c *Cursor) waitForStableTail(ctx context.Context, epoch uint64, probed *probeResult) (bool, error) {
 	now := time.Now()
 	if u := &c.tailWait; u.off != c.off || u.size != probed.size {
@@ -84,8 +87,9 @@ func (c *Cursor) waitForStableTail(ctx context.Context, epoch uint64, probed *pr
 	return true, c.waitUntil(ctx, epoch, c.tailWait.deadline)
 }
 
-// waitUntil waits for a file change or the deadline. At the deadline it starts a new
-// watcher epoch, so that the next probe rereads the file.
+// waitUntil waits for a file change or the deadline. At the deadline it wakes the
+// [watcher] as if the file had changed, so that the next read does not reuse a cached
+// end-of-file result.
 func (c *Cursor) waitUntil(ctx context.Context, epoch uint64, deadline time.Time) error {
 	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -97,22 +101,23 @@ func (c *Cursor) waitUntil(ctx context.Context, epoch uint64, deadline time.Time
 	return err
 }
 
-// reportTail adds a problem for a torn or damaged tail to b, once per offset. A live
-// cursor does not report a torn tail of the active file, because a writer can still
-// complete or replace it.
-func (c *Cursor) reportTail(probed *probeResult, b *Batch) error {
+// reportBadTail adds a problem to b if the file ends with an incomplete or corrupt
+// record, once per offset. A cursor that waits for new records does not report an
+// incomplete record in the newest file, because a writer can still complete or replace
+// it.
+func (c *Cursor) reportBadTail(probed *probeResult, b *Batch) error {
 	if c.reportedDamageAt == c.off || probed.problem == nil {
 		return nil
 	}
 	damage, err := index.CheckTail(c.src.file, probed.size, c.src.header, c.off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil // the file was truncated after the probe
+		return nil // the file was truncated since it was last read
 	}
 	if err != nil {
 		return fmt.Errorf("check the end of %s: %w", c.src.file.Path, err)
 	}
-	givingUp := c.replay || probed.sealed
-	if damage == nil && !givingUp {
+	skipRest := c.replay || probed.sealed
+	if damage == nil && !skipRest {
 		return nil
 	}
 	p := *probed.problem
@@ -122,7 +127,7 @@ func (c *Cursor) reportTail(probed *probeResult, b *Batch) error {
 	case probed.kind == foundPartial:
 		p.Kind, p.Reason = Damage, damage.Reason
 	}
-	if givingUp {
+	if skipRest {
 		p.Skipped = probed.size - p.Offset
 	}
 	c.reportedDamageAt = c.off

@@ -13,9 +13,9 @@ import (
 // initialReadSize is the size of the first read for a single record.
 const initialReadSize = 8 << 10
 
-// Read returns the record at a place without moving the cursor. It is safe to call
-// concurrently with Next. It returns a *[Problem] if the record is damaged or its file
-// is gone, and a *[PositionError] if the place is past the end.
+// Read returns the record at the given location without moving the cursor. It is safe
+// to call concurrently with Next. It returns a *[Problem] if the record is corrupt or
+// its file is gone, and a *[PositionError] if the location is past the end.
 func (c *Cursor) Read(ctx context.Context, at Place) (Record, error) {
 	if err := c.checkOpen(ctx); err != nil {
 		return Record{}, err
@@ -53,7 +53,7 @@ func (r *Reader) cachedRecord(s *source, off int64) (Record, bool) {
 	if i == len(ch.entries) || ch.entries[i].at != at {
 		return Record{}, false
 	}
-	ch.escaped = true
+	ch.neverRecycle = true
 	return ch.record(&ch.entries[i]), true
 }
 

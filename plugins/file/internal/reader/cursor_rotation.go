@@ -15,9 +15,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// checkSealed reports whether s is sealed, which means that another file has become the
-// active one and s cannot grow. missing reports that the path has no file. It checks
-// the file system at most once per watcher epoch, unless epoch is forceRead.
+// checkSealed reports whether s is sealed, which means that the stream's path now
+// refers to another file and s cannot grow. The result missing is true if the path has
+// no file.
+//
+// It checks the file system at most once per epoch, the period between two wakes of the
+// [watcher]. Passing forceRead as the epoch always checks.
 func (r *Reader) checkSealed(s *source, epoch uint64) (sealed, missing bool, err error) {
 	c := &r.cache
 	c.mu.Lock()
@@ -42,7 +45,8 @@ func (r *Reader) checkSealed(s *source, epoch uint64) (sealed, missing bool, err
 	return s.sealed, missing, nil
 }
 
-// handleMissing reports a removed active file once missingGrace has passed.
+// handleMissing is called while the stream's path has no file. It waits up to
+// missingGrace for one to appear, and then adds a problem to b.
 func (c *Cursor) handleMissing(ctx context.Context, epoch uint64, b *Batch) error {
 	now := time.Now()
 	if c.missingWait.deadline.IsZero() {
@@ -58,9 +62,10 @@ func (c *Cursor) handleMissing(ctx context.Context, epoch uint64, b *Batch) erro
 	return nil
 }
 
-// nextSegment moves the cursor from the end of a sealed segment to the following one.
+// nextSegment moves the cursor from the end of a rotated file to the start of the
+// stream's next file.
 func (c *Cursor) nextSegment(ctx context.Context, epoch uint64, probed *probeResult, b *Batch) error {
-	if err := c.reportTail(probed, b); err != nil {
+	if err := c.reportBadTail(probed, b); err != nil {
 		return err
 	}
 	next, problems, err := c.r.openSuccessor(c.src, c.off)
@@ -78,8 +83,8 @@ func (c *Cursor) nextSegment(ctx context.Context, epoch uint64, probed *probeRes
 	return c.waitForFile(ctx, epoch, b)
 }
 
-// waitForFile is called when the cursor has no file to read. It marks a replay as
-// caught up, and makes a live cursor wait for a change.
+// waitForFile is called when the cursor has no file to read. A replay cursor then
+// reports that it has reached the end. Any other cursor waits for a file to appear.
 func (c *Cursor) waitForFile(ctx context.Context, epoch uint64, b *Batch) error {
 	if c.replay {
 		b.CaughtUp, c.paused = true, true
@@ -90,9 +95,9 @@ func (c *Cursor) waitForFile(ctx context.Context, epoch uint64, b *Batch) error 
 	return nil
 }
 
-// openSuccessor acquires the segment after s, or returns nil if none exists yet. The
-// problems describe missing or unreadable segments in between, or the replacement of s.
-// off is the cursor's offset in s, for those reports.
+// openSuccessor opens the stream's next file after s, or returns nil if none exists
+// yet. The caller must release it. The problems describe missing or unreadable files in
+// between, or the replacement of s. off is the cursor's offset in s, for those reports.
 func (r *Reader) openSuccessor(s *source, off int64) (*source, []*Problem, error) {
 	if next := r.openNextByName(s); next != nil {
 		return next, nil, nil
@@ -118,7 +123,7 @@ func (r *Reader) openSuccessor(s *source, off int64) (*source, []*Problem, error
 			problems = append(problems, goneProblem(r.path, number+1, missing))
 		}
 		number = seg.Number
-		next, err := r.openListed(seg)
+		next, err := r.openListedSegment(seg)
 		if p := unreadableProblem(seg, err); p != nil {
 			problems = append(problems, p)
 			continue
@@ -131,16 +136,16 @@ func (r *Reader) openSuccessor(s *source, off int64) (*source, []*Problem, error
 	return nil, nil, nil
 }
 
-// openNextByName acquires the next rotated segment without listing the directory, which
-// can be large. It returns nil if s is not at its expected rotated path or the next
-// segment cannot be opened.
+// openNextByName opens the rotated file that follows s without listing the directory,
+// which can be large. It returns nil if s does not have its expected rotated name or
+// the next file cannot be opened.
 func (r *Reader) openNextByName(s *source) *source {
 	number := r.segmentNumber(s)
 	id, err := segment.IdentifyPath(segment.RotatedPath(r.path, number))
 	if err != nil || id != s.file.ID {
 		return nil
 	}
-	next, err := r.acquire(segment.Segment{Number: number + 1, Path: segment.RotatedPath(r.path, number+1)})
+	next, err := r.openSource(segment.Segment{Number: number + 1, Path: segment.RotatedPath(r.path, number+1)})
 	if err != nil {
 		return nil // the caller falls back to listing the directory
 	}
@@ -166,8 +171,8 @@ func indexOfFile(list []segment.Segment, number uint64, id segment.ID) (int, boo
 	return 0, false
 }
 
-// unreadableProblem returns a Problem if err means that a rotated segment is not a
-// stream file, which is permanent. Otherwise it returns nil.
+// unreadableProblem returns a Problem if err means that the rotated file seg is not a
+// stream file, which retrying cannot fix. Otherwise it returns nil.
 func unreadableProblem(seg segment.Segment, err error) *Problem {
 	notStream, ok := errors.AsType[*segment.NotStreamError](err)
 	if !ok || seg.Active {
@@ -176,10 +181,10 @@ func unreadableProblem(seg segment.Segment, err error) *Problem {
 	return &Problem{Kind: Damage, Path: seg.Path, Offset: notStream.Offset, Reason: notStream.Reason + "; reading continues in the next file"}
 }
 
-// openListed acquires a segment from a directory listing. It returns nil, nil if the
-// segment has since been renamed or is still being created.
-func (r *Reader) openListed(seg segment.Segment) (*source, error) {
-	open := r.acquire
+// openListedSegment opens a file that [segment.List] returned. It returns nil, nil if
+// the file has since been renamed or is still being created.
+func (r *Reader) openListedSegment(seg segment.Segment) (*source, error) {
+	open := r.openSource
 	if seg.Active {
 		open = func(segment.Segment) (*source, error) { return r.openActive() }
 	}
@@ -207,7 +212,8 @@ func segmentsFrom(list []segment.Segment, number uint64) []segment.Segment {
 	return nil
 }
 
-// goneProblem reports that count segments are missing, starting with number first.
+// goneProblem returns the Problem for count consecutive rotated files that are missing.
+// The oldest of them has the number given in first.
 func goneProblem(path string, first, count uint64) *Problem {
 	return &Problem{
 		Kind: Gone, Path: segment.RotatedPath(path, first),
@@ -215,8 +221,9 @@ func goneProblem(path string, first, count uint64) *Problem {
 	}
 }
 
-// openActive acquires the newest segment. It retries if a rotation happens meanwhile,
-// so that the segment number is correct.
+// openActive opens the stream's newest file, which the caller must release. It retries
+// if a rotation happens meanwhile, so that the file's [segment.Segment] number is
+// correct.
 func (r *Reader) openActive() (*source, error) {
 	for range math.MaxInt8 {
 		list, err := segment.List(r.path)
@@ -227,7 +234,7 @@ func (r *Reader) openActive() (*source, error) {
 			return nil, &fs.PathError{Op: "open", Path: r.path, Err: fs.ErrNotExist}
 		}
 		seg := list[len(list)-1]
-		s, err := r.acquire(seg)
+		s, err := r.openSource(seg)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// With a single cursor, caching consumed chunks has no benefit. Their buffers are
-// recycled instead, once all payloads are released. A recycled buffer is likely to be
-// in the CPU cache, and needs no zeroing or garbage collection.
+// With a single cursor, it is pointless to cache a [chunk] that the cursor has read to
+// its end. The chunk's buffer is recycled instead, once all its payloads are released.
+// A recycled buffer is likely to be in the CPU cache, and needs no zeroing or garbage
+// collection.
 
 // maxSpareBuffers is the maximum number of recycled buffers kept.
 const maxSpareBuffers = 4
@@ -40,7 +41,7 @@ func (l *Loan) Release() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, ch := range l.chunks {
-		ch.loans.Add(-1)
+		ch.loanCount.Add(-1)
 		k.recycle(ch)
 	}
 	clear(l.chunks)
@@ -52,13 +53,14 @@ func (c *Cursor) ReleaseBatch() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, ch := range c.borrowed {
-		ch.loans.Add(-1)
+		ch.loanCount.Add(-1)
 	}
 	clear(c.borrowed)
 	c.borrowed = c.borrowed[:0]
 }
 
-// dropLastBatch forgets the last batch and evicts the chunks that it consumed.
+// dropLastBatch forgets the last batch. It also evicts from the cache each [chunk] that
+// the batch read to its end.
 func (c *Cursor) dropLastBatch() {
 	clear(c.borrowed) // the caller never released these chunks, so their buffers are not recycled
 	c.borrowed = c.borrowed[:0]
@@ -69,9 +71,9 @@ func (c *Cursor) dropLastBatch() {
 	c.consumed = c.consumed[:0]
 }
 
-// evictConsumed evicts a fully read chunk, unless another cursor is open. No other
-// cursor can then be using the chunk, because cursorCount includes every cursor from
-// before its first read until Close.
+// evictConsumed evicts a fully read chunk from the cache, unless another cursor is
+// open. Checking r.cursorCount is enough, because it counts every cursor from before
+// its first read until Close.
 func (r *Reader) evictConsumed(ch *chunk) {
 	k := &r.cache
 	k.mu.Lock()
@@ -85,17 +87,17 @@ func (r *Reader) evictConsumed(ch *chunk) {
 	k.recycle(ch)
 }
 
-// recycle moves the buffer of an evicted, unreferenced chunk to the spare list. The
-// caller holds c.mu.
+// recycle keeps the buffer of ch for reuse, if ch has been evicted and none of its
+// payloads is still in use. The caller holds c.mu.
 func (c *cache) recycle(ch *chunk) {
-	if !ch.evicted || ch.memory == nil || ch.escaped || ch.loans.Load() > 0 {
+	if !ch.evicted || ch.recyclableBuf == nil || ch.neverRecycle || ch.loanCount.Load() > 0 {
 		return
 	}
-	poison.Bytes(ch.memory)
+	poison.Bytes(ch.recyclableBuf)
 	if len(c.spareBuffers) < maxSpareBuffers {
-		c.spareBuffers = append(c.spareBuffers, ch.memory)
+		c.spareBuffers = append(c.spareBuffers, ch.recyclableBuf)
 	}
-	ch.memory, ch.buf = nil, nil
+	ch.recyclableBuf, ch.buf = nil, nil
 }
 
 // allocBuffer returns an unused buffer of n bytes, recycled if possible.

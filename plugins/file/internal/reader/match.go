@@ -17,7 +17,8 @@ type Match struct {
 // Pattern parses a subscription name: a key, a prefix followed by "*", or "*" alone. A
 // "*" elsewhere is literal and matches no valid key.
 //
-// Prefix patterns exclude [format.PrimeKey]. Cursors never deliver end marks.
+// Prefix patterns exclude the reserved key [format.PrimeKey]. Cursors never deliver
+// records with the key [format.EndKey].
 func Pattern(name string) Match {
 	if p, ok := strings.CutSuffix(name, "*"); ok {
 		return Match{text: p, prefix: true}

@@ -16,8 +16,8 @@ type Kind int
 // The kinds of problems.
 const (
 	_ Kind = iota
-	// Damage is corrupt data. The cursor skips one record if the framing is intact, and
-	// otherwise skips to the next readable beacon.
+	// Damage is corrupt data. If only a payload is corrupt, the cursor skips that
+	// record. Otherwise it skips to the next readable index entry ([format.Beacon]).
 	Damage
 	// TornTail is an incomplete last record that is no longer being written.
 	TornTail
@@ -25,7 +25,7 @@ const (
 	Shrunk
 	// Replaced means that the file was replaced or rewritten.
 	Replaced
-	// Gone means that a needed segment was removed.
+	// Gone means that one of the stream's files was removed while it was still needed.
 	Gone
 )
 
@@ -56,7 +56,7 @@ type Problem struct {
 	Key      string // key of the affected record, if known
 	Sequence uint64 // sequence of the affected record, or 0 if unknown
 	Skipped  int64  // bytes skipped; 0 if none or not yet known
-	Reason   string // the defect, and where reading continues
+	Reason   string // describes the defect and says where reading continues
 }
 
 // Error implements error.
@@ -81,8 +81,8 @@ type PositionError struct {
 	Key      string // the subscription's key or pattern
 	Sequence uint64 // requested sequence, or 0 if a Place was requested
 	Last     uint64 // the newest sequence of the key; 0 = none
-	Offset   int64  // requested offset, for a Place
-	Size     int64  // file size, for a Place
+	Offset   int64  // requested offset, if a [Place] was requested
+	Size     int64  // size of the file, if a [Place] was requested
 	Reason   string // if set, replaces the default explanation
 }
 

@@ -1,23 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reader reads the rotated and active files of a stream as one sequence of
-// records. See package format for the terms.
+// Package reader reads the files of a stream, including the rotated ones, as one
+// sequence of records. See package format for the terms.
 //
 // A [Reader] owns the state that all subscriptions of a path share:
 //
-//   - A source is an open, reference-counted segment. It is sealed once another file
-//     has become the active one.
+//   - A source is one open, reference-counted file of the stream. It is sealed once the
+//     writer has moved on to a newer file.
 //   - A chunk is a parsed range of a source. Chunks are kept in a bounded LRU cache, so
 //     that cursors can read at different speeds without blocking each other.
 //   - The watcher wakes waiting cursors when a file changes. Each wake starts a new
 //     epoch. A result such as "end of file" is reused only within its epoch.
 //
 // A [Cursor] returns the records of one key or pattern. A replay stops at the end of
-// the stream, and a live cursor waits for more. [Cursor.Next] probes its source at the
-// current offset. On a cache miss, source.fill reads and parses a new chunk. The cursor
-// then adds the matching records to a [Batch], without copying their payloads.
+// the stream, and a live cursor waits for more. [Cursor.Next] asks the cache for the
+// chunk at its current offset. On a cache miss, [source.readChunkAt] reads and parses a
+// new chunk. The cursor then adds the matching records to a [Batch], without copying
+// their payloads.
 //
-// Damaged records are never delivered. A [Problem] reports skipped bytes, and files
+// Corrupt records are never delivered. A [Problem] reports skipped bytes, and files
 // that were truncated, replaced or removed.
 //
 // # Caveats
@@ -42,7 +43,8 @@ import (
 const (
 	defaultChunk = 256 << 10
 	defaultCache = 32 << 20
-	// minChunk is large enough for a record head and a beacon.
+	// minChunk is the smallest read size, in bytes. It fits the fields before a
+	// record's payload and a small index entry.
 	minChunk = 1 << 10
 	// maxInternedKeys bounds the table of interned keys.
 	maxInternedKeys = 1 << 16
@@ -76,8 +78,8 @@ type Reader struct {
 	slab      slab
 
 	tailGrace   time.Duration // the constant tailGrace, unless a test overrides it
-	bytesParsed atomic.Int64  // for tests
-	bytesRead   atomic.Int64  // counts only reads for chunks; for tests
+	bytesParsed atomic.Int64  // total bytes parsed; only tests read it
+	bytesRead   atomic.Int64  // total bytes read into chunks; only tests read it
 
 	mu          sync.Mutex
 	closed      bool
@@ -156,9 +158,10 @@ func (r *Reader) Close(ctx context.Context) error {
 	return nil
 }
 
-// acquire returns a reference to the source for seg, sharing an existing source if
-// possible. The caller must release it.
-func (r *Reader) acquire(seg segment.Segment) (*source, error) {
+// openSource opens the file seg and returns a counted reference to it. If the file is
+// already open, it shares that [source]. The caller must pass the result to
+// [Reader.release].
+func (r *Reader) openSource(seg segment.Segment) (*source, error) {
 	f, err := segment.Open(seg)
 	if err != nil {
 		return nil, err
@@ -171,7 +174,7 @@ func (r *Reader) acquire(seg segment.Segment) (*source, error) {
 	defer r.mu.Unlock()
 	if existing := r.sources[s.key()]; existing != nil {
 		existing.refs++
-		existing.number = s.number // the number changes if the earlier segments were removed
+		existing.number = s.number // a file's number changes if all older files were removed
 		return existing, f.Close()
 	}
 	s.refs = 1
@@ -179,14 +182,15 @@ func (r *Reader) acquire(seg segment.Segment) (*source, error) {
 	return s, nil
 }
 
-// segmentNumber returns the last known segment number of s.
+// segmentNumber returns the number that the file s had among the stream's files when it
+// was last opened. See [segment.Segment].
 func (r *Reader) segmentNumber(s *source) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return s.number
 }
 
-// invalidate stops acquire from sharing s, because its file has changed.
+// invalidate stops [Reader.openSource] from sharing s, because its file has changed.
 func (r *Reader) invalidate(s *source) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

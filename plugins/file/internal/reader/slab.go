@@ -4,8 +4,9 @@ package reader
 
 import "sync"
 
-// Small read buffers, which are typical of live cursors, are cut from shared blocks of
-// slabSize bytes. Used space is never overwritten, because callers can retain payloads.
+// Small read buffers, which are typical when a cursor keeps up with the writer, are cut
+// from shared blocks of slabSize bytes. Used space is never overwritten, because
+// callers can retain payloads.
 const (
 	slabSize     = 64 << 10
 	maxSlabAlloc = slabSize / 4 // larger buffers are allocated separately
@@ -32,8 +33,9 @@ func (s *slab) alloc(n int) []byte {
 	return s.buf[s.used-n : s.used : s.used]
 }
 
-// trim shortens a buffer from alloc to n bytes, and returns how much memory it still
-// pins. If b was the latest allocation, the rest goes back to the slab.
+// trim shortens b, which [slab.alloc] returned, to n bytes. It also returns how much
+// memory the buffer still keeps alive. If b was the latest allocation, the unused part
+// goes back to the slab.
 func (s *slab) trim(b []byte, n int) (kept []byte, pinnedBytes int) {
 	b = b[:cap(b)]
 	kept = b[:n:n]

@@ -13,11 +13,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// anchorSize is the maximum length of an anchor. It covers a record's whole head even with the
-// longest key, because a rewritten record may differ only in its timestamp.
+// anchorSize is the maximum number of bytes in an [anchor]. It covers all the fields
+// before a record's payload, even with the longest key, because a rewritten record may
+// differ only in its timestamp.
 const anchorSize = format.RecordOverhead + format.MaxKey
 
-// source is an open segment, shared by the cursors that read it.
+// source is one open file of a stream, shared by the cursors that read it.
 type source struct {
 	r         *Reader
 	file      *segment.File
@@ -25,22 +26,24 @@ type source struct {
 	rawHeader [format.HeaderSize]byte
 
 	// Guarded by Reader.mu.
-	refs   int
-	number uint64 // segment number when last acquired
+	refs int
+	// number says which of the stream's files this is, counting from 1 in rotation
+	// order. It is updated each time that [Reader.openSource] opens the file.
+	number uint64
 
 	// Guarded by cache.mu.
 	chunks         []*chunk // sorted by offset
 	reads          map[int64]*sharedRead
-	size           int64       // file size at the last probe
-	lastProbe      probeResult // the latest result without a chunk, usually the end of the file
-	sealed         bool        // no longer the active file, so it cannot grow
-	missing        bool        // the path has no active file
-	nextCheckEpoch uint64      // first watcher epoch in which checkSealed checks again
+	size           int64       // file size at the last read
+	lastProbe      probeResult // the latest read that returned no chunk, usually because the file ended
+	sealed         bool        // the writer has moved on to a newer file, so this one cannot grow
+	missing        bool        // at the last check, no file existed at the stream's path
+	nextCheckEpoch uint64      // Reader.checkSealed reuses its result until the watcher reaches this epoch
 
-	mu        sync.Mutex
-	anchor    anchor
-	partial   partialRecord
-	readShift int // number of times the read size is halved
+	mu               sync.Mutex
+	anchor           anchor
+	partial          partialRecord
+	readSizeHalvings int // reads take Reader.chunkSize bytes, halved this many times
 }
 
 // anchor holds the first bytes of the record with the highest offset read so far. If
@@ -59,7 +62,7 @@ type sourceKey struct {
 
 func (s *source) key() sourceKey { return sourceKey{s.file.ID, s.header.Created} }
 
-// newSource wraps an open segment and reads its header.
+// newSource wraps an open stream file and reads its header.
 func newSource(r *Reader, f *segment.File) (*source, error) {
 	s := &source{r: r, file: f, reads: make(map[int64]*sharedRead), sealed: !f.Active, number: f.Number}
 	if err := s.readFull(s.rawHeader[:], 0); err != nil {
@@ -78,8 +81,9 @@ type change struct {
 	reason string
 }
 
-// stat returns the file size. It also returns a change if the header or the anchor no
-// longer matches, which invalidates the cached chunks.
+// stat returns the file size. It also returns a change if the file was rewritten, which
+// it detects by comparing the header and the [anchor] with the file. The cached chunks
+// are then invalid.
 func (s *source) stat() (int64, *change, error) {
 	info, err := s.file.Stat()
 	if err != nil {
@@ -124,7 +128,8 @@ func (s *source) readFull(b []byte, off int64) error {
 	return nil
 }
 
-// updateAnchor moves the anchor to the last record of c, but never backwards.
+// updateAnchor makes the last record of c the [anchor], unless the current anchor is
+// later in the file.
 func (s *source) updateAnchor(c *chunk) {
 	if len(c.entries) == 0 {
 		return
@@ -138,8 +143,9 @@ func (s *source) updateAnchor(c *chunk) {
 	}
 }
 
-// partialRecord remembers a large incomplete record. The source does not reread the
-// record until the file has grown to rereadAtSize or the record's head changes.
+// partialRecord remembers a large incomplete record at the end of the file. The source
+// does not reread the record until the file has grown to rereadAtSize or the record's
+// first bytes change.
 type partialRecord struct {
 	off, rereadAtSize int64
 	head              []byte
@@ -153,9 +159,9 @@ const (
 	partialHeadSize = 512
 )
 
-// stillPartial returns the remembered problem if the record at off is unchanged and
+// problemIfStillPartial returns the remembered problem if the record at off is unchanged and
 // cannot be complete yet. Otherwise it returns nil.
-func (s *source) stillPartial(off, size int64) *Problem {
+func (s *source) problemIfStillPartial(off, size int64) *Problem {
 	s.mu.Lock()
 	p := s.partial
 	s.mu.Unlock()

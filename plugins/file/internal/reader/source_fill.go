@@ -13,16 +13,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// maxBeaconLen is an upper bound on the length of a beacon.
+// maxBeaconLen is an upper bound on the length of a [format.Beacon], the index entry
+// that a file has at regular intervals.
 const maxBeaconLen = 72 << 10
 
 // builders pools the scratch space for building chunks.
 var builders = sync.Pool{New: func() any { return new(builder) }}
 
-// fill reads the chunk at the record boundary off, or classifies the bytes there if
-// they hold no record. A nonzero limit ends the chunk where the next cached chunk
-// starts.
-func (s *source) fill(off, limit int64) (probeResult, error) {
+// readChunkAt reads and parses the [chunk] at off, which must be between two records.
+// If there is no record at off, the result says what is there instead. A nonzero limit
+// is the offset of the next cached chunk, at which this one should end.
+func (s *source) readChunkAt(off, limit int64) (probeResult, error) {
 	size, fileChange, err := s.stat()
 	if err != nil {
 		return probeResult{}, err
@@ -40,7 +41,7 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 		result.kind = foundEOF
 		return result, nil
 	}
-	if p := s.stillPartial(off, size); p != nil {
+	if p := s.problemIfStillPartial(off, size); p != nil {
 		result.kind, result.problem = foundPartial, p
 		return result, nil
 	}
@@ -50,9 +51,9 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 	if limit > off {
 		readLen = min(readLen, limit-off)
 	}
-	// If a record is longer than readLen, first read up to the next beacon, which
-	// confirms the record's length. A corrupt length field then cannot cause a huge
-	// read.
+	// If a record is longer than readLen, first read only as far as the next
+	// [format.Beacon], which states how much of the record is left. A corrupt length
+	// field is then detected before it can cause a huge read.
 	beacon := format.NextBeaconOffset(off+1, s.header.Interval) + min(int64(s.header.Interval), maxBeaconLen)
 	verifyLen := min(size-off, max(int64(s.r.chunkSize), beacon-off))
 	for {
@@ -61,7 +62,7 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 			return probeResult{}, err
 		}
 		if int64(len(buf)) < readLen {
-			// The file shrank during the read. The next probe reports that.
+			// The file shrank during the read. The next call reports that.
 			size = off + int64(len(buf))
 			result.size = size
 			if len(buf) == 0 {
@@ -77,7 +78,7 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 			used, pinnedBytes := s.r.slab.trim(buf, stop.at)
 			result.chunk = b.build(s, off, off+int64(stop.at), used, pinnedBytes)
 			if cap(buf) == s.r.chunkSize && cap(buf) > maxSlabAlloc {
-				result.chunk.memory = buf[:cap(buf)]
+				result.chunk.recyclableBuf = buf[:cap(buf)]
 			}
 			s.setProblemPaths(result.chunk)
 			s.updateAnchor(result.chunk)
@@ -95,7 +96,8 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 			case have < verifyLen && have < need:
 				readLen = min(max(need, int64(s.r.chunkSize)), verifyLen)
 			case off+need <= size:
-				// need assumes beacons of minimum length, so read extra.
+				// The parser's estimate assumes that each [format.Beacon] in the record
+				// has the minimum length, so read extra.
 				readLen = min(need+int64(s.r.chunkSize), size-off)
 			default:
 				result.kind, result.problem = foundPartial, s.tornProblem(buf, off, need, size)
@@ -116,29 +118,30 @@ func (s *source) fill(off, limit int64) (probeResult, error) {
 	}
 }
 
-// minReadSize is the read size after damage.
+// minReadSize is the number of bytes to which [source.adjustReadSize] reduces reads
+// after finding corrupt data in the file.
 const minReadSize = 4 << 10
 
 // readSize returns the number of bytes to read for the next chunk.
 func (s *source) readSize() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(s.r.chunkSize) >> s.readShift
+	return int64(s.r.chunkSize) >> s.readSizeHalvings
 }
 
-// adjustReadSize drops the read size to the minimum after damage, and doubles it after
-// each clean chunk. Damage often repeats, and each occurrence wastes the rest of a
-// read.
+// adjustReadSize drops the read size to the minimum after corrupt data, and doubles it
+// after each read without any. Corruption often repeats, and each occurrence wastes the
+// rest of a read.
 func (s *source) adjustReadSize(clean bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case !clean:
-		for s.r.chunkSize>>s.readShift > minReadSize {
-			s.readShift++
+		for s.r.chunkSize>>s.readSizeHalvings > minReadSize {
+			s.readSizeHalvings++
 		}
-	case s.readShift > 0:
-		s.readShift--
+	case s.readSizeHalvings > 0:
+		s.readSizeHalvings--
 	}
 }
 
@@ -153,8 +156,9 @@ func (s *source) read(off, n int64) ([]byte, error) {
 	return buf[:got], nil
 }
 
-// classifyStop fills in result when parsing stopped before the first record. If a later
-// beacon allows skipping the damage, result gets a chunk without records.
+// classifyStop fills in result when parsing stopped before the first record, either at
+// the end-of-stream record or at corrupt data. If the corrupt data can be skipped,
+// result gets a chunk that covers it and has no records.
 func (s *source) classifyStop(result *probeResult, stop parseEnd, buf []byte, off, size int64) error {
 	if stop.damage == nil {
 		result.kind = foundEndMark
@@ -179,13 +183,14 @@ func (s *source) classifyStop(result *probeResult, stop parseEnd, buf []byte, of
 	return nil
 }
 
-// resync finds where reading can continue after the damage at damageOff. It returns the
-// record boundary after the next readable beacon, or 0 if there is none yet.
+// resync finds where reading can continue after the corrupt data at damageOff. It
+// returns the offset of the first record after the next readable [format.Beacon], or 0
+// if there is none yet.
 func (s *source) resync(damageOff, size int64) (int64, error) {
 	parser := format.Parser{Interval: s.header.Interval}
 	interval := int64(s.header.Interval)
 	longest := min(interval, maxBeaconLen)
-	var buf []byte // can cover several beacons if the interval is small
+	var buf []byte // one read can cover several beacons if they are close together
 	var from int64
 	n := longest // start small, because the first beacon is usually valid
 	for beaconOff := format.NextBeaconOffset(damageOff+1, s.header.Interval); beaconOff < size; beaconOff += interval {
@@ -211,7 +216,8 @@ func (s *source) resync(damageOff, size int64) (int64, error) {
 	return 0, nil
 }
 
-// resyncReadSize is the size to which reads grow while resync searches for a beacon.
+// resyncReadSize is the size to which reads grow while [source.resync] searches for the
+// end of corrupt data.
 const resyncReadSize = 256 << 10
 
 // readInto reads up to n bytes at off into buf, reallocating it if it is too small.

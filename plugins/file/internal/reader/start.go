@@ -38,8 +38,8 @@ func (r *Reader) Cursor(m Match, s Start, replay bool) (*Cursor, error) {
 	return c, nil
 }
 
-// Seek moves the cursor to s and resumes a replay that has caught up. On error the
-// cursor does not move.
+// Seek moves the cursor to s. A replay that had stopped at the end of the stream starts
+// reading again. On error the cursor does not move.
 func (c *Cursor) Seek(ctx context.Context, s Start) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,16 +54,17 @@ func (c *Cursor) Seek(ctx context.Context, s Start) error {
 	return nil
 }
 
-// startPoint is a resolved Start. It owns a reference to its source.
+// startPoint is the file and offset that a [Start] resolves to. It owns a reference to
+// src.
 type startPoint struct {
 	src       *source
 	off       int64
 	filter    startFilter
-	atEndMark bool       // an end mark is at off; the cursor ignores it and waits for new records
-	problems  []*Problem // reported before any records
+	atEndMark bool       // the end-of-stream record is at off; the cursor ignores it and waits for new records
+	problems  []*Problem // problems to report before any records
 }
 
-// startAt moves the cursor to p and takes over p's reference to its source.
+// startAt moves the cursor to p and takes over p's reference to its file.
 func (c *Cursor) startAt(p startPoint) {
 	c.moveTo(p.src, p.off)
 	c.filter, c.paused, c.pendingProblems, c.tailWait = p.filter, false, p.problems, tailWait{}
@@ -72,7 +73,7 @@ func (c *Cursor) startAt(p startPoint) {
 	}
 }
 
-// findStart resolves a Start.
+// findStart returns the file and offset at which a cursor for m starts.
 func (r *Reader) findStart(m Match, s Start) (startPoint, error) {
 	switch s.Kind {
 	case Beginning:
@@ -89,7 +90,7 @@ func (r *Reader) findStart(m Match, s Start) (startPoint, error) {
 	return startPoint{}, fmt.Errorf("start of kind %d", s.Kind)
 }
 
-// findOldest returns the start of the oldest readable segment.
+// findOldest returns the start of the stream's oldest readable file.
 func (r *Reader) findOldest() (startPoint, error) {
 	for {
 		start := startPoint{off: format.HeaderSize}
@@ -98,7 +99,7 @@ func (r *Reader) findOldest() (startPoint, error) {
 			return start, err
 		}
 		for len(list) > 0 && !list[0].Active {
-			start.src, err = r.acquire(list[0])
+			start.src, err = r.openSource(list[0])
 			p := unreadableProblem(list[0], err)
 			if p == nil {
 				break
@@ -115,7 +116,7 @@ func (r *Reader) findOldest() (startPoint, error) {
 	}
 }
 
-// findEnd returns the current end of the active file.
+// findEnd returns the current end of the stream's newest file.
 func (r *Reader) findEnd() (startPoint, error) {
 	s, err := r.openActive()
 	if err != nil {
@@ -129,7 +130,7 @@ func (r *Reader) findEnd() (startPoint, error) {
 	return r.skipToEnd(s, off)
 }
 
-// boundaryNearEnd returns a record boundary near the end of s.
+// boundaryNearEnd returns an offset between two records, near the end of s.
 func (r *Reader) boundaryNearEnd(s *source) (int64, error) {
 	size, change, err := s.stat()
 	if err != nil || change != nil {
@@ -153,7 +154,7 @@ func (r *Reader) boundaryNearEnd(s *source) (int64, error) {
 }
 
 // retryIfShrunk calls read with the file size, and retries if the file shrank
-// meanwhile. That happens when a new writer truncates a torn record.
+// meanwhile. That happens when a new writer truncates an incomplete last record.
 func (s *source) retryIfShrunk(size int64, read func(size int64) error) error {
 	err := read(size)
 	for errors.Is(err, io.ErrUnexpectedEOF) {
@@ -167,10 +168,10 @@ func (s *source) retryIfShrunk(size int64, read func(size int64) error) error {
 	return err
 }
 
-// skipToEnd reads from the record boundary off to the current end of s, and returns
-// that point. A cursor that starts there ignores an existing end mark. If the last
-// record is incomplete, the cursor delivers it once it is complete. On error, skipToEnd
-// releases s.
+// skipToEnd reads from off, which must be between two records, to the current end of s,
+// and returns that point. A cursor that starts there ignores an existing end-of-stream
+// record. If the last record is incomplete, the cursor delivers it once it is complete.
+// On error, skipToEnd releases s.
 func (r *Reader) skipToEnd(s *source, off int64) (startPoint, error) {
 	for {
 		probed, err := r.probe(context.Background(), s, off, forceRead)
@@ -190,7 +191,7 @@ func (r *Reader) skipToEnd(s *source, off int64) (startPoint, error) {
 	}
 }
 
-// findPlace returns the first record boundary at or after p.
+// findPlace returns the start point for the first record at or after the location p.
 func (r *Reader) findPlace(m Match, p Place) (startPoint, error) {
 	s, err := r.openByCreated(p.Created)
 	if err != nil {
@@ -226,8 +227,8 @@ func (r *Reader) alignToRecord(m Match, s *source, off int64) (startPoint, error
 	return start, nil
 }
 
-// openByCreated acquires the segment with the given creation time. It returns a
-// *Problem if that segment no longer exists.
+// openByCreated opens the stream's file that has the given creation time. The caller
+// must release it. The error is a *Problem if that file no longer exists.
 func (r *Reader) openByCreated(created int64) (*source, error) {
 	r.mu.Lock()
 	for key, s := range r.sources {
@@ -243,7 +244,7 @@ func (r *Reader) openByCreated(created int64) (*source, error) {
 		return nil, err
 	}
 	for i := len(list) - 1; i >= 0; i-- {
-		s, err := r.acquire(list[i])
+		s, err := r.openSource(list[i])
 		switch {
 		case err != nil && errors.Is(err, fs.ErrNotExist), unreadableProblem(list[i], err) != nil:
 			continue

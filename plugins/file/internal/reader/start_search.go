@@ -12,21 +12,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// search finds a start position across the segments of a stream. It visits the newest
-// segment first, because most positions are recent.
+// search finds a start position across the files of a stream. It visits the newest file
+// first, because most positions are recent.
 type search struct {
 	r     *Reader
 	match startPoint // the oldest match so far
-	end   startPoint // the end of the active file, used if nothing matches
-	// skipped lists the unreadable segments older than the match.
+	end   startPoint // the end of the newest file, used if nothing matches
+	// skipped lists the unreadable files that are older than the match.
 	skipped []*Problem
 }
 
-// searchFunc searches one segment. It returns true if older segments need not be
-// searched.
+// searchFunc searches one file of the stream. It returns true if older files need not
+// be searched.
 type searchFunc func(s *source, size int64) (index.SearchResult, bool, error)
 
-// run calls find for each segment, newest first, until find returns true.
+// run calls find for each of the stream's files, newest first, until find returns true.
 func (sr *search) run(find searchFunc) error {
 	s, err := sr.r.openActive()
 	if err != nil {
@@ -45,9 +45,9 @@ func (sr *search) run(find searchFunc) error {
 		if list[i].Number >= number {
 			continue
 		}
-		s, err := sr.r.acquire(list[i])
+		s, err := sr.r.openSource(list[i])
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // this segment and all older ones were removed
+			return nil // this file and all older ones were removed
 		}
 		if p := unreadableProblem(list[i], err); p != nil {
 			sr.skipped = append(sr.skipped, p)
@@ -63,8 +63,8 @@ func (sr *search) run(find searchFunc) error {
 	return nil
 }
 
-// visit searches s and releases the caller's reference. It keeps its own reference if s
-// becomes sr.match or sr.end.
+// visit searches the file s and releases the caller's reference to it. It takes a new
+// reference if it stores s in sr.match or sr.end.
 func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 	defer sr.r.release(s)
 	size, change, err := s.stat()
@@ -89,7 +89,7 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 			return done, nil
 		}
 	} else {
-		sr.skipped = nil // the cursor will reach and report the newer segments itself
+		sr.skipped = nil // the cursor will reach the newer unreadable files and report them itself
 	}
 	sr.release(keep)
 	sr.r.retain(s)
@@ -97,7 +97,7 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 	return done, nil
 }
 
-// release drops p's reference to its source, if any, and clears p.
+// release drops p's reference to its file, if any, and clears p.
 func (sr *search) release(p *startPoint) {
 	if p.src != nil {
 		sr.r.release(p.src)
@@ -169,7 +169,8 @@ func (sr *search) result(err error, filter startFilter, checkPastEnd func() erro
 			sr.r.release(start.src)
 			return startPoint{}, err
 		}
-		// Ignore an existing end mark, as a cursor that starts at End does.
+		// Ignore an existing end-of-stream record, as a cursor that starts at [End]
+		// does.
 		start.atEndMark = probed.kind == foundEndMark
 	}
 	start.filter, start.problems = filter, sr.skipped

@@ -23,8 +23,9 @@ const (
 	backupPoll = time.Second
 )
 
-// wakeDelayPerWaiter throttles wakes. After waking n cursors, the watcher delays the
-// next wake by n times this, so that many cursors are not all woken for every write.
+// wakeDelayPerWaiter limits how often cursors are woken. After waking n cursors, the
+// watcher waits n times this duration before it wakes any again. Otherwise every write
+// would wake every cursor.
 const wakeDelayPerWaiter = 5 * time.Microsecond
 
 // watcher wakes the cursors that wait for a stream's files to change. It counts its
@@ -38,12 +39,12 @@ type watcher struct {
 	log                     *slog.Logger
 	stop                    chan struct{}
 	stopped                 chan struct{}
-	armRequests             chan struct{} // capacity 1; asks run to start the poll timer
-	wakeRequests            chan struct{} // capacity 1; asks run to wake the waiters
+	armRequests             chan struct{} // capacity 1; asks the watcher's goroutine to start the poll timer
+	wakeRequests            chan struct{} // capacity 1; asks the watcher's goroutine to wake the waiting cursors
 
 	mu            sync.Mutex
 	wakeCount     uint64
-	changed       chan struct{} // closed by the next wake; nil while nobody waits
+	changed       chan struct{} // closed to wake the waiting cursors; nil while none waits
 	waiters       int
 	interval      time.Duration // delay before the next poll
 	timerDuration time.Duration // duration of the running poll timer, or 0
@@ -152,7 +153,7 @@ func stoppedTimer() *time.Timer {
 	return t
 }
 
-// isRelevant reports whether an event concerns one of the stream's segments.
+// isRelevant reports whether an event concerns one of the stream's files.
 func (w *watcher) isRelevant(e fsnotify.Event) bool {
 	if e.Op == fsnotify.Chmod {
 		return false
@@ -168,7 +169,8 @@ func (w *watcher) epoch() uint64 {
 	return w.wakeCount
 }
 
-// requestWake asks run to wake the waiters, subject to throttling.
+// requestWake asks the watcher's goroutine to wake the waiting cursors. It can delay
+// that as described at wakeDelayPerWaiter.
 func (w *watcher) requestWake() {
 	select {
 	case w.wakeRequests <- struct{}{}:
@@ -219,7 +221,8 @@ func (w *watcher) onPoll() {
 	w.wakeLocked()
 }
 
-// wait blocks until the current epoch differs from the given one.
+// wait blocks until the watcher's wake count differs from epoch, which the caller got
+// from [watcher.epoch] before reading the file.
 func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, epoch uint64) error {
 	w.mu.Lock()
 	if w.wakeCount != epoch {

@@ -30,7 +30,7 @@ type NotStreamError struct {
 	Offset int64
 	Reason string
 	Short  bool  // the file is shorter than a header, perhaps because it is being created
-	Err    error // from package format, or nil
+	Err    error // the error from parsing the header, or nil
 }
 
 // NewNotStreamError wraps an error from format.ParseHeader.
@@ -60,7 +60,7 @@ func Open(s Segment) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, id, err := readIdentity(f)
+	h, id, err := readHeaderAndID(f)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -73,7 +73,7 @@ func OpenWritable(s Segment) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, id, err := readIdentity(f)
+	h, id, err := readHeaderAndID(f)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -123,7 +123,7 @@ func checkRegular(path string, fi os.FileInfo) error {
 	}
 }
 
-func readIdentity(f *os.File) (format.Header, ID, error) {
+func readHeaderAndID(f *os.File) (format.Header, ID, error) {
 	id, err := Identify(f)
 	if err != nil {
 		return format.Header{}, ID{}, err

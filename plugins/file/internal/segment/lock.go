@@ -91,7 +91,7 @@ func tryAcquire(path, owner string) (*Lock, error) {
 		return nil, &NameTakenError{Path: name}
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, cmp.Or(checkForeignLock(path, name), err)
+		return nil, cmp.Or(checkUnwritableLockFile(path, name), err)
 	}
 	if err != nil {
 		return nil, err
@@ -136,9 +136,9 @@ func flock(f *os.File, path string) error {
 	return held
 }
 
-// checkForeignLock handles a lock file that this user cannot write. It returns a
+// checkUnwritableLockFile handles a lock file that this user cannot write. It returns a
 // *LockedError if the lock is held, and nil if it is free or cannot be checked.
-func checkForeignLock(path, name string) error {
+func checkUnwritableLockFile(path, name string) error {
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err == nil {
 		err = errors.Join(flock(f, path), f.Close()) // Close releases the lock if flock acquired it
@@ -196,7 +196,7 @@ func (l *Lock) stillAtPath() (bool, error) {
 func (l *Lock) Unlock() error {
 	atPath, err := l.stillAtPath()
 	if atPath {
-		err = os.Remove(l.path) // remove first, so that a process that already opened this file retries with a new one
+		err = os.Remove(l.path) // remove before unlocking, so that a process that has already opened this file retries with a new one
 	}
 	if err := errors.Join(err, l.file.Close()); err != nil {
 		return fmt.Errorf("unlock: %w", err)

@@ -31,7 +31,7 @@ const MaxNumber = 1<<63 - 1
 
 // Segment identifies one file of a stream.
 type Segment struct {
-	Number uint64 // starts at 1; the active file has the highest rotated number plus 1
+	Number uint64 // order in the stream, from 1; the file being written has the highest rotated number plus 1
 	Path   string
 	Active bool
 }
@@ -66,8 +66,8 @@ func RotatedPath(path string, number uint64) string {
 	return fmt.Sprintf("%s.%0*d%s", strings.TrimSuffix(path, ext), minDigits, number, ext)
 }
 
-// List returns the existing segments of path, oldest first. The active segment is last,
-// if it exists. A missing directory is an error.
+// List returns the existing files of the stream at path, oldest first. The file at path
+// itself is last, if it exists. A missing directory is an error.
 func List(path string) ([]Segment, error) {
 	path, err := Resolve(path)
 	if err != nil {

@@ -18,19 +18,20 @@ type block struct {
 	interval   uint32
 	maxMarkers int
 
-	beacons []byte // encoded beacons that split the current record
+	beacons []byte // scratch space for each encoded [format.Beacon] that splits the current record
 	splits  []splitPoint
 }
 
-// splitPoint is the location of a beacon within a record.
+// splitPoint is the location at which a [format.Beacon] is inserted into a record.
 type splitPoint struct {
 	at  int // index of the record byte that follows the beacon
 	end int // end offset of this beacon in block.beacons
 }
 
 // appendRecord encodes the next record for the named key and returns its sequence. It
-// also adds any beacons that fall inside or directly after the record. The key must be
-// valid. size and needsEnvelope are the results of measure.
+// also adds any index entry ([format.Beacon]) that is due inside or directly after the
+// record. The key must be valid. size and needsEnvelope are the results of
+// [validateAndMeasure].
 func (b *block) appendRecord(t *keyTable, name string, headers core.Headers, payload []byte, size int, needsEnvelope bool, time int64) uint64 {
 	k := t.nextSequence(name, time)
 	start := len(b.bytes)
@@ -46,8 +47,9 @@ func (b *block) appendRecord(t *keyTable, name string, headers core.Headers, pay
 	return k.sequence
 }
 
-// appendEndMark encodes an end mark. As in RustStream, a beacon that splits the end
-// mark can include a marker for format.EndKey.
+// appendEndMark encodes the record that ends a stream. It adds format.EndKey to the key
+// table, so that a [format.Beacon] that splits this record can list that key, as in
+// RustStream.
 func (b *block) appendEndMark(t *keyTable, time int64) {
 	k := t.nextSequence(format.EndKey, time)
 	k.sequence = 0
@@ -58,8 +60,9 @@ func (b *block) appendEndMark(t *keyTable, time int64) {
 	b.finishRecord(t, k, start, payloadStart)
 }
 
-// finishRecord appends the checksum and delimiter to the record at b.bytes[start], and
-// inserts any beacons that fall within it.
+// finishRecord appends the checksum and delimiter to the record at b.bytes[start]. It
+// then inserts a [format.Beacon] wherever the record reaches a multiple of b.interval
+// in the file.
 func (b *block) finishRecord(t *keyTable, k *key, start, payloadStart int) {
 	checksum := format.Checksum(b.bytes[payloadStart:])
 	b.bytes = format.AppendTail(b.bytes, checksum)
@@ -72,8 +75,9 @@ func (b *block) finishRecord(t *keyTable, k *key, start, payloadStart int) {
 	}
 }
 
-// insertBeacons inserts beacons into the record at b.bytes[start]. The first beacon
-// goes after splitAt bytes of the record, and the others follow at the beacon interval.
+// insertBeacons inserts one or more [format.Beacon] entries into the record at
+// b.bytes[start]. The first goes after splitAt bytes of the record, and the others
+// follow every b.interval bytes.
 func (b *block) insertBeacons(t *keyTable, start, length, splitAt int) {
 	b.beacons, b.splits = b.beacons[:0], b.splits[:0]
 	for splitAt <= length {
@@ -103,7 +107,7 @@ func (b *block) insertBeacons(t *keyTable, start, length, splitAt int) {
 }
 
 // maxSize returns an upper bound on the file space for a record of length bytes,
-// including its beacons.
+// including each [format.Beacon] that would split it.
 func (b *block) maxSize(t *keyTable, name string, length int) int64 {
 	beacon := (format.Beacon{}).Len() + min(b.maxMarkers, t.activeKeyCount()+1)*(max(t.maxNameLen, len(name))+markerLen)
 	off := (b.off + int64(len(b.bytes))) % int64(b.interval)
@@ -114,8 +118,8 @@ func (b *block) maxSize(t *keyTable, name string, length int) int64 {
 	return int64(length) + beacons*int64(beacon)
 }
 
-// markerLen is the length of a marker without its key.
-const markerLen = format.RecordOverhead - 4 - 1 // a record's overhead without payload length and delimiter
+// markerLen is the encoded length of a [format.Marker] without its key.
+const markerLen = format.RecordOverhead - 4 - 1 // the same fields as a record, except the payload length and delimiter
 
 // reset empties the block and releases oversized buffers.
 func (b *block) reset(off int64) {

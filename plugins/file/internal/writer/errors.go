@@ -22,7 +22,7 @@ var ErrTooManyKeys = errors.New("the stream has reached its limit of distinct ke
 type LimitError struct {
 	Path  string
 	Size  int64 // current file size
-	Need  int64 // record size, including beacons
+	Need  int64 // bytes that the record would add to the file
 	Limit int64
 }
 
@@ -63,10 +63,10 @@ func (e *SyncError) Error() string {
 func (e *SyncError) Unwrap() error { return e.Err }
 
 // BrokenError reports that a partial write could not be rolled back. It stops the
-// writer. The next writer to open the file truncates the torn record.
+// writer. The next writer to open the file truncates the incomplete record.
 type BrokenError struct {
 	Path   string
-	Offset int64 // where the torn bytes begin
+	Offset int64 // start of the incomplete record
 	// Unknown means that the record was in the failed write and might be stored.
 	Unknown bool
 	Err     error
@@ -81,7 +81,8 @@ func (e *BrokenError) Error() string {
 func (e *BrokenError) Unwrap() error { return e.Err }
 
 // ExternalChangeError reports that another program changed the file despite the lock.
-// It stops the writer, whose beacons would otherwise land at the wrong offsets.
+// It stops the writer, which no longer knows the file's length and would write index
+// entries ([format.Beacon]) at the wrong offsets.
 type ExternalChangeError struct {
 	Path   string
 	Reason string
@@ -109,10 +110,11 @@ func (e *SizeError) Error() string {
 	return fmt.Sprintf("a message for %s takes %d bytes, the record limit is %d", e.Key, e.Size, e.Limit)
 }
 
-// TornError reports a torn last record when Options.RefuseTorn is set.
+// TornError reports that the file ends with an incomplete (torn) record. [Open] returns
+// it instead of truncating the record if Options.RefuseTorn is set.
 type TornError struct {
 	Path   string
-	Offset int64 // start of the torn record
+	Offset int64 // start of the incomplete record
 	Bytes  int64
 }
 
@@ -132,14 +134,14 @@ func (e *DamagedError) Error() string {
 	return fmt.Sprintf("%s cannot be appended to: its end is damaged: %v; move the file away, or truncate it at that offset", e.Path, e.Err)
 }
 
-// Unwrap returns the damage.
+// Unwrap returns the error that describes the corrupt data.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
 // NameTakenError reports that an unrelated file has a name that the writer needs.
 type NameTakenError = segment.NameTakenError
 
-// ExhaustedError reports that a sequence, segment number or creation time has reached
-// its maximum value.
+// ExhaustedError reports that a key's sequence, the number of a rotated file or a
+// file's creation time has reached its maximum value.
 type ExhaustedError struct {
 	Path string
 	What string

@@ -35,7 +35,7 @@ func TestWhatIsNoFileIsInTheWay(t *testing.T) {
 		"device": func(path string) error { return os.Symlink(os.DevNull, path) },
 	}
 	for name, create := range kinds {
-		for _, suffix := range []string{nextSuffix, keyIndexSuffix, keyIndexSuffix + nextSuffix} {
+		for _, suffix := range []string{nextFileSuffix, keyIndexSuffix, keyIndexSuffix + nextFileSuffix} {
 			t.Run(name+suffix, func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
 				closed(t, open(t, path, Options{}))
@@ -43,7 +43,7 @@ func TestWhatIsNoFileIsInTheWay(t *testing.T) {
 					t.Fatal(err)
 				}
 				w, err := Open(t.Context(), path, Options{RotateBytes: 500})
-				if suffix == nextSuffix {
+				if suffix == nextFileSuffix {
 					checkNameTaken(t, err, path+suffix)
 					return
 				}
@@ -67,14 +67,14 @@ func TestAnotherStreamIsNotTaken(t *testing.T) {
 				if !missing {
 					closed(t, open(t, path, Options{}))
 				}
-				other := open(t, path+nextSuffix, Options{})
+				other := open(t, path+nextFileSuffix, Options{})
 				for range records {
 					put(t, other, plain("a", "1")...)
 				}
-				before := contents(t, path+nextSuffix)
+				before := contents(t, path+nextFileSuffix)
 				_, err := Open(t.Context(), path, Options{})
-				checkNameTaken(t, err, path+nextSuffix)
-				same(t, contents(t, path+nextSuffix), before)
+				checkNameTaken(t, err, path+nextFileSuffix)
+				same(t, contents(t, path+nextFileSuffix), before)
 				put(t, other, plain("a", "still there")...)
 			})
 		}
@@ -86,7 +86,7 @@ func TestAFileWithASecondNameIsNotInTheMaking(t *testing.T) {
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "1")...)
 	closed(t, w)
-	if err := os.Link(path, path+nextSuffix); err != nil {
+	if err := os.Link(path, path+nextFileSuffix); err != nil {
 		t.Fatal(err)
 	}
 	put(t, open(t, path, Options{RotateBytes: 200}), plain("a", "2")...)

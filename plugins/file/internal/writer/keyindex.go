@@ -17,14 +17,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// keyIndexSuffix is appended to a stream's path to name its key index.
+// keyIndexSuffix is appended to a stream's path to name the file that stores its
+// [keyIndex].
 const keyIndexSuffix = ".keys"
 
 const (
 	keyIndexMagic = "longshore keys 1"
-	// digestSpan is how many bytes before keyIndex.offset the digest covers.
+	// digestSpan is how many bytes of the stream file, ending at keyIndex.offset, are
+	// hashed to check that an index still matches that file.
 	digestSpan = 4096
-	// Lengths of the fields before and after the keys.
+	// These are the lengths of the fields before and after the list of keys.
 	keyIndexHeadLen = len(keyIndexMagic) + 8 + 8 + sha256.Size + 8 + 8 + 4
 	keyIndexTailLen = 4
 	// keyEntryLen is the length of a key entry without its name.
@@ -33,9 +35,11 @@ const (
 	maxKeyIndexSize = 1 << 30
 )
 
-// keyIndex is the contents of the .keys file: a snapshot of the key table at one offset
-// of one segment. It saves Open from scanning a stream that has rotated files or too
-// many keys for one beacon. Integers are big endian:
+// keyIndex is the contents of the .keys file. It lists the latest sequence of every
+// key, as of one offset in one of the stream's files (a segment).
+//
+// Without it, [Open] would have to scan a stream that has rotated files, or more keys
+// than one [format.Beacon] can list. Integers are big endian:
 //
 //	magic, 16 bytes
 //	u64 creation time of the segment
@@ -162,7 +166,7 @@ func readKeyIndex(path string) (*keyIndex, error) {
 // unrelated file. It does overwrite a file that starts with zeros, which a power
 // failure can leave.
 func replaceKeyIndex(path string, b []byte, sync bool) error {
-	for _, p := range []string{path, path + nextSuffix} {
+	for _, p := range []string{path, path + nextFileSuffix} {
 		prefix, err := readPrefix(p, len(keyIndexMagic))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -171,13 +175,13 @@ func replaceKeyIndex(path string, b []byte, sync bool) error {
 			return &NameTakenError{Path: p}
 		}
 	}
-	if err := removeIfExists(path + nextSuffix); err != nil {
+	if err := removeIfExists(path + nextFileSuffix); err != nil {
 		return err
 	}
-	if err := writeNew(path+nextSuffix, b, 0o644, sync); err != nil {
+	if err := writeNewFile(path+nextFileSuffix, b, 0o644, sync); err != nil {
 		return err
 	}
-	return os.Rename(path+nextSuffix, path)
+	return os.Rename(path+nextFileSuffix, path)
 }
 
 // readPrefix reads up to n bytes from the start of a file. It returns a *NameTakenError

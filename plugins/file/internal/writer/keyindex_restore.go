@@ -14,13 +14,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// keyIndexInterval is the number of bytes appended between saves of the key index. It
-// bounds the scan after a crash. scheduleKeyIndex lengthens it for a large index.
+// keyIndexInterval is the number of bytes appended between saves of the [keyIndex]. It
+// limits how much [Open] must scan after a crash. [Writer.scheduleKeyIndex] uses a
+// longer interval for a large index.
 const keyIndexInterval = 64 << 20
 
-// restoreKeys fills the key table. It uses the tail of the active file if that lists
-// every key. Otherwise it loads the key index and scans the later records, or scans all
-// records if there is no usable index.
+// restoreKeys fills w.table with the latest sequence of each key. If the stream has
+// only one file and tail lists all its keys, that is enough. Otherwise restoreKeys
+// loads the saved [keyIndex] and scans the later records, or scans all records if there
+// is no usable index.
 func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *index.Tail) error {
 	if tail.Complete && len(w.rotated) == 0 {
 		w.loadKeysFromTail(tail, true)
@@ -52,9 +54,9 @@ func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *
 	return nil
 }
 
-// findKeyIndex loads the key index and finds the file that it describes. The second
-// result is that file's position in w.rotated, or len(w.rotated) for the active file.
-// It returns nil if the key index matches no file.
+// findKeyIndex loads the saved [keyIndex] and finds the file that it describes. The
+// second result is that file's position in w.rotated, or len(w.rotated) for the file
+// being written. It returns nil if the index matches no file.
 func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*keyIndex, int) {
 	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil {
@@ -95,14 +97,14 @@ func (ix *keyIndex) matches(f *countingReader, end int64) bool {
 	return err == nil && sum == ix.digest
 }
 
-// loadKeysFromTail adds the keys of tail to the key table.
+// loadKeysFromTail adds the keys listed in tail.Keys to w.table.
 func (w *Writer) loadKeysFromTail(tail *index.Tail, inActiveFile bool) {
 	for name, k := range tail.Keys {
 		w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActiveFile)
 	}
 }
 
-// loadKeysFromRotated adds the keys of a rotated file to the key table. Damage in the
+// loadKeysFromRotated adds the keys of a rotated file to w.table. Corrupt data in the
 // file is not an error.
 func (w *Writer) loadKeysFromRotated(ctx context.Context, s segment.Segment, from int64) error {
 	f, err := segment.Open(s)
@@ -129,9 +131,9 @@ func (w *Writer) loadKeysFromRotated(ctx context.Context, s segment.Segment, fro
 	return w.loadKeysFromHeads(in, fi.Size(), f.Header, from, tail, false)
 }
 
-// loadKeysFromHeads adds keys to the key table by scanning the record heads in
-// f[from:end]. It also adds the keys in fileTail, the result of index.FindTail, because
-// the file's last beacon can list records that the scan skips as damaged.
+// loadKeysFromHeads adds keys to w.table by scanning the metadata of the records in
+// f[from:end]. It also adds the keys in fileTail, the result of [index.FindTail], which
+// can include keys of records that the scan skips as corrupt.
 func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header, from int64, fileTail *index.Tail, inActiveFile bool) error {
 	if from < end {
 		tail, err := index.ScanHeads(f, end, h, from, nil)
@@ -148,8 +150,9 @@ func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header
 	return nil
 }
 
-// needsKeyIndex reports whether the next Open will need a key index, because the end of
-// the active file does not list every key.
+// needsKeyIndex reports whether the next [Open] will need a saved [keyIndex]. It will
+// if it cannot learn every key from the last [format.Beacon] of the current file and
+// the records after it.
 func (w *Writer) needsKeyIndex() bool {
 	if len(w.rotated) > 0 {
 		return true

@@ -14,27 +14,31 @@ import (
 // key is the writer's state for one stream key.
 type key struct {
 	name            string
-	sequence        uint64 // latest sequence in any segment
+	sequence        uint64 // latest sequence in any of the stream's files
 	time            int64  // highest record timestamp
 	lastChecksum    uint16 // checksum of the latest record, if known
-	runningChecksum uint16 // running checksum within the active file
-	inActiveFile    bool   // the key has records in the active file
-	batch           uint64 // value of keyTable.batch when the key last changed
+	runningChecksum uint16 // checksum over the checksums of the key's records in the current file; see [format.Marker]
+	inActiveFile    bool   // the key has records in the file being written
+	changedInBatch  uint64 // value of keyTable.currentBatch when the key last changed
 }
 
-// keyTable holds the state of a stream's keys. The changes since the last call to begin
-// can be rolled back.
+// keyTable holds the state of a stream's keys. It also tracks which keys have records
+// in the active file, the one being written. The changes since the last call to
+// [keyTable.begin] can be rolled back.
 type keyTable struct {
-	keys           map[string]*key
-	sorted         []*key // keys of the active file, sorted by name
-	unsorted       []*key // keys of the active file not yet merged into sorted
-	markersWritten int    // total for the active file; selects the key with which the next beacon starts
+	keys               map[string]*key
+	sortedActiveKeys   []*key // keys of the active file, sorted by name
+	unsortedActiveKeys []*key // keys of the active file that are not yet in sortedActiveKeys
+	// markersWritten is the total number of keys that [keyTable.nextMarkers] has
+	// returned for the active file. It determines the key with which the next call
+	// starts.
+	markersWritten int
 
 	maxNameLen int // length of the longest key in the active file
 
 	nearOverflow bool // some sequence exceeds overflowThreshold
 
-	batch                 uint64
+	currentBatch          uint64
 	undo                  []key // old values of the keys changed in this batch; new keys have sequence 0
 	markersWrittenAtBegin int
 
@@ -45,12 +49,12 @@ func newTable() *keyTable { return &keyTable{keys: make(map[string]*key)} }
 
 // begin commits the changes so far and starts a new batch.
 func (t *keyTable) begin() {
-	t.batch++
+	t.currentBatch++
 	t.undo = t.undo[:0]
 	t.markersWrittenAtBegin = t.markersWritten
 }
 
-// rollback undoes the changes since begin.
+// rollback undoes the changes since the last call to [keyTable.begin].
 func (t *keyTable) rollback() {
 	removed := false
 	for _, old := range t.undo {
@@ -63,8 +67,8 @@ func (t *keyTable) rollback() {
 	}
 	if removed {
 		notInActiveFile := func(k *key) bool { return !k.inActiveFile }
-		t.sorted = slices.DeleteFunc(t.sorted, notInActiveFile)
-		t.unsorted = slices.DeleteFunc(t.unsorted, notInActiveFile)
+		t.sortedActiveKeys = slices.DeleteFunc(t.sortedActiveKeys, notInActiveFile)
+		t.unsortedActiveKeys = slices.DeleteFunc(t.unsortedActiveKeys, notInActiveFile)
 	}
 	t.markersWritten = t.markersWrittenAtBegin
 	t.begin()
@@ -78,9 +82,9 @@ func (t *keyTable) nextSequence(name string, time int64) *key {
 		k = &key{name: strings.Clone(name)}
 		t.keys[k.name] = k
 	}
-	if k.batch != t.batch {
+	if k.changedInBatch != t.currentBatch {
 		t.undo = append(t.undo, *k)
-		k.batch = t.batch
+		k.changedInBatch = t.currentBatch
 	}
 	k.sequence++
 	t.addToActive(k)
@@ -88,17 +92,18 @@ func (t *keyTable) nextSequence(name string, time int64) *key {
 	return k
 }
 
-// addToActive adds k to the keys of the active file.
+// addToActive notes that k has records in the file being written.
 func (t *keyTable) addToActive(k *key) {
 	if !k.inActiveFile {
 		k.inActiveFile, k.runningChecksum, k.time = true, format.InitialChecksum, 0
-		t.unsorted = append(t.unsorted, k)
+		t.unsortedActiveKeys = append(t.unsortedActiveKeys, k)
 		t.maxNameLen = max(t.maxNameLen, len(k.name))
 	}
 }
 
 // restore merges a key's state read from disk, unless the table has a higher sequence.
-// Like RustStream, it restarts the running checksum from the last record's checksum.
+// The checksum over all the key's records is not read back. As in RustStream,
+// key.runningChecksum therefore restarts from the last record's checksum.
 func (t *keyTable) restore(name string, sequence uint64, time int64, lastChecksum uint16, inActiveFile bool) {
 	k := t.keys[name]
 	if k == nil {
@@ -114,12 +119,13 @@ func (t *keyTable) restore(name string, sequence uint64, time int64, lastChecksu
 	t.nearOverflow = t.nearOverflow || sequence > overflowThreshold
 }
 
-// overflowThreshold enables the check for sequence overflow when a sequence read from
-// disk exceeds it. No writer runs long enough to overflow a sequence that starts lower.
+// overflowThreshold is the sequence above which the writer starts to check for
+// overflow. Only sequences read from disk are compared with it, because no writer runs
+// long enough to overflow a sequence that starts lower.
 const overflowThreshold = math.MaxUint64 - 1<<62
 
-// exhausted reports whether a key has reached the maximum sequence.
-func (t *keyTable) exhausted(name string) bool {
+// sequenceExhausted reports whether a key has reached the maximum sequence.
+func (t *keyTable) sequenceExhausted(name string) bool {
 	if !t.nearOverflow {
 		return false
 	}
@@ -127,10 +133,10 @@ func (t *keyTable) exhausted(name string) bool {
 	return k != nil && k.sequence == math.MaxUint64
 }
 
-// admits reports whether a record with the named key can be written: the key already
+// allowsKey reports whether a record with the named key can be written: the key already
 // exists, or the table has fewer than limit keys. A limit of 0 means no limit. Old keys
 // cannot be evicted to make room, because their sequences must continue.
-func (t *keyTable) admits(name string, limit int) bool {
+func (t *keyTable) allowsKey(name string, limit int) bool {
 	if limit == 0 || len(t.keys) < limit || t.keys[name] != nil {
 		return true
 	}
@@ -143,15 +149,16 @@ func (t *keyTable) admits(name string, limit int) bool {
 	return n < limit
 }
 
-// startFile empties the set of keys in the active file, after a rotation.
+// startFile is called after a rotation. It notes that no key has records in the new
+// file yet.
 func (t *keyTable) startFile() {
-	for _, k := range t.sorted {
+	for _, k := range t.sortedActiveKeys {
 		k.inActiveFile = false
 	}
-	for _, k := range t.unsorted {
+	for _, k := range t.unsortedActiveKeys {
 		k.inActiveFile = false
 	}
-	t.sorted, t.unsorted, t.markersWritten = t.sorted[:0], t.unsorted[:0], 0
+	t.sortedActiveKeys, t.unsortedActiveKeys, t.markersWritten = t.sortedActiveKeys[:0], t.unsortedActiveKeys[:0], 0
 	t.maxNameLen = 0
 }
 
@@ -164,22 +171,23 @@ func (t *keyTable) list() []key {
 	return list
 }
 
-// activeKeyCount returns the number of keys in the active file.
-func (t *keyTable) activeKeyCount() int { return len(t.sorted) + len(t.unsorted) }
+// activeKeyCount returns the number of keys that have records in the file being
+// written.
+func (t *keyTable) activeKeyCount() int { return len(t.sortedActiveKeys) + len(t.unsortedActiveKeys) }
 
-// nextMarkers returns up to limit markers for the next beacon. If not all keys fit,
-// each call continues with the key after the previous call's last one. The result is
-// valid until the next call.
+// nextMarkers returns the contents of the next [format.Beacon]: one [format.Marker] for
+// each of up to limit keys. If not all keys fit, each call continues with the key after
+// the previous call's last one. The result is valid until the next call.
 func (t *keyTable) nextMarkers(limit int) []format.Marker {
-	if len(t.unsorted) > 0 {
+	if len(t.unsortedActiveKeys) > 0 {
 		byName := func(a, b *key) int { return cmp.Compare(a.name, b.name) }
-		slices.SortFunc(t.unsorted, byName)
-		t.sorted = merge(t.sorted, t.unsorted, byName)
-		t.unsorted = t.unsorted[:0]
+		slices.SortFunc(t.unsortedActiveKeys, byName)
+		t.sortedActiveKeys = merge(t.sortedActiveKeys, t.unsortedActiveKeys, byName)
+		t.unsortedActiveKeys = t.unsortedActiveKeys[:0]
 	}
 	t.markers = t.markers[:0]
-	for n := range min(limit, len(t.sorted)) {
-		k := t.sorted[(t.markersWritten+n)%len(t.sorted)]
+	for n := range min(limit, len(t.sortedActiveKeys)) {
+		k := t.sortedActiveKeys[(t.markersWritten+n)%len(t.sortedActiveKeys)]
 		t.markers = append(t.markers, format.Marker{
 			Head:     format.Head{Key: k.name, Sequence: k.sequence, Time: k.time},
 			Checksum: k.runningChecksum,

@@ -18,14 +18,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// initialSize is the size of a file with only a header and the priming record.
+// initialSize is the size of a new file. It has only a header and the priming record,
+// the fixed first record that RustStream expects.
 const initialSize = format.HeaderSize + format.RecordOverhead + int64(len(format.PrimeKey)+len(primePayload))
 
-// primePayload is the payload of the priming record.
+// primePayload is the payload of the first record of every file, whose key is
+// [format.PrimeKey].
 const primePayload = "1"
 
 // Open locks path and prepares it for appending. It creates a missing file and recovers
-// from an earlier crash. It does not modify a file that has a damaged end or another
+// from an earlier crash. It does not modify a file that has a corrupt end or another
 // format.
 //
 // Errors include *segment.LockedError, *segment.NotStreamError, *TornError and
@@ -84,10 +86,10 @@ func (w *Writer) open(ctx context.Context) error {
 		}
 	}
 	w.block.interval, w.block.maxMarkers = w.file.Header.Interval, format.MarkerCapacity(w.file.Header.Interval)
-	return w.loadTail(ctx)
+	return w.prepareForAppend(ctx)
 }
 
-// openActive opens the active file, creating it if necessary.
+// openActive opens the file to append to, creating it if necessary.
 func (w *Writer) openActive(s segment.Segment) (*segment.File, error) {
 	f, err := segment.OpenWritable(s)
 	var notStream *segment.NotStreamError
@@ -104,14 +106,14 @@ func (w *Writer) openActive(s segment.Segment) (*segment.File, error) {
 		return nil, err
 	}
 	if notStream != nil {
-		err = w.initEmpty(h)
+		err = w.initEmptyFile(h)
 	} else {
-		err = w.create(h)
+		err = w.createActiveFile(h)
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.created = true
+	w.createdFile = true
 	w.opts.Logger.Info("created stream file", "path", w.path)
 	return segment.OpenWritable(s)
 }
@@ -122,7 +124,7 @@ func isEmpty(path string) bool {
 }
 
 // nextHeader returns the header for a new file. Its creation time is later than that of
-// every earlier segment.
+// every earlier file of the stream.
 func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
 	h := format.Header{Name: filepath.Base(w.path), Created: now.UnixMilli(), Interval: w.opts.Interval}
 	prevCreated, known := int64(0), w.file != nil
@@ -162,8 +164,9 @@ func (w *Writer) skipUnreadable(err error) bool {
 	return true
 }
 
-// loadTail finds the append offset, restores the key table and truncates a torn record.
-func (w *Writer) loadTail(ctx context.Context) error {
+// prepareForAppend finds the offset at which to append, and restores each key's latest
+// sequence. If a crash left an incomplete last record, it truncates that.
+func (w *Writer) prepareForAppend(ctx context.Context) error {
 	fi, err := w.file.Stat()
 	if err != nil {
 		return fmt.Errorf("open %s: %w", w.path, err)
@@ -180,7 +183,7 @@ func (w *Writer) loadTail(ctx context.Context) error {
 	w.block.off = tail.End
 	validEnd := tail.End
 	if tail.EndMark >= 0 {
-		validEnd = w.size - tail.TornBytes // keep the end mark until the next record is written
+		validEnd = w.size - tail.TornBytes // keep the end-of-stream record until the next record is written
 	}
 	if tail.TornBytes > 0 && w.opts.RefuseTorn {
 		return &TornError{Path: w.path, Offset: validEnd, Bytes: w.size - validEnd}
@@ -196,22 +199,26 @@ func (w *Writer) loadTail(ctx context.Context) error {
 		}
 		w.size = validEnd
 	}
-	if w.created {
+	if w.createdFile {
 		w.initPrimeChecksum()
 	}
-	return w.writePreamble()
+	return w.writeMissingPrimeOrBeacon()
 }
 
-// initPrimeChecksum sets the priming record's running checksum in a new file.
+// initPrimeChecksum corrects the state of [format.PrimeKey], the key of the first
+// record, in a file that this writer has just created. [keyTable.restore] has set the
+// key's runningChecksum as for a reopened file. A new file needs the value that
+// appending the record would have produced.
 func (w *Writer) initPrimeChecksum() {
 	if k := w.table.keys[format.PrimeKey]; k != nil {
 		k.runningChecksum = format.UpdateRunning(format.InitialChecksum, k.lastChecksum)
 	}
 }
 
-// writePreamble writes the priming record if the file has only a header, or a beacon if
-// the file ends exactly at a beacon offset.
-func (w *Writer) writePreamble() error {
+// writeMissingPrimeOrBeacon writes what the format requires before the next record. A
+// file with only a header needs its fixed first record (see [format.PrimeKey]). A file
+// that ends exactly where a [format.Beacon] is due needs that beacon.
+func (w *Writer) writeMissingPrimeOrBeacon() error {
 	needed := w.block.off == format.HeaderSize || w.block.off%int64(w.block.interval) == 0
 	if !needed || w.size > w.block.off {
 		return nil

@@ -16,23 +16,24 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// nextSuffix is appended to a path to name the temporary file that will replace it.
-const nextSuffix = ".next"
+// nextFileSuffix is appended to a path to name the temporary file that will replace it.
+const nextFileSuffix = ".next"
 
 // magic is the prefix of every stream file.
 var magic = format.Header{}.Append(nil)[:3]
 
-// initialBytes returns the contents of a new file: the header and the priming record.
+// initialBytes returns the contents of a new file: the header and the fixed first
+// record, whose key is [format.PrimeKey].
 func initialBytes(h format.Header, primeSequence uint64, at int64) []byte {
 	return format.AppendRecord(h.Append(nil),
 		format.Head{Key: format.PrimeKey, Sequence: primeSequence, Time: at}, []byte(primePayload))
 }
 
-// create atomically creates the active file. If the file system has hard links, it
-// never replaces an existing file.
-func (w *Writer) create(h format.Header) error {
-	next := w.path + nextSuffix
-	if err := writeNew(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), 0o644, w.opts.Sync != SyncNone); err != nil {
+// createActiveFile atomically creates the stream file at w.path. If the file system has
+// hard links, it never replaces an existing file.
+func (w *Writer) createActiveFile(h format.Header) error {
+	next := w.path + nextFileSuffix
+	if err := writeNewFile(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), 0o644, w.opts.Sync != SyncNone); err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
 	}
 	err := os.Link(next, w.path)
@@ -51,8 +52,8 @@ func (w *Writer) create(h format.Header) error {
 	return nil
 }
 
-// initEmpty writes the header and priming record to an existing empty file.
-func (w *Writer) initEmpty(h format.Header) error {
+// initEmptyFile writes the [initialBytes] of a stream file to an existing empty file.
+func (w *Writer) initEmptyFile(h format.Header) error {
 	path := w.path
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -67,9 +68,9 @@ func (w *Writer) initEmpty(h format.Header) error {
 	return nil
 }
 
-// writeNew creates a file with contents b. It fails if the file exists, and removes the
-// file if writing fails.
-func writeNew(path string, b []byte, mode fs.FileMode, sync bool) error {
+// writeNewFile creates a file with contents b. It fails if the file exists, and removes
+// the file if writing fails.
+func writeNewFile(path string, b []byte, mode fs.FileMode, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
 		return &NameTakenError{Path: path}
@@ -100,7 +101,8 @@ func syncDir(path string) error {
 	return errors.Join(err, d.Close())
 }
 
-// recoverInterrupted completes or undoes a creation or rotation after a crash.
+// recoverInterrupted completes or undoes a file creation or rotation that a crash
+// interrupted.
 func (w *Writer) recoverInterrupted() error {
 	created, complete, err := w.inspectNextFile()
 	if err != nil || !complete {
@@ -111,7 +113,7 @@ func (w *Writer) recoverInterrupted() error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
-		return os.Rename(w.path+nextSuffix, w.path)
+		return os.Rename(w.path+nextFileSuffix, w.path)
 	case errors.As(err, &notStream):
 		return w.removeNextFile()
 	case err != nil:
@@ -124,7 +126,7 @@ func (w *Writer) recoverInterrupted() error {
 	}
 	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil || ix.created != created || ix.prevCreated != old || ix.prevSize != fi.Size() {
-		return w.removeNextFile() // the active file has changed, or the key index is for another file
+		return w.removeNextFile() // the file at w.path has changed since, or the .keys file is not from this rotation
 	}
 	list, err := segment.List(w.path)
 	if err != nil {
@@ -134,10 +136,10 @@ func (w *Writer) recoverInterrupted() error {
 	return w.renameFiles(list[len(list)-1].Number)
 }
 
-// inspectNextFile examines the .next file left by a crash or a failed rotation. It removes
-// the file if it is incomplete.
+// inspectNextFile examines the temporary .next file that a crash or a failed rotation
+// can leave. It removes the file if it is incomplete.
 func (w *Writer) inspectNextFile() (created int64, complete bool, err error) {
-	f, err := segment.Open(segment.Segment{Path: w.path + nextSuffix})
+	f, err := segment.Open(segment.Segment{Path: w.path + nextFileSuffix})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, false, nil
@@ -161,7 +163,9 @@ func (w *Writer) checkNextFile(f *segment.File) (bool, error) {
 		return false, err
 	}
 	if current, err := segment.IdentifyPath(w.path); err == nil && current == f.ID {
-		return false, os.Remove(f.Path) // create left a hard link to the active file
+		// A crash interrupted [Writer.createActiveFile] after it linked the .next file
+		// to w.path. Only the temporary name still has to be removed.
+		return false, os.Remove(f.Path)
 	}
 	named, err := format.ParseHeader(format.Header{Name: filepath.Base(w.path), Interval: format.IntervalUnit}.Append(nil))
 	if err == nil && (f.Header.Name != named.Name || fi.Size() > initialSize) {
@@ -173,7 +177,7 @@ func (w *Writer) checkNextFile(f *segment.File) (bool, error) {
 // removeNextFile removes the .next file. If the contents show that no writer created
 // the file, it keeps the file and returns a *NameTakenError.
 func (w *Writer) removeNextFile() error {
-	b, err := readPrefix(w.path+nextSuffix, int(initialSize)+1)
+	b, err := readPrefix(w.path+nextFileSuffix, int(initialSize)+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -182,8 +186,8 @@ func (w *Writer) removeNextFile() error {
 	}
 	header := len(bytes.TrimRight(b, "\x00")) == 0 || bytes.HasPrefix(b, magic[:min(len(b), len(magic))])
 	if !header || len(b) > int(initialSize) {
-		return &NameTakenError{Path: w.path + nextSuffix}
+		return &NameTakenError{Path: w.path + nextFileSuffix}
 	}
-	w.opts.Logger.Info("removed a partly created file", "path", w.path+nextSuffix)
-	return os.Remove(w.path + nextSuffix)
+	w.opts.Logger.Info("removed a partly created file", "path", w.path+nextFileSuffix)
+	return os.Remove(w.path + nextFileSuffix)
 }

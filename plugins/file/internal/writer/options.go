@@ -34,24 +34,24 @@ const (
 // Options configures a Writer. The zero value is valid.
 type Options struct {
 	Existing bool   // do not create a missing file
-	EndMark  bool   // end the file with an end mark at Close
-	Interval uint32 // beacon interval of new files, a multiple of 1024; default format.DefaultInterval
+	EndMark  bool   // make Close write the record that ends the stream
+	Interval uint32 // bytes between index entries in new files, a multiple of 1024; default format.DefaultInterval
 
-	MaxBytes int64 // maximum file size, excluding an end mark; default DefaultMaxBytes
+	MaxBytes int64 // maximum file size, excluding the end-of-stream record; default DefaultMaxBytes
 	MaxKeys  int   // maximum number of distinct keys in the stream; 0 = no limit
 
 	Sync      Sync
-	SyncEvery time.Duration // default DefaultSyncEvery
+	SyncEvery time.Duration // time between syncs with SyncInterval; default DefaultSyncEvery
 
 	RotateBytes int64         // rotate before a file would exceed this size; 0 = never
 	RotateAge   time.Duration // rotate on the first append after a file reaches this age; 0 = never
 	Keep        int           // how many rotated files are kept; 0 = all
 
-	RefuseTorn bool // fail on a torn last record instead of truncating it
+	RefuseTorn bool // make Open fail on an incomplete last record instead of truncating it
 
 	Owner   string           // name recorded in the lock file
-	Now     func() time.Time // default time.Now
-	Logger  *slog.Logger     // default: none
+	Now     func() time.Time // source of timestamps; default time.Now
+	Logger  *slog.Logger     // by default, logs are discarded
 	OnWrite func()           // called after each write, to wake readers; must not block
 }
 

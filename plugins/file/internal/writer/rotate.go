@@ -25,14 +25,15 @@ func (w *Writer) rotationDue(end int64, now time.Time) bool {
 	return w.opts.RotateAge > 0 && now.Sub(time.UnixMilli(w.file.Header.Created)) >= w.opts.RotateAge
 }
 
-// rotate starts a new active file. The block must be empty.
+// rotate renames the current file and starts a new one at w.path. The caller must first
+// write any records buffered in w.block.
 func (w *Writer) rotate(now time.Time) error {
 	if err := w.checkUnchanged(now); err != nil {
 		return w.stopIfFatal(err)
 	}
-	if w.size > w.block.off { // drop the end mark, because the stream continues
+	if w.size > w.block.off { // remove the end-of-stream record, because the stream continues in the next file
 		if err := w.file.Truncate(w.block.off); err != nil {
-			return w.writeError(err)
+			return w.newWriteError(err)
 		}
 		w.size = w.block.off
 	}
@@ -43,16 +44,17 @@ func (w *Writer) rotate(now time.Time) error {
 	}
 	file, ix, err := w.createNextFile(now)
 	if err != nil {
-		return w.writeError(err)
+		return w.newWriteError(err)
 	}
-	// After the key index is written, recoverInterrupted can finish the rotation.
+	// Once the .keys file is written, [Writer.recoverInterrupted] can finish this
+	// rotation after a crash.
 	n, err := w.writeKeyIndex(ix, file)
 	if err == nil {
 		err = w.renameFiles(w.file.Number)
 	}
 	if err != nil {
-		err = w.writeError(errors.Join(err, file.Close(), removeIfExists(w.path+nextSuffix)))
-		w.saveKeyIndex() // make the index describe the current file again
+		err = w.newWriteError(errors.Join(err, file.Close(), removeIfExists(w.path+nextFileSuffix)))
+		w.saveKeyIndex() // make the .keys file describe the current file again
 		return err
 	}
 	w.switchFile(file, ix, n)
@@ -65,8 +67,9 @@ func (w *Writer) rotate(now time.Time) error {
 	return nil
 }
 
-// createNextFile creates the .next file with the active file's permissions, and returns it
-// with its key index.
+// createNextFile creates the file that will replace the current one, under the
+// temporary .next name and with the same permissions. It also returns the [keyIndex] to
+// save for the new file.
 func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error) {
 	h, err := w.nextHeader(now)
 	if err != nil {
@@ -91,7 +94,7 @@ func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error)
 	prime.sequence, prime.time, prime.inActiveFile = prime.sequence+1, now.UnixMilli(), true
 	prime.lastChecksum = format.Checksum([]byte(primePayload))
 	ix.keys = append(ix.keys, prime) // overrides an earlier entry for the same key
-	next := w.path + nextSuffix
+	next := w.path + nextFileSuffix
 	if _, leftover, err := w.inspectNextFile(); err != nil {
 		return nil, nil, err
 	} else if leftover { // an earlier failed rotation left the .next file behind
@@ -99,7 +102,7 @@ func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error)
 			return nil, nil, err
 		}
 	}
-	if err := writeNew(next, initialBytes(h, prime.sequence, prime.time), fi.Mode().Perm(), w.opts.Sync != SyncNone); err != nil {
+	if err := writeNewFile(next, initialBytes(h, prime.sequence, prime.time), fi.Mode().Perm(), w.opts.Sync != SyncNone); err != nil {
 		return nil, nil, err
 	}
 	file, err := segment.OpenWritable(segment.Segment{Path: next, Active: true})
@@ -109,8 +112,8 @@ func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error)
 	return file, ix, nil
 }
 
-// renameFiles renames the active file to its rotated name, and the .next file to the
-// active name. If the second rename fails, it undoes the first.
+// renameFiles renames the file at w.path to its rotated name, and the temporary .next
+// file to w.path. If the second rename fails, it undoes the first.
 func (w *Writer) renameFiles(number uint64) error {
 	if number > segment.MaxNumber {
 		return &ExhaustedError{Path: w.path, What: "the number of its last rotated file"}
@@ -122,13 +125,13 @@ func (w *Writer) renameFiles(number uint64) error {
 	if err := os.Rename(w.path, old); err != nil {
 		return err
 	}
-	if err := os.Rename(w.path+nextSuffix, w.path); err != nil {
+	if err := os.Rename(w.path+nextFileSuffix, w.path); err != nil {
 		return errors.Join(err, os.Rename(old, w.path))
 	}
 	return nil
 }
 
-// switchFile makes file the active file and closes the previous one.
+// switchFile makes the writer append to the given file, and closes the previous one.
 func (w *Writer) switchFile(file *segment.File, ix *keyIndex, indexLen int) {
 	old := w.file
 	w.rotated = append(w.rotated, segment.Segment{Number: old.Number, Path: segment.RotatedPath(w.path, old.Number)})

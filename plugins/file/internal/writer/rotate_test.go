@@ -200,7 +200,7 @@ func TestWithRotationTheSizeLimitRotates(t *testing.T) {
 // A rotation may be cut short anywhere; the next writer finishes it or takes it
 // back, and no key loses its place.
 func TestRotationsCutShortAreMended(t *testing.T) {
-	next := func(path string) string { return path + nextSuffix }
+	next := func(path string) string { return path + nextFileSuffix }
 	steps := []struct {
 		name  string
 		steps func(w *Writer) error
@@ -215,7 +215,7 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 		}, 1},
 		{"part of the side file", func(w *Writer) error {
 			f, _, err := w.createNextFile(time.Now())
-			return errors.Join(err, f.Close(), os.WriteFile(w.path+keyIndexSuffix+nextSuffix, []byte(keyIndexMagic+"part"), 0o600))
+			return errors.Join(err, f.Close(), os.WriteFile(w.path+keyIndexSuffix+nextFileSuffix, []byte(keyIndexMagic+"part"), 0o600))
 		}, 1},
 		{"the side file", func(w *Writer) error {
 			f, s, err := w.createNextFile(time.Now())
@@ -289,7 +289,7 @@ func TestAFailedRotationIsTakenBack(t *testing.T) {
 	w := open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 300)
 	put(t, w, plain("a", body)...)
-	for _, obstacle := range []string{segment.RotatedPath(path, 1), path + nextSuffix, path + keyIndexSuffix + nextSuffix} {
+	for _, obstacle := range []string{segment.RotatedPath(path, 1), path + nextFileSuffix, path + keyIndexSuffix + nextFileSuffix} {
 		if err := os.Mkdir(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -318,16 +318,16 @@ func TestNobodyElsesFilesAreTouched(t *testing.T) {
 	closed(t, w)
 	before := contents(t, path)
 	for _, text := range []string{"hello", string(before) + "more", strings.Repeat("\x00", 200), strings.Repeat("Ss\x01", 100)} {
-		writeFile(t, path+nextSuffix, []byte(text))
+		writeFile(t, path+nextFileSuffix, []byte(text))
 		_, err := Open(t.Context(), path, Options{})
 		var inTheWay *NameTakenError
-		if !errors.As(err, &inTheWay) || inTheWay.Path != path+nextSuffix {
+		if !errors.As(err, &inTheWay) || inTheWay.Path != path+nextFileSuffix {
 			t.Errorf("%.20q: got %v", text, err)
 		}
-		same(t, contents(t, path+nextSuffix), []byte(text))
+		same(t, contents(t, path+nextFileSuffix), []byte(text))
 	}
 	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:initialSize])} { // these may be this writer's
-		writeFile(t, path+nextSuffix, []byte(part))
+		writeFile(t, path+nextFileSuffix, []byte(part))
 		closed(t, open(t, path, Options{}))
 	}
 	same(t, contents(t, path), before)

@@ -14,11 +14,11 @@ import (
 // Append blocks.
 const maxPending = 1 << 16
 
-// syncer syncs the active file in a background goroutine. One sync covers all writes
-// that finished before it started.
+// syncer syncs the file being written to disk, in a background goroutine. One sync
+// covers all writes that finished before it started.
 type syncer struct {
 	path     string
-	interval time.Duration // 0 = sync after every write
+	interval time.Duration // time between syncs; 0 = sync after every write
 	syncFile func(*os.File) error
 
 	mu          sync.Mutex
@@ -29,10 +29,10 @@ type syncer struct {
 	pending     []pendingReceipt
 	err         error
 
-	wake  chan struct{} // requests an immediate sync
-	quit  chan struct{}
-	ended chan struct{}
-	spare []pendingReceipt // swapped with pending; owned by the goroutine
+	wake            chan struct{} // requests an immediate sync
+	quit            chan struct{}
+	ended           chan struct{}
+	syncingReceipts []pendingReceipt // the receipts that the running sync will confirm; only the goroutine uses it
 }
 
 // pendingReceipt is a record that waits to be confirmed.
@@ -52,7 +52,8 @@ func newSyncer(path string, f *segment.File, every time.Duration) *syncer {
 	return s
 }
 
-// noteWrite records a write. The next sync calls done for each of the records.
+// noteWrite tells the syncer about a finished write. The next sync calls done for each
+// of the given records.
 func (s *syncer) noteWrite(records []pendingRecord, done Done) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +142,7 @@ func (s *syncer) sync() {
 		return
 	}
 	file, written, err := s.file, s.writeCount, s.err
-	s.pending, s.spare = s.spare[:0], s.pending
+	s.pending, s.syncingReceipts = s.syncingReceipts[:0], s.pending
 	s.mu.Unlock()
 
 	if err == nil { // never retry a failed sync: the kernel can report success for pages that it dropped
@@ -153,12 +154,12 @@ func (s *syncer) sync() {
 	s.syncedCount = written
 	s.syncDone.Broadcast()
 	s.mu.Unlock()
-	for i, r := range s.spare {
+	for i, r := range s.syncingReceipts {
 		if err != nil {
 			r.done(r.index, 0, &SyncError{Path: s.path, Unknown: true, Err: err})
 		} else {
 			r.done(r.index, r.sequence, nil)
 		}
-		s.spare[i] = pendingReceipt{}
+		s.syncingReceipts[i] = pendingReceipt{}
 	}
 }

@@ -31,8 +31,8 @@ import (
 )
 
 const (
-	// maxBlockSize is the size in bytes at which a block is written. The block's last
-	// record can take it over this size.
+	// maxBlockSize is the number of buffered bytes at which the writer writes them to
+	// the file. The last record can take the buffer over this size.
 	maxBlockSize = 8 << 20
 	// maxReusedBuffer is the capacity of the largest buffer kept for the next batch.
 	maxReusedBuffer = maxBlockSize
@@ -68,18 +68,21 @@ type Writer struct {
 	stopErr       error     // permanent error that fails all further appends
 
 	table          *keyTable
-	nextKeyIndexAt int64 // file size at which the key index is saved again
-	block          block // block.off is the append offset, which is before a final end mark
-	pending        []pendingRecord
-	bytesRead      int64 // bytes read by Open
-	created        bool  // Open has created the file
+	nextKeyIndexAt int64 // file size at which the .keys file is saved again
+	// block buffers the encoded records for the next write. block.off is the offset at
+	// which they will be written. If the file ends with an end-of-stream record, that
+	// offset is the record's start, so that the write replaces it.
+	block       block
+	pending     []pendingRecord
+	bytesRead   int64 // bytes read by Open
+	createdFile bool  // Open has created the file
 }
 
-// pendingRecord is a record that is in the block but not yet written.
+// pendingRecord is a record that is encoded in Writer.block but not yet written.
 type pendingRecord struct {
 	index    int
 	sequence uint64
-	end      int // end offset in the block, including a beacon that directly follows
+	end      int // end offset in block.bytes, including a [format.Beacon] that directly follows
 }
 
 // Append writes a batch and calls done for each entry. It uses one write, unless the
@@ -97,11 +100,11 @@ func (w *Writer) Append(entries []Entry, done Done) {
 			done(i, 0, w.stopErr)
 			continue
 		}
-		size, needsEnvelope, err := measure(e)
-		if err == nil && w.table.exhausted(e.Key) {
+		size, needsEnvelope, err := validateAndMeasure(e)
+		if err == nil && w.table.sequenceExhausted(e.Key) {
 			err = &ExhaustedError{Path: w.path, What: "the last sequence of " + e.Key}
 		}
-		if err == nil && !w.table.admits(e.Key, w.opts.MaxKeys) {
+		if err == nil && !w.table.allowsKey(e.Key, w.opts.MaxKeys) {
 			err = ErrTooManyKeys
 		}
 		if err == nil {
@@ -126,9 +129,10 @@ func (w *Writer) beginBlock() {
 	w.block.reset(w.block.off)
 }
 
-// measure validates an entry. It returns the size of the stored payload, and whether
-// that payload needs an envelope.
-func measure(e *Entry) (size int, needsEnvelope bool, err error) {
+// validateAndMeasure validates an entry. It returns the size of the stored payload, and
+// whether that payload must be wrapped in an envelope, the encoding that also stores
+// headers.
+func validateAndMeasure(e *Entry) (size int, needsEnvelope bool, err error) {
 	switch {
 	case !format.ValidKey(e.Key):
 		return 0, false, &KeyError{Key: e.Key, Reason: fmt.Sprintf("a stream key is 1 to %d letters, digits, '.', '_' and '-'", format.MaxKey)}
@@ -174,14 +178,14 @@ func (w *Writer) makeRoom(entries []Entry, i, size int, now time.Time, done Done
 	return err
 }
 
-// flush writes the block and reports the result of each record.
+// flush writes the buffered records and reports the result of each.
 func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 	if len(w.block.bytes) == 0 {
 		return
 	}
 	n, err := w.write(now)
 	if err != nil {
-		for _, r := range w.salvage(entries, n, now) {
+		for _, r := range w.keepWrittenRecords(entries, n, now) {
 			done(r.index, 0, err)
 		}
 	}
@@ -204,10 +208,11 @@ func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 	}
 }
 
-// salvage recovers from a failed write that left n bytes of complete records in the
-// file. Readers might have seen those records, so they stay in w.pending to be
-// confirmed. salvage removes the other records from the key table and returns them.
-func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []pendingRecord) {
+// keepWrittenRecords recovers from a failed write that left n bytes of complete records
+// in the file. Readers might have seen those records, so they stay in w.pending to be
+// confirmed. It takes back the sequence numbers of the other records, and returns those
+// records.
+func (w *Writer) keepWrittenRecords(entries []Entry, n int, now time.Time) (refused []pendingRecord) {
 	written := 0
 	for written < len(w.pending) && w.pending[written].end <= n {
 		written++
@@ -216,22 +221,23 @@ func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []pendi
 	w.block.bytes = w.block.bytes[:0]
 	for _, r := range w.pending[:written] {
 		e := &entries[r.index]
-		size, needsEnvelope, _ := measure(e) // Append has already validated e
+		size, needsEnvelope, _ := validateAndMeasure(e) // Append has already validated e
 		w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, needsEnvelope, now.UnixMilli())
 	}
 	refused, w.pending = w.pending[written:], w.pending[:written]
 	return refused
 }
 
-// write appends the block, replacing a final end mark. After a partial write, it
-// truncates the file to the last complete record. n is the number of bytes kept.
+// write appends the buffered records to the file, replacing a final end-of-stream
+// record. After a partial write, it truncates the file to the last complete record. n
+// is the number of bytes kept.
 func (w *Writer) write(now time.Time) (n int, err error) {
 	if err := w.checkUnchanged(now); err != nil {
 		return 0, w.stopIfFatal(err)
 	}
-	if w.size > w.block.off { // the file ends with an end mark, which must be removed first
+	if w.size > w.block.off { // the file ends with an end-of-stream record, which must be removed first
 		if err := w.file.Truncate(w.block.off); err != nil {
-			return 0, w.writeError(err)
+			return 0, w.newWriteError(err)
 		}
 		w.size = w.block.off
 	}
@@ -261,12 +267,12 @@ func (w *Writer) write(now time.Time) (n int, err error) {
 	return n, err
 }
 
-func (w *Writer) writeError(err error) error {
+func (w *Writer) newWriteError(err error) error {
 	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err), Err: err}
 }
 
-// Close writes the end mark if configured, releases the lock and syncs the file. It
-// continues in the background if ctx ends first.
+// Close writes the end-of-stream record if Options.EndMark is set, releases the lock
+// and syncs the file. It continues in the background if ctx ends first.
 func (w *Writer) Close(ctx context.Context) error {
 	if errors.Is(w.stopErr, ErrClosed) {
 		return nil
@@ -305,7 +311,8 @@ func (w *Writer) close(stopErr error) error {
 	return errors.Join(append(errs, w.file.Close())...)
 }
 
-// writeEndMark appends an end mark if one is configured and not yet present.
+// writeEndMark appends the record that ends the stream, if Options.EndMark is set and
+// the file does not already end with one.
 func (w *Writer) writeEndMark() error {
 	if !w.opts.EndMark || w.size > w.block.off {
 		return nil

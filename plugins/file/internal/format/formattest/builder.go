@@ -19,7 +19,7 @@ type AddedRecord struct {
 	format.Head
 	Payload []byte
 	At      int64 // start offset
-	End     int64 // end offset, excluding a beacon that follows
+	End     int64 // end offset, not counting a [format.Beacon] that follows
 }
 
 // Builder builds one file. Its fields may be changed between calls.
@@ -27,10 +27,10 @@ type Builder struct {
 	Header     format.Header
 	Bytes      []byte
 	Records    []AddedRecord
-	MaxMarkers int // maximum number of markers per beacon
+	MaxMarkers int // maximum number of keys that one [format.Beacon] lists
 
 	latest      map[string]format.Marker
-	markerCount int // markers written so far
+	markerCount int // total number of keys listed by the beacons so far
 }
 
 // New returns a builder whose file holds only a header.
@@ -44,7 +44,7 @@ func New(interval uint32) *Builder {
 	}
 }
 
-// Prime adds the priming record.
+// Prime adds the priming record, which RustStream expects first in every file.
 func (b *Builder) Prime() { b.Add(format.PrimeKey, "1") }
 
 // Add adds a record with the key's next sequence, one millisecond after the
@@ -54,18 +54,18 @@ func (b *Builder) Add(key, payload string) AddedRecord {
 	return b.Put(h, []byte(payload))
 }
 
-// End adds an end mark.
+// End adds an end mark, the record that ends a stream.
 func (b *Builder) End() AddedRecord {
 	return b.Put(format.Head{Key: format.EndKey, Time: CreatedAt + int64(len(b.Records)) + 1}, []byte(format.EndPayload))
 }
 
-// Reopen simulates RustStream reopening the file: later beacons list only the keys
-// written after this call.
+// Reopen simulates RustStream reopening the file. Each later [format.Beacon] lists only
+// the keys written after this call.
 func (b *Builder) Reopen() {
 	b.latest, b.markerCount = map[string]format.Marker{}, 0
 }
 
-// Put adds a record with an explicit head.
+// Put adds a record with the key, sequence and time given in h.
 func (b *Builder) Put(h format.Head, payload []byte) AddedRecord {
 	state, known := b.latest[h.Key]
 	if !known {
@@ -89,8 +89,8 @@ func (b *Builder) Put(h format.Head, payload []byte) AddedRecord {
 	return p
 }
 
-// nextBeacon builds a beacon. If not all keys fit, successive beacons take turns
-// listing them.
+// nextBeacon builds the next index entry, which lists the latest record of each key. If
+// not all keys fit, successive beacons take turns listing them.
 func (b *Builder) nextBeacon(remaining int) format.Beacon {
 	keys := slices.Sorted(maps.Keys(b.latest))
 	out := format.Beacon{Remaining: uint32(remaining)}

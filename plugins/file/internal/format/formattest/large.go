@@ -66,8 +66,9 @@ func (s *Sparse) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Large builds a file with a beacon every MiB and records of 64 MiB of zeros, whose
-// keys alternate between "orders" and "other". It also returns the record offsets.
+// Large builds a file whose records each hold 64 MiB of zeros, with a [format.Beacon]
+// every MiB. The keys alternate between "orders" and "other". It also returns the
+// record offsets.
 func Large(records int) (*Sparse, format.Header, []int64) {
 	const payload = 64 << 20
 	crc := format.Checksum(make([]byte, payload))
@@ -89,7 +90,7 @@ func Large(records int) (*Sparse, format.Header, []int64) {
 		first := format.AppendHead(nil, head, payload)
 		last := format.AppendTail(nil, crc)
 		left := int64(len(first) + payload + len(last))
-		s.put(first) // no beacon falls into a head or a tail here
+		s.put(first) // with these sizes, a beacon only ever splits the payload
 		left -= int64(len(first))
 		for left > 0 {
 			n := min(left, int64(h.Interval)-s.size%int64(h.Interval))
