@@ -15,12 +15,12 @@ func (a Attempt) Number(source Capabilities, copies bool) uint64 {
 	case !copies:
 		return 0
 	default:
-		return increment(a.Copies)
+		return saturatingIncrement(a.Copies)
 	}
 }
 
-// increment returns n + 1, or n if that would overflow.
-func increment(n uint64) uint64 {
+// saturatingIncrement returns n + 1, or n if that would overflow.
+func saturatingIncrement(n uint64) uint64 {
 	if n+1 == 0 {
 		return n
 	}
@@ -34,19 +34,19 @@ func Admit(p *Policy, c *Case) bool {
 	return p.MaxAttempts == 0 || c.Source.Counts != CountNative || c.Attempt.Native <= p.MaxAttempts
 }
 
-// Decide builds the plan for the case c under the policy p, and writes it to the Plan
-// that into points to. It is a pure function and does not allocate.
-func Decide(p *Policy, c *Case, into *Plan) {
-	*into = Plan{}
+// Decide builds the plan for the case c under the policy p, and writes it to dst.
+// It is a pure function and does not allocate.
+func Decide(p *Policy, c *Case, dst *Plan) {
+	*dst = Plan{}
 	if c.Void == VoidReturns {
 		return
 	}
-	pl := planner{plan: into, policy: p, c: c, ackMode: c.Source.Ack, voidedPermanently: c.Void == VoidGone}
+	pl := planner{plan: dst, policy: p, c: c, ackMode: c.Source.Ack, voidedPermanently: c.Void == VoidGone}
 	if pl.voidedPermanently {
 		pl.ackMode = AckNone
 	}
 	if !Admit(p, c) {
-		into.Notes |= NoteOverCap
+		dst.Notes |= NoteOverCap
 		pl.add(Step{Do: ActNoRun})
 		pl.planAttemptsExhausted()
 	} else {

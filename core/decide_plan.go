@@ -130,7 +130,7 @@ const (
 	LogError             // L-ERR: the handler returned an error
 	LogCopy              // L-COPY: a copy could not be published, and a fallback was used
 	LogDouble            // L-DBL: the ack failed after the copy was confirmed, so a duplicate is possible
-	LogRefused           // L-REF: the destination was refused or is not configured
+	LogRefused           // L-REF: RetryToFunc gave no usable destination, or a dead letter was requested without DeadLetterTo
 	LogCheck             // L-CHECK: a configuration warning
 	LogCount             // L-COUNT: the retry count header is malformed
 	LogUnrouted          // L-UNR: a copy was published to a destination with no consumer

@@ -208,7 +208,7 @@ func (e *explainer) row(result namedOutcome, class attemptClass) Row {
 		Order:   e.describeOrder(path),
 		Notes:   plan.Notes.describe(),
 		Ends:    Fate(path, len(path), PartyNobody, &c),
-		Steps:   crashSteps(path, &c, names),
+		Steps:   crashEffectsByStep(path, &c, names),
 	}
 	if e.declared.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
 		r.Notes = append(r.Notes, "the copy is published from the journal in the background, so later steps do not wait for it")
@@ -232,8 +232,8 @@ func (e *explainer) row(result namedOutcome, class attemptClass) Row {
 	return r
 }
 
-// crashSteps returns the effect of a crash after each step that changes state.
-func crashSteps(path Path, c *Case, names Names) []RowStep {
+// crashEffectsByStep returns the effect of a crash after each step that changes state.
+func crashEffectsByStep(path Path, c *Case, names Names) []RowStep {
 	rowStep := func(text string, done int) RowStep {
 		s := RowStep{
 			Step:         text,

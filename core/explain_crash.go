@@ -146,7 +146,7 @@ func (m *messageState) locateOriginal(crashed crashSet) location {
 			return absent
 		}
 		return present
-	default: // verdictSettled or verdictGone
+	default: // verdictSettled or verdictVoidGone
 		if m.retriesInMemory && !crashed.host {
 			return pending
 		}

@@ -152,6 +152,6 @@ func (e *explainer) snoozeRows() []Row {
 		Order:   order,
 		Ends:    Fate(path, len(path), PartyNobody, &c),
 		Notes:   []string{"a snooze does not count as an attempt; it is treated as retry-after d " + limits},
-		Steps:   crashSteps(path, &c, names),
+		Steps:   crashEffectsByStep(path, &c, names),
 	}}
 }

@@ -59,7 +59,7 @@ func (e *explainer) prependOutputs(r *Row, path Path, c Case, names Names) {
 	for i, pub := range out {
 		c.Retry = *pub.to
 		r.Ends |= Fate(fullPath, len(fullPath), PartyNobody, &c)
-		r.Steps = mergeCrashSteps(r.Steps, crashSteps(fullPath, &c, names), i)
+		r.Steps = mergeCrashSteps(r.Steps, crashEffectsByStep(fullPath, &c, names), i)
 	}
 	for i, pub := range out {
 		r.Steps[i+1].Step = pub.name

@@ -13,17 +13,17 @@ import (
 type Path []Done
 
 // Path simulates the plan. It calls the result function to get the result of each step,
-// appends the executed steps to the list into, and returns that list.
-func (p *Plan) Path(result func(Step) Result, into Path) Path {
+// appends the executed steps to dst, and returns the result.
+func (p *Plan) Path(result func(Step) Result, dst Path) Path {
 	c := p.Start()
 	r := ResultDone
 	for {
 		s, ok := c.Next(r)
 		if !ok {
-			return into
+			return dst
 		}
 		r = result(s)
-		into = append(into, Done{Step: s, Result: r})
+		dst = append(dst, Done{Step: s, Result: r})
 	}
 }
 

@@ -52,37 +52,37 @@ func parseCount(v []byte) (uint64, bool) {
 	return n, true
 }
 
-// ForCopy appends the headers of a retry copy to the list into, and returns the result.
+// ForCopy appends the headers of a retry copy to dst and returns the result.
 // It omits [JournalHeader] and sets [CountHeader] to count. An existing count header
 // keeps its position; a new one goes last. Values share memory with h.
-func (h Headers) ForCopy(into Headers, count uint64) Headers {
+func (h Headers) ForCopy(dst Headers, count uint64) Headers {
 	value := strconv.AppendUint(nil, count, 10)
 	replaced := false
 	for _, x := range h {
 		switch {
 		case sameName(x.Name, JournalHeader):
 		case !sameName(x.Name, CountHeader):
-			into = append(into, x)
+			dst = append(dst, x)
 		case !replaced:
-			into = append(into, Header{Name: CountHeader, Value: value})
+			dst = append(dst, Header{Name: CountHeader, Value: value})
 			replaced = true
 		}
 	}
 	if !replaced {
-		into = append(into, Header{Name: CountHeader, Value: value})
+		dst = append(dst, Header{Name: CountHeader, Value: value})
 	}
-	return into
+	return dst
 }
 
-// ForForward appends the headers of a forwarded message to the list into, and returns
+// ForForward appends the headers of a forwarded message to dst and returns
 // the result. It omits [CountHeader] and all x-longshore- headers.
-func (h Headers) ForForward(into Headers) Headers {
+func (h Headers) ForForward(dst Headers) Headers {
 	for _, x := range h {
 		if !sameName(x.Name, CountHeader) && !isReservedName(x.Name) {
-			into = append(into, x)
+			dst = append(dst, x)
 		}
 	}
-	return into
+	return dst
 }
 
 // reservedPrefix starts the names of longshore's own headers.

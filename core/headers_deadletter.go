@@ -55,10 +55,10 @@ type DeadLetter struct {
 	FirstFailure time.Time
 }
 
-func (d *DeadLetter) appendHeaders(into Headers) Headers {
+func (d *DeadLetter) appendHeaders(dst Headers) Headers {
 	addText := func(name, value string, limit int) {
 		if value = oneLine(value, limit); value != "" {
-			into = append(into, Header{Name: name, Value: []byte(value)})
+			dst = append(dst, Header{Name: name, Value: []byte(value)})
 		}
 	}
 	addTime := func(name string, at time.Time) {
@@ -76,7 +76,7 @@ func (d *DeadLetter) appendHeaders(into Headers) Headers {
 	addText(ReasonHeader, d.Reason, MaxReasonBytes)
 	addText(StackHeader, d.Stack, MaxStackBytes)
 	addTime(FirstFailureHeader, d.FirstFailure)
-	return into
+	return dst
 }
 
 // maxMessageBytes is the protocol's limit on payload plus headers.

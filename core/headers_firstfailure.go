@@ -35,9 +35,9 @@ func (h Headers) timestamp(name string) (time.Time, bool) {
 // and placed last. It keeps nanoseconds, so that rounding cannot distort a short time
 // limit.
 //
-// With clock skew, [TimeHeader] can be at or after the given time. WithFirstFailure
-// then removes it. Otherwise [Headers.FirstFailure] would ignore the new header, and
-// the time limit would restart on every attempt.
+// It also removes [TimeHeader], the time of an earlier dead-lettering, if clock skew
+// puts that at or after the given time. Otherwise [Headers.FirstFailure] would ignore
+// the new header, and the time limit would restart on every attempt.
 func (h Headers) WithFirstFailure(at time.Time) Headers {
 	out := make(Headers, 0, len(h)+1)
 	deadAt, isDead := h.timestamp(TimeHeader)

@@ -16,14 +16,14 @@ type features struct {
 	finisher     Finisher
 	holder       Holder
 	stats        StatsReporter
-	deferrer     deferredAccepter
+	deferrer     resultDeferrer
 	checkWrapped func(where string) *core.Fault // validates the subscription inside Held or Cumulative; call it after Profiles
 }
 
-// deferredAccepter is a wrapper, such as [Held], whose Settle can postpone a verdict's
+// resultDeferrer is a wrapper, such as [Held], whose Settle can postpone a verdict's
 // result by returning resultDeferred. When it later accepts such verdicts, it calls the
 // accept function with their delivery ids.
-type deferredAccepter interface {
+type resultDeferrer interface {
 	setAcceptFunc(accept func(ids []uint64))
 }
 

@@ -26,7 +26,7 @@ type settler struct {
 	pendingResults []pendingResult // in verdict order
 	verdicts       []Verdict
 	lateAcks       []any // handles for AckLate
-	released       []any // handles for Release
+	toRelease      []any // handles for Release
 	results        []frame.SettleResult
 	ids            []uint64
 	staleCount     uint64 // number of verdicts that came too late to apply; logged when the settler exits
@@ -127,7 +127,7 @@ func (s *settler) waitForRuns() bool {
 // expandRun adds a pending result for each outstanding delivery in the run's range of
 // ids, and a stale result for each gap between them.
 func (s *settler) expandRun(run *frame.VerdictRun) {
-	if s.releaser != nil && (run.Kind == core.VerdictRelease) != (len(s.released) > 0) {
+	if s.releaser != nil && (run.Kind == core.VerdictRelease) != (len(s.toRelease) > 0) {
 		s.applyBatch() // apply the batch so far, to keep releases in order with other verdicts
 	}
 	sub := s.sub
@@ -200,7 +200,7 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 
 func (s *settler) addRelease(handle any) {
 	if s.releaser != nil {
-		s.released = append(s.released, handle)
+		s.toRelease = append(s.toRelease, handle)
 	}
 }
 
@@ -233,14 +233,14 @@ func (s *settler) applyBatch() {
 			lateResults = failedResults(len(s.lateAcks), f)
 		}
 	}
-	if len(s.released) > 0 {
-		_ = recoverPanic(sub.log, "Release", func() { s.releaser.Release(s.released) })
+	if len(s.toRelease) > 0 {
+		_ = recoverPanic(sub.log, "Release", func() { s.releaser.Release(s.toRelease) })
 	}
 	s.collectResults(settled, lateResults)
 	clear(s.verdicts)
 	clear(s.lateAcks)
-	clear(s.released)
-	s.pendingResults, s.verdicts, s.lateAcks, s.released = s.pendingResults[:0], s.verdicts[:0], s.lateAcks[:0], s.released[:0]
+	clear(s.toRelease)
+	s.pendingResults, s.verdicts, s.lateAcks, s.toRelease = s.pendingResults[:0], s.verdicts[:0], s.lateAcks[:0], s.toRelease[:0]
 	s.sendResults()
 }
 

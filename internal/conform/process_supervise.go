@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// A plugin counts as hung if a heartbeat is unanswered for heartbeatTimeout, which
-	// matches a real host's timeout. The suite extends it on a busy machine.
 	heartbeatInterval = 250 * time.Millisecond
-	heartbeatTimeout  = 5 * time.Second
+	// heartbeatTimeout is how long a heartbeat may go unanswered before the plugin
+	// counts as hung. It matches a real host's timeout. The suite extends it on a busy
+	// machine.
+	heartbeatTimeout = 5 * time.Second
 )
 
 // supervision is the Supervise stream of a process.

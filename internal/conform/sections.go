@@ -5,7 +5,7 @@ package conform
 // Headings of docs/protocol.md, as reports cite them.
 const (
 	sectionHandshake    = "1. Process, Handshake"
-	sectionParentExit   = "1. Process, The leash"
+	sectionParentExit   = "1. Process, Parent-death detection"
 	sectionEnvironment  = "1. Process, Environment"
 	sectionSignals      = "1. Process, Signals"
 	sectionStdio        = "1. Process, Standard input and output of the host"

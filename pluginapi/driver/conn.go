@@ -13,13 +13,14 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// catalog validates names and returns their capabilities.
+// catalog validates subscriptions and destinations, and returns their capabilities.
 type catalog interface {
 	source(r pluginapi.Registration) (Source, error)
 	destination(name string) (core.Publishing, error)
 }
 
-// conn is the SDK's Conn. It outlives the sessions of its link.
+// conn implements pluginapi.Conn. It stays the same while its link replaces failed
+// sessions.
 type conn struct {
 	catalog catalog
 	link    *link
@@ -67,20 +68,21 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 		sub = leasedStream{stream}
 	}
 	switch {
-	case reader.inbox.caps.Ack == core.AckCumulative:
+	case reader.buffer.caps.Ack == core.AckCumulative:
 		sub = pluginapi.Cumulative(sub)
-	case reader.inbox.caps.Requeue == core.RequeueNow:
+	case reader.buffer.caps.Requeue == core.RequeueNow:
 		sub = pluginapi.Held(sub, 0)
 	}
 	return sub, nil
 }
 
-// Publish refuses invalid messages one by one, and sends the runs between them.
+// Publish refuses each invalid message alone. It sends consecutive valid messages
+// together.
 func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	var (
 		caps    core.Publishing
 		badName error
-		first   int // of the current run
+		first   int // index of the first message that is neither sent nor refused
 	)
 	for i := range msgs {
 		m := &msgs[i].Message
@@ -100,7 +102,8 @@ func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func
 	c.send(ctx, msgs[first:], first, done)
 }
 
-// send passes a run of messages to the session. offset is its index in the SDK's call.
+// send passes messages to the session. offset is the index of the first one in the list
+// that Publish got.
 func (c *conn) send(ctx context.Context, msgs []pluginapi.Outgoing, offset int, done func(int, pluginapi.Receipt)) {
 	if len(msgs) == 0 {
 		return

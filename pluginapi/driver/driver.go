@@ -16,18 +16,21 @@ type Driver[S any] struct {
 	Name    string // the <name> in longshore-transport-<name>
 	Version string
 
-	// Capabilities are the broker's own, and the widest that any subscription has.
-	// RequeueNow is enough for delayed requeues, which this package adds. A non-empty
-	// Address stands for each subscription's name.
+	// Capabilities say what the broker itself can do, for the most capable
+	// subscription. Declare RequeueNow if it cannot delay a requeue; this package adds
+	// the delay. If Address is not empty, each subscription gets its own name as its
+	// address.
 	Capabilities core.Capabilities
-	// Publishing is the widest that any destination has.
+	// Publishing says what the most capable destination guarantees.
 	Publishing core.Publishing
 
-	SubscriptionOptions pluginapi.Schema // of Registration.Options
-	PublishOptions      pluginapi.Schema // of Outgoing.Options
+	// SubscriptionOptions is the schema of each subscription's options, if it has any.
+	SubscriptionOptions pluginapi.Schema
+	// PublishOptions is the schema of each published message's options, if it has any.
+	PublishOptions pluginapi.Schema
 
-	Seeks    bool // Read calls Subscription.OnSeek
-	Requests bool // the Session is a pluginapi.Requester
+	Seeks    bool // set it if Read calls Subscription.OnSeek
+	Requests bool // set it if the Session implements pluginapi.Requester
 
 	// Dial connects to the broker. ctx limits only the call. Read credentials from files
 	// here, so that a reconnect picks up rotated ones.
@@ -36,10 +39,11 @@ type Driver[S any] struct {
 	// CheckSettings runs checks that tags cannot express. The three Check functions must
 	// not do I/O. Return a *pluginapi.Fault with diagnostics to name a field and a fix.
 	CheckSettings func(settings *S) error
-	// CheckSource validates a subscription, and may narrow source.
+	// CheckSource validates a subscription, and may change its [Source].
 	CheckSource func(settings *S, r pluginapi.Registration, source *Source) error
-	// CheckDestination validates a name to publish to, and may narrow p. It runs at startup,
-	// and again before Send, because a handler can publish to any name.
+	// CheckDestination validates a name to publish to, and may narrow its capabilities.
+	// It runs at startup, and again before Send, because a handler can publish to any
+	// name.
 	CheckDestination func(settings *S, name string, p *core.Publishing) error
 }
 
@@ -51,7 +55,7 @@ type Endpoint[S any] struct {
 
 // Source describes what one subscription reads.
 type Source struct {
-	// Capabilities start as those of the Driver.
+	// Capabilities are a copy of the Driver's. CheckSource may narrow them.
 	Capabilities core.Capabilities
 	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
 	Group string
@@ -86,9 +90,10 @@ type Session interface {
 	Close(ctx context.Context) error
 }
 
-// Pinger is a [Session] that can check its connection. Ping is called once a second, with a
-// timeout of ten. A plain error causes a reconnect. A fault only makes the endpoint unready
-// until Ping succeeds, which suits a client that reconnects by itself.
+// Pinger is a [Session] that can check its connection. Ping is called once a second,
+// and its context ends after ten seconds. A plain error causes a reconnect. A fault
+// only makes the endpoint unready until Ping succeeds, which suits a client that
+// reconnects by itself.
 type Pinger interface {
 	Ping(ctx context.Context) error
 }

@@ -52,17 +52,17 @@ func toFault(err error) *core.Fault {
 	return &core.Fault{Code: core.FaultUnavailable, Message: err.Error(), Transient: true}
 }
 
-// invalid returns the fault for an error from a Check function.
-func invalid(err error) *core.Fault {
+// invalidFault returns the fault for an error from a Check function.
+func invalidFault(err error) *core.Fault {
 	if isFault(err) {
 		return toFault(err)
 	}
 	return &core.Fault{Code: core.FaultInvalid, Message: err.Error()}
 }
 
-// protect turns a panic in the driver's code into a fault. The SDK does the same for calls
+// recoverPanic turns a panic in the driver's code into a fault. The SDK does the same for calls
 // on its own goroutines.
-func protect(log *slog.Logger, method string, call func() error) (err error) {
+func recoverPanic(log *slog.Logger, method string, call func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			log.Error("transport panicked", "in", method, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))

@@ -9,46 +9,50 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// ledger tracks which deliveries the subscription still owns, and collects voids for the
-// others. Its work per message is constant. The inbox's mutex guards it.
+// ledger tracks which deliveries can still be settled, and collects voids for those
+// that cannot. Its work per message is constant. The mutex of the receiveBuffer guards
+// it.
 type ledger struct {
 	cumulative bool
 	hold       time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 
-	scopes     map[string]*scope   // those with open deliveries
-	open       int                 // deliveries that are not settled at the broker
-	leases     map[*lease]struct{} // the running ones
-	identities map[string]*entry   // leased deliveries
-	revokes    int                 // how many there have been
+	scopes     map[string]*scope   // scopes that have unsettled deliveries, by name
+	unsettled  int                 // deliveries that are not yet settled at the broker
+	leases     map[*lease]struct{} // leases that have not ended
+	identities map[string]*entry   // unsettled deliveries on a lease, by Delivery.Identity
+	revokes    int                 // counts the calls of revoke and revokeAll
 	voids      []pluginapi.Void
-	expired    []any // entries to void, in one Void because each costs the SDK a scan
+	expired    []any // expired entries; they share one Void, because the SDK scans its window for each Void
 }
 
-// scope is one period of owning a partition.
+// scope tracks the deliveries of one partition. If the partition is revoked and
+// assigned again, it gets a new scope.
 type scope struct {
 	name     string
-	put      int // deliveries so far
-	finished int // those that are no longer open
+	total    int // how many deliveries it has had
+	finished int // how many of them are settled or void
 	revoked  bool
 }
 
-// entry is an open delivery. It replaces the driver's handle on the way to the host.
+// entry is the record of one delivery. The SDK gets it as the handle, in place of the
+// driver's own.
 type entry struct {
 	handle        any
 	scope         *scope
-	number        int // position in the scope, from 1
+	number        int // position in the scope, from 1; set to 0 by finish
 	lease         *lease
 	identity      string
 	expired       bool
-	revokesBefore int // ledger.revokes when it expired
+	revokesBefore int // the value of ledger.revokes when the entry expired
 }
 
-// lease is the deadline of the deliveries of one Put, or of one extended delivery.
+// lease is an ack deadline. The deliveries of one Put share a lease, and an extended
+// delivery gets its own.
 type lease struct {
-	timer   *time.Timer
-	entries []*entry // includes those that have left it
-	open    int
+	timer     *time.Timer
+	entries   []*entry // includes entries that were settled or extended since
+	unsettled int
 }
 
 func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
@@ -61,8 +65,9 @@ func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
 
 func (e *entry) void() bool { return e.expired || e.scope.revoked }
 
-// accepts reports whether a verdict may go to the broker. A late ack still saves a redelivery,
-// unless a revoke may have changed what its handle refers to.
+// accepts reports whether a verdict may go to the broker. An ack may go even after the
+// lease has expired, since it can prevent a redelivery. After a revoke it may not,
+// because its handle could now refer to another message.
 func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
 	if e.expired {
 		return kind == core.VerdictAck && e.revokesBefore == l.revokes
@@ -82,11 +87,11 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 				l.scopes[d.Scope] = s
 			}
 		}
-		s.put++
-		entries[i] = entry{handle: d.Handle, scope: s, number: s.put}
+		s.total++
+		entries[i] = entry{handle: d.Handle, scope: s, number: s.total}
 		d.Handle = &entries[i]
 	}
-	l.open += len(deliveries)
+	l.unsettled += len(deliveries)
 	if l.hold == 0 {
 		return
 	}
@@ -97,8 +102,8 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 	}
 }
 
-// identify voids an earlier delivery of the same message. The broker's clock can end a lease
-// before ours does.
+// identify records the identity of e, and voids an earlier delivery of the same
+// message. The broker can redeliver a message before our timer ends its lease.
 func (l *ledger) identify(e *entry, identity string) {
 	if identity == "" {
 		return
@@ -114,12 +119,12 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
 	switch {
 	case e.scope.revoked:
-	case status == pluginapi.ResultFailed: // it stays open until a new Read or its lease voids it
+	case status == pluginapi.ResultFailed: // the delivery stays unsettled until Read restarts or its lease expires
 	case e.expired:
 		if newer := l.identities[e.identity]; done && v.Kind == core.VerdictAck && newer != nil {
 			l.finish(newer)
 			newer.expired = true
-			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // it will not come again
+			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack has removed its message, so it does not return
 		}
 	case v.Kind == core.VerdictExtend && status != pluginapi.ResultStale:
 		if done && e.lease != nil {
@@ -133,7 +138,7 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
 	}
 }
 
-// finish removes an open delivery.
+// finish stops tracking a delivery, unless that has already happened.
 func (l *ledger) finish(e *entry) {
 	if e.void() || e.number == 0 {
 		return
@@ -146,10 +151,11 @@ func (l *ledger) finish(e *entry) {
 	l.advance(e.scope, 1)
 }
 
-// advance counts n deliveries of a scope as finished.
+// advance counts n more deliveries of a scope as finished, and forgets the scope if
+// none is left.
 func (l *ledger) advance(s *scope, n int) {
-	l.open -= n
-	if s.finished += n; s.finished == s.put && l.scopes[s.name] == s {
+	l.unsettled -= n
+	if s.finished += n; s.finished == s.total && l.scopes[s.name] == s {
 		delete(l.scopes, s.name)
 	}
 }
@@ -158,7 +164,7 @@ func (l *ledger) revoke(name string) {
 	l.revokes++
 	if s := l.scopes[name]; s != nil {
 		s.revoked = true
-		l.advance(s, s.put-s.finished)
+		l.advance(s, s.total-s.finished)
 		l.voids = append(l.voids, pluginapi.Void{Scope: name, Returns: true})
 	}
 }
@@ -176,7 +182,7 @@ func (l *ledger) revokeAll(returns bool) {
 	clear(l.scopes)
 	clear(l.leases)
 	clear(l.identities)
-	l.open = 0
+	l.unsettled = 0
 }
 
 func (l *ledger) hasVoids() bool { return len(l.voids)+len(l.expired) > 0 }
@@ -199,11 +205,11 @@ func (l *ledger) newLease(d time.Duration) *lease {
 
 func (l *ledger) join(e *entry, lease *lease) {
 	e.lease, lease.entries = lease, append(lease.entries, e)
-	lease.open++
+	lease.unsettled++
 }
 
 func (l *ledger) leave(e *entry) {
-	if e.lease.open--; e.lease.open == 0 {
+	if e.lease.unsettled--; e.lease.unsettled == 0 {
 		e.lease.timer.Stop()
 		delete(l.leases, e.lease)
 	}

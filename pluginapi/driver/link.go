@@ -15,10 +15,10 @@ import (
 const (
 	pingInterval = time.Second
 	pingTimeout  = 10 * time.Second
-	// reconnectGrace is how long after a failure calls wait for the next session, so that a
-	// quick reconnect fails none of them.
+	// reconnectGrace is how long into an outage publishes and verdicts wait for a new
+	// session. A quick reconnect then makes none of them fail.
 	reconnectGrace = 2 * time.Second
-	// callTimeout limits Settle, and the Close and Dial of a reconnect.
+	// callTimeout limits Settle, and limits Close and Dial during a reconnect.
 	callTimeout = 30 * time.Second
 )
 
@@ -57,7 +57,7 @@ func connect(ctx context.Context, log *slog.Logger, dial func(context.Context) (
 
 func (l *link) open(ctx context.Context) (*session, error) {
 	var dialed Session
-	err := protect(l.log, "Dial", func() (err error) {
+	err := recoverPanic(l.log, "Dial", func() (err error) {
 		dialed, err = l.dial(ctx)
 		return err
 	})
@@ -69,7 +69,8 @@ func (l *link) open(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
-// run replaces failed sessions until ctx ends. It leaves the last one open for close.
+// run replaces failed sessions until ctx ends. It leaves the last session open, so that
+// link.close can flush it.
 func (l *link) run(ctx context.Context, s *session) {
 	defer close(l.stopped)
 	delays := retryDelays
@@ -98,7 +99,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 	pinger, ok := s.Session.(Pinger)
 	for ok && sleep(ctx, pingInterval) {
 		limited, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := protect(l.log, "Ping", func() error { return pinger.Ping(limited) })
+		err := recoverPanic(l.log, "Ping", func() error { return pinger.Ping(limited) })
 		cancel()
 		switch {
 		case ctx.Err() != nil:
@@ -153,7 +154,7 @@ func (l *link) acquire() (*session, error) {
 	switch s := l.session; {
 	case s == nil:
 		return nil, l.outage
-	case s.ctx.Err() != nil: // run has not noticed yet
+	case s.ctx.Err() != nil: // the session has failed, but link.run has not replaced it yet
 		return nil, toFault(context.Cause(s.ctx))
 	default:
 		s.calls.Add(1)

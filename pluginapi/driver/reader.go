@@ -25,9 +25,9 @@ type reader struct {
 	stopped chan struct{}
 	opened  chan error // gets nil at the first Poll, or else the error of the first Read
 
-	inbox   *inbox                       // set by the first Poll
-	current atomic.Pointer[Subscription] // the one in Poll, or nil
-	mu      sync.Mutex                   // guards the first write of inbox, and orders changes of health
+	buffer  *receiveBuffer               // set by the first Poll
+	current atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
+	mu      sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
 }
 
 func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
@@ -48,15 +48,15 @@ func (r *reader) run() {
 		began := time.Now()
 		err := r.read(s)
 		switch {
-		case r.inbox == nil:
+		case r.buffer == nil:
 			r.opened <- err
 			return
 		case r.ctx.Err() != nil:
 			return
 		case !temporary(err):
-			r.inbox.end(toFault(err))
+			r.buffer.end(toFault(err))
 			return
-		case isFault(err): // the link reports and paces other errors
+		case isFault(err): // after a plain error, the link reports the outage and backs off instead
 			r.mu.Lock()
 			r.link.health.set(r, fmt.Errorf("read %s: %w", r.registration.Name, err))
 			r.mu.Unlock()
@@ -73,7 +73,7 @@ func (r *reader) read(s *session) error {
 	sub.ctx, sub.cancel = context.WithCancelCause(r.ctx)
 	defer sub.cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { sub.cancel(context.Cause(s.ctx)) })()
-	err := protect(r.link.log, "Read", func() error { return s.Read(sub.ctx, sub) })
+	err := recoverPanic(r.link.log, "Read", func() error { return s.Read(sub.ctx, sub) })
 	if cause := context.Cause(sub.ctx); cause != nil && !errors.Is(cause, errFetchFailed) {
 		err = cause // Read's own error is only an effect of the cancellation
 	} else if err == nil {
@@ -97,14 +97,15 @@ func temporary(err error) bool {
 }
 
 // leased reports whether deliveries stay valid without their consumer, until a timeout.
-func (r *reader) leased() bool { return r.inbox.caps.Unsettled == core.UnsettledOnTimeout }
+func (r *reader) leased() bool { return r.buffer.caps.Unsettled == core.UnsettledOnTimeout }
 
-// attach starts the Poll of sub. Call detach when no fetch is running any more.
+// attach records that Poll has started on sub. The caller calls detach after the last
+// fetch has returned.
 func (r *reader) attach(sub *Subscription) (detach func()) {
 	r.mu.Lock()
-	first := r.inbox == nil
+	first := r.buffer == nil
 	if first {
-		r.inbox = newInbox(sub.Capabilities, r.registration, r.link.log)
+		r.buffer = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log)
 	}
 	r.mu.Unlock()
 	r.current.Store(sub)
@@ -113,7 +114,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	}
 	void := func() {
 		if !r.leased() {
-			r.inbox.revokeAll(r.inbox.caps.Unsettled != core.UnsettledLost)
+			r.buffer.revokeAll(r.buffer.caps.Unsettled != core.UnsettledLost)
 		}
 	}
 	// The host learns of a failure at once, even if fetch is slow to return.
@@ -122,12 +123,13 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	return func() {
 		sub.cancel(errFetchFailed)
 		<-voided
-		void() // what the last fetch has added since
+		void() // again, for messages that the last fetch added after the failure
 		r.current.Store(nil)
 	}
 }
 
-// recovered clears the reader's problem, unless sub has failed too.
+// recovered clears the reader's problem from the link state, unless the Read of sub has
+// already failed.
 func (r *reader) recovered(sub *Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

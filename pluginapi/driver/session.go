@@ -19,10 +19,10 @@ type session struct {
 	log   *slog.Logger
 	ctx   context.Context //nolint:containedctx // ends when the session fails or closes
 	fail  context.CancelCauseFunc
-	calls sync.WaitGroup // see link.acquire
+	calls sync.WaitGroup // counts the users of the session; see link.acquire
 
 	mu      sync.Mutex
-	sends   map[*sendCall]struct{} // those with missing receipts
+	sends   map[*sendCall]struct{} // calls of Send that still lack receipts
 	flushed chan struct{}          // signaled when sends becomes empty
 }
 
@@ -46,11 +46,11 @@ func (s *session) send(msgs []pluginapi.Outgoing, done func(int, pluginapi.Recei
 	s.mu.Lock()
 	s.sends[call] = struct{}{}
 	s.mu.Unlock()
-	if err := protect(s.log, "Send", func() error {
+	if err := recoverPanic(s.log, "Send", func() error {
 		s.Send(s.ctx, msgs, func(i int, r pluginapi.Receipt) { s.receive(call, i, r) })
 		return nil
 	}); err != nil {
-		s.fail(errors.New(err.Error())) // closing the session answers the call's messages
+		s.fail(errors.New(err.Error())) // replace the session; closing it gives the messages unknown receipts
 	}
 }
 
@@ -66,8 +66,8 @@ func (s *session) receive(call *sendCall, i int, r pluginapi.Receipt) {
 	}
 }
 
-// answer passes on the first receipt of a message. s.mu is held, so that flush returns only
-// after the SDK has the receipt.
+// answer passes a message's receipt to the SDK, unless it already has one. s.mu is
+// held, so that flush returns only after the SDK has the receipt.
 func (s *session) answer(call *sendCall, i int, r pluginapi.Receipt) {
 	if call.answered[i] {
 		return
@@ -101,11 +101,11 @@ func (s *session) flush(ctx context.Context) {
 	}
 }
 
-// close closes the connection and reports the missing receipts as unknown. That must come last,
-// because the SDK reuses a message's memory after its receipt.
+// close closes the connection and then reports the missing receipts as unknown. The
+// order matters, because the SDK reuses a message's memory after its receipt.
 func (s *session) close(ctx context.Context) error {
 	s.fail(errors.New("the connection was closed"))
-	err := protect(s.log, "Close", func() error { return s.Close(ctx) })
+	err := recoverPanic(s.log, "Close", func() error { return s.Close(ctx) })
 	idle := wait(ctx, s.calls.Wait)
 	if !idle {
 		go func() {

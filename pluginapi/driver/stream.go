@@ -12,53 +12,54 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// commitGrace is how long transient failures of a commit are left to the next one, which covers
-// it. Starting Read again for each would cause a rebalance.
+// commitGrace is how long commits may fail with transient faults before Read is
+// restarted. A restart causes a rebalance, and is usually needless because the next
+// commit covers a failed one.
 const commitGrace = 30 * time.Second
 
-// stream is the SDK's Subscription. It passes deliveries from the inbox to the host, and
-// verdicts to the session.
+// stream implements pluginapi.Subscription. It passes deliveries from the receiveBuffer
+// to the host, and verdicts to the session.
 type stream struct {
 	*reader
 	lost *pluginapi.LossCounter
 
-	failingSince time.Time // since when every call of Settle has had a failure; zero if the last had none
+	failingSince time.Time // start of the current series of Settle calls with failures; zero if the last call had none
 
 	// Buffers that Settle reuses.
 	results  []pluginapi.Result
-	verdicts []pluginapi.Verdict // with the driver's handles
-	indexes  []int               // of verdicts in the SDK's list
+	verdicts []pluginapi.Verdict // the verdicts to pass to the session, with the driver's handles
+	indexes  []int               // the position of each of those in the SDK's list
 }
 
-func (s *stream) Profiles() []core.Capabilities { return []core.Capabilities{s.inbox.caps} }
+func (s *stream) Profiles() []core.Capabilities { return []core.Capabilities{s.buffer.caps} }
 
 func (s *stream) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	return s.inbox.receive(ctx, room)
+	return s.buffer.receive(ctx, room)
 }
 
-func (s *stream) StopIntake() { s.inbox.interruptFetch() }
+func (s *stream) StopIntake() { s.buffer.interruptFetch() }
 
-func (s *stream) Stats() pluginapi.Stats { return pluginapi.Stats{Uncommitted: s.inbox.uncommitted()} }
+func (s *stream) Stats() pluginapi.Stats { return pluginapi.Stats{Uncommitted: s.buffer.uncommitted()} }
 
-func (s *stream) Release(handles []any) { s.inbox.release(handles) }
+func (s *stream) Release(handles []any) { s.buffer.release(handles) }
 
 func (s *stream) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
-	s.inbox.settling.Lock()
-	defer s.inbox.settling.Unlock()
+	s.buffer.settling.Lock()
+	defer s.buffer.settling.Unlock()
 	s.results, s.verdicts, s.indexes = s.results[:0], s.verdicts[:0], s.indexes[:0]
-	s.inbox.mu.Lock()
+	s.buffer.mu.Lock()
 	for i, v := range vs {
 		status := pluginapi.ResultStale
-		if e := v.Handle.(*entry); s.inbox.ledger.accepts(e, v.Kind) {
+		if e := v.Handle.(*entry); s.buffer.ledger.accepts(e, v.Kind) {
 			status, v.Handle = pluginapi.ResultDone, e.handle
 			s.verdicts, s.indexes = append(s.verdicts, v), append(s.indexes, i)
 		}
 		s.results = append(s.results, pluginapi.Result{Status: status})
 	}
-	s.inbox.mu.Unlock()
+	s.buffer.mu.Unlock()
 	if len(s.verdicts) > 0 {
 		s.apply(ctx)
-		s.inbox.settled(vs, s.results)
+		s.buffer.settled(vs, s.results)
 		clear(s.verdicts)
 	}
 	return s.results
@@ -85,19 +86,20 @@ func (s *stream) apply(ctx context.Context) {
 			s.recoverFrom(err, session)
 		}
 	}
-	if err := protect(s.link.log, "Settle", func() error { session.Settle(ctx, s.verdicts, fail); return nil }); err != nil {
+	if err := recoverPanic(s.link.log, "Settle", func() error { session.Settle(ctx, s.verdicts, fail); return nil }); err != nil {
 		for i := range s.verdicts {
 			fail(i, errors.New(err.Error()))
 		}
 	}
 }
 
-// failure returns the result of a verdict that failed with err. If an ack is not done, the host
-// expects a redelivery and drops its own copy. An ack must therefore count as done if it may
-// have arrived, or if a later commit may cover it.
+// failure returns the result of a verdict that failed with err. If an ack's result is
+// not ResultDone, the host expects a redelivery and drops its own copy of the message.
+// An ack must therefore count as done if it may have arrived, or if a later commit may
+// cover it.
 func (s *stream) failure(kind core.VerdictKind, err error) pluginapi.Result {
 	switch stale := errors.Is(err, ErrStale); {
-	case kind == core.VerdictAck && (s.inbox.caps.Ack == core.AckCumulative || !stale && !isRefusal(err)):
+	case kind == core.VerdictAck && (s.buffer.caps.Ack == core.AckCumulative || !stale && !isRefusal(err)):
 		return pluginapi.Result{Status: pluginapi.ResultDone}
 	case stale:
 		return pluginapi.Result{Status: pluginapi.ResultStale}
@@ -110,17 +112,18 @@ func (s *stream) failure(kind core.VerdictKind, err error) pluginapi.Result {
 func (s *stream) recoverFrom(err error, session *session) {
 	switch sub, cause := s.current.Load(), toFault(err); {
 	case errors.Is(err, ErrStale), s.ctx.Err() != nil:
-	case s.leased(): // the handle may belong to an earlier session, so this one can be healthy
+	case s.leased(): // do nothing: the lease brings it back, and the handle may be from an earlier session
 	case !isFault(err):
 		session.fail(err)
-	case cause.Transient && s.inbox.caps.Ack == core.AckCumulative && time.Since(s.failingSince) < commitGrace:
+	case cause.Transient && s.buffer.caps.Ack == core.AckCumulative && time.Since(s.failingSince) < commitGrace:
 	case sub != nil:
 		cause.Transient = true
 		sub.Fail(cause)
 	}
 }
 
-// acquire returns the session for the deliveries' verdicts, or else their result.
+// acquire returns the session that can settle this subscription's deliveries. If there
+// is none, it returns the result to give their verdicts.
 func (s *stream) acquire(ctx context.Context) (*session, pluginapi.Result) {
 	if s.leased() {
 		session, err := s.link.acquireSoon(ctx)
@@ -135,11 +138,11 @@ func (s *stream) acquire(ctx context.Context) (*session, pluginapi.Result) {
 		}
 		session.release()
 	}
-	return nil, pluginapi.Result{Status: pluginapi.ResultStale} // the void is on its way
+	return nil, pluginapi.Result{Status: pluginapi.ResultStale} // Read has ended, which voids the deliveries
 }
 
 func (s *stream) Seek(ctx context.Context, to pluginapi.Position) error {
-	if err := s.inbox.awaitIdle(ctx); err != nil {
+	if err := s.buffer.awaitIdle(ctx); err != nil {
 		return err
 	}
 	sub := s.current.Load()
@@ -152,7 +155,7 @@ func (s *stream) Seek(ctx context.Context, to pluginapi.Position) error {
 	if err := sub.seek(ctx, to); err != nil {
 		return err
 	}
-	s.inbox.reset()
+	s.buffer.reset()
 	return nil
 }
 
@@ -164,7 +167,7 @@ func (s *stream) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	if n := s.inbox.reset(); n > 0 && s.inbox.caps.Unsettled == core.UnsettledLost {
+	if n := s.buffer.reset(); n > 0 && s.buffer.caps.Unsettled == core.UnsettledLost {
 		s.lost.Add(n)
 		s.link.log.Error("messages were lost: they were read beyond the host's window, and the source does not redeliver",
 			"subscription", s.registration.Name, "lost", n)

@@ -42,18 +42,18 @@ type Subscription struct {
 func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room) error) error {
 	r := s.reader
 	defer r.attach(s)()
-	in := r.inbox
+	buf := r.buffer
 	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
 	defer recovered.Stop()
 	for {
-		ctx, room, ok := in.beginFetch(s.ctx)
+		ctx, room, ok := buf.beginFetch(s.ctx)
 		if !ok {
 			return context.Cause(s.ctx)
 		}
 		began := time.Now()
-		err := protect(r.link.log, "Read", func() error { return fetch(ctx, room) })
+		err := recoverPanic(r.link.log, "Read", func() error { return fetch(ctx, room) })
 		canceled := ctx.Err() != nil
-		switch found := in.endFetch(); {
+		switch found := buf.endFetch(); {
 		case canceled:
 		case err != nil:
 			return err
@@ -71,14 +71,14 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 // Handle is any value that Settle needs. Set Scope for cumulative acks and for Revoke. With
 // [core.UnsettledOnTimeout], a lease of MaxHold starts now. Set Identity there, so that
 // a redelivery voids the earlier delivery.
-func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.inbox.put(deliveries) }
+func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.buffer.put(deliveries) }
 
 // Revoke voids the deliveries of a scope that the broker is taking away, as in a rebalance.
 // Once it returns, no verdict for them reaches Settle, and fetch must not Put messages that it
 // read from the scope earlier. It may be called from any goroutine, but not from Settle.
 func (s *Subscription) Revoke(scope string) {
 	if s.reader.current.Load() == s {
-		s.reader.inbox.revoke(scope)
+		s.reader.buffer.revoke(scope)
 	}
 }
 
@@ -87,10 +87,10 @@ func (s *Subscription) Revoke(scope string) {
 // It may be called from any goroutine, but not from Settle.
 func (s *Subscription) SourceLost() {
 	s.reader.mu.Lock()
-	in := s.reader.inbox
+	buf := s.reader.buffer
 	s.reader.mu.Unlock()
-	if in != nil && s.ctx.Err() == nil {
-		in.revokeAll(false)
+	if buf != nil && s.ctx.Err() == nil {
+		buf.revokeAll(false)
 	}
 }
 
@@ -99,10 +99,10 @@ func (s *Subscription) SourceLost() {
 func (s *Subscription) Fail(err error) { s.cancel(err) }
 
 // Report tells the host of an error that concerns no delivery. Call it only from fetch.
-func (s *Subscription) Report(r pluginapi.Report) { s.reader.inbox.report(r) }
+func (s *Subscription) Report(r pluginapi.Report) { s.reader.buffer.report(r) }
 
 // CaughtUp tells the host that the backlog is empty. It is optional. Call it only from fetch.
-func (s *Subscription) CaughtUp() { s.reader.inbox.markCaughtUp() }
+func (s *Subscription) CaughtUp() { s.reader.buffer.markCaughtUp() }
 
 // OnSeek sets the function that moves the consumer's position. Call it before Poll, and set
 // Driver.Seeks. seek never overlaps fetch. If it succeeds, all earlier deliveries

@@ -35,7 +35,7 @@ func (t transport[S]) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error
 	}
 	if check := t.driver.CheckSettings; check != nil {
 		if err := check(&e.settings); err != nil {
-			return nil, invalid(err)
+			return nil, invalidFault(err)
 		}
 	}
 	return e, nil
@@ -117,12 +117,13 @@ func (e *endpoint[S]) source(r pluginapi.Registration) (Source, error) {
 	}
 	if check := e.driver.CheckSource; check != nil {
 		if err := check(&e.settings, r, &source); err != nil {
-			return source, invalid(err)
+			return source, invalidFault(err)
 		}
 	}
-	// Both redeliver in an order that the inbox does not track, so acks could pass a message.
+	// These sources redeliver in an order that this package does not track. A commit
+	// could then cover a message that has not been handled.
 	if c := source.Capabilities; c.Rewinds || c.Ack == core.AckCumulative && c.Unsettled == core.UnsettledOnTimeout {
-		return source, invalid(errors.New("package driver supports neither Rewinds nor cumulative acks with UnsettledOnTimeout: implement pluginapi.Transport"))
+		return source, invalidFault(errors.New("package driver supports neither Rewinds nor cumulative acks with UnsettledOnTimeout: implement pluginapi.Transport"))
 	}
 	return source, nil
 }
@@ -134,7 +135,7 @@ func (e *endpoint[S]) destination(name string) (core.Publishing, error) {
 	}
 	if check := e.driver.CheckDestination; check != nil {
 		if err := check(&e.settings, name, &p); err != nil {
-			return p, invalid(err)
+			return p, invalidFault(err)
 		}
 	}
 	return p, nil

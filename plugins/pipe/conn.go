@@ -19,7 +19,7 @@ import (
 type conn struct {
 	endpoint *endpoint
 	log      *slog.Logger
-	intake   *intake
+	stdin    *stdinReader
 	writer   *writer
 
 	mu         sync.Mutex
@@ -32,7 +32,7 @@ func (c *conn) Subscribe(_ context.Context, r pluginapi.Registration) (pluginapi
 	if !streamkey.Valid(r.Name) {
 		return nil, keyFault("subscribe", r.Name)
 	}
-	return c.intake.subscribe(c, r.Name)
+	return c.stdin.subscribe(c, r.Name)
 }
 
 // Publish prints messages in order. With the loopback setting, it delivers a message to
@@ -45,7 +45,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 		done := func(r pluginapi.Receipt) { done(i, r) }
 		looped, f := false, c.validate(m)
 		if f == nil && c.endpoint.settings.Loopback {
-			looped, f = c.intake.loopBack(m.Message, m.Purpose, done)
+			looped, f = c.stdin.loopBack(m.Message, m.Purpose, done)
 		}
 		switch {
 		case f != nil:
@@ -93,7 +93,7 @@ func (c *conn) print(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) {
 // onOutputFailure aborts all subscriptions and reports the link as down. The writer
 // calls it when the output has failed permanently.
 func (c *conn) onOutputFailure(f *core.Fault) {
-	c.intake.abort(f)
+	c.stdin.abort(f)
 	c.mu.Lock()
 	c.downReason = f.Message
 	link := c.reportLink
@@ -114,5 +114,5 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 
 // Close stops reading and flushes queued output until ctx ends.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
-	return nil, errors.Join(c.intake.close(ctx), c.writer.close(ctx))
+	return nil, errors.Join(c.stdin.close(ctx), c.writer.close(ctx))
 }

@@ -101,6 +101,6 @@ func (e *endpoint) Connect(context.Context, []byte) (pluginapi.Conn, error) {
 	}
 	c := &conn{endpoint: e, log: log}
 	c.writer = newWriter(e.stdio.Out, e.settings.PlainOutput, e.transport.now, log, c.onOutputFailure)
-	c.intake = newIntake(e.stdio.In, e.settings, e.transport.maxLine, log, e.losses)
+	c.stdin = newStdinReader(e.stdio.In, e.settings, e.transport.maxLine, log, e.losses)
 	return c, nil
 }

@@ -39,7 +39,7 @@ type delayedReceipt struct {
 	waitingSubs int // number of subscriptions that are still delaying the receipt
 }
 
-// dueReceipts collects receipts to confirm after intake.mu is unlocked.
+// dueReceipts collects receipts to confirm after stdinReader.mu is unlocked.
 type dueReceipts []*delayedReceipt
 
 func (due *dueReceipts) confirm() {
@@ -58,32 +58,32 @@ func (l *loopbackUsage) remove(c *loopbackMessage) { l.messages--; l.bytes -= c.
 // loopBack queues m for the subscriptions that read its key. It reports whether it
 // queued m, which it does not if there are none or if it returns a fault. The done
 // callback is called only for a queued message.
-func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) (bool, *core.Fault) {
+func (sr *stdinReader) loopBack(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) (bool, *core.Fault) {
 	var due dueReceipts
 	defer due.confirm()
-	i.mu.Lock()
-	defer i.mu.Unlock()
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
 	switch {
-	case i.abortFault != nil:
-		return false, i.abortFault
-	case !i.hasSubscriber(m.Name):
+	case sr.abortFault != nil:
+		return false, sr.abortFault
+	case !sr.hasSubscriber(m.Name):
 		return false, nil
-	case i.loopback.messages >= maxLoopback, i.loopback.bytes >= maxLoopbackBytes:
+	case sr.loopbackUsage.messages >= maxLoopback, sr.loopbackUsage.bytes >= maxLoopbackBytes:
 		return false, &core.Fault{
 			Code: core.FaultExhausted, Transient: true,
-			Message: "publish: " + strconv.Itoa(i.loopback.messages) + " loopback messages are already queued for " + m.Name,
+			Message: "publish: " + strconv.Itoa(sr.loopbackUsage.messages) + " loopback messages are already queued for " + m.Name,
 		}
 	}
 	r := &delayedReceipt{done: done}
-	number := i.sequences.next(m.Name)
-	for _, s := range i.subs {
+	number := sr.sequences.next(m.Name)
+	for _, s := range sr.subs {
 		if s.key != m.Name || s.stopped {
 			continue
 		}
 		c := m.Clone() // clone, because the publisher may reuse m's bytes once it has the receipt
 		c.Headers = envelope.SetSequence(c.Headers, strconv.AppendUint(nil, number, 10))
 		l := &loopbackMessage{message: c, purpose: p, bytes: c.Size(), receipt: r}
-		i.loopback.add(l)
+		sr.loopbackUsage.add(l)
 		s.loopbackQueue = append(s.loopbackQueue, l)
 		s.delayReceipt(r, &due)
 		s.signal()
@@ -108,13 +108,14 @@ func (r *delayedReceipt) endDelay(due *dueReceipts) {
 	}
 }
 
-// stopDelayingReceipt stops delaying the subscription's receipt. Call it when the
-// subscription has no credit, because the delay could then deadlock: the copy's
-// delivery needs credit, and the deliveries that use up the credit may be waiting for
-// this receipt.
+// stopDelayingReceipt stops delaying the receipt of the subscription's newest loopback
+// message. Call it when the subscription has no credit, to avoid a deadlock: the
+// message needs credit to be delivered, and the host may wait for the receipt before it
+// gives more.
 //
-// This cannot make the host shut down early. A host that gives no credit has either
-// paused the subscription or not yet been told that the input has ended.
+// The host cannot shut down early as a result. If it gives no credit, it has either
+// paused the subscription or not yet learned that the input has ended, so it keeps
+// running.
 func (s *subscription) stopDelayingReceipt(due *dueReceipts) {
 	if s.delayedReceipt != nil {
 		s.delayedReceipt.endDelay(due)
@@ -138,11 +139,11 @@ type orphan struct {
 	done    func(pluginapi.Receipt)
 }
 
-// stopAndUnlock stops queuing loopback messages for s and unlocks intake.mu, which the
+// stopAndUnlock stops queuing loopback messages for s and unlocks stdinReader.mu, which the
 // caller holds. It prints the queued loopback messages, unless another subscription
 // still reads their key.
 func (s *subscription) stopAndUnlock() {
-	i := s.intake
+	i := s.stdin
 	var due dueReceipts
 	s.stopped = true
 	for _, l := range s.sentLoopbacks {
@@ -151,7 +152,7 @@ func (s *subscription) stopAndUnlock() {
 	s.sentLoopbacks = nil
 	var orphans []orphan
 	for _, l := range s.loopbackQueue {
-		i.loopback.remove(l)
+		i.loopbackUsage.remove(l)
 		o := orphan{message: l.message, purpose: l.purpose, done: i.countLossIfFailed}
 		if s.delayedReceipt == l.receipt {
 			s.delayedReceipt = nil
@@ -173,15 +174,15 @@ func (s *subscription) stopAndUnlock() {
 
 // countLossIfFailed counts a loopback message as lost if printing it fails. The failure
 // cannot be reported to the host, which has already received a confirmation.
-func (i *intake) countLossIfFailed(r pluginapi.Receipt) {
+func (sr *stdinReader) countLossIfFailed(r pluginapi.Receipt) {
 	if r.Fault != nil {
-		i.losses.Add(1)
+		sr.losses.Add(1)
 	}
 }
 
 // hasSubscriber reports whether a running subscription reads key.
-func (i *intake) hasSubscriber(key string) bool {
-	return slices.ContainsFunc(i.subs, func(s *subscription) bool { return s.key == key && !s.stopped })
+func (sr *stdinReader) hasSubscriber(key string) bool {
+	return slices.ContainsFunc(sr.subs, func(s *subscription) bool { return s.key == key && !s.stopped })
 }
 
 // printOrphans prints loopback messages that no subscription will receive.

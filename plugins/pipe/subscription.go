@@ -11,13 +11,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// subscription receives the lines that have one stream key. The mutex of the [intake],
+// subscription receives the lines that have one stream key. The mutex of the [stdinReader],
 // which reads standard input for all subscriptions, guards its fields.
 type subscription struct {
-	conn   *conn
-	intake *intake
-	key    string
-	wake   chan struct{} // wakes Receive
+	conn  *conn
+	stdin *stdinReader
+	key   string
+	wake  chan struct{} // wakes Receive
 
 	receiving   bool // a Receive call is in progress
 	room        pluginapi.Room
@@ -73,10 +73,10 @@ func (s *subscription) Profiles() []core.Capabilities {
 }
 
 // Receive returns input lines and messages published to this key (see
-// [loopbackMessage]). While it waits, the intake reads as many lines as the room
+// [loopbackMessage]). While it waits, the stdin reader reads as many lines as the room
 // allows.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	i := s.intake
+	i := s.stdin
 	var due dueReceipts
 	i.mu.Lock()
 	s.beginReceive(&due)
@@ -126,7 +126,7 @@ func isEmptyBatch(b *pluginapi.Batch) bool {
 
 // nextBatch builds a batch from the queued messages, loopback messages first.
 func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err error) {
-	i := s.intake
+	i := s.stdin
 	if i.abortFault != nil {
 		return b, i.abortFault
 	}
@@ -140,7 +140,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	for len(s.loopbackQueue) > 0 && more() {
 		l := s.loopbackQueue[0]
 		s.loopbackQueue = slices.Delete(s.loopbackQueue, 0, 1)
-		i.loopback.remove(l)
+		i.loopbackUsage.remove(l)
 		s.sentLoopbacks = append(s.sentLoopbacks, l)
 		s.deliveries = append(s.deliveries, pluginapi.Delivery{Handle: l, Message: l.message})
 		taken += int64(l.bytes)
@@ -184,27 +184,27 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 // Release confirms the delayed receipts of loopback messages that the host has handled.
 func (s *subscription) Release(handles []any) {
 	var due dueReceipts
-	s.intake.mu.Lock()
+	s.stdin.mu.Lock()
 	for _, h := range handles {
 		if l, ok := h.(*loopbackMessage); ok {
 			s.markSent(l, &due)
 		}
 	}
-	s.intake.mu.Unlock()
+	s.stdin.mu.Unlock()
 	due.confirm()
 }
 
 // StopIntake ends loopback to this subscription. Queued and future loopback messages
 // are printed instead.
 func (s *subscription) StopIntake() {
-	s.intake.mu.Lock()
-	s.intake.wakeReader()
+	s.stdin.mu.Lock()
+	s.stdin.wakeReader()
 	s.stopAndUnlock()
 }
 
 // Close ends the subscription and prints its queued loopback messages.
 func (s *subscription) Close(context.Context) error {
-	i := s.intake
+	i := s.stdin
 	i.mu.Lock()
 	i.subs = slices.DeleteFunc(i.subs, func(o *subscription) bool { return o == s })
 	i.countLost(len(s.queue))

@@ -4,7 +4,7 @@
 // service a stage in a shell pipeline. A line is either a plain payload or carries a
 // stream key, a sequence number and optional headers.
 //
-// One goroutine, the intake, splits the input into lines, parses them and queues each
+// One goroutine, the stdin reader, splits the input into lines, parses them and queues each
 // for the subscriptions to its key. Another, the writer, prints published messages.
 // With the loopback setting, a message published to a subscribed key goes to that
 // subscription instead of the output.

@@ -84,7 +84,7 @@ func (m *fakeDisk) torn(n int, first bool) *fakeDisk {
 func mustOpen(t interface {
 	Helper()
 	Fatal(...any)
-}, d disk) *Tracker {
+}, d positionFile) *Tracker {
 	t.Helper()
 	tr, err := open(d, "test.pos")
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 // minLogSize is the minimum space, in bytes, for changes after a snapshot.
 const minLogSize = 64 << 10
 
-// disk is the storage for a position. Tests replace it with a fake.
-type disk interface {
+// positionFile is the storage for a position. Tests replace it with a fake.
+type positionFile interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
@@ -29,7 +29,7 @@ type disk interface {
 // a snapshot followed by a log of changes. Changes go to the newer slot, the active
 // one. A new snapshot goes to the other slot, which then becomes active.
 type store struct {
-	disk       disk
+	disk       positionFile
 	path       string
 	activeSlot int    // 0 or 1: the slot with the newer snapshot
 	counter    uint64 // serial number of the newer snapshot; 0 if nothing is saved

@@ -78,7 +78,7 @@ func Open(groupsDir, group, name, owner string) (*Tracker, error) {
 	return t, nil
 }
 
-func open(d disk, path string) (*Tracker, error) {
+func open(d positionFile, path string) (*Tracker, error) {
 	t := &Tracker{store: store{disk: d, path: path}, needSnapshot: true}
 	s, err := t.store.load()
 	if err != nil {

@@ -33,8 +33,8 @@ type Cursor struct {
 	missingWait      missingWait
 	pendingProblems  []*Problem // problems to report in the next batch
 	keyMatches       []bool     // scratch space: whether each key of the current chunk matches
-	records          []Record
-	problems         []*Problem
+	recordBuf        []Record
+	problemBuf       []*Problem
 	borrowed         []*chunk // chunks that the last batch's payloads refer to
 	consumed         []*chunk // chunks that the last batch read to their end
 }
@@ -83,9 +83,9 @@ func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batc
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dropLastBatch()
-	clear(c.records) // do not pin the previous batch's payloads
-	clear(c.problems)
-	b := Batch{Records: c.records[:0], Problems: c.problems[:0]}
+	clear(c.recordBuf) // do not pin the previous batch's payloads
+	clear(c.problemBuf)
+	b := Batch{Records: c.recordBuf[:0], Problems: c.problemBuf[:0]}
 	for b.empty() {
 		if err := c.checkOpen(ctx); err != nil {
 			return Batch{}, err
@@ -100,7 +100,7 @@ func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batc
 		}
 	}
 	c.extendBatch(ctx, limits{maxRecords, maxBytes}, &b)
-	c.records, c.problems = b.Records, b.Problems
+	c.recordBuf, c.problemBuf = b.Records, b.Problems
 	if c.replay && len(b.Records) > 0 && len(b.Problems) == 0 {
 		b.CaughtUp = c.pauseIfCaughtUp(ctx)
 	}

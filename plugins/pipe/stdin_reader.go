@@ -27,9 +27,9 @@ const (
 // maxBatch is the maximum number of lines parsed at a time.
 const maxBatch = 256
 
-// intake reads standard input for all subscriptions, on one goroutine. It reads only
+// stdinReader reads standard input for all subscriptions, on one goroutine. It reads only
 // while a subscription has credit.
-type intake struct {
+type stdinReader struct {
 	in       io.Reader
 	lines    lineScanner
 	settings settings.Settings
@@ -43,17 +43,17 @@ type intake struct {
 	decoder      envelope.Decoder // used only by the reader goroutine
 	warnSkipOnce sync.Once
 
-	mu         sync.Mutex
-	wake       chan struct{} // wakes the reader when there is credit, or at shutdown
-	subs       []*subscription
-	started    bool
-	closed     bool
-	inputEnded bool        // the input reached EOF or failed
-	readFault  *core.Fault // why the input failed; nil after EOF
-	abortFault *core.Fault // if set, subscriptions fail with it at once
-	reports    []pluginapi.Report
-	sequences  sequences
-	loopback   loopbackUsage
+	mu            sync.Mutex
+	wake          chan struct{} // wakes the reader when there is credit, or at shutdown
+	subs          []*subscription
+	started       bool
+	closed        bool
+	inputEnded    bool        // the input reached EOF or failed
+	readFault     *core.Fault // why the input failed; nil after EOF
+	abortFault    *core.Fault // if set, subscriptions fail with it at once
+	reports       []pluginapi.Report
+	sequences     sequences
+	loopbackUsage loopbackUsage
 
 	// lastLine is the number of the last line passed to enqueue. lostLines counts the
 	// lines that were read but not delivered, otherKeyLines those whose key has no
@@ -61,8 +61,8 @@ type intake struct {
 	lastLine, lostLines, otherKeyLines, badLines uint64
 }
 
-func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *intake {
-	i := &intake{
+func newStdinReader(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *stdinReader {
+	i := &stdinReader{
 		losses: losses, lines: lineScanner{limit: maxLine}, settings: set, log: log,
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
@@ -75,52 +75,52 @@ func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger, l
 }
 
 // subscribe adds a subscription. The first one starts the reader goroutine.
-func (i *intake) subscribe(c *conn, key string) (*subscription, error) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.closed {
+func (sr *stdinReader) subscribe(c *conn, key string) (*subscription, error) {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	if sr.closed {
 		return nil, fault.Closed("subscribe")
 	}
-	s := &subscription{conn: c, intake: i, key: key, wake: make(chan struct{}, 1)}
-	i.subs = append(i.subs, s)
-	if !i.started {
-		i.started = true
-		go i.run()
+	s := &subscription{conn: c, stdin: sr, key: key, wake: make(chan struct{}, 1)}
+	sr.subs = append(sr.subs, s)
+	if !sr.started {
+		sr.started = true
+		go sr.run()
 	}
 	return s, nil
 }
 
-// run reads, parses and routes lines until the input ends or the intake stops.
-func (i *intake) run() {
-	defer close(i.done)
+// run reads, parses and routes lines until the input ends or the stdin reader stops.
+func (sr *stdinReader) run() {
+	defer close(sr.done)
 	var parsed []parsedLine
 	for {
-		budget := i.waitForDemand()
+		budget := sr.waitForDemand()
 		if budget == 0 {
 			return
 		}
 		parsed = parsed[:0]
 		for len(parsed) < budget {
-			raw, ok := i.lines.next()
+			raw, ok := sr.lines.next()
 			if !ok {
 				break
 			}
-			inputLine := i.parse(raw)
+			inputLine := sr.parse(raw)
 			inputLine.number = raw.number
 			parsed = append(parsed, inputLine)
 		}
 		switch {
 		case len(parsed) > 0:
-			if !i.route(parsed) {
+			if !sr.route(parsed) {
 				return
 			}
 			clear(parsed)
-		case i.lines.eof:
-			i.endInput(nil)
+		case sr.lines.eof:
+			sr.endInput(nil)
 			return
 		default:
-			if err := i.lines.fill(i.in); err != nil {
-				i.endInput(err)
+			if err := sr.lines.fill(sr.in); err != nil {
+				sr.endInput(err)
 				return
 			}
 		}
@@ -128,12 +128,12 @@ func (i *intake) run() {
 }
 
 // waitForDemand blocks until a subscription has credit and returns the number of lines
-// to read. It returns 0 once the intake has stopped.
-func (i *intake) waitForDemand() int {
+// to read. It returns 0 once the stdin reader has stopped.
+func (sr *stdinReader) waitForDemand() int {
 	for {
-		i.mu.Lock()
-		n, stopped := i.linesWanted(), i.closed || i.abortFault != nil
-		i.mu.Unlock()
+		sr.mu.Lock()
+		n, stopped := sr.linesWanted(), sr.closed || sr.abortFault != nil
+		sr.mu.Unlock()
 		if stopped {
 			return 0
 		}
@@ -141,8 +141,8 @@ func (i *intake) waitForDemand() int {
 			return min(n, maxBatch)
 		}
 		select {
-		case <-i.wake:
-		case <-i.ctx.Done():
+		case <-sr.wake:
+		case <-sr.ctx.Done():
 			return 0
 		}
 	}
@@ -150,11 +150,11 @@ func (i *intake) waitForDemand() int {
 
 // linesWanted returns the number of lines that the subscriptions have credit for. It
 // returns 0 while any [loopbackMessage] is queued. Otherwise, a service in which every
-// message fails would keep reading lines and fill its memory with retry copies. i.mu
+// message fails would keep reading lines and fill its memory with retry copies. sr.mu
 // must be held.
-func (i *intake) linesWanted() int {
+func (sr *stdinReader) linesWanted() int {
 	n := 0
-	for _, s := range i.subs {
+	for _, s := range sr.subs {
 		if len(s.loopbackQueue) > 0 {
 			return 0
 		}
@@ -165,45 +165,45 @@ func (i *intake) linesWanted() int {
 	return n
 }
 
-func (i *intake) wakeReader() {
+func (sr *stdinReader) wakeReader() {
 	select {
-	case i.wake <- struct{}{}:
+	case sr.wake <- struct{}{}:
 	default:
 	}
 }
 
 // route queues lines for their subscriptions in order, waiting whenever a queue is
-// full. It reports false if the intake stops while it waits.
-func (i *intake) route(batch []parsedLine) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
+// full. It reports false if the stdin reader stops while it waits.
+func (sr *stdinReader) route(batch []parsedLine) bool {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
 	for n := range batch {
 		inputLine := &batch[n]
-		for !i.hasRoom(inputLine) {
-			i.wakeAll()
-			i.mu.Unlock()
+		for !sr.hasRoom(inputLine) {
+			sr.wakeAll()
+			sr.mu.Unlock()
 			select {
-			case <-i.wake:
-			case <-i.ctx.Done():
+			case <-sr.wake:
+			case <-sr.ctx.Done():
 			}
-			i.mu.Lock()
-			if i.closed || i.abortFault != nil {
-				i.countLost(len(batch) - n)
+			sr.mu.Lock()
+			if sr.closed || sr.abortFault != nil {
+				sr.countLost(len(batch) - n)
 				return false
 			}
 		}
-		i.enqueue(inputLine)
+		sr.enqueue(inputLine)
 	}
-	i.wakeAll()
+	sr.wakeAll()
 	return true
 }
 
-// hasRoom reports whether inputLine can be queued. i.mu must be held.
-func (i *intake) hasRoom(inputLine *parsedLine) bool {
+// hasRoom reports whether inputLine can be queued. sr.mu must be held.
+func (sr *stdinReader) hasRoom(inputLine *parsedLine) bool {
 	if inputLine.report != nil {
-		return len(i.reports) < maxReports
+		return len(sr.reports) < maxReports
 	}
-	for _, s := range i.subs {
+	for _, s := range sr.subs {
 		if s.wants(inputLine) && s.full() {
 			return false
 		}
@@ -211,89 +211,89 @@ func (i *intake) hasRoom(inputLine *parsedLine) bool {
 	return true
 }
 
-// enqueue queues inputLine for every subscription that wants it. i.mu must be held.
-func (i *intake) enqueue(inputLine *parsedLine) {
-	i.lastLine = inputLine.number
+// enqueue queues inputLine for every subscription that wants it. sr.mu must be held.
+func (sr *stdinReader) enqueue(inputLine *parsedLine) {
+	sr.lastLine = inputLine.number
 	if inputLine.report != nil {
-		i.badLines++
-		i.reports = append(i.reports, *inputLine.report)
+		sr.badLines++
+		sr.reports = append(sr.reports, *inputLine.report)
 		return
 	}
 	delivered := false
-	for _, s := range i.subs {
+	for _, s := range sr.subs {
 		if s.wants(inputLine) {
 			s.enqueue(inputLine, delivered)
 			delivered = true
 		}
 	}
 	if !delivered {
-		i.otherKeyLines++
-		i.losses.Add(1)
+		sr.otherKeyLines++
+		sr.losses.Add(1)
 	}
 }
 
-// countLost counts lines that were read but will not be delivered. i.mu must be held.
-func (i *intake) countLost(n int) {
-	i.lostLines += uint64(n)
-	i.losses.Add(n)
+// countLost counts lines that were read but will not be delivered. sr.mu must be held.
+func (sr *stdinReader) countLost(n int) {
+	sr.lostLines += uint64(n)
+	sr.losses.Add(n)
 }
 
-func (i *intake) wakeAll() {
-	for _, s := range i.subs {
+func (sr *stdinReader) wakeAll() {
+	for _, s := range sr.subs {
 		s.signal()
 	}
 }
 
 // endInput records that the input has ended, at EOF if err is nil.
-func (i *intake) endInput(err error) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.ctx.Err() != nil {
+func (sr *stdinReader) endInput(err error) {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	if sr.ctx.Err() != nil {
 		return // record nothing: close canceled the read, and the input itself has not ended
 	}
-	i.inputEnded = true
+	sr.inputEnded = true
 	if err != nil {
-		i.readFault = fault.Permanent(core.FaultUnavailable, "%v (after line %d)", err, i.lastLine)
+		sr.readFault = fault.Permanent(core.FaultUnavailable, "%v (after line %d)", err, sr.lastLine)
 	}
-	i.wakeAll()
+	sr.wakeAll()
 }
 
 // abort fails every subscription with f, without delivering queued lines.
-func (i *intake) abort(f *core.Fault) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.abortFault == nil {
-		i.abortFault = f
+func (sr *stdinReader) abort(f *core.Fault) {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	if sr.abortFault == nil {
+		sr.abortFault = f
 	}
-	i.wakeReader()
-	i.wakeAll()
+	sr.wakeReader()
+	sr.wakeAll()
 }
 
 // close stops the reader and logs how many lines were not delivered.
-func (i *intake) close(ctx context.Context) error {
-	i.mu.Lock()
-	i.closed = true
-	started := i.started
-	i.mu.Unlock()
-	i.cancel()
+func (sr *stdinReader) close(ctx context.Context) error {
+	sr.mu.Lock()
+	sr.closed = true
+	started := sr.started
+	sr.mu.Unlock()
+	sr.cancel()
 	if !started {
 		return nil
 	}
 	select {
-	case <-i.done:
+	case <-sr.done:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for _, s := range i.subs {
-		i.countLost(len(s.queue))
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	for _, s := range sr.subs {
+		sr.countLost(len(s.queue))
 	}
-	i.countLost(i.lines.discard(i.in))
+	sr.countLost(sr.lines.discard(sr.in))
 	level, msg := slog.LevelDebug, "standard input closed"
-	if i.lostLines+i.otherKeyLines+i.badLines > 0 {
+	if sr.lostLines+sr.otherKeyLines+sr.badLines > 0 {
 		level, msg = slog.LevelWarn, "standard input closed; some lines were not delivered"
 	}
-	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lostLines, "other_keys", i.otherKeyLines, "bad", i.badLines)
+	sr.log.Log(ctx, level, msg, "lines", sr.lines.number, "lost", sr.lostLines, "other_keys", sr.otherKeyLines, "bad", sr.badLines)
 	return nil
 }

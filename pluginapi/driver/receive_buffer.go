@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// With cumulative acks, reading pauses when too many messages are uncommitted. This
+// bounds the duplicates after a crash or a rebalance, however long one handler takes.
+const (
+	minUncommitted     = 4096
+	uncommittedWindows = 4 // the limit is at least this many of the host's largest windows
+)
+
+// receiveBuffer connects two goroutines: Poll fills it, and the SDK's Receive empties
+// it. Poll fetches only while Receive waits with room, so the buffer holds at most one
+// fetch.
+type receiveBuffer struct {
+	caps           core.Capabilities
+	log            *slog.Logger
+	maxUncommitted int // 0 without cumulative acks
+
+	toReceive chan struct{}
+	toPoll    chan struct{}
+
+	// settling is held during Session.Settle, so that a revoke can wait for it. Lock it before mu.
+	settling sync.Mutex
+
+	mu     sync.Mutex
+	ledger ledger
+	next   pluginapi.Batch      // deliveries and reports that Receive has not returned yet
+	spare  []pluginapi.Delivery // memory of the previous batch, to reuse for the next
+	err    error                // the error that ends the subscription once the buffer is empty
+	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
+	paused bool                 // reading is paused at maxUncommitted, and that was logged
+
+	fetching    bool
+	found       bool            // the current fetch has called Put
+	fetchCtx    context.Context //nolint:containedctx // reused until canceled
+	cancelFetch context.CancelFunc
+}
+
+func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slog.Logger) *receiveBuffer {
+	buf := &receiveBuffer{caps: caps, log: log.With("subscription", r.Name), toReceive: make(chan struct{}, 1), toPoll: make(chan struct{}, 1)}
+	buf.ledger = newLedger(caps, buf.expire)
+	if caps.Ack == core.AckCumulative {
+		buf.maxUncommitted = max(minUncommitted, uncommittedWindows*r.MaxWindow)
+	}
+	return buf
+}
+
+// receive implements the SDK's Receive.
+func (buf *receiveBuffer) receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
+	if room.Messages == 0 {
+		buf.interruptFetch()
+	}
+	for {
+		if b, ok, err := buf.take(room, true); ok {
+			return b, err
+		}
+		signal(buf.toPoll)
+		select {
+		case <-buf.toReceive:
+			continue
+		case <-ctx.Done():
+		}
+		// This may be the last call of Receive. If the source never redelivers, wait
+		// for the running fetch, so that its messages are not lost.
+		if buf.caps.Unsettled == core.UnsettledLost {
+			_ = buf.awaitIdle(context.WithoutCancel(ctx)) // the SDK limits this wait
+		}
+		b, _, _ := buf.take(room, false)
+		return b, ctx.Err()
+	}
+}
+
+// take returns the next batch. If there is none and the caller will wait, it asks Poll for more.
+func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.Batch, ok bool, err error) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	b.Voids, b.Reports = buf.ledger.takeVoids(), buf.next.Reports
+	if len(b.Voids) > 0 && buf.caps.Unsettled != core.UnsettledLost {
+		buf.next.Deliveries = slices.DeleteFunc(buf.next.Deliveries, func(d pluginapi.Delivery) bool { return d.Handle.(*entry).void() })
+	}
+	buf.next.Reports = nil
+	all, n := buf.next.Deliveries, 0
+	for bytes := int64(0); n < min(len(all), room.Messages) && bytes < room.Bytes; n++ {
+		bytes += int64(all[n].Message.Size())
+	}
+	clear(buf.spare)
+	if b.Deliveries = all[:n]; n == len(all) {
+		buf.next.Deliveries, buf.spare = buf.spare[:0], all
+		b.CaughtUp, buf.next.CaughtUp, err = buf.next.CaughtUp, false, buf.err
+	} else {
+		buf.next.Deliveries, buf.spare = all[n:], all[:n:n]
+	}
+	ok = len(b.Voids)+len(b.Reports)+n > 0 || b.CaughtUp || err != nil
+	if buf.demand = (pluginapi.Room{}); waiting && !ok {
+		buf.demand = room
+	}
+	return b, ok, err
+}
+
+// beginFetch waits until the host has room, and returns the arguments for fetch. It reports
+// false if ctx ends first.
+func (buf *receiveBuffer) beginFetch(ctx context.Context) (context.Context, pluginapi.Room, bool) {
+	for ctx.Err() == nil {
+		buf.mu.Lock()
+		room := buf.room()
+		if buf.fetching, buf.found = room.Messages > 0, false; buf.fetching && (buf.fetchCtx == nil || buf.fetchCtx.Err() != nil) {
+			buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
+		}
+		fetchCtx := buf.fetchCtx
+		buf.mu.Unlock()
+		if room.Messages > 0 {
+			return fetchCtx, room, true
+		}
+		select {
+		case <-buf.toPoll:
+		case <-ctx.Done():
+		}
+	}
+	return nil, pluginapi.Room{}, false
+}
+
+// room returns how much to fetch: the host's demand, but not beyond maxUncommitted.
+// buf.mu is held.
+func (buf *receiveBuffer) room() pluginapi.Room {
+	room := buf.demand
+	if buf.maxUncommitted == 0 || room.Messages == 0 {
+		return room
+	}
+	room.Messages = min(room.Messages, buf.maxUncommitted-buf.ledger.unsettled)
+	switch {
+	case buf.ledger.unsettled < buf.maxUncommitted/2:
+		buf.paused = false
+	case room.Messages <= 0 && !buf.paused:
+		buf.paused = true
+		buf.log.Warn("reading is paused until an earlier message is acked; add a journal so that retries do not hold back commits, or raise the window",
+			"uncommitted", buf.ledger.unsettled)
+	}
+	return room
+}
+
+// endFetch records that fetch has returned, and reports whether it found messages.
+func (buf *receiveBuffer) endFetch() bool {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	if buf.fetching = false; buf.fetchCtx.Err() != nil {
+		signal(buf.toReceive) // wakes awaitIdle
+	}
+	return buf.found
+}
+
+// interruptFetch cancels the running fetch, and keeps Poll from starting another until
+// the next Receive. It reports whether a fetch is still running.
+func (buf *receiveBuffer) interruptFetch() bool {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	if buf.demand = (pluginapi.Room{}); buf.fetching {
+		buf.cancelFetch()
+	}
+	return buf.fetching
+}
+
+// awaitIdle interrupts the fetch and waits for it. Only the SDK's receiving goroutine calls it.
+func (buf *receiveBuffer) awaitIdle(ctx context.Context) error {
+	for buf.interruptFetch() {
+		select {
+		case <-buf.toReceive:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// update calls change with the lock held, and then wakes Receive.
+func (buf *receiveBuffer) update(change func()) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	change()
+	signal(buf.toReceive)
+}
+
+func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
+	if len(deliveries) == 0 {
+		return
+	}
+	buf.update(func() {
+		first := len(buf.next.Deliveries)
+		buf.next.Deliveries = append(buf.next.Deliveries, deliveries...)
+		buf.ledger.add(buf.next.Deliveries[first:])
+		buf.found, buf.next.CaughtUp, buf.demand = true, false, pluginapi.Room{}
+	})
+}
+
+func (buf *receiveBuffer) report(r pluginapi.Report) {
+	buf.update(func() { buf.next.Reports, buf.demand = append(buf.next.Reports, r), pluginapi.Room{} })
+}
+
+func (buf *receiveBuffer) markCaughtUp() { buf.update(func() { buf.next.CaughtUp = true }) }
+
+func (buf *receiveBuffer) end(err error) { buf.update(func() { buf.err = err }) }
+
+func (buf *receiveBuffer) expire(l *lease) { buf.update(func() { buf.ledger.expire(l) }) }
+
+func (buf *receiveBuffer) revoke(scope string) {
+	buf.update(func() { buf.ledger.revoke(scope) })
+	buf.awaitSettle()
+}
+
+func (buf *receiveBuffer) revokeAll(returns bool) {
+	buf.update(func() { buf.ledger.revokeAll(returns) })
+	buf.awaitSettle()
+}
+
+// awaitSettle waits for a running Session.Settle, which may have verdicts for revoked deliveries.
+func (buf *receiveBuffer) awaitSettle() {
+	buf.settling.Lock()
+	defer buf.settling.Unlock()
+}
+
+// settled records the results of verdicts.
+func (buf *receiveBuffer) settled(vs []pluginapi.Verdict, results []pluginapi.Result) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	for i := range vs {
+		buf.ledger.settle(&vs[i], results[i].Status)
+	}
+	if buf.maxUncommitted > 0 {
+		signal(buf.toPoll)
+	}
+	if buf.ledger.hasVoids() {
+		signal(buf.toReceive)
+	}
+}
+
+// release forgets deliveries that get no verdict. With cumulative acks they stay uncommitted.
+func (buf *receiveBuffer) release(handles []any) {
+	if buf.maxUncommitted > 0 {
+		return
+	}
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	for _, h := range handles {
+		buf.ledger.finish(h.(*entry))
+	}
+}
+
+func (buf *receiveBuffer) uncommitted() int {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	if buf.maxUncommitted == 0 {
+		return 0
+	}
+	return buf.ledger.unsettled
+}
+
+// reset forgets all deliveries without telling the host, and returns how many were buffered.
+func (buf *receiveBuffer) reset() int {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	buffered := len(buf.next.Deliveries)
+	buf.ledger.revokeAll(false)
+	buf.ledger.takeVoids()
+	buf.next = pluginapi.Batch{}
+	return buffered
+}
