@@ -104,10 +104,10 @@ type Message struct {
 // size limits use this value.
 func (m Message) Size() int { return len(m.Payload) + m.Headers.Size() }
 
-// NullHeader, with the value "true", marks a message whose payload is null instead of
-// empty, such as a tombstone. A transport that supports null payloads adds the header
-// when it receives one. When it publishes a message with the header, it sends a null
-// payload instead. Other transports treat it like any other header.
+// NullHeader is "true" on a message whose payload is null instead of empty, such as a
+// tombstone. A transport that has null values sets the header when it reads one, and
+// publishes a null value when it sees the header. Other transports carry it like any
+// header.
 const NullHeader = "null-value"
 
 // IsNull reports whether m has [NullHeader] and no payload.
