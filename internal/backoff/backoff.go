@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package backoff computes exponential retry delays.
+// Package backoff computes exponential retry delays, and waits for them.
 package backoff
 
 import (
+	"context"
 	"math/rand/v2"
 	"time"
 )
@@ -55,4 +56,15 @@ func Jitter(d time.Duration, fraction float64) time.Duration {
 	}
 	cut := time.Duration(min(fraction, 1) * rand.Float64() * float64(d))
 	return d - min(cut, d-1)
+}
+
+// Sleep waits for d, or until ctx ends. It reports false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }

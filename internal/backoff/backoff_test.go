@@ -3,9 +3,11 @@
 package backoff
 
 import (
+	"context"
 	"math"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -54,4 +56,19 @@ func TestSequenceRestartsOnlyAfterAStableConnection(t *testing.T) {
 	if want := []time.Duration{2, 4, 7, 7, 2}; !slices.Equal(got, want) {
 		t.Errorf("got %d, want %d", got, want)
 	}
+}
+
+func TestSleepEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		if !Sleep(t.Context(), time.Minute) || time.Since(begun) != time.Minute {
+			t.Errorf("waited %v, want one minute", time.Since(begun))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		begun = time.Now()
+		if Sleep(ctx, time.Minute) || time.Since(begun) != time.Second {
+			t.Errorf("waited %v, want the second that the context lasts", time.Since(begun))
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -244,7 +245,7 @@ func (p *Process) resubscribe() *Sub {
 		if link.AsFault(err).Code != core.FaultConflict || time.Now().After(until) {
 			p.t.Fatalf("the subscription could not be reopened after a canceled stream: %v", err)
 		}
-		sleep(p.t.Ctx, 10*time.Millisecond)
+		backoff.Sleep(p.t.Ctx, 10*time.Millisecond)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -237,7 +238,7 @@ func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
 			if time.Now().After(until) {
 				t.Fatalf("no message could be published within %v after a disconnect: the last receipt was %s%s", t.Subject.Wait, receiptName(r.Status), faultSuffix(r.Fault))
 			}
-			sleep(t.Ctx, 20*time.Millisecond)
+			backoff.Sleep(t.Ctx, 20*time.Millisecond)
 		}
 	}
 	return Keys(ms)

@@ -5,7 +5,6 @@ package conform
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -208,15 +207,6 @@ func (s *Sub) shutDown() {
 
 func sortByID(ds []*Delivery) {
 	slices.SortFunc(ds, func(a, b *Delivery) int { return cmp.Compare(a.ID, b.ID) })
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // checkRedeliveredOnce fails the case if the extra deliveries include a second

@@ -93,7 +93,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		case fail == nil:
 			return nil
 		case fail.outage:
-			if outages++; !sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
+			if outages++; !backoff.Sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
 				return nil
 			}
 			continue
@@ -108,7 +108,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		if crash != nil {
 			s.reportBreaker(true, crash)
 		}
-		if !sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, delay) {
 			return nil
 		}
 	}
@@ -298,17 +298,6 @@ func isClosed(c <-chan struct{}) bool {
 	case <-c:
 		return true
 	default:
-		return false
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
 		return false
 	}
 }

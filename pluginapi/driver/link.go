@@ -97,7 +97,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	pinger, ok := s.Session.(Pinger)
-	for ok && sleep(ctx, pingInterval) {
+	for ok && backoff.Sleep(ctx, pingInterval) {
 		limited, cancel := context.WithTimeout(ctx, pingTimeout)
 		err := recoverPanic(l.log, "Ping", func() error { return pinger.Ping(limited) })
 		cancel()
@@ -116,7 +116,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 // redial returns a new session, or nil if ctx ends first. The settings worked once, so even
 // a refused login counts as temporary.
 func (l *link) redial(ctx context.Context, delays *backoff.Sequence) *session {
-	for sleep(ctx, delays.Next()) {
+	for backoff.Sleep(ctx, delays.Next()) {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		s, err := l.open(limited)
 		cancel()
@@ -214,17 +214,6 @@ func (l *link) close(ctx context.Context) error {
 	}
 	s.flush(ctx)
 	return s.close(ctx)
-}
-
-// sleep waits for d, and reports false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // wait runs a blocking function, and reports false if ctx ended before it returned.

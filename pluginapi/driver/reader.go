@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -61,7 +62,7 @@ func (r *reader) run() {
 			r.link.health.set(r, fmt.Errorf("read %s: %w", r.registration.Name, err))
 			r.mu.Unlock()
 			delays.ResetIfStable(time.Since(began))
-			sleep(r.ctx, delays.Next())
+			backoff.Sleep(r.ctx, delays.Next())
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -58,7 +59,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		case err != nil:
 			return err
 		case !found:
-			sleep(s.ctx, emptyFetchInterval-time.Since(began))
+			backoff.Sleep(s.ctx, emptyFetchInterval-time.Since(began))
 		case recovered.Stop():
 			r.recovered(s)
 		}

@@ -22,7 +22,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -179,7 +178,7 @@ func (c *Client) run() {
 		if l != nil && c.shortLived >= flapping {
 			delays.Limit *= flappingFactor
 		}
-		if !wait.For(c.life, delays.Next()) {
+		if !backoff.Sleep(c.life, delays.Next()) {
 			return
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -107,7 +106,7 @@ func (c *Client) redial() {
 	delays := Backoff()
 	for c.Link.Await(c.ctx, false) {
 		go func() { _, _ = c.TopicPartitions(probe) }() // ends within operation_timeout
-		if wait.For(c.ctx, delays.Next()) && c.Link.Up() {
+		if backoff.Sleep(c.ctx, delays.Next()) && c.Link.Up() {
 			delays.Reset()
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
@@ -15,7 +15,7 @@ import (
 func (f *Feed) discover() {
 	c := f.config.Client
 	failing := false
-	for wait.For(f.ctx, time.Duration(c.Settings.DiscoveryInterval)) && c.Link.Await(f.ctx, true) {
+	for backoff.Sleep(f.ctx, time.Duration(c.Settings.DiscoveryInterval)) && c.Link.Await(f.ctx, true) {
 		found, err := f.resolve(f.ctx)
 		if err != nil && !failing && f.ctx.Err() == nil {
 			f.log.Warn("cannot look for new partitions and topics", "error", err)

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
@@ -117,7 +117,7 @@ func (f *Feed) retry(ctx context.Context, step func() error) error {
 		if n == 1 {
 			f.log.Warn("Pulsar subscription cannot start yet", "error", why)
 		}
-		if !wait.For(ctx, time.Duration(s.OperationRetryDelay)) {
+		if !backoff.Sleep(ctx, time.Duration(s.OperationRetryDelay)) {
 			return why
 		}
 	}

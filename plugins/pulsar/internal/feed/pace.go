@@ -8,7 +8,7 @@ import (
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 const (
@@ -63,7 +63,7 @@ func (p *partition) followPace(c *consumer) {
 	}
 	began := time.Now()
 	// The library sends nacks a little later, and would forget them.
-	if p.awaitSettled(c) && wait.For(c.ctx, nackDelay) {
+	if p.awaitSettled(c) && backoff.Sleep(c.ctx, nackDelay) {
 		// The broker forgets redelivery counts when a subscription's last consumer leaves.
 		standIn, err := p.client.Join(c.ctx, p.Topic, p.feed.config.Options.Subscription, lib.Shared, lib.SubscriptionPositionEarliest)
 		if err == nil {

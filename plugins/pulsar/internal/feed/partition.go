@@ -13,7 +13,7 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
@@ -117,7 +117,7 @@ func (p *partition) resubscribe() bool {
 			warned = true
 			p.log.Warn("Pulsar topic cannot be read for now", "error", why)
 		}
-		wait.For(p.ctx, delays.Next())
+		backoff.Sleep(p.ctx, delays.Next())
 	}
 	return false
 }

@@ -11,8 +11,8 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
 // A lane remembers acks for a while, to filter out redeliveries.
@@ -294,7 +294,7 @@ func (l *Lane) sendAcks(ctx context.Context) {
 		confirmed := len(ids) == 0 || l.broker.Ack(ids) == nil
 		l.finishAcks(entries, confirmed)
 		if !confirmed {
-			wait.For(ctx, retryDelay)
+			backoff.Sleep(ctx, retryDelay)
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
 
@@ -91,7 +91,7 @@ func (l *lane) run() {
 		p, err := newProducer(l.ctx, o.client, l.to)
 		if err != nil {
 			if l.onOpenFailure(client.Explain("create producer", err)) {
-				wait.For(l.ctx, delays.Next())
+				backoff.Sleep(l.ctx, delays.Next())
 			}
 			continue
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
 // Backoff after a failed accept. The usual cause is a lack of file descriptors, so an
@@ -43,7 +42,7 @@ func (p *Peering) accept() {
 		case err != nil:
 			p.counters.acceptErrors.Add(1)
 			p.logAcceptError(err)
-			if !wait.For(p.acceptCtx, delays.Next()) {
+			if !backoff.Sleep(p.acceptCtx, delays.Next()) {
 				return
 			}
 		default:

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 // keepAlive detects a dead machine on an idle connection within 30 seconds.
@@ -52,7 +52,7 @@ func (p *Peering) dialLoop(i int) {
 			p.counters.dialErrors.Add(1)
 			p.links.markDialFailed(i, err)
 		}
-		if !wait.For(p.acceptCtx, b.Next()) {
+		if !backoff.Sleep(p.acceptCtx, b.Next()) {
 			return
 		}
 	}

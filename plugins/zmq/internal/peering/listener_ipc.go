@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 // Limits for replacing a stale socket file, which a killed process leaves behind. A
@@ -73,7 +73,7 @@ func lockDir(ctx context.Context, dir string) (unlock func()) {
 	defer cancel()
 	for err = unix.EWOULDBLOCK; errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EINTR); {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err != nil && !wait.For(ctx, lockRetry) {
+		if err != nil && !backoff.Sleep(ctx, lockRetry) {
 			break
 		}
 	}
