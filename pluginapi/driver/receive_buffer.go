@@ -113,15 +113,16 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 func (buf *receiveBuffer) beginFetch(ctx context.Context) (context.Context, pluginapi.Room, bool) {
 	for ctx.Err() == nil {
 		buf.mu.Lock()
-		room := buf.room()
-		if buf.fetching, buf.found = room.Messages > 0, false; buf.fetching && (buf.fetchCtx == nil || buf.fetchCtx.Err() != nil) {
-			buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
-		}
-		fetchCtx := buf.fetchCtx
-		buf.mu.Unlock()
-		if room.Messages > 0 {
+		if room := buf.room(); room.Messages > 0 {
+			buf.fetching, buf.found = true, false
+			if buf.fetchCtx == nil || buf.fetchCtx.Err() != nil {
+				buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
+			}
+			fetchCtx := buf.fetchCtx
+			buf.mu.Unlock()
 			return fetchCtx, room, true
 		}
+		buf.mu.Unlock()
 		select {
 		case <-buf.toPoll:
 		case <-ctx.Done():

@@ -106,15 +106,10 @@ func (s *session) flush(ctx context.Context) {
 func (s *session) close(ctx context.Context) error {
 	s.fail(errors.New("the connection was closed"))
 	err := recoverPanic(s.log, "Close", func() error { return s.Close(ctx) })
-	idle := wait(ctx, s.calls.Wait)
-	if !idle {
-		go func() {
-			s.calls.Wait()
-			s.abandonSends()
-		}()
+	// If ctx ends first, this goes on in the background.
+	if !wait(ctx, func() { s.calls.Wait(); s.abandonSends() }) {
 		return cmp.Or(err, ctx.Err())
 	}
-	s.abandonSends()
 	return err
 }
 
