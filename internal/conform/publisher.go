@@ -128,7 +128,10 @@ func (pub *Publisher) Publish(out ...frame.Outgoing) []*SentMessage {
 			return pub.pending == 0 || pub.pending < publishWindow && pub.pendingBytes < publishWindowBytes
 		}
 		if !pub.waitFor(func() bool { return hasRoom() || pub.streamDone }) {
-			pub.t.abortf(fixReceipts, "%d receipts did not arrive within %v", pub.pending, pub.t.Subject.Wait)
+			pub.mu.Lock()
+			missing := pub.pending
+			pub.mu.Unlock()
+			pub.t.abortf(fixReceipts, "%d receipts did not arrive within %v", missing, pub.t.Subject.Wait)
 		}
 		n := pub.nextFrameLen(out)
 		all = append(all, pub.sendFrame(out[:n])...)
