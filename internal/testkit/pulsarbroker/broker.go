@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 )
@@ -49,7 +50,7 @@ func testServer(tb testing.TB, c Config) *server {
 			tb.Error(err)
 		}
 		if tb.Failed() {
-			tb.Logf("the broker's log:\n%s", s.log())
+			tb.Logf("the broker's log:\n%s", s.process.Log())
 		}
 	})
 	return s
@@ -90,7 +91,7 @@ func (s *Shared) close() {
 func (s *Shared) Broker(tb testing.TB) *Broker {
 	tb.Helper()
 	s.once.Do(func() {
-		if s.dir, s.err = newTempDir(); s.err != nil {
+		if s.dir, s.err = daemon.TempDir(); s.err != nil {
 			return
 		}
 		if s.s, s.err = newServer(s.Config, s.dir); s.err == nil {
@@ -107,13 +108,13 @@ func (s *Shared) Broker(tb testing.TB) *Broker {
 // Unload a topic first to save them.
 func (b *Broker) Stop() {
 	b.tb.Helper()
-	if err := b.s.stop(); err != nil {
+	if err := b.s.process.Stop(); err != nil {
 		b.tb.Fatal(err)
 	}
 }
 
 // Kill kills the broker and waits for it to exit.
-func (b *Broker) Kill() { b.s.kill() }
+func (b *Broker) Kill() { b.s.process.Kill() }
 
 // Start restarts a stopped or killed broker with the same ports and directory.
 func (b *Broker) Start() {

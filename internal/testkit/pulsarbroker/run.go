@@ -9,12 +9,14 @@ import (
 	"io"
 	"net/http"
 	"os"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
 // Run runs a broker outside a test, until ctx ends. Once the broker is ready, Run
 // prints its service URL and admin URL to out, one per line.
 func Run(ctx context.Context, c Config, out io.Writer) (err error) {
-	dir, err := newTempDir()
+	dir, err := daemon.TempDir()
 	if err != nil {
 		return err
 	}
@@ -27,7 +29,7 @@ func Run(ctx context.Context, c Config, out io.Writer) (err error) {
 	if err := s.start(); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.stop()) }()
+	defer func() { err = errors.Join(err, s.process.Stop()) }()
 	if c.Archive != "" {
 		return s.warmUp(ctx)
 	}
@@ -38,8 +40,8 @@ func Run(ctx context.Context, c Config, out io.Writer) (err error) {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-s.exited:
-		return fmt.Errorf("the broker has ended:\n%s", s.log())
+	case <-s.process.Exited():
+		return fmt.Errorf("the broker has ended:\n%s", s.process.Log())
 	}
 }
 

@@ -7,23 +7,17 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
-
-// startTimeout bounds a broker's startup and shutdown, which are slow on a busy machine.
-const startTimeout = 2 * waittest.Timeout
 
 //go:embed standalone.conf
 var baseConfig string
@@ -61,8 +55,7 @@ type server struct {
 	bookiePort   int
 	releasePorts []func() error
 	secrets      *secrets
-	cmd          *exec.Cmd
-	exited       chan struct{}
+	process      *daemon.Process
 	client       *http.Client
 
 	brokerOnly bool // the process runs no storage server (bookie) of its own
@@ -98,7 +91,7 @@ func (s *server) reservePorts() error {
 }
 
 func (s *server) close() error {
-	s.kill()
+	s.process.Kill()
 	var errs []error
 	for _, release := range s.releasePorts {
 		errs = append(errs, release())
@@ -118,35 +111,12 @@ func (s *server) boot() error {
 	if err := s.launch(cmd); err != nil {
 		return err
 	}
-	if err := s.waitReady(); err != nil {
-		s.kill()
-		return err
-	}
-	return nil
+	return s.process.Await(s.ready)
 }
 
-func (s *server) launch(cmd *exec.Cmd) error {
-	out, err := os.Create(s.path("log"))
-	if err != nil {
-		return err
-	}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, childproc.Attributes()
-	started, ended := make(chan error, 1), make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer childproc.Pin()()
-		err := cmd.Start()
-		_ = out.Close() // the child has its own descriptor
-		started <- err
-		if err == nil {
-			_ = cmd.Wait() // a signal ends it, so the status does not matter
-		}
-	}()
-	if err := <-started; err != nil {
-		return fmt.Errorf("start the broker: %w", err)
-	}
-	s.cmd, s.exited = cmd, ended
-	return nil
+func (s *server) launch(cmd *exec.Cmd) (err error) {
+	s.process, err = daemon.Launch(cmd, s.path("log"))
+	return err
 }
 
 // command writes the configuration file and returns the command that runs the broker.
@@ -177,30 +147,16 @@ func (s *server) configuration() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-func (s *server) waitReady() error {
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
-	retry := time.NewTicker(25 * time.Millisecond)
-	defer retry.Stop()
-	for {
-		// The broker creates this namespace as the last step of startup.
-		err := s.admin(ctx, http.MethodGet, "namespaces/public/default", nil, nil)
-		if err == nil {
-			err = s.checkStorage(ctx)
-		} else if s.brokerOnly {
-			s.createDefaults(ctx)
-		}
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-retry.C:
-		case <-s.exited:
-			return errors.New("the broker exited:\n" + s.log())
-		case <-ctx.Done():
-			return fmt.Errorf("the broker did not start: %w:\n%s", err, s.log())
-		}
+func (s *server) ready(ctx context.Context) error {
+	// The broker creates this namespace as the last step of startup.
+	err := s.admin(ctx, http.MethodGet, "namespaces/public/default", nil, nil)
+	if err == nil {
+		return s.checkStorage(ctx)
 	}
+	if s.brokerOnly {
+		s.createDefaults(ctx)
+	}
+	return err
 }
 
 // checkStorage creates and deletes a topic, to check that storage works. A broker can
@@ -211,41 +167,4 @@ func (s *server) checkStorage(ctx context.Context) error {
 	// behind, which would make every try fail.
 	err := s.admin(ctx, http.MethodPut, topic, nil, nil)
 	return errors.Join(err, s.admin(ctx, http.MethodDelete, topic+"?force=true", nil, nil))
-}
-
-// log returns the last 16 KiB of warnings and errors since the broker's last start.
-func (s *server) log() string {
-	const maxBytes = 16 << 10
-	f, err := os.Open(s.path("log"))
-	if err != nil {
-		return err.Error()
-	}
-	defer func() { _ = f.Close() }()
-	if end, err := f.Seek(0, io.SeekEnd); err == nil {
-		_, _ = f.Seek(max(0, end-maxBytes), io.SeekStart)
-	}
-	text, _ := io.ReadAll(f) // best effort
-	return string(text)
-}
-
-// stop sends SIGTERM and waits for the broker to exit.
-func (s *server) stop() error {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
-	timer := time.NewTimer(startTimeout)
-	defer timer.Stop()
-	select {
-	case <-s.exited:
-		return nil
-	case <-timer.C:
-		s.kill()
-		return errors.New("the broker did not exit:\n" + s.log())
-	}
-}
-
-func (s *server) kill() {
-	if s.cmd == nil {
-		return
-	}
-	_ = s.cmd.Process.Kill() // fails only if the process has already exited
-	<-s.exited
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package pulsarbroker
+package daemon
 
 import (
 	"errors"
@@ -11,23 +11,23 @@ import (
 	"syscall"
 )
 
-// newTempDir creates a broker directory whose name includes this process's id. It also
+// TempDir creates a broker directory whose name includes this process's id. It also
 // removes directories that killed processes left behind.
-func newTempDir() (string, error) {
-	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-pulsar-*-*")) // fails only for an invalid pattern
+func TempDir() (string, error) {
+	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-broker-*-*")) // fails only for an invalid pattern
 	for _, dir := range old {
 		if ownerPID(dir).hasExited() {
 			_ = os.RemoveAll(dir) // fails for another user's directory
 		}
 	}
-	return os.MkdirTemp("", fmt.Sprintf("longshore-pulsar-%d-", os.Getpid()))
+	return os.MkdirTemp("", fmt.Sprintf("longshore-broker-%d-", os.Getpid()))
 }
 
 // pid is a process id, or 0 if unknown.
 type pid int
 
 func ownerPID(dir string) (p pid) {
-	_, _ = fmt.Sscanf(strings.TrimPrefix(filepath.Base(dir), "longshore-pulsar-"), "%d-", &p) // p stays 0 on error
+	_, _ = fmt.Sscanf(strings.TrimPrefix(filepath.Base(dir), "longshore-broker-"), "%d-", &p) // p stays 0 on error
 	return p
 }
 

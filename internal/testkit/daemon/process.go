@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// timeout bounds a server's startup and shutdown, which are slow on a busy machine.
+const timeout = 2 * waittest.Timeout
+
+// Process is one run of a server program. On Linux it cannot outlive the test binary.
+type Process struct {
+	cmd     *exec.Cmd
+	logPath string
+	exited  chan struct{}
+}
+
+// Launch starts cmd, with its output going to a new file at logPath.
+func Launch(cmd *exec.Cmd, logPath string) (*Process, error) {
+	out, err := os.Create(logPath)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, childproc.Attributes()
+	p := &Process{cmd: cmd, logPath: logPath, exited: make(chan struct{})}
+	started := make(chan error, 1)
+	go func() {
+		defer close(p.exited)
+		defer childproc.Pin()()
+		err := cmd.Start()
+		_ = out.Close() // the child has its own descriptor
+		started <- err
+		if err == nil {
+			_ = cmd.Wait() // a signal ends it, so the status does not matter
+		}
+	}()
+	if err := <-started; err != nil {
+		return nil, fmt.Errorf("start the server: %w", err)
+	}
+	return p, nil
+}
+
+// Await calls ready until it returns nil. If the process exits or time runs out first,
+// Await kills it and returns an error with its log.
+func (p *Process) Await(ready func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	retry := time.NewTicker(25 * time.Millisecond)
+	defer retry.Stop()
+	for {
+		err := ready(ctx)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-retry.C:
+		case <-p.exited:
+			return errors.New("the server exited:\n" + p.Log())
+		case <-ctx.Done():
+			p.Kill()
+			return fmt.Errorf("the server did not start: %w:\n%s", err, p.Log())
+		}
+	}
+}
+
+// PID returns the process id.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Exited returns a channel that is closed when the process has exited.
+func (p *Process) Exited() <-chan struct{} { return p.exited }
+
+// Log returns the last 16 KiB of the output.
+func (p *Process) Log() string {
+	const maxBytes = 16 << 10
+	f, err := os.Open(p.logPath)
+	if err != nil {
+		return err.Error()
+	}
+	defer func() { _ = f.Close() }()
+	if end, err := f.Seek(0, io.SeekEnd); err == nil {
+		_, _ = f.Seek(max(0, end-maxBytes), io.SeekStart)
+	}
+	text, _ := io.ReadAll(f) // best effort
+	return string(text)
+}
+
+// Stop sends SIGTERM and waits for the process to exit.
+func (p *Process) Stop() error {
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-p.exited:
+		return nil
+	case <-timer.C:
+		p.Kill()
+		return errors.New("the server did not exit:\n" + p.Log())
+	}
+}
+
+// Kill sends SIGKILL and waits for the process to exit. A nil Process ignores it.
+func (p *Process) Kill() {
+	if p != nil {
+		_ = p.cmd.Process.Kill() // fails only if the process has already exited
+		<-p.exited
+	}
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package daemon runs brokers for tests, each on loopback ports and in a directory of its own.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+)
+
+// Setup prepares one kind of broker. It writes the configuration to s.Dir, and sets
+// s.URL, s.Command and s.Ready.
+type Setup func(s *Server) error
+
+// Server is a broker that keeps its ports and its data across restarts.
+type Server struct {
+	Dir     string
+	URL     string                      // the value for the transport's url or brokers setting
+	Command func() *exec.Cmd            // must run the server itself, so that signals reach it
+	Ready   func(context.Context) error // returns nil once the server serves clients
+	Process *Process                    // the latest run
+
+	cleanups []func() error
+}
+
+// New prepares a server and starts it. The caller must call Close.
+func New(setup Setup) (*Server, error) {
+	dir, err := TempDir()
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{Dir: dir}
+	s.OnClose(func() error { return os.RemoveAll(dir) })
+	if err = setup(s); err == nil {
+		err = s.Start()
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Start starts a server that runs until the test ends. If the test fails, it gets the server's log.
+func Start(tb testing.TB, setup Setup) *Server {
+	tb.Helper()
+	s, err := New(setup)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		if tb.Failed() {
+			tb.Logf("server log:\n%s", s.Process.Log())
+		}
+		if err := s.Close(); err != nil {
+			tb.Error(err)
+		}
+	})
+	return s
+}
+
+// Port reserves a port on 127.0.0.1 until Close.
+func (s *Server) Port() (int, error) {
+	port, release, err := freeport.Reserve()
+	if err == nil {
+		s.OnClose(release)
+	}
+	return port, err
+}
+
+// OnClose adds a function for Close to call. The last one added runs first.
+func (s *Server) OnClose(f func() error) { s.cleanups = append(s.cleanups, f) }
+
+// Start runs the server and waits until it is ready. Call it after Process.Stop or
+// Process.Kill to restart the server.
+func (s *Server) Start() error {
+	p, err := Launch(s.Command(), filepath.Join(s.Dir, "server.log"))
+	if err != nil {
+		return err
+	}
+	s.Process = p
+	return p.Await(s.Ready)
+}
+
+// Close kills the server and deletes its directory.
+func (s *Server) Close() (err error) {
+	s.Process.Kill()
+	for _, cleanup := range slices.Backward(s.cleanups) {
+		err = errors.Join(err, cleanup())
+	}
+	s.cleanups = nil
+	return err
+}
+
+// Shared is a server that starts on first use and serves all tests of a package. They
+// must not restart it, and each must use its own topics.
+type Shared struct {
+	Setup Setup
+
+	once   sync.Once
+	server *Server
+	err    error
+}
+
+// Server returns the running server.
+func (s *Shared) Server(tb testing.TB) *Server {
+	tb.Helper()
+	s.once.Do(func() { s.server, s.err = New(s.Setup) })
+	if s.err != nil {
+		tb.Fatal(s.err)
+	}
+	return s.server
+}
+
+// Close ends the server, if it was started. Pass it to leaktest.Run in TestMain.
+func (s *Shared) Close() {
+	if s.server != nil {
+		_ = s.server.Close() // the next run removes a directory that is left
+	}
+}
