@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package rabbitmqbroker runs RabbitMQ for tests, on loopback. tools/rabbitmq.sh installs it.
+package rabbitmqbroker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+)
+
+// Config describes a broker. The zero value has RabbitMQ's defaults: the virtual host "/"
+// and the user guest, with the password guest.
+type Config struct {
+	// Conf holds further lines of rabbitmq.conf.
+	Conf []string
+	// Definitions are imported at startup, in the format of rabbitmqctl export_definitions.
+	// They replace the default user and virtual host, but must let guest log in to "/".
+	Definitions map[string]any
+}
+
+// Setup is a [daemon.Setup].
+func (c Config) Setup(s *daemon.Server) error {
+	erl, plugins, err := installation()
+	if err != nil {
+		return err
+	}
+	port, err := s.Port()
+	if err != nil {
+		return err
+	}
+	if err := c.write(s.Dir, port); err != nil {
+		return err
+	}
+	s.URL = fmt.Sprintf("amqp://127.0.0.1:%d", port)
+	s.Command = func() *exec.Cmd { return command(erl, plugins, s.Dir) }
+	s.Ready = func(context.Context) error {
+		conn, err := amqp.Dial(s.URL)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	return nil
+}
+
+func (c Config) write(dir string, port int) error {
+	conf := append([]string{fmt.Sprintf("listeners.tcp.1 = 127.0.0.1:%d", port)}, c.Conf...)
+	if c.Definitions != nil {
+		path := filepath.Join(dir, "definitions.json")
+		data, err := json.Marshal(c.Definitions)
+		if err := errors.Join(err, os.WriteFile(path, data, 0o600)); err != nil {
+			return err
+		}
+		conf = append(conf, "load_definitions = "+path)
+	}
+	return os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), []byte(strings.Join(conf, "\n")+"\n"), 0o600)
+}
+
+// command runs the Erlang VM without the rabbitmq-server script, which would not pass on SIGKILL.
+func command(erl, plugins, dir string) *exec.Cmd {
+	cmd := exec.Command(erl, "-noinput", "-boot", "start_sasl", "-s", "rabbit", "boot",
+		// A node that is named here needs no epmd, which would outlive it. It does not listen
+		// for other nodes, so the port is never opened, and rabbitmqctl cannot connect.
+		"-sname", "rabbit@localhost", "-start_epmd", "false", "-dist_listen", "false", "-erl_epmd_port", "1",
+		// Idle schedulers would spin, and take the processor from the test.
+		"+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none",
+		"-syslog", "logger", "[]", "-syslog", "syslog_error_logger", "false",
+		"-kernel", "prevent_overlapping_partitions", "false")
+	cmd.Dir = dir
+	cmd.Env = []string{
+		"PATH=" + filepath.Dir(erl) + string(os.PathListSeparator) + os.Getenv("PATH"),
+		"HOME=" + dir, "LANG=C.UTF-8", "ERL_LIBS=" + plugins, "ERL_CRASH_DUMP_SECONDS=0",
+		"RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_LOGS=-", "RABBITMQ_LOG_BASE=" + dir,
+		"RABBITMQ_HOME=" + filepath.Dir(plugins), "RABBITMQ_PLUGINS_DIR=" + plugins,
+		"RABBITMQ_MNESIA_BASE=" + filepath.Join(dir, "data"),
+		"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "rabbitmq.conf"),
+		// These files do not exist. Naming them keeps the machine's own from being read.
+		"RABBITMQ_CONFIG_FILES=" + filepath.Join(dir, "conf.d"),
+		"RABBITMQ_ADVANCED_CONFIG_FILE=" + filepath.Join(dir, "advanced.config"),
+		"RABBITMQ_CONF_ENV_FILE=" + filepath.Join(dir, "rabbitmq-env.conf"),
+		"RABBITMQ_ENABLED_PLUGINS_FILE=" + filepath.Join(dir, "enabled_plugins"),
+	}
+	return cmd
+}
+
+// installation returns the erl program and the directory of RabbitMQ's Erlang applications.
+// Set LONGSHORE_RABBITMQ to the prefix of an installation to test another version.
+func installation() (erl, plugins string, err error) {
+	prefix := os.Getenv("LONGSHORE_RABBITMQ")
+	if prefix == "" {
+		root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/longshore-go/longshore").Output()
+		if err != nil {
+			return "", "", fmt.Errorf("find the module: %w", err)
+		}
+		install := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "tools", "rabbitmq.sh"))
+		install.Stderr = os.Stderr
+		out, err := install.Output()
+		if err != nil {
+			return "", "", fmt.Errorf("install RabbitMQ: %w; run make needs", err)
+		}
+		prefix = strings.TrimSpace(string(out))
+	}
+	for _, layout := range []string{"plugins", "lib/rabbitmq_server-*/plugins"} { // conda-forge, Debian
+		if found, _ := filepath.Glob(filepath.Join(prefix, "lib/rabbitmq", layout)); len(found) > 0 {
+			return filepath.Join(prefix, "bin", "erl"), found[0], nil
+		}
+	}
+	return "", "", fmt.Errorf("RabbitMQ is not installed in %s; run make needs", prefix)
+}
