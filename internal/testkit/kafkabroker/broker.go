@@ -117,7 +117,7 @@ func java(jars, dir string, load bool, args ...string) *exec.Cmd {
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(jars, "*"),
 	}
 	if !load {
-		flags = append(flags, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmn128m", "-XX:-BytecodeVerificationRemote")
+		flags = append(flags, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmn128m")
 	}
 	return exec.Command("java", append(flags, args...)...)
 }
