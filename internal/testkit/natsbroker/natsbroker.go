@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package natsbroker runs a NATS server with JetStream for tests. It builds the server as a
+// separate program, so that tests can kill it and need not compile it with the race detector.
+package natsbroker
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+const program = "nats-test-server"
+
+// Config configures a server. The zero value has the server's defaults.
+type Config struct {
+	// Extra is added to the configuration file, for TLS, users, permissions or operator mode.
+	Extra string
+}
+
+// Setup is a [daemon.Setup]. The URL is nats://127.0.0.1:PORT, even with TLS.
+func (c Config) Setup(s *daemon.Server) error {
+	if err := programtest.BuildInto(s.Dir, "./internal/testkit/natsbroker/"+program); err != nil {
+		return err
+	}
+	port, err := s.Port()
+	if err != nil {
+		return err
+	}
+	address, file := fmt.Sprintf("127.0.0.1:%d", port), filepath.Join(s.Dir, "nats.conf")
+	s.URL = "nats://" + address
+	s.Command = func() *exec.Cmd { return exec.Command(filepath.Join(s.Dir, program), file) }
+	s.Ready = func(ctx context.Context) error { return awaitGreeting(ctx, address) }
+	return os.WriteFile(file, fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q }\n%s\n", address, s.Dir, c.Extra), 0o600)
+}
+
+// awaitGreeting reads the server's first line, which needs neither TLS nor a login. The server
+// accepts clients only after it has recovered its streams.
+func awaitGreeting(ctx context.Context, address string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second)) // the caller tries again
+	_, err = bufio.NewReader(conn).ReadString('\n')
+	return err
+}
