@@ -84,10 +84,10 @@ type servedSubscription struct {
 	consumer            *engine.Consumer
 	hooks               *hooks // nil without AfterSettle and OnFinalFailure
 	reopening           atomic.Bool
-	endedBeforeShutdown atomic.Bool   // the subscription had reached its end when shutdown began
-	fatalErr            error         // why it failed permanently; guarded by the endpoint's mu
-	uncommitted         atomic.Uint64 // Stats.Uncommitted, as last reported by the plugin
-	staleBefore         atomic.Uint64 // the value of Counters.Stale when the current generation came up
+	endedBeforeShutdown atomic.Bool                                   // the subscription had reached its end when shutdown began
+	fatalErr            error                                         // why it failed permanently; guarded by the endpoint's mu
+	stats               atomic.Pointer[transportpb.SubscriptionStats] // as last reported by the plugin, or nil
+	staleBefore         atomic.Uint64                                 // the value of Counters.Stale when the current generation came up
 }
 
 func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }

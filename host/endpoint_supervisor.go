@@ -100,7 +100,7 @@ func (a *attachedEndpoint) reportOpened(err error) {
 // onStats records the plugin's figures for a subscription.
 func (a *attachedEndpoint) onStats(stats *transportpb.SubscriptionStats) {
 	if id := stats.GetRegistration(); int(id) < len(a.subs) {
-		a.subs[id].uncommitted.Store(stats.GetUncommitted())
+		a.subs[id].stats.Store(stats)
 	}
 }
 
@@ -109,7 +109,7 @@ func (a *attachedEndpoint) onDown(g process.Generation, cause error) {
 	a.log.Warn("plugin is lost", "generation", g.Generation(), "error", cause)
 	a.setState(EndpointRestarting, cause)
 	for _, s := range a.subs {
-		s.uncommitted.Store(0) // the next process reports only changes
+		s.stats.Store(nil) // the next process reports only changes
 	}
 	a.detach(cause)
 	a.run.notifyChanged()

@@ -144,6 +144,9 @@ type SubscriptionHealth struct {
 	// Uncommitted counts the messages read beyond the last cumulative commit, if the transport
 	// reports it. A crash or a rebalance repeats them, even if they were acked.
 	Uncommitted int `json:"uncommitted,omitempty"`
+	// Backlog counts the messages that the subscription's consumer group has not finished, as
+	// the broker reported it in the last few seconds. It is nil if that is unknown.
+	Backlog *int `json:"backlog,omitempty"`
 }
 
 // SubscriptionState is the status of a subscription.

@@ -229,7 +229,12 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
 		Since: latest(consumer.Since, endpoint.Since, host.Since), Paused: consumer.Paused,
 		LocalRetries: waiting.Retries, HeldKeys: waiting.HeldKeys, Held: waiting.Held,
-		Uncommitted: int(min(s.uncommitted.Load(), math.MaxInt32)),
+	}
+	if stats := s.stats.Load(); stats != nil {
+		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))
+		if stats.Backlog != nil {
+			out.Backlog = new(int(min(stats.GetBacklog(), math.MaxInt)))
+		}
 	}
 	if s.hooks != nil {
 		if s.consumer.State().Reporting { // read this after the counters, or a hook call that is about to be queued could be missed

@@ -140,6 +140,9 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 	for id, stats := range s.stats {
 		delete(s.stats, id)
 		m := &transportpb.SubscriptionStats{Registration: id, Uncommitted: uint64(max(stats.Uncommitted, 0))}
+		if stats.HasBacklog {
+			m.Backlog = new(uint64(max(stats.Backlog, 0)))
+		}
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Stats{Stats: m}}
 	}
 	return nil

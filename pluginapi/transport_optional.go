@@ -75,4 +75,8 @@ type Stats struct {
 	// broker. They are redelivered after a crash or a rebalance, even if they were
 	// acked.
 	Uncommitted int
+	// Backlog counts the messages that the subscription's group has not finished, as the broker
+	// reports it. It is valid only if HasBacklog is set.
+	Backlog    int
+	HasBacklog bool
 }

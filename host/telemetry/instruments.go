@@ -38,6 +38,7 @@ var (
 	settlements       = instrument{"longshore.settlements", unitMessage, "Finished deliveries by result."}
 	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
 	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
+	backlog           = instrument{"longshore.backlog.messages", unitMessage, "Messages that the consumer group has not finished, as the broker reports it."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
 	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
@@ -101,6 +102,9 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	}
 	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
 	c.gauge(uncommitted, s.Uncommitted, endpoint, subscription)
+	if s.Backlog != nil {
+		c.gauge(backlog, *s.Backlog, endpoint, subscription)
+	}
 	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)
 	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
 	c.gauge(heldMessages, s.Held, endpoint, subscription)

@@ -25,6 +25,7 @@ type conn struct {
 	catalog catalog
 	link    *link
 	lost    *pluginapi.LossCounter
+	resume  []byte // Endpoint.InstanceID
 
 	reading     context.Context //nolint:containedctx // ends every Read at Close
 	stopReading context.CancelFunc
@@ -32,13 +33,15 @@ type conn struct {
 	readers     sync.WaitGroup
 }
 
-func newConn(catalog catalog, link *link, lost *pluginapi.LossCounter) *conn {
-	c := &conn{catalog: catalog, link: link, lost: lost}
+func newConn(catalog catalog, link *link, lost *pluginapi.LossCounter, resume []byte) *conn {
+	c := &conn{catalog: catalog, link: link, lost: lost, resume: resume}
 	c.reading, c.stopReading = context.WithCancel(context.Background())
 	return c
 }
 
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.link.health.reportTo(report) }
+
+func (c *conn) ReportResume(keep func([]byte)) { keep(c.resume) }
 
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
 	source, err := c.catalog.source(r)
@@ -151,7 +154,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.stopReading()
 	c.mu.Unlock()
 	wait(ctx, c.readers.Wait)
-	return nil, c.link.close(ctx)
+	return c.resume, c.link.close(ctx)
 }
 
 // checkMessage returns a fault if the destination cannot represent m.

@@ -51,6 +51,9 @@ type Driver[S any] struct {
 type Endpoint[S any] struct {
 	Settings *S
 	Logger   *slog.Logger // writes to the host's log
+	// InstanceID is random, and stays the same through reconnects and plugin restarts while
+	// the host runs. With it, a restarted plugin can take its predecessor's place in a group.
+	InstanceID string
 }
 
 // Source describes what one subscription reads.
@@ -62,6 +65,8 @@ type Source struct {
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.
 	Matches func(name string) bool
+	// Warnings are reported at startup and by explain and doctor. They do not stop the service.
+	Warnings []pluginapi.Diagnostic
 }
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The

@@ -39,7 +39,15 @@ func (s *stream) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Ba
 
 func (s *stream) StopIntake() { s.buffer.interruptFetch() }
 
-func (s *stream) Stats() pluginapi.Stats { return pluginapi.Stats{Uncommitted: s.buffer.uncommitted()} }
+func (s *stream) Stats() pluginapi.Stats {
+	stats := pluginapi.Stats{Uncommitted: s.buffer.uncommitted()}
+	if sub := s.current.Load(); sub != nil {
+		if n := sub.backlog.Load(); n != nil {
+			stats.Backlog, stats.HasBacklog = *n, true
+		}
+	}
+	return stats
+}
 
 func (s *stream) Release(handles []any) { s.buffer.release(handles) }
 

@@ -4,6 +4,8 @@ package driver
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -17,6 +19,8 @@ const (
 	emptyFetchInterval = 5 * time.Millisecond
 	// recoveryTime is how long Poll must last before an idle subscription counts as healthy again.
 	recoveryTime = 500 * time.Millisecond
+	// backlogInterval is the time between two questions for the backlog, and the timeout of each.
+	backlogInterval = 5 * time.Second
 )
 
 // Subscription is the input to one call of [Session.Read].
@@ -31,6 +35,9 @@ type Subscription struct {
 	ctx     context.Context //nolint:containedctx // of the Read call
 	cancel  context.CancelCauseFunc
 	seek    func(context.Context, pluginapi.Position) error
+
+	countBacklog func(context.Context) (int, error)
+	backlog      atomic.Pointer[int] // nil while unknown
 }
 
 // Poll tells the host that the subscription is open, and then calls fetch whenever the host
@@ -42,7 +49,12 @@ type Subscription struct {
 // context ends when the host wants no more messages for now; its error is then ignored.
 func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room) error) error {
 	r := s.reader
+	var watcher sync.WaitGroup
+	defer watcher.Wait() // runs after the deferred call below has ended s.ctx
 	defer r.attach(s)()
+	if s.countBacklog != nil {
+		watcher.Go(s.watchBacklog)
+	}
 	buf := r.buffer
 	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
 	defer recovered.Stop()
@@ -110,4 +122,32 @@ func (s *Subscription) CaughtUp() { s.reader.buffer.markCaughtUp() }
 // become void. See [pluginapi.Seeker] for its errors.
 func (s *Subscription) OnSeek(seek func(ctx context.Context, to pluginapi.Position) error) {
 	s.seek = seek
+}
+
+// OnBacklog sets the function that asks the broker how many messages the subscription's group
+// has not finished. The host shows the number in its health and metrics. Call OnBacklog before
+// Poll. count runs every five seconds, concurrently with fetch, and must return when its context
+// ends. Its error only makes the backlog unknown.
+func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
+	s.countBacklog = count
+}
+
+// watchBacklog updates s.backlog until Read's context ends.
+func (s *Subscription) watchBacklog() {
+	log := s.reader.buffer.log
+	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
+		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
+		var n int
+		err := recoverPanic(log, "OnBacklog", func() (err error) {
+			n, err = s.countBacklog(ctx)
+			return err
+		})
+		cancel()
+		if err != nil {
+			log.Debug("get the backlog", "error", err)
+			s.backlog.Store(nil)
+			continue
+		}
+		s.backlog.Store(&n)
+	}
 }

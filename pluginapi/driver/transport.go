@@ -5,6 +5,7 @@ package driver
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 
@@ -49,14 +50,15 @@ type endpoint[S any] struct {
 	lost     *pluginapi.LossCounter
 }
 
-func (e *endpoint[S]) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
+func (e *endpoint[S]) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
+	id := cmp.Or(string(resume), rand.Text())
 	link, err := connect(ctx, e.log, func(ctx context.Context) (Session, error) {
-		return e.driver.Dial(ctx, Endpoint[S]{Settings: &e.settings, Logger: e.log})
+		return e.driver.Dial(ctx, Endpoint[S]{Settings: &e.settings, Logger: e.log, InstanceID: id})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return newConn(e, link, e.lost), nil
+	return newConn(e, link, e.lost, []byte(id)), nil
 }
 
 func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
@@ -70,6 +72,9 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
+		for _, w := range sources[i].Warnings {
+			report.Findings = append(report.Findings, pluginapi.Finding{Warning: true, Option: w.Path, Message: w.Message, Fix: w.Fix})
+		}
 		for j, other := range u.Registrations[:i] {
 			if other.Name == r.Name && sources[j].Group == sources[i].Group {
 				report.Shares = append(report.Shares, other.ID)

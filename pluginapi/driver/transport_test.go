@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,7 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	d.CheckSource = func(_ *struct{}, r pluginapi.Registration, s *driver.Source) error {
 		if prefix, ok := strings.CutSuffix(r.Name, "*"); ok {
 			s.Capabilities.Address, s.Matches = "", func(name string) bool { return strings.HasPrefix(name, prefix) }
+			s.Warnings = []pluginapi.Diagnostic{{Path: "name", Message: "is wide", Fix: "narrow it"}}
 		}
 		if s.Group = r.Options.String(); r.Name == "bad" {
 			return &core.Fault{Diagnostics: []core.Diagnostic{{Path: "name", Message: "is bad", Fix: "rename it"}}}
@@ -47,7 +49,8 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	}
 	want := pluginapi.Inspection{
 		Registrations: []pluginapi.RegistrationReport{
-			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")}, {Profiles: at("")},
+			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")},
+			{Profiles: at(""), Findings: []pluginapi.Finding{{Warning: true, Option: "name", Message: "is wide", Fix: "narrow it"}}},
 			{Findings: []pluginapi.Finding{{Option: "name", Message: "is bad", Fix: "rename it"}}},
 		},
 		Destinations: []pluginapi.TargetReport{
@@ -106,6 +109,68 @@ func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
 			t.Errorf("got %d uncommitted messages after the retry, want 0", uncommitted())
 		}
 	})
+}
+
+// counter is a session that knows its backlog, unless that is negative.
+type counter struct {
+	session
+	backlog atomic.Int64
+}
+
+func (c *counter) Read(ctx context.Context, sub *driver.Subscription) error {
+	sub.OnBacklog(func(context.Context) (int, error) {
+		if n := c.backlog.Load(); n >= 0 {
+			return int(n), nil
+		}
+		return 0, errBroken
+	})
+	return c.session.Read(ctx, sub)
+}
+
+func TestHostShowsTheBacklogWhileTheBrokerTellsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := new(counter)
+		h := serve(t, driver.Driver[struct{}]{Capabilities: queue}, c, func(_ *host.Host, e *host.Endpoint) {
+			host.Handle(e.Subscription("in"), func(context.Context, *host.Message[[]byte]) error { return nil })
+		})
+		for _, step := range []struct {
+			atBroker int64
+			want     *int
+		}{{0, new(0)}, {42, new(42)}, {-1, nil}, {7, new(7)}} {
+			c.backlog.Store(step.atBroker)
+			time.Sleep(7 * time.Second)
+			if diff := cmp.Diff(h.Health().Endpoints[0].Subscriptions[0].Backlog, step.want); diff != "" {
+				t.Errorf("backlog with %d at the broker (-got +want):\n%s", step.atBroker, diff)
+			}
+		}
+	})
+}
+
+func TestInstanceIDSurvivesAPluginRestartButIsNewForAnotherHost(t *testing.T) {
+	connect := func(resume []byte) (id string, kept []byte) {
+		d := transport
+		d.Dial = func(_ context.Context, e driver.Endpoint[struct{}]) (driver.Session, error) {
+			id = e.InstanceID
+			return new(session), nil
+		}
+		e, err := d.Transport().Configure(pluginapi.Settings{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := e.Connect(t.Context(), resume)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close(t.Context())
+		conn.(pluginapi.Resumer).ReportResume(func(state []byte) { kept = state }) // a crash skips Close
+		return id, kept
+	}
+	first, resume := connect(nil)
+	restarted, _ := connect(resume)
+	other, _ := connect(nil)
+	if restarted != first || other == first {
+		t.Errorf("got %q, then %q after a restart and %q for another host", first, restarted, other)
+	}
 }
 
 // echo is a session that answers requests.

@@ -13,6 +13,9 @@ import { badge, card, empty, facts, heading, link, source, table } from "./widge
 
 const replicaNote = "The counters are this replica's. Pause and Resume apply to all replicas.";
 
+/** @type {[string, (s: {backlog?: number}) => string, "right"]} */
+const backlogColumn = ["Backlog", (s) => (s.backlog === undefined ? "unknown" : number(s.backlog)), "right"];
+
 /** @type {View} */
 export async function subscriptionsView(status) {
   const rows = subscriptionsOf(status);
@@ -28,6 +31,7 @@ export async function subscriptionsView(status) {
     ["Retried", (s) => number(s.counters.retried), "right"],
     ["Dead", (s) => number(s.counters.dead_lettered), "right"],
     ["In flight", (s) => number(s.counters.in_work), "right"],
+    ...(rows.some((s) => s.backlog !== undefined) ? [backlogColumn] : []),
     ["Actions", (s) => pauseButton(status, s), "right"],
   ]);
   return [
@@ -55,7 +59,7 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   ];
 }
 
-/** @param {Status} status @param {Source} [only] */
+/** @param {Status} status @param {Source & {backlog?: number}} [only] */
 function traffic(status, only) {
   const totals = {
     Received: number(total(status, "received", only)),
@@ -64,6 +68,7 @@ function traffic(status, only) {
     "Dead-lettered": number(total(status, "dead_lettered", only)),
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
+    Backlog: only?.backlog === undefined ? undefined : number(only.backlog),
   };
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
 }

@@ -40,6 +40,7 @@ export interface Subscription {
   local_retries?: number;
   held_keys?: number;
   held?: number;
+  backlog?: number;
   counters: Counters;
 }
 

@@ -4580,7 +4580,10 @@ type SubscriptionStats struct {
 	// The registration's id.
 	Registration uint32 `protobuf:"varint,1,opt,name=registration,proto3" json:"registration,omitempty"`
 	// Messages read beyond the last cumulative commit.
-	Uncommitted   uint64 `protobuf:"varint,2,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
+	Uncommitted uint64 `protobuf:"varint,2,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
+	// Messages that the subscription's group has not finished, as the broker
+	// reports it. Absent if unknown.
+	Backlog       *uint64 `protobuf:"varint,3,opt,name=backlog,proto3,oneof" json:"backlog,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4625,6 +4628,13 @@ func (x *SubscriptionStats) GetRegistration() uint32 {
 func (x *SubscriptionStats) GetUncommitted() uint64 {
 	if x != nil {
 		return x.Uncommitted
+	}
+	return 0
+}
+
+func (x *SubscriptionStats) GetBacklog() uint64 {
+	if x != nil && x.Backlog != nil {
+		return *x.Backlog
 	}
 	return 0
 }
@@ -4890,10 +4900,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"Y\n" +
+	"\x04part\"\x84\x01\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
-	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted*Q\n" +
+	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
+	"\abacklog\x18\x03 \x01(\x04H\x00R\abacklog\x88\x01\x01B\n" +
+	"\n" +
+	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +
 	"\x14ACK_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fACK_MODE_SINGLE\x10\x01\x12\x17\n" +
@@ -5197,6 +5210,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
+	file_longshore_transport_v1_transport_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -191,6 +191,15 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 			}
 		}
 	}
+	title = "\nSUBSCRIPTION\tENDPOINT\tBACKLOG\n"
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			if sub.Backlog != nil {
+				fmt.Fprintf(text, "%s%s\t%s\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), *sub.Backlog)
+				title = ""
+			}
+		}
+	}
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
