@@ -58,7 +58,8 @@ type Endpoint[S any] struct {
 
 // Source describes what one subscription reads.
 type Source struct {
-	// Capabilities are a copy of the Driver's. CheckSource may narrow them.
+	// Capabilities are a copy of the Driver's. CheckSource may narrow them, which includes
+	// changing RejectDeadLetters to RejectDrops.
 	Capabilities core.Capabilities
 	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
 	Group string

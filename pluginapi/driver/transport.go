@@ -18,10 +18,15 @@ type transport[S any] struct{ driver *Driver[S] }
 
 func (t transport[S]) Describe() pluginapi.Spec {
 	d := t.driver
+	ceilings := []core.Capabilities{pluginapi.HeldCapabilities(d.Capabilities)}
+	if c := ceilings[0]; c.Reject == core.RejectDeadLetters {
+		c.Reject = core.RejectDrops // the protocol does not rank reject modes, so this needs its own ceiling
+		ceilings = append(ceilings, c)
+	}
 	return pluginapi.Spec{
 		Name: d.Name, Version: d.Version,
 		Settings: pluginapi.SchemaOf[S](), Subscription: d.SubscriptionOptions, Publish: d.PublishOptions,
-		Ceilings: []core.Capabilities{pluginapi.HeldCapabilities(d.Capabilities)}, Publishing: d.Publishing,
+		Ceilings: ceilings, Publishing: d.Publishing,
 		Requests: d.Requests, Seeks: d.Seeks, LinkStates: true,
 	}
 }
