@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Error codes of the server that package jetstream does not name.
+const (
+	codeAccountFull     jetstream.ErrorCode = 10002
+	codeSubjectsOverlap jetstream.ErrorCode = 10065
+	codeMaxAckPending   jetstream.ErrorCode = 10121
+	codeSameIDInFlight  jetstream.ErrorCode = 10158
+)
+
+func fault(code core.FaultCode, format string, args ...any) *core.Fault {
+	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+func transient(code core.FaultCode, format string, args ...any) *core.Fault {
+	f := fault(code, format, args...)
+	f.Transient = true
+	return f
+}
+
+func hasCode(err error, code jetstream.ErrorCode) bool {
+	api, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && api.ErrorCode == code
+}
+
+// classify turns the client's error for an operation into a fault. Errors of the connection stay
+// plain, so that the driver reconnects.
+func classify(operation string, err error) error {
+	_, isFault := errors.AsType[*core.Fault](err)
+	api, isAPI := errors.AsType[*jetstream.APIError](err)
+	switch {
+	case err == nil || isFault:
+		return err
+	case errors.Is(err, nats.ErrNoResponders), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabled), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabledForAccount):
+		return transient(core.FaultUnavailable, "%s: JetStream is not available; check that it is enabled for the server and the account", operation)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, jetstream.ErrAsyncPublishTimeout), hasCode(err, codeSameIDInFlight):
+		return transient(core.FaultTimeout, "%s: JetStream did not answer in time", operation)
+	case errors.Is(err, nats.ErrMaxPayload), hasCode(err, jetstream.JSErrCodeStreamMessageExceedsMaximum):
+		return fault(core.FaultTooLarge, "%s: the message is too large; raise the server's max_payload or the stream's max_msg_size", operation)
+	case !isAPI:
+		return fmt.Errorf("%s: %w", operation, err)
+	case api.Code == http.StatusServiceUnavailable, api.Code == http.StatusTooManyRequests, api.ErrorCode == codeAccountFull:
+		return transient(core.FaultUnavailable, "%s: %s", operation, api.Description)
+	case api.Code == http.StatusNotFound:
+		return fault(core.FaultNotFound, "%s: %s", operation, api.Description)
+	}
+	return fault(core.FaultInvalid, "%s: %s", operation, api.Description)
+}
+
+// denial is a permission violation. The server reports one apart from the request that caused
+// it, and never answers that request.
+type denial struct {
+	subject string
+	publish bool // false for a subscription
+}
+
+// parseDenial reads the subject from the error's text, because the client offers nothing else.
+func parseDenial(err error) (denial, bool) {
+	if !errors.Is(err, nats.ErrPermissionViolation) {
+		return denial{}, false
+	}
+	action, rest, _ := strings.Cut(err.Error(), ` to "`)
+	quoted, _ := strconv.QuotedPrefix(`"` + rest) // an error leaves it empty, which Unquote refuses
+	subject, err := strconv.Unquote(quoted)
+	return denial{subject: subject, publish: strings.HasSuffix(action, "Publish")}, err == nil
+}
+
+func (d denial) fault() *core.Fault {
+	action := "subscribe"
+	if d.publish {
+		action = "publish"
+	}
+	return fault(core.FaultDenied, "the user may not %s to %s; add the subject to the user's %[1]s permissions", action, d.subject)
+}
+
+// denials passes permission violations to the API calls that wait for an answer.
+type denials struct{ watchers sync.Map }
+
+type watcher struct {
+	tokens string
+	deny   func(error)
+}
+
+// watch calls deny for each denied API subject that contains the tokens, until stop is called.
+func (d *denials) watch(tokens string, deny func(error)) (stop func()) {
+	w := &watcher{"." + tokens + ".", deny}
+	d.watchers.Store(w, nil)
+	return func() { d.watchers.Delete(w) }
+}
+
+func (d *denials) notify(denied denial) {
+	for key := range d.watchers.Range {
+		if w := key.(*watcher); strings.Contains(denied.subject+".", w.tokens) {
+			w.deny(denied.fault())
+		}
+	}
+}
+
+// call runs a call of the JetStream API whose subject contains the tokens. It ends the call if
+// the server denies it.
+func call[T any](ctx context.Context, s *session, tokens string, f func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer s.denials.watch(tokens, cancel)()
+	result, err := f(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return result, err
+}
+
+// handleError gets the errors that the client cannot return from a call.
+func (s *session) handleError(conn *nats.Conn, _ *nats.Subscription, err error) {
+	switch d, denied := parseDenial(err); {
+	case !denied && conn.IsConnected():
+		s.log.Warn("the NATS client reported an error", "error", err)
+	case !denied: // Dial or Ping reports it
+	case d.publish && strings.HasPrefix(d.subject, "$JS."):
+		s.denials.notify(d)
+	case d.publish:
+		s.publisher.deny(d)
+	case strings.HasPrefix(d.subject, nats.InboxPrefix):
+		s.fail(errors.New(d.fault().Message)) // a plain error, so that the driver dials again
+	default:
+		s.log.Warn("messages that the server gives up on will not be logged", "error", d.fault())
+	}
+}
+
+// probe calls send, and returns a fault if the server denies its use of subject.
+func (s *session) probe(ctx context.Context, subject string, send func() error) error {
+	earlier := s.conn.LastError()
+	err := send()
+	if err == nil {
+		err = s.flush(ctx)
+	}
+	if last := s.conn.LastError(); last != earlier { //nolint:errorlint // only a new error counts, not an equal one
+		if d, ok := parseDenial(last); ok && d.subject == subject {
+			return d.fault()
+		}
+	}
+	return err
+}
+
+// checkInbox checks that the user may receive answers, without which every call would time out.
+func (s *session) checkInbox(ctx context.Context) error {
+	subject := s.conn.NewInbox()
+	err := s.probe(ctx, subject, func() (err error) {
+		s.inbox, err = s.conn.SubscribeSync(subject)
+		return err
+	})
+	if _, denied := errors.AsType[*core.Fault](err); denied {
+		return denial{subject: nats.InboxPrefix + ">"}.fault()
+	}
+	return err
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+const (
+	// pullTimeout bounds the stall after a pull request is lost, as in a leader election.
+	pullTimeout = 5 * time.Second
+	// pullGrace is how long a pull stays open after the host stops reading. Messages that are
+	// on their way when it closes return only after the ack wait.
+	pullGrace = 250 * time.Millisecond
+	// renewalsPerLease matches the host's safety margin, which is a twentieth of the lease.
+	renewalsPerLease = 20
+	// identityBytes is the size of a delivery's identity: sequence, time and consumer.
+	identityBytes = 24
+)
+
+// reader passes a consumer's messages to the host. It pulls only as many as the host has room
+// for, because the server starts a message's lease and counts a delivery when it sends it. One
+// pull is open at a time, which keeps the stream's order.
+type reader struct {
+	session  *session
+	sub      *driver.Subscription
+	consumer jetstream.Consumer
+	origin   *origin
+	ctx      context.Context //nolint:containedctx // of Read; a pull outlives the fetch that opens it
+
+	mu          sync.Mutex             // held by fetch, and by renew between fetches
+	pull        jetstream.MessageBatch // nil if no pull is open
+	arrivals    <-chan jetstream.Msg   // the open pull's messages
+	cancelPull  context.CancelFunc
+	pulledNone  bool            // the latest pull has had no message
+	singleUntil time.Time       // messages are pulled one at a time until then
+	waiting     []jetstream.Msg // received, but not yet passed to the host
+	deliveries  []pluginapi.Delivery
+}
+
+// Read implements [driver.Session].
+func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
+	defer context.AfterFunc(s.ctx, func() { sub.Fail(context.Cause(s.ctx)) })()
+	var o settings.SubscribeOptions
+	if err := sub.Options.Bind(&o); err != nil {
+		return err
+	}
+	consumer, err := s.openConsumer(ctx, sub, &o)
+	if err != nil {
+		return err
+	}
+	info := consumer.CachedInfo()
+	if o.Temporary {
+		defer s.deleteTemporary(ctx, info)
+	}
+	// The server ignores a pull without a reply subject, but checks the permission for it.
+	pullSubject := jetstream.DefaultAPIPrefix + "CONSUMER.MSG.NEXT." + info.Stream + "." + info.Name
+	defer s.denials.watch(info.Stream+"."+info.Name, sub.Fail)() // covers pulls and acks
+	if err := s.probe(ctx, pullSubject, func() error { return s.conn.Publish(pullSubject, nil) }); err != nil {
+		return err
+	}
+	stopLogging, err := s.logLosses(info)
+	if err != nil {
+		return err
+	}
+	defer stopLogging()
+
+	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, origin: &origin{stream: info.Stream, name: info.Name, created: info.Created}}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", info.Stream, info.Name, info.Created.UnixNano()))
+	copy(r.origin.id[:], sum[:])
+	defer r.origin.closed.Store(true)
+	var renewer sync.WaitGroup
+	defer renewer.Wait() // Poll ends ctx
+	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
+	sub.OnBacklog(r.backlog)
+	return sub.Poll(r.fetch)
+}
+
+// deleteTemporary deletes a temporary consumer, unless Read is going to start again.
+func (s *session) deleteTemporary(ctx context.Context, info *jetstream.ConsumerInfo) {
+	if !errors.Is(context.Cause(ctx), context.Canceled) {
+		return
+	}
+	if _, err := call(context.WithoutCancel(ctx), s, "DELETE."+info.Stream+"."+info.Name, func(ctx context.Context) (any, error) {
+		return nil, s.js.DeleteConsumer(ctx, info.Stream, info.Name)
+	}); err != nil {
+		s.log.Warn("the temporary consumer was not deleted, but it will expire", "consumer", info.Name, "error", err)
+	}
+}
+
+// backlog also restarts Read if the consumer was deleted or changed, which a pull may not notice.
+func (r *reader) backlog(ctx context.Context) (int, error) {
+	current, err := r.session.lookUp(ctx, r.origin)
+	if errors.Is(err, driver.ErrStale) {
+		r.sub.Fail(r.deleted())
+	}
+	if err != nil {
+		return 0, err
+	}
+	if a, b := &r.consumer.CachedInfo().Config, &current.Config; a.AckWait != b.AckWait || a.MaxDeliver != b.MaxDeliver ||
+		len(b.BackOff) > 0 || b.HeadersOnly || a.FilterSubject != b.FilterSubject || !slices.Equal(a.FilterSubjects, b.FilterSubjects) ||
+		a.MaxRequestBatch != b.MaxRequestBatch || a.MaxRequestExpires != b.MaxRequestExpires || a.MaxRequestMaxBytes != b.MaxRequestMaxBytes {
+		r.sub.Fail(transient(core.FaultConflict, "consumer %s was changed", r.origin.name))
+	}
+	return int(min(current.NumPending, math.MaxInt32)) + current.NumAckPending, nil
+}
+
+func (r *reader) deleted() error {
+	return transient(core.FaultNotFound, "consumer %s of stream %s was deleted or is unavailable", r.origin.name, r.origin.stream)
+}
+
+func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.collect(); len(r.waiting) == 0; r.collect() {
+		if r.arrivals == nil {
+			if reported, err := r.endPull(); reported || err != nil {
+				return err
+			}
+			if err := r.startPull(room); err != nil {
+				return err
+			}
+		}
+		select {
+		case m, ok := <-r.arrivals:
+			r.receive(m, ok)
+		case <-ctx.Done():
+			time.AfterFunc(pullGrace, r.cancelPull)
+			return nil
+		}
+	}
+	return r.put(room)
+}
+
+func (r *reader) startPull(room pluginapi.Room) (err error) {
+	limits := &r.consumer.CachedInfo().Config
+	ctx, cancel := context.WithTimeout(r.ctx, capped(pullTimeout, limits.MaxRequestExpires))
+	// A pull with a byte limit gets nothing if the next message is larger. A pull for one message
+	// needs no such limit.
+	if r.pulledNone || time.Now().Before(r.singleUntil) {
+		r.pull, err = r.consumer.Fetch(1, jetstream.FetchContext(ctx))
+	} else {
+		r.pull, err = r.consumer.Fetch(capped(room.Messages, limits.MaxRequestBatch), jetstream.FetchContext(ctx),
+			jetstream.FetchMaxBytes(capped(int(min(room.Bytes, math.MaxInt32)), limits.MaxRequestMaxBytes)))
+	}
+	if err != nil {
+		cancel()
+		return fmt.Errorf("pull messages: %w", err)
+	}
+	r.arrivals, r.cancelPull, r.pulledNone = r.pull.Messages(), cancel, true
+	return nil
+}
+
+// endPull handles the result of the last pull. It may report an error to the host.
+func (r *reader) endPull() (reported bool, err error) {
+	if r.pull == nil {
+		return false, nil
+	}
+	err = r.pull.Error()
+	r.cancelPull()
+	r.pull = nil
+	switch {
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
+		errors.Is(err, jetstream.ErrBatchCompleted), errors.Is(err, jetstream.ErrConsumerLeadershipChanged):
+		return false, nil
+	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrServerShutdown):
+		return false, r.deleted()
+	}
+	// The client takes an empty message with a Status header for an error, and drops the rest of
+	// the pull. Pulling one at a time keeps it from doing so again when they are all redelivered.
+	if time.Now().After(r.singleUntil) {
+		r.sub.Report(pluginapi.Report{Fault: transient(core.FaultInvalid,
+			"pull from consumer %s: %v; check its max_waiting, and that the stream has no empty message with a Status header", r.origin.name, err)})
+	}
+	r.singleUntil = time.Now().Add(2 * r.consumer.CachedInfo().Config.AckWait)
+	return true, nil
+}
+
+// collect moves the messages that have arrived to r.waiting.
+func (r *reader) collect() {
+	for {
+		select {
+		case m, ok := <-r.arrivals:
+			r.receive(m, ok)
+		default:
+			return
+		}
+	}
+}
+
+func (r *reader) receive(m jetstream.Msg, ok bool) {
+	if ok {
+		r.waiting, r.pulledNone = append(r.waiting, m), false
+	} else {
+		r.arrivals = nil
+	}
+}
+
+// put passes on the waiting messages that fit. The others stay here, where renew sees them.
+func (r *reader) put(room pluginapi.Room) error {
+	n := min(len(r.waiting), room.Messages)
+	handles, identities := make([]handle, n), make([]byte, 0, n*identityBytes)
+	for i := 0; i < n && room.Bytes > 0; i++ {
+		m := r.waiting[i]
+		meta, err := m.Metadata()
+		if err != nil {
+			return transient(core.FaultInternal, "read a message's metadata: %v", err)
+		}
+		// The host derives a dead letter's deduplication id from the identity. Without the
+		// consumer in it, the server would discard another group's dead letter as a duplicate.
+		identities = binary.BigEndian.AppendUint64(identities, meta.Sequence.Stream)
+		identities = binary.BigEndian.AppendUint64(identities, uint64(meta.Timestamp.UnixNano()))
+		identities = append(identities, r.origin.id[:]...)
+		handles[i] = handle{reply: m.Reply(), origin: r.origin}
+		message := core.Message{Name: m.Subject(), Headers: decodeHeaders(m.Headers()), Payload: m.Data()}
+		r.deliveries = append(r.deliveries, pluginapi.Delivery{
+			Handle: &handles[i], Message: message, Identity: slices.Clip(identities[i*identityBytes:]),
+			Attempt: uint32(min(meta.NumDelivered, math.MaxUint32)), PublishedAt: meta.Timestamp,
+		})
+		room.Bytes -= int64(message.Size())
+	}
+	r.sub.Put(r.deliveries...)
+	r.waiting = slices.Delete(r.waiting, 0, len(r.deliveries))
+	r.deliveries = slices.Delete(r.deliveries, 0, len(r.deliveries))
+	return nil
+}
+
+// renew keeps renewing the leases of messages that arrived after the host stopped reading. The
+// host assumes that a lease starts when it gets the message.
+func (r *reader) renew(interval time.Duration) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-r.ctx.Done():
+			return
+		}
+		r.mu.Lock()
+		r.collect()
+		for _, m := range r.waiting {
+			_ = m.InProgress() // fails only with the connection, which ends Read
+		}
+		r.mu.Unlock()
+	}
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+const (
+	connectTimeout = 5 * time.Second  // for each server
+	requestTimeout = 10 * time.Second // for a call of the JetStream API
+	confirmTimeout = 30 * time.Second // for the confirmation of a publish
+)
+
+// session is one connection. The client does not reconnect by itself, because the driver dials
+// again, which reads rotated credentials.
+type session struct {
+	settings   *settings.Settings
+	log        *slog.Logger
+	instanceID string
+
+	socket net.Conn
+	conn   *nats.Conn
+	js     jetstream.JetStream
+	inbox  *nats.Subscription // receives nothing; see checkInbox and settle
+
+	ctx  context.Context //nolint:containedctx // ends when the connection is lost or closed
+	fail context.CancelCauseFunc
+
+	denials   denials
+	publisher publisher
+}
+
+// dialerFunc adapts a function to nats.CustomDialer.
+type dialerFunc func(network, address string) (net.Conn, error)
+
+func (f dialerFunc) Dial(network, address string) (net.Conn, error) { return f(network, address) }
+
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+	s := &session{settings: e.Settings, log: e.Logger, instanceID: e.InstanceID}
+	s.ctx, s.fail = context.WithCancelCause(context.Background())
+	s.publisher.init(s)
+	if err := s.connect(ctx); err != nil {
+		return nil, err
+	}
+	var err error
+	s.js, err = jetstream.New(s.conn, append(s.publisher.options(), jetstream.WithDefaultTimeout(requestTimeout))...)
+	if err == nil {
+		err = s.checkInbox(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close(ctx))
+	}
+	if limit := s.conn.MaxPayload(); limit != s.settings.MaxPayload {
+		s.log.Warn("max_payload differs from the server's, so large messages and their dead letters may be refused; set it to the server's value",
+			"max_payload", s.settings.MaxPayload, "server", limit)
+	}
+	return s, nil
+}
+
+func (s *session) connect(ctx context.Context) error {
+	options, err := loginOptions(s.settings)
+	if err != nil {
+		return err
+	}
+	// The client takes no context, so closing its socket is the only way to interrupt it.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var dialErr error
+	keepSocket := func() bool { return false }
+	dialer := dialerFunc(func(network, address string) (net.Conn, error) {
+		socket, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
+		if dialErr = err; err == nil {
+			s.socket, keepSocket = socket, context.AfterFunc(ctx, func() { _ = socket.Close() })
+		}
+		return socket, err
+	})
+	s.conn, err = nats.Connect(string(s.settings.URL), append(options,
+		nats.Name("longshore"), nats.NoReconnect(), nats.Timeout(connectTimeout), nats.SetCustomDialer(dialer), nats.SkipHostLookup(),
+		nats.ErrorHandler(s.handleError),
+		nats.ClosedHandler(func(conn *nats.Conn) {
+			s.fail(fmt.Errorf("lost the connection to %v: %w", s.settings.URL, cmp.Or(conn.LastError(), nats.ErrConnectionClosed)))
+		}))...)
+	if errors.Is(err, nats.ErrNoServers) {
+		err = cmp.Or(dialErr, err)
+	}
+	if err != nil {
+		return connectError(s.settings.URL, err)
+	}
+	keepSocket()
+	return nil
+}
+
+// loginOptions reads the files that the settings name.
+func loginOptions(s *settings.Settings) (options []nats.Option, err error) {
+	secret := func(value core.Secret, setting, path string) string {
+		if path == "" {
+			return value.Reveal()
+		}
+		var content []byte
+		content, err = credential.ReadFile(setting, path)
+		return string(content)
+	}
+	switch {
+	case s.Username != "":
+		options = append(options, nats.UserInfo(s.Username, secret(s.Password, "password_file", s.PasswordFile)))
+	case s.CredentialsFile != "":
+		login := nats.UserCredentialBytes([]byte(secret(core.Secret{}, "credentials_file", s.CredentialsFile)))
+		if options = append(options, login); err == nil && !canSign(login) {
+			err = invalid("credentials_file", s.CredentialsFile+" has no user seed", "use a .creds file, as nsc generate creds writes it")
+		}
+	default:
+		options = append(options, nats.Token(secret(s.Token, "token_file", s.TokenFile)))
+	}
+	if err != nil || !usesTLS(s) {
+		return options, err
+	}
+	config, err := s.Load()
+	return append(options, nats.Secure(config)), err
+}
+
+// canSign reports whether a JWT login has a usable seed. Connect would report a bad one like a
+// network error.
+func canSign(login nats.Option) bool {
+	var o nats.Options
+	if login(&o) != nil {
+		return false
+	}
+	_, err := o.SignatureCB(nil)
+	return err == nil
+}
+
+// connectError returns a fault for errors that another attempt would repeat.
+func connectError(url settings.URL, err error) error {
+	var fix string
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch netErr, _ := errors.AsType[*net.OpError](err); {
+	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked), errors.Is(err, nats.ErrAccountAuthExpired):
+		fix = "check username and password, token or credentials_file"
+	case untrusted:
+		fix = "check tls_ca and tls_server_name"
+	case netErr != nil && netErr.Op == "remote error": // a TLS alert
+		fix = "check tls_cert and tls_key"
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		fix = "enable TLS on the server, or use nats:// without tls_ settings"
+	default:
+		return fmt.Errorf("connect to %v: %w", url, err)
+	}
+	return fault(core.FaultDenied, "connect to %v: %v; %s", url, err, fix)
+}
+
+// Ping implements [driver.Pinger].
+func (s *session) Ping(ctx context.Context) error {
+	// A write to a server that has stopped reading blocks every call of the client.
+	defer context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			s.fail(fmt.Errorf("%v does not answer", s.settings.URL))
+			_ = s.socket.Close()
+		}
+	})()
+	return s.flush(ctx)
+}
+
+// flush waits until the server has read everything that was sent.
+func (s *session) flush(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := s.conn.FlushWithContext(ctx)
+	if err != nil {
+		err = fmt.Errorf("ping %v: %w", s.settings.URL, cmp.Or(s.conn.LastError(), err))
+	}
+	return cmp.Or(context.Cause(s.ctx), err)
+}
+
+// Close implements [driver.Session].
+func (s *session) Close(context.Context) error {
+	s.fail(nats.ErrConnectionClosed)
+	// Verdicts are flushed and publishes confirmed by now, so nothing is worth a write that may block.
+	_ = s.socket.Close() // fails if the client has already closed it
+	s.conn.Close()
+	s.publisher.close()
+	return nil
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package settings holds the settings of the NATS JetStream transport and the options of its
+// subscriptions.
+package settings
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+)
+
+// Settings configures a NATS endpoint. Only URL is required. Set at most one kind of login.
+// Files are read again for each connection.
+type Settings struct {
+	// URL lists the servers, such as nats://a:4222,nats://b:4222 or tls://a:4222.
+	URL URL `json:"url" required:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222."`
+	// AutoCreate creates a stream for a subject that has none.
+	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates a stream for a subject that has none."`
+	// MaxPayload is the largest published message in bytes, with its headers. It should equal the
+	// server's max_payload.
+	MaxPayload int64 `json:"max_payload,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published message in bytes, with its headers. It should equal the server's max_payload."`
+
+	// Username is the user to log in as.
+	Username string `json:"username,omitempty" doc:"The user to log in as."`
+	// Password is the user's password.
+	Password core.Secret `json:"password,omitempty" doc:"The user's password."`
+	// PasswordFile is a file with the password.
+	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password."`
+	// Token is a token to log in with.
+	Token core.Secret `json:"token,omitempty" doc:"A token to log in with."`
+	// TokenFile is a file with the token.
+	TokenFile string `json:"token_file,omitempty" doc:"A file with the token."`
+	// CredentialsFile is a .creds file with a user's JWT and seed.
+	CredentialsFile string `json:"credentials_file,omitempty" doc:"A .creds file with a user's JWT and seed."`
+
+	credential.TLS
+}
+
+// SubscribeOptions are the options of one subscription. Its name is a subject, which may have
+// wildcards.
+type SubscribeOptions struct {
+	// Group names the durable consumer, which is created if it is missing. It is required unless
+	// Temporary is set.
+	Group string `json:"group,omitempty" doc:"The durable consumer, which is created if it is missing. Required unless temporary is set."`
+	// Start is where a new consumer starts: beginning, end or an RFC 3339 time. The default is
+	// beginning, or end with Temporary.
+	Start string `json:"start,omitempty" doc:"Where a new consumer starts: beginning, end or an RFC 3339 time. Defaults to beginning, or end with temporary."`
+	// AckWait is the time after which an unacked message is redelivered, 30s if unset. If it is
+	// set, an existing consumer must have the same value.
+	AckWait core.Duration `json:"ack_wait,omitempty" min:"100ms" max:"24h" doc:"The time after which an unacked message is redelivered, 30s if unset. If set, an existing consumer must have the same value."`
+	// Stream names the stream to read. Set it if the subject does not identify one, as with a
+	// mirror.
+	Stream string `json:"stream,omitempty" doc:"The stream to read. Set it if the subject does not identify one, as with a mirror."`
+	// Temporary reads through a consumer of its own, which is deleted at shutdown.
+	Temporary bool `json:"temporary,omitempty" doc:"Reads through a consumer of its own, which is deleted at shutdown."`
+}

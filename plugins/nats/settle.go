@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// handle identifies a delivery. It holds no connection, so it works after a reconnect.
+type handle struct {
+	reply  string // the subject for the delivery's acks
+	origin *origin
+}
+
+// origin is the consumer that one call of Read used.
+type origin struct {
+	stream, name string
+	created      time.Time
+	id           [8]byte     // a hash of the fields above
+	closed       atomic.Bool // Read has returned
+}
+
+// lookUp returns the state of a consumer, or driver.ErrStale if it was deleted or recreated.
+func (s *session) lookUp(ctx context.Context, o *origin) (*jetstream.ConsumerInfo, error) {
+	consumer, err := s.consumer(ctx, o.stream, o.name)
+	switch {
+	case errors.Is(err, jetstream.ErrConsumerNotFound), errors.Is(err, jetstream.ErrStreamNotFound),
+		err == nil && !consumer.CachedInfo().Created.Equal(o.created):
+		return nil, driver.ErrStale
+	case err != nil:
+		return nil, transient(core.FaultUnavailable, "look up consumer %s: %v", o.name, err)
+	}
+	return consumer.CachedInfo(), nil
+}
+
+// Settle implements [driver.Session].
+func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	// An ack names only a consumer and a sequence number. If the stream was recreated since the
+	// delivery, it would remove another message.
+	checked := make(map[*origin]error)
+	var m nats.Msg
+	errs := make([]error, len(verdicts))
+	for i := range verdicts {
+		h := verdicts[i].Handle.(*handle)
+		if _, ok := checked[h.origin]; !ok && h.origin.closed.Load() {
+			_, checked[h.origin] = s.lookUp(ctx, h.origin)
+		}
+		if errs[i] = checked[h.origin]; errs[i] == nil {
+			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // Sub selects this session's connection
+			errs[i] = settle(&m, &verdicts[i])
+		}
+	}
+	// The client only buffers verdicts, and a crash would lose them.
+	flushErr := s.flush(ctx)
+	for i, err := range errs {
+		if err == nil {
+			err = flushErr
+		}
+		fail(i, err)
+	}
+}
+
+func settle(m *nats.Msg, v *pluginapi.Verdict) (err error) {
+	switch v.Kind {
+	case core.VerdictAck:
+		err = m.Ack()
+	case core.VerdictRequeue:
+		err = m.NakWithDelay(v.Delay)
+	case core.VerdictReject:
+		err = m.Term()
+	case core.VerdictExtend:
+		err = m.InProgress()
+	default: // the driver passes no other kinds
+	}
+	if errors.Is(err, nats.ErrConnectionClosed) {
+		return transient(core.FaultUnavailable, "settle a message: the connection is closed")
+	}
+	return err
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// findStream returns the stream that stores subject. If there is none, it creates one or fails.
+func (s *session) findStream(ctx context.Context, subject string, create bool) (jetstream.Stream, error) {
+	names, err := s.streamNames(ctx, subject)
+	if err == nil && len(names) == 0 && create {
+		if err = s.createStream(ctx, subject); err == nil {
+			names, err = s.streamNames(ctx, subject)
+		}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(names) == 0:
+		return nil, noStream(subject)
+	case len(names) > 1:
+		return nil, fault(core.FaultConflict, "subject %s spans the streams %s; subscribe to each with the stream option", subject, strings.Join(names, ", "))
+	}
+	return s.stream(ctx, names[0])
+}
+
+func noStream(subject string) *core.Fault {
+	return fault(core.FaultNotFound, "no stream stores subject %s; add the subject to a stream, or set auto_create: true", subject)
+}
+
+func (s *session) stream(ctx context.Context, name string) (jetstream.Stream, error) {
+	stream, err := call(ctx, s, "STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.Stream(ctx, name) })
+	return stream, classify("look up stream "+name, err)
+}
+
+// streamNames returns the streams whose subjects overlap with subject.
+func (s *session) streamNames(ctx context.Context, subject string) ([]string, error) {
+	names, err := call(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
+		list := s.js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
+		for name := range list.Name() {
+			names = append(names, name)
+		}
+		return names, list.Err()
+	})
+	return names, classify("find the stream of "+subject, err)
+}
+
+// createStream creates a stream for all subjects that share the first token of subject. The
+// publishers of orders.paid and the subscribers of orders.* then ask for the same stream, so it
+// does not matter who comes first. If another stream has some of those subjects, the new one gets
+// only subject.
+func (s *session) createStream(ctx context.Context, subject string) error {
+	first := firstToken(subject)
+	if hasWildcard(first) || first[0] == '$' || first == "_INBOX" {
+		return fault(core.FaultNotFound, "no stream stores subject %s, and auto_create would capture the server's own subjects; create the stream yourself", subject)
+	}
+	var err error
+	for _, config := range []jetstream.StreamConfig{
+		{Name: streamName(first), Subjects: []string{first, first + ".>"}},
+		{Name: hashedName(subject), Subjects: []string{subject}},
+	} {
+		// Creating a stream succeeds if it already exists with the same configuration.
+		_, err = call(ctx, s, "STREAM.CREATE."+config.Name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.CreateStream(ctx, config) })
+		if !hasCode(err, codeSubjectsOverlap) && !errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
+			return classify("create stream "+config.Name, err)
+		}
+	}
+	return nil // another client has just created a stream for subject
+}
+
+func streamName(token string) string {
+	if isName(token) {
+		return token
+	}
+	return hashedName(token + ".>")
+}
+
+// hashedName returns a stream name that resembles subject, and differs for each subject.
+func hashedName(subject string) string {
+	sum := sha256.Sum256([]byte(subject))
+	return fmt.Sprintf("%.40s-%x", strings.NewReplacer(".", "_", "*", "_", ">", "_", "/", "_", `\`, "_").Replace(subject), sum[:4])
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package nats is the NATS JetStream transport, built on the jetstream package of nats.go.
+//
+// A subscription reads a subject through a pull consumer. A retry is a nak, which the server
+// delays, and the host applies attempt limits to the server's delivery count.
+//
+// # Caveats
+//
+// Messages that are unacked at a shutdown or crash return only after the consumer's ack wait.
+// A stream's limits can delete messages that no consumer has read. See docs/transports/nats.md.
+package nats
+
+import (
+	"cmp"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+// Name is the transport's name.
+const Name = "nats"
+
+const (
+	defaultAckWait = 30 * time.Second // the server's default
+	maxAckWait     = 24 * time.Hour   // the limit of the ack_wait option
+	// maxDelay keeps the server's deadline for a delayed nak far from overflowing.
+	maxDelay = 365 * 24 * time.Hour
+)
+
+// New returns the transport.
+func New() pluginapi.Transport {
+	return driver.Driver[settings.Settings]{
+		Name: Name, Version: "0.1.0",
+		// There is no Order, because the replicas of a group take turns without regard to keys.
+		Capabilities: core.Capabilities{
+			Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: maxDelay, Reject: core.RejectDrops,
+			Unsettled: core.UnsettledOnTimeout, MaxHold: maxAckWait, Extend: true,
+			Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
+		},
+		Publishing: core.Publishing{
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Dedups: true,
+			Headers: core.HeadersNativeText, Repeats: true,
+		},
+		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
+		CheckSettings:       checkSettings,
+		CheckSource:         checkSource,
+		CheckDestination:    checkDestination,
+		Dial:                dial,
+	}.Transport()
+}
+
+func checkSettings(s *settings.Settings) error {
+	var login string // the setting that selects a login
+	for server := range strings.SplitSeq(string(s.URL), ",") {
+		u, err := url.Parse(strings.TrimSpace(server)) // the error would quote a password
+		if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" {
+			return invalid("url", "is not a list of NATS servers", "write nats://host:4222 or tls://host:4222, with commas between servers")
+		}
+		if u.User != nil {
+			login = "the login in url"
+		}
+	}
+	for _, l := range []struct {
+		name string
+		set  bool
+	}{{"username", s.Username != ""}, {"token", !s.Token.IsZero()}, {"token_file", s.TokenFile != ""}, {"credentials_file", s.CredentialsFile != ""}} {
+		if l.set && login != "" {
+			return invalid(l.name, "conflicts with "+login, "set only one of them")
+		} else if l.set {
+			login = l.name
+		}
+	}
+	switch {
+	case !s.Password.IsZero() && s.PasswordFile != "":
+		return invalid("password_file", "conflicts with password", "set only one of them")
+	case s.Username == "" && (!s.Password.IsZero() || s.PasswordFile != ""):
+		return invalid("username", "is required with a password", "set it, or use token instead")
+	case (s.Cert == "") != (s.Key == ""):
+		return invalid("tls_cert", "and tls_key need each other", "set both, even if one file holds both")
+	}
+	return nil
+}
+
+// usesTLS reports whether the settings demand TLS. A server can also demand it.
+func usesTLS(s *settings.Settings) bool {
+	return s.TLS != credential.TLS{} || strings.Contains(strings.ToLower(string(s.URL)), "tls://")
+}
+
+func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
+	var o settings.SubscribeOptions
+	if err := r.Options.Bind(&o); err != nil {
+		return err
+	}
+	if err := checkSubject(r.Name); err != nil {
+		return err
+	}
+	const nameFix = `use at most 255 bytes, without spaces or any of . * > / \`
+	switch {
+	case o.Temporary && o.Group != "":
+		return invalid("group", "conflicts with temporary", "remove one of them")
+	case !o.Temporary && o.Group == "":
+		return invalid("group", "is required", "name the durable consumer, such as group: shipping")
+	case o.Group != "" && !isName(o.Group):
+		return invalid("group", "is not a valid consumer name", nameFix)
+	case o.Stream != "" && !isName(o.Stream):
+		return invalid("stream", "is not a valid stream name", nameFix)
+	}
+	source.Group = o.Stream + "." + o.Group
+	if o.Temporary {
+		source.Group, source.Capabilities.Durable = temporaryName("", r.ID), false
+	}
+	source.Capabilities.MaxHold = cmp.Or(time.Duration(o.AckWait), defaultAckWait)
+	if hasWildcard(r.Name) {
+		source.Matches = func(name string) bool { return covers(r.Name, name) }
+	}
+	_, _, err := startPosition(&o)
+	return err
+}
+
+func checkDestination(s *settings.Settings, name string, p *core.Publishing) error {
+	p.MaxBytes = s.MaxPayload
+	switch first := firstToken(name); {
+	case hasWildcard(name):
+		return invalid("name", "has a wildcard", "publish to one subject")
+	case first == "$JS" || first == "$SYS":
+		return invalid("name", "is a subject of the server's API", "publish to a subject of a stream")
+	}
+	return checkSubject(name)
+}
+
+// invalid returns the fault for a wrong setting, option or name.
+func invalid(path, message, fix string) error {
+	return &core.Fault{Code: core.FaultInvalid, Message: Name, Diagnostics: []core.Diagnostic{{Path: path, Message: message, Fix: fix}}}
+}

@@ -1,0 +1,3 @@
+# reports.sh substitutes the URL of the server it starts.
+url: BROKER_URL
+auto_create: true

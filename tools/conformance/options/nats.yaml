@@ -1,0 +1,3 @@
+# Cases wait for leases to expire.
+group: conform
+ack_wait: 3s
