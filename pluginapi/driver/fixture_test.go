@@ -48,6 +48,7 @@ type broker struct {
 	// Set these before the call that they affect, while the other goroutines are idle.
 	dialErr, readErr, pingErr, settleErr error
 	settleGate                           chan struct{} // Settle waits until it is closed
+	maxHold                              time.Duration // if set, Read narrows the lease to it
 	onCancel                             fetch         // runs when a fetch is canceled
 
 	mu       sync.Mutex
@@ -131,6 +132,9 @@ func (b *broker) Read(_ context.Context, sub *driver.Subscription) error {
 	}
 	b.mu.Lock()
 	b.reading = sub
+	if b.maxHold != 0 {
+		sub.Capabilities.MaxHold = b.maxHold
+	}
 	b.mu.Unlock()
 	defer b.record("read ends")
 	sub.OnSeek(func(context.Context, pluginapi.Position) error { b.record("seek"); return nil })

@@ -84,6 +84,14 @@ func TestDeniedReadStartsAgainOnTheSameSession(t *testing.T) {
 	})
 }
 
+func TestSubscriptionEndsIfTheBrokerGuaranteesLessAfterAReconnect(t *testing.T) {
+	run(t, leased, func(t *testing.T, b *broker) {
+		b.maxHold = leased.MaxHold / 2
+		b.reading.Fail(errBroken)
+		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold); restart the service")
+	})
+}
+
 func TestPingFaultReportsTheLinkDownAndAPlainErrorReconnects(t *testing.T) {
 	run(t, group, func(t *testing.T, b *broker) {
 		b.deliver("a1")

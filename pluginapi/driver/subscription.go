@@ -4,6 +4,7 @@ package driver
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,8 +27,9 @@ const (
 // Subscription is the input to one call of [Session.Read].
 type Subscription struct {
 	pluginapi.Registration
-	// Capabilities are those from CheckSource. The first Read may narrow them before it calls
-	// Poll, to match what it has learned from the broker.
+	// Capabilities are those from CheckSource. Read may narrow them before it calls Poll, to
+	// match what it has learned from the broker. If a later Read narrows them further than the
+	// first, the subscription ends.
 	Capabilities core.Capabilities
 
 	reader  *reader
@@ -49,6 +51,12 @@ type Subscription struct {
 // context ends when the host wants no more messages for now; its error is then ignored.
 func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room) error) error {
 	r := s.reader
+	if r.buffer != nil {
+		// The host planned its retries with the capabilities of the first Read.
+		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
+			return &core.Fault{Code: core.FaultConflict, Message: fmt.Sprintf("the broker now guarantees less than at startup (%s); restart the service", field)}
+		}
+	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait() // runs after the deferred call below has ended s.ctx
 	defer r.attach(s)()
