@@ -31,6 +31,7 @@ var perDeliveryHeaders = []string{
 	"stream-sequence", // the file and pipe transports give each published message a new number
 	"reply-to",        // the ZeroMQ transport sets it to the sender's connection
 	"mqtt-redelivered", "mqtt-retained",
+	"Nats-Msg-Id",                     // the NATS transport sets it to a copy's or dead letter's deduplication id
 	"REAL_TOPIC", "ORIGIN_MESSAGE_ID", // Pulsar adds these to dead letters
 }
 

@@ -36,6 +36,7 @@ func TestMessageID(t *testing.T) {
 		"MQTT redelivery":    {message("bread", "a=1", "b=2", "mqtt-redelivered=true"), true},
 		"MQTT retained":      {message("bread", "a=1", "b=2", "mqtt-retained=true"), true},
 		"Pulsar dead letter": {message("bread", "ORIGIN_MESSAGE_ID=1:2:-1", "REAL_TOPIC=orders", "a=1", "b=2"), true},
+		"NATS dead letter":   {message("bread", "Nats-Msg-Id=x", "a=1", "b=2"), true},
 		"other key":          {message("bread", "a=1", "b=2", "partition-key=k"), false},
 		"other payload":      {message("milk", "a=1", "b=2"), false},
 		"other header":       {message("bread", "a=1", "b=3"), false},
