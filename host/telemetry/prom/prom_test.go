@@ -157,6 +157,23 @@ func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
 	})
 }
 
+// backlogs returns the metrics of two subscriptions, of which only one knows its backlog.
+func backlogs(t *testing.T) string {
+	metrics := telemetry.NewMetrics()
+	metrics.Bind(func() host.Health {
+		subs := []host.SubscriptionHealth{{Name: "known", Backlog: new(12)}, {Name: "unknown"}}
+		return host.Health{Endpoints: []host.EndpointHealth{{Name: "shop", Subscriptions: subs}}}
+	})
+	return scrape(t, metrics)
+}
+
+func TestBacklogIsExportedOnlyWhileKnown(t *testing.T) {
+	got := regexp.MustCompile(`(?m)^longshore_backlog.*`).FindAllString(backlogs(t), -1)
+	if want := []string{`longshore_backlog_messages{endpoint="shop",subscription="known"} 12`}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestHostsCannotShareMetrics(t *testing.T) {
 	metrics := telemetry.NewMetrics()
 	host.New(host.WithMeter(metrics))
@@ -176,9 +193,9 @@ func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
 			all = append(all, match[1])
 		}
 		slices.Sort(all)
-		return all
+		return slices.Compact(all)
 	}
-	if got, want := names(`(?m)^\| .`, string(manual)), names("# TYPE ", busyService(t)); !slices.Equal(got, want) {
+	if got, want := names(`(?m)^\| .`, string(manual)), names("# TYPE ", busyService(t)+backlogs(t)); !slices.Equal(got, want) {
 		t.Errorf("documented: %v\nexported: %v", got, want)
 	}
 }
