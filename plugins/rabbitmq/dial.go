@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+const (
+	// dialTimeout limits the attempt on one server, so that a silent one does not hide the
+	// others. It must exceed the three seconds for which the broker delays a refused login.
+	dialTimeout = 10 * time.Second
+	// closeTimeout limits the wait for the broker's answer to a close.
+	closeTimeout = 5 * time.Second
+)
+
+// server is one entry of the url setting.
+type server struct {
+	amqp.URI
+	url      string // may contain a password
+	hasLogin bool
+}
+
+// parseServers never quotes the URL or the parser's error, which could reveal a password.
+func parseServers(list settings.URL) ([]server, error) {
+	var servers []server
+	for text := range strings.SplitSeq(string(list), ",") {
+		text = strings.TrimSpace(text)
+		uri, err := amqp.ParseURI(text)
+		u, _ := url.Parse(text) // ParseURI has reported the same error
+		if err != nil || u.Hostname() == "" || uri.Port < 1 || uri.Port > 65535 || len(uri.Vhost) > maxShortString ||
+			u.Fragment != "" || strings.Contains(u.EscapedPath()+u.RawQuery, "@") {
+			return nil, invalid("url", fmt.Sprintf("server %d is not a valid AMQP URL", len(servers)+1),
+				"write each as amqp://host:5672/vhost or amqps://host:5671/vhost, and percent-encode special characters")
+		}
+		query := u.Query()
+		if query.Del("heartbeat"); len(query) > 0 {
+			return nil, invalid("url", "has a query parameter other than heartbeat", "use the tls_ and login settings instead")
+		}
+		if len(servers) > 0 && (uri.Vhost != servers[0].Vhost || uri.Scheme != servers[0].Scheme) {
+			return nil, invalid("url", "the servers differ in scheme or virtual host", "repeat both for each server")
+		}
+		servers = append(servers, server{uri, text, u.User != nil})
+	}
+	return servers, nil
+}
+
+func checkSettings(set *settings.Settings) error {
+	servers, err := parseServers(set.URL)
+	if err != nil {
+		return err
+	}
+	hasPassword := !set.Password.IsZero() || set.PasswordFile != ""
+	for _, s := range servers {
+		switch {
+		case s.hasLogin && (set.Username != "" || hasPassword):
+			return invalid("url", "contains a login, and so do the other settings", "remove the login from url")
+		case s.hasLogin != servers[0].hasLogin:
+			return invalid("url", "only some servers have a login", "use username and password instead")
+		}
+	}
+	switch {
+	case !set.Password.IsZero() && set.PasswordFile != "":
+		return invalid("password_file", "cannot be combined with password", "remove one of them")
+	case hasPassword && set.Username == "":
+		return invalid("username", "is required with a password", "set it")
+	case !hasPassword && set.Username != "":
+		return invalid("password", "is required with username", "set password or password_file")
+	case set.TLS != credential.TLS{} && servers[0].Scheme != "amqps":
+		return invalid("url", "amqp:// does not use the tls_ settings", "use amqps://")
+	case (set.Cert == "") != (set.Key == ""):
+		return invalid("tls_cert", "tls_cert and tls_key need each other", "set both, even if one file holds both")
+	}
+	return nil
+}
+
+// connection is an AMQP connection with its socket, since the client's calls take no context.
+type connection struct {
+	*amqp.Connection
+	socket net.Conn
+	closed chan *amqp.Error
+}
+
+// connect logs in to s. The broker's management UI shows the name.
+func connect(ctx context.Context, set *settings.Settings, s server, name string) (*connection, error) {
+	config, err := clientConfig(set, s)
+	if err != nil {
+		return nil, err
+	}
+	config.Properties.SetClientConnectionName(name)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	address := net.JoinHostPort(s.Host, strconv.Itoa(s.Port))
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	config.Dial = func(string, string) (net.Conn, error) { return socket, nil }
+	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	conn, err := amqp.DialConfig(s.url, config)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = socket.Close() // the client leaves it open after a refused login
+		return nil, loginError("connect to "+address, s.Vhost, err)
+	}
+	return &connection{conn, socket, conn.NotifyClose(make(chan *amqp.Error, 1))}, nil
+}
+
+// clientConfig reads the credential files. It leaves the client's recovery off, because a
+// reconnect must void the deliveries.
+func clientConfig(set *settings.Settings, s server) (config amqp.Config, err error) {
+	config.Properties = amqp.NewConnectionProperties()
+	if config.TLSClientConfig, err = set.Load(); err != nil {
+		return config, err
+	}
+	password := []byte(set.Password.Reveal())
+	if set.PasswordFile != "" {
+		password, err = credential.ReadFile("password_file", set.PasswordFile)
+	}
+	switch {
+	case set.Username != "":
+		config.SASL = []amqp.Authentication{&amqp.PlainAuth{Username: set.Username, Password: string(password)}}
+	case set.Cert != "" && !s.hasLogin:
+		config.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
+	}
+	return config, err
+}
+
+// loginError returns a fault for a mistake that trying again would not fix.
+func loginError(action, vhost string, err error) error {
+	e, _ := errors.AsType[*amqp.Error](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case untrusted:
+		return faultf(core.FaultDenied, "%s: %v; check tls_ca and tls_server_name", action, err)
+	case strings.Contains(err.Error(), "remote error: tls:"): // the client keeps only the text of a TLS alert
+		return faultf(core.FaultDenied, "%s: %v; check tls_cert and tls_key", action, err)
+	case errors.Is(err, amqp.ErrSASL):
+		return faultf(core.FaultDenied, "%s: the broker does not offer this kind of login; set username and password, or enable EXTERNAL for certificates", action)
+	case errors.Is(err, amqp.ErrCredentials):
+		return faultf(core.FaultDenied, "%s: the login was refused; check username and password (guest works only on the broker's own machine)", action)
+	case e != nil && e.Code == amqp.NotAllowed && !strings.Contains(e.Reason, "limit"):
+		return faultf(core.FaultDenied, "%s: %s; check that the virtual host %q exists and that the user has permissions on it", action, e.Reason, vhost)
+	}
+	return fmt.Errorf("%s: %w", action, err)
+}
+
+// err returns why the connection is closed, or nil.
+func (c *connection) err() error {
+	select {
+	case e := <-c.closed:
+		return fmt.Errorf("the connection was closed: %w", cmp.Or(e, amqp.ErrClosed))
+	default:
+		return nil
+	}
+}
+
+// close closes the connection, abruptly if ctx ends or the broker does not answer.
+func (c *connection) close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = c.socket.Close() })
+	_ = c.Close() // the broker requeues unacked messages either way
+}
+
+// withChannel calls f with a channel of its own, because any refusal closes the channel.
+func (c *connection) withChannel(f func(*amqp.Channel) error) error {
+	ch, err := c.Channel()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = ch.Close() }()
+	return f(ch)
+}

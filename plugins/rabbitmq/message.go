@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+const (
+	// maxHeaders is well below the 8,192 entries at which the client drops its connection.
+	maxHeaders = 4096
+	// headerReserve is the part of a frame that headers may not use. They must fit in one, with the
+	// properties and with what the broker adds, or no consumer could read the message.
+	headerReserve = 4096
+
+	countHeader = "x-delivery-count"
+	// nameHeader holds the original name of a retry copy, which goes straight to its queue.
+	nameHeader = "x-longshore-rabbitmq-name"
+	// userHeader shows the user-id property. Publishing it as a property would fail for any other user.
+	userHeader = "amqp-user-id"
+)
+
+// propertyHeaders are the headers that map to properties, in the order of [properties].
+var propertyHeaders = [...]string{"content-type", "content-encoding", "correlation-id", "reply-to", core.IDHeader, "amqp-type", "amqp-app-id"}
+
+func properties(p *amqp.Publishing) [len(propertyHeaders)]*string {
+	return [...]*string{&p.ContentType, &p.ContentEncoding, &p.CorrelationId, &p.ReplyTo, &p.MessageId, &p.Type, &p.AppId}
+}
+
+// isCount reports whether a header is one in which a quorum queue counts deliveries.
+func isCount(name string) bool { return name == countHeader || name == "x-acquired-count" }
+
+// inert renames the headers with which the broker would route a republished message to more queues.
+func inert(name string) string {
+	if name == "CC" || name == "BCC" {
+		return "amqp-" + strings.ToLower(name)
+	}
+	return name
+}
+
+// decode converts a delivery. copied says whether its retries can be copies.
+func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
+	out := pluginapi.Delivery{Attempt: 1, PublishedAt: d.Timestamp}
+	m, kept := &out.Message, carry{Priority: d.Priority, Expiration: d.Expiration}
+	m.Name, m.Payload = route{d.Exchange, d.RoutingKey}.String(), d.Body
+	if !d.Timestamp.IsZero() {
+		kept.Timestamp = d.Timestamp.Unix()
+	}
+	// On a first delivery, a count can only be one that the publisher copied from another message.
+	if count, ok := d.Headers[countHeader].(int64); ok && d.Redelivered {
+		out.Attempt += uint32(min(max(count, 0), math.MaxInt32))
+	}
+	for name, value := range d.Headers {
+		text, isString := value.(string)
+		switch {
+		case isCount(name):
+		case name == nameHeader && isString:
+			m.Name = text
+		case !utf8.ValidString(name):
+			out.Undecodable = faultf(core.FaultInvalid, "the name of header %q is not UTF-8", name)
+		case isString:
+			m.Headers = append(m.Headers, core.Header{Name: inert(name), Value: []byte(text)})
+		default:
+			m.Headers = append(m.Headers, core.Header{Name: inert(name), Value: formatValue(value)})
+			kept.Typed = append(kept.Typed, newField(inert(name), value))
+		}
+	}
+	for i, value := range [...]string{d.ContentType, d.ContentEncoding, d.CorrelationId, d.ReplyTo, d.MessageId, d.Type, d.AppId} {
+		if value != "" {
+			m.Headers = setHeader(m.Headers, propertyHeaders[i], value)
+		}
+	}
+	if d.UserId != "" {
+		m.Headers = setHeader(m.Headers, userHeader, d.UserId)
+	}
+	if !utf8.ValidString(m.Name) {
+		out.Undecodable = faultf(core.FaultInvalid, "the routing key in %q is not UTF-8", m.Name)
+		m.Name = strings.ToValidUTF8(m.Name, "\uFFFD")
+	}
+	if copied && d.Exchange != "" || d.Headers[nameHeader] != nil {
+		kept.Name = m.Name
+	}
+	out.Carry = kept.marshal()
+	return out
+}
+
+// setHeader adds a header for a property. It goes last, so that it wins over a table entry of the
+// same name, and is left out if that entry has the same value.
+func setHeader(headers core.Headers, name, value string) core.Headers {
+	if headers.Value(name) == value {
+		return headers
+	}
+	return append(headers, core.Header{Name: name, Value: []byte(value)})
+}
+
+// encode converts a message, or refuses one for which the broker would close the channel or the
+// connection. The result shares the payload, but no other memory.
+func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize int) (amqp.Publishing, error) {
+	p := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: out.Message.Payload, Priority: options.Priority}
+	if options.TTL > 0 {
+		p.Expiration = strconv.FormatInt(time.Duration(options.TTL).Milliseconds(), 10)
+	}
+	isCopy := out.Purpose == pluginapi.PurposeRetry || out.Purpose == pluginapi.PurposeDeadLetter
+	for _, h := range out.Message.Headers {
+		switch name := inert(h.Name); {
+		case isCount(name), setProperty(&p, h):
+		case len(name) > maxShortString:
+			return p, faultf(core.FaultTooLarge, "the name of header %.80q is over 255 bytes; shorten it", name)
+		case name != h.Name && !isCopy:
+			return p, faultf(core.FaultInvalid, "RabbitMQ reserves the header %s for a list of routing keys; rename it", h.Name)
+		case utf8.Valid(h.Value):
+			setEntry(&p, name, string(h.Value))
+		default:
+			setEntry(&p, name, slices.Clone(h.Value))
+		}
+	}
+	var kept carry
+	if isCopy && len(out.Carry) > 0 && json.Unmarshal(out.Carry, &kept) == nil {
+		kept.restore(&p, out)
+	}
+	if size, limit := encodedSize(p.Headers), frameSize-min(headerReserve, frameSize/2); size > limit {
+		return p, faultf(core.FaultTooLarge, "the headers take %d bytes, and the limit is %d; move data to the payload", size, limit)
+	}
+	return p, nil
+}
+
+// setProperty stores h in its property, if it has one that can hold the value.
+func setProperty(p *amqp.Publishing, h core.Header) bool {
+	i := slices.IndexFunc(propertyHeaders[:], func(name string) bool { return len(name) == len(h.Name) && strings.EqualFold(name, h.Name) })
+	// The broker refuses a request for a direct reply from a channel that does not consume replies.
+	if i < 0 || len(h.Value) == 0 || len(h.Value) > maxShortString || !utf8.Valid(h.Value) || string(h.Value) == directReplyTo {
+		return false
+	}
+	*properties(p)[i] = string(h.Value)
+	return true
+}
+
+func setEntry(p *amqp.Publishing, name string, value any) {
+	if p.Headers == nil {
+		p.Headers = make(amqp.Table)
+	}
+	p.Headers[name] = value
+}
+
+// formatValue returns a header value that is not a string as text. Tables and arrays become JSON.
+func formatValue(value any) []byte {
+	switch v := value.(type) {
+	case nil:
+		return nil
+	case []byte:
+		return v
+	case time.Time:
+		return v.UTC().AppendFormat(nil, time.RFC3339)
+	case amqp.Decimal:
+		return fmt.Appendf(nil, "%de-%d", v.Value, v.Scale)
+	case amqp.Table, []any:
+		if text, err := json.Marshal(v); err == nil { // it fails for NaN
+			return text
+		}
+	}
+	return fmt.Append(nil, value)
+}
+
+// encodedSize returns an upper bound on the bytes that a header value takes in a frame.
+func encodedSize(value any) int {
+	size := 5 // the type, and a length or a small number
+	switch v := value.(type) {
+	case string:
+		size += len(v)
+	case []byte:
+		size += len(v)
+	case []any:
+		for _, item := range v {
+			size += encodedSize(item)
+		}
+	case amqp.Table:
+		for name, item := range v {
+			size += 1 + len(name) + encodedSize(item)
+		}
+	case int64, float64, time.Time, amqp.Decimal:
+		size += 4
+	}
+	return size
+}

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"reflect"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// maxInFlight bounds a channel's unconfirmed messages. The buffer for returns is as large,
+	// because the client discards a return that it cannot pass on.
+	maxInFlight = 1024
+	// smallPayload is taken to be within any broker's max_message_size.
+	smallPayload = 4 << 10
+	// maxAcceptedKeys is how many routing keys are tested against topic permissions. After that
+	// many without a denial, further ones are taken to be allowed.
+	maxAcceptedKeys = 256
+)
+
+// sender publishes to one queue or exchange, on a channel of its own.
+//
+// The broker refuses a message by closing the channel, which leaves the outcome of all unconfirmed
+// messages unknown. A message is therefore sent alone if the broker has not yet accepted its
+// destination, routing key or size.
+type sender struct {
+	session *session
+	target  route
+	queue   []*publication // guarded by session.mu
+	queued  chan struct{}
+
+	ch       *amqp.Channel
+	closed   chan *amqp.Error
+	returns  chan amqp.Return
+	inFlight []*publication // in the order sent
+
+	exists       bool // the destination needs no auto_create
+	acceptedKeys map[string]bool
+	acceptedSize int
+	wasDenied    bool
+}
+
+func (s *sender) run() {
+	for {
+		batch, ok := s.session.dequeue(s)
+		if !ok {
+			if s.ch != nil {
+				_ = s.ch.Close() // nothing is in flight
+			}
+			return
+		}
+		for _, p := range batch {
+			s.send(p)
+		}
+		var confirmed <-chan struct{}
+		if len(s.inFlight) > 0 {
+			confirmed = s.inFlight[0].confirm.Done()
+		} else if len(batch) > 0 {
+			continue // it may be time to retire
+		}
+		select {
+		case <-s.queued:
+		case <-confirmed:
+			s.awaitOldest()
+		case <-s.session.closing:
+			return
+		}
+	}
+}
+
+func (s *sender) send(p *publication) {
+	if s.ch != nil && s.ch.IsClosed() {
+		s.await(0)
+		s.ch = nil
+	}
+	newKey := !s.acceptedKeys[p.key] && (len(s.acceptedKeys) < maxAcceptedKeys || s.wasDenied)
+	alone := s.ch == nil || newKey || len(p.message.Body) > max(s.acceptedSize, smallPayload)
+	if alone {
+		s.await(0)
+	}
+	s.await(maxInFlight - 1)
+	if err := s.open(p); err != nil {
+		p.finish(describe(p.action(), err))
+		return
+	}
+	// Some versions of RabbitMQ return a mandatory direct reply although they deliver it.
+	confirm, err := s.ch.PublishWithDeferredConfirm(p.exchange, p.key, !p.isDirectReply(), false, p.message)
+	switch {
+	case errors.Is(err, amqp.ErrClosed) && !s.session.publishing.IsClosed():
+		p.finish(transientf(core.FaultUnavailable, "%s: the broker closed the channel because of an earlier message", p.action()))
+	case err != nil:
+		p.finish(describe(p.action(), err))
+	default:
+		p.confirm, s.inFlight = confirm, append(s.inFlight, p)
+	}
+	if alone {
+		s.await(0)
+	}
+}
+
+// open creates the destination and the channel, as far as necessary.
+func (s *sender) open(p *publication) (err error) {
+	conn, set := s.session.publishing, s.session.settings
+	switch {
+	case s.exists || !set.AutoCreate:
+	case p.exchange != "":
+		err = conn.createExchange(p.exchange)
+	case !p.isReply && !p.isDirectReply(): // nobody would read a reply queue whose client has gone
+		_, err = conn.createQueue(p.key, set.QueueType, noDeliveryLimit)
+	}
+	if s.exists = err == nil; err != nil || s.ch != nil {
+		return err
+	}
+	ch, err := conn.Channel()
+	if errors.Is(err, amqp.ErrChannelMax) {
+		return transientf(core.FaultExhausted, "too many destinations at once; raise the broker's channel_max")
+	}
+	if err != nil {
+		return err
+	}
+	s.ch, s.closed, s.returns = ch, ch.NotifyClose(make(chan *amqp.Error, 1)), ch.NotifyReturn(make(chan amqp.Return, maxInFlight))
+	return ch.Confirm(false)
+}
+
+// await waits until at most n messages are in flight.
+func (s *sender) await(n int) {
+	for len(s.inFlight) > n {
+		s.awaitOldest()
+	}
+}
+
+// awaitOldest gives the oldest message its receipt. The broker sends a return before the confirm.
+func (s *sender) awaitOldest() {
+	p := s.inFlight[0]
+	acked := p.confirm.Wait()
+	for len(s.returns) > 0 {
+		s.matchReturn(<-s.returns)
+	}
+	var err error
+	switch {
+	case p.returned && p.exchange == "":
+		s.exists = false
+		err = faultf(core.FaultNotFound, "%s: there is no such queue; create it, or set auto_create: true", p.action())
+	case p.returned:
+		err = faultf(core.FaultNotFound, "%s: no queue is bound to this routing key; start the subscriber first, or bind a queue", p.action())
+	case p.ambiguous:
+		err = transientf(core.FaultTimeout, "%s: the broker found no queue for this message or a similar one", p.action())
+	case acked:
+		if len(s.acceptedKeys) < maxAcceptedKeys {
+			s.acceptedKeys[p.key] = true
+		}
+		s.acceptedSize = max(s.acceptedSize, len(p.message.Body))
+	case s.ch.IsClosed():
+		s.abandon()
+		return
+	case p.exchange == "":
+		err = transientf(core.FaultExhausted, "%s: the queue is full or unavailable; consume from it, or raise its max-length", p.action())
+	default: // the exchange's other queues may have stored it
+		err = transientf(core.FaultTimeout, "%s: a bound queue is full or unavailable; consume from it, or raise its max-length", p.action())
+	}
+	s.inFlight[0], s.inFlight = nil, s.inFlight[1:]
+	p.finish(err)
+}
+
+// abandon gives receipts to the messages that were in flight when the channel closed.
+func (s *sender) abandon() {
+	reason := cmp.Or(<-s.closed, amqp.ErrClosed)
+	exception := channelException(reason)
+	for _, p := range s.inFlight {
+		switch {
+		case p.confirm.Wait() && !p.returned && !p.ambiguous:
+			p.finish(nil)
+		case exception != nil && len(s.inFlight) > 1:
+			p.finish(transientf(core.FaultTimeout, "%s: the broker closed the channel before it confirmed the message: %s", p.action(), reason.Reason))
+		default:
+			p.finish(describe(p.action(), reason))
+		}
+	}
+	s.wasDenied = s.wasDenied || reason.Code == amqp.AccessRefused
+	s.ch, s.inFlight, s.exists = nil, nil, false
+}
+
+// matchReturn marks the message that the broker has returned. A return has no sequence number, and
+// messages need no id, so the content identifies it. Equal messages are interchangeable.
+func (s *sender) matchReturn(r amqp.Return) {
+	content := amqp.Publishing{
+		Headers: r.Headers, ContentType: r.ContentType, ContentEncoding: r.ContentEncoding, DeliveryMode: r.DeliveryMode,
+		Priority: r.Priority, CorrelationId: r.CorrelationId, ReplyTo: r.ReplyTo, Expiration: r.Expiration,
+		MessageId: r.MessageId, Timestamp: r.Timestamp, Type: r.Type, AppId: r.AppId,
+	}
+	var similar []*publication
+	for _, p := range s.inFlight {
+		if p.returned || p.key != r.RoutingKey || !bytes.Equal(p.message.Body, r.Body) {
+			continue
+		}
+		if content.Body = p.message.Body; reflect.DeepEqual(content, p.message) {
+			p.returned = true
+			return
+		}
+		similar = append(similar, p)
+	}
+	for _, p := range similar { // a broker plugin has changed the headers
+		p.returned, p.ambiguous = len(similar) == 1, true
+	}
+}

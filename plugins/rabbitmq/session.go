@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+// session has two connections to one server. During a resource alarm the broker stops reading
+// from connections that publish, and acks must still reach it.
+type session struct {
+	settings   *settings.Settings
+	log        *slog.Logger
+	consuming  *connection
+	publishing *connection
+	blocked    atomic.Pointer[core.Fault] // set while the broker blocks publishing
+	tasks      sync.WaitGroup             // goroutines that end once the connections are closed
+	closing    chan struct{}
+
+	inspecting chan struct{} // a lock on inspector that can be awaited with a context
+	inspector  *amqp.Channel // asks for backlogs, so that a refusal closes no consumer's channel
+
+	mu      sync.Mutex
+	senders map[route]*sender
+	readers map[*driver.Subscription]string // the queue of each running Read
+}
+
+// dial connects to the first server that answers.
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+	servers, err := parseServers(e.Settings.URL)
+	if err != nil {
+		return nil, err
+	}
+	s := &session{
+		settings: e.Settings, log: e.Logger, closing: make(chan struct{}), inspecting: make(chan struct{}, 1),
+		senders: make(map[route]*sender), readers: make(map[*driver.Subscription]string),
+	}
+	var failures error
+	for _, server := range servers {
+		if err = s.open(ctx, server); err == nil {
+			return s, nil
+		}
+		failures = errors.Join(failures, err)
+	}
+	return nil, failures
+}
+
+func (s *session) open(ctx context.Context, to server) (err error) {
+	if s.consuming, err = connect(ctx, s.settings, to, "longshore consumer"); err != nil {
+		return err
+	}
+	if s.publishing, err = connect(ctx, s.settings, to, "longshore publisher"); err != nil {
+		s.consuming.close(ctx)
+		return err
+	}
+	changes := s.publishing.NotifyBlocked(make(chan amqp.Blocking, 1))
+	s.tasks.Go(func() {
+		for change := range changes {
+			var fault *core.Fault
+			if change.Active {
+				fault = transientf(core.FaultExhausted, "RabbitMQ has blocked publishing: %s; free memory or disk space on the broker", change.Reason)
+			}
+			s.blocked.Store(fault)
+		}
+	})
+	return nil
+}
+
+// Ping needs no I/O, because the client's heartbeats close a dead connection.
+func (s *session) Ping(context.Context) error {
+	for _, c := range []*connection{s.consuming, s.publishing} {
+		if err := c.err(); err != nil {
+			return err
+		}
+	}
+	if fault := s.blocked.Load(); fault != nil {
+		return fault
+	}
+	return nil
+}
+
+func (s *session) Close(ctx context.Context) error {
+	s.mu.Lock()
+	close(s.closing)
+	s.mu.Unlock()
+	if s.blocked.Load() != nil {
+		_ = s.publishing.socket.Close() // the broker would not read the request to close
+	}
+	s.tasks.Go(func() { s.consuming.close(ctx) })
+	s.publishing.close(ctx)
+	s.tasks.Wait()
+	return nil
+}

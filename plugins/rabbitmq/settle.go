@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"context"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// Settle sends the verdicts. The broker does not answer them.
+func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	c := verdicts[0].Handle.(handle).consumer
+	c.settling.Lock()
+	defer c.settling.Unlock()
+	if c.ch.IsClosed() { // the broker has requeued the messages, and pump is about to say why
+		for i := range verdicts {
+			fail(i, driver.ErrStale)
+		}
+		return
+	}
+	acks := make([]uint64, 0, len(verdicts))
+	for i, v := range verdicts {
+		tag := v.Handle.(handle).tag
+		if v.Kind == core.VerdictAck {
+			acks = append(acks, tag)
+			continue
+		}
+		// Unlike a nack, a reject raises the delivery count in every version of RabbitMQ.
+		fail(i, c.ch.Reject(tag, v.Kind == core.VerdictRequeue))
+		c.forget([]uint64{tag})
+	}
+	if err := c.ack(acks); err != nil {
+		for i, v := range verdicts {
+			if v.Kind == core.VerdictAck {
+				fail(i, err)
+			}
+		}
+	}
+}
+
+// ack acks the oldest deliveries with one frame, and those behind a gap one by one.
+func (c *consumer) ack(tags []uint64) error {
+	slices.Sort(tags)
+	oldest := c.forget(tags)
+	for i := max(oldest-1, 0); i < len(tags); i++ {
+		if err := c.ch.Ack(tags[i], i < oldest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forget removes sorted tags from the unacked ones. It returns how many of them have no older
+// delivery that stays unacked.
+func (c *consumer) forget(tags []uint64) (oldest int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for oldest < min(len(tags), len(c.unacked)) && tags[oldest] == c.unacked[oldest] {
+		oldest++
+	}
+	c.unacked = c.unacked[oldest:]
+	for _, tag := range slices.Backward(tags[oldest:]) {
+		if i, found := slices.BinarySearch(c.unacked, tag); found {
+			c.unacked = slices.Delete(c.unacked, i, i+1)
+		}
+	}
+	return oldest
+}

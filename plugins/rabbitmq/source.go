@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+const (
+	quorum  = "quorum"
+	classic = "classic"
+
+	// defaultDeliveryLimit is how often a quorum queue of RabbitMQ 4 redelivers a message.
+	defaultDeliveryLimit = 20
+	noDeliveryLimit      = -1
+)
+
+// source is a subscription's name and options, checked and with the endpoint's defaults.
+type source struct {
+	settings.SubscribeOptions
+	queue    string // empty for a temporary queue, until the broker names it
+	bindings []route
+	limit    int // the queue's delivery limit
+}
+
+func parseSource(set *settings.Settings, r pluginapi.Registration) (*source, error) {
+	s := &source{limit: noDeliveryLimit}
+	if err := cmp.Or(checkName("name", r.Name), r.Options.Bind(&s.SubscribeOptions)); err != nil {
+		return nil, err
+	}
+	named := parseName(r.Name)
+	if err := s.checkOptions(named); err != nil {
+		return nil, err
+	}
+	if s.queue = named.key; named.exchange != "" {
+		s.queue, s.bindings = s.Group, []route{named}
+	}
+	for i, name := range s.Bindings {
+		path, binding := fmt.Sprintf("bindings[%d]", i), parseName(name)
+		if binding.exchange == "" {
+			return nil, invalid(path, "names no exchange", "write it as exchange/key")
+		}
+		if err := checkName(path, name); err != nil {
+			return nil, err
+		}
+		s.bindings = append(s.bindings, binding)
+	}
+	if s.QueueType = cmp.Or(s.QueueType, set.QueueType); s.Temporary {
+		s.queue, s.QueueType = "", classic
+	}
+	switch {
+	case s.DeliveryLimit != nil && s.QueueType != quorum:
+		return nil, invalid("delivery_limit", "applies only to quorum queues", "remove it")
+	case s.DeliveryLimit != nil:
+		s.limit = *s.DeliveryLimit
+	case s.QueueType == quorum && !set.AutoCreate:
+		s.limit = defaultDeliveryLimit
+	}
+	return s, nil
+}
+
+func (s *source) checkOptions(named route) error {
+	switch isQueue := named.exchange == ""; {
+	case isQueue && s.Temporary:
+		return invalid("temporary", "reading a queue would take messages from its consumers", "subscribe to the exchange that feeds it, as exchange/key")
+	case isQueue && s.Group != "" && s.Group != named.key:
+		return invalid("group", "all consumers of a queue share its messages", "remove group, or subscribe to exchange/key to give each group its own queue")
+	case s.Temporary && s.Group != "":
+		return invalid("group", "a temporary subscription has its own queue", "remove group or temporary")
+	case !isQueue && !s.Temporary && s.Group == "":
+		return invalid("group", "is required for a subscription to an exchange", "set it to the name of this subscription's queue")
+	case len(s.Group) > maxShortString || strings.ContainsAny(s.Group, "\r\n"):
+		return invalid("group", "is not a valid queue name", "use one line of at most 255 bytes")
+	}
+	return nil
+}
+
+func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.Source) error {
+	s, err := parseSource(set, r)
+	if err != nil {
+		return err
+	}
+	own := route{key: s.queue}
+	out.Group = s.queue
+	out.Matches = func(name string) bool {
+		to := parseName(name)
+		return to == own || slices.ContainsFunc(s.bindings, func(b route) bool { return b.matches(to) })
+	}
+	if len(s.bindings) == 0 && own.String() == r.Name {
+		out.Matches = nil
+	}
+	c := &out.Capabilities
+	c.Address, c.MaxHold = own.String(), time.Duration(s.ConsumerTimeout)
+	if s.DeadLetterExchange {
+		c.Reject = core.RejectDeadLetters
+	}
+	if s.QueueType == quorum {
+		// The queue also counts prefetched messages that return when a consumer closes.
+		c.Overcounts, c.MaxDeliveries = true, s.maxDeliveries()
+	} else {
+		c.Counts = core.CountNone
+	}
+	if s.Temporary {
+		c.Unsettled, c.Durable = core.UnsettledLost, false
+		out.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
+	}
+	return nil
+}
+
+// maxDeliveries returns how often the queue delivers a message, or 0 if there is no limit.
+func (s *source) maxDeliveries() uint32 { return uint32(s.limit + 1) }

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"fmt"
+	"strings"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// createQueue creates a durable queue if there is none. It reports whether the queue has the
+// given type and delivery limit. An existing queue with other arguments is left as it is.
+func (c *connection) createQueue(name, queueType string, limit int) (same bool, err error) {
+	args := amqp.Table{amqp.QueueTypeArg: queueType}
+	// RabbitMQ 3 has no default limit, and no value that stands for none.
+	version, _ := c.Properties["version"].(string)
+	if queueType == quorum && (limit != noDeliveryLimit || !strings.HasPrefix(version, "3.")) {
+		args["x-delivery-limit"] = limit
+	}
+	return c.create(func(ch *amqp.Channel) error {
+		_, err := ch.QueueDeclare(name, true, false, false, false, args)
+		return err
+	}, findQueue(name))
+}
+
+func findQueue(name string) func(*amqp.Channel) error {
+	return func(ch *amqp.Channel) error {
+		_, err := ch.QueueDeclarePassive(name, false, false, false, false, nil)
+		return err
+	}
+}
+
+// createExchange creates a durable topic exchange, unless there is an exchange of any type.
+func (c *connection) createExchange(name string) error {
+	_, err := c.create(func(ch *amqp.Channel) error {
+		return ch.ExchangeDeclare(name, amqp.ExchangeTopic, true, false, false, false, nil)
+	}, func(ch *amqp.Channel) error {
+		return ch.ExchangeDeclarePassive(name, amqp.ExchangeTopic, false, false, false, false, nil)
+	})
+	return err
+}
+
+// create calls declare, and ignores its refusal unless the object is missing.
+func (c *connection) create(declare, find func(*amqp.Channel) error) (declared bool, err error) {
+	if err = c.withChannel(declare); channelException(err) != nil && !isMissing(c.withChannel(find)) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// checkQueueType returns an error unless the queue exists and has the given type. AMQP has no way
+// to ask for it, but the broker names it when it refuses a consumer argument that only streams
+// take. That needs only the read permission, and takes no message.
+func (c *connection) checkQueueType(name, want string) error {
+	err := c.withChannel(func(ch *amqp.Channel) error {
+		if err := ch.Qos(1, 0, false); err != nil {
+			return err
+		}
+		_, err := ch.Consume(name, "", false, false, false, false, amqp.Table{"x-stream-offset": "next"})
+		return err
+	})
+	switch e := channelException(err); {
+	case err == nil:
+		return faultf(core.FaultUnsupported, "read queue %q: it is a stream, or of an unknown type; use a quorum or classic queue", name)
+	case e == nil || e.Code != amqp.PreconditionFailed:
+		return err
+	case strings.HasSuffix(e.Reason, "rabbit_"+want+"_queue"):
+		return nil
+	case strings.HasSuffix(e.Reason, "rabbit_quorum_queue"):
+		return faultf(core.FaultInvalid, "read queue %q: it is a quorum queue; set queue_type: quorum", name)
+	case strings.HasSuffix(e.Reason, "rabbit_classic_queue"):
+		return faultf(core.FaultInvalid, "read queue %q: it is a classic queue, which does not count deliveries; set queue_type: classic", name)
+	default: // the broker cuts its answer at 255 bytes
+		return faultf(core.FaultUnsupported, "read queue %q: the broker's answer does not show its type (%s); use a shorter queue name", name, e.Reason)
+	}
+}
+
+// prepare makes sure that the subscription's queue exists as stated, and binds it.
+func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
+	c, known := s.consuming, src.Temporary
+	switch {
+	case src.Temporary:
+		var q amqp.Queue
+		q, err = ch.QueueDeclare("", false, true, true, false, amqp.Table{amqp.QueueTypeArg: classic})
+		src.queue = q.Name
+	case s.settings.AutoCreate:
+		known, err = c.createQueue(src.queue, src.QueueType, src.limit)
+		if !known && src.QueueType == quorum && src.DeliveryLimit == nil {
+			src.limit = defaultDeliveryLimit
+		}
+	}
+	if err == nil && !known {
+		err = c.checkQueueType(src.queue, src.QueueType)
+	}
+	if err != nil {
+		return err
+	}
+	for _, b := range src.bindings {
+		if s.settings.AutoCreate && !src.Temporary { // a temporary subscription leaves nothing behind
+			err = c.createExchange(b.exchange)
+		}
+		if err == nil {
+			err = ch.QueueBind(src.queue, b.key, b.exchange, false, nil)
+		}
+		if src.Temporary && isMissing(err) {
+			return faultf(core.FaultNotFound, "there is no exchange %q; create it, since a temporary subscription does not", b.exchange)
+		}
+		if err != nil {
+			return fmt.Errorf("bind to %s: %w", b, err)
+		}
+	}
+	return nil
+}
