@@ -28,10 +28,14 @@ func (c *checker) checkAckTimeout(source *Capabilities) {
 }
 
 // checkOrder warns if KeepOrder is set but the source can deliver one key's messages to
-// several replicas.
+// several replicas, or redeliver them out of order.
 func (c *checker) checkOrder(source *Capabilities) {
 	switch {
 	case !c.declared.KeepOrder:
+	case source.Unsettled == UnsettledOnTimeout && !source.Rewinds:
+		c.addWarning("KeepOrder", fmt.Sprintf("order is kept only within one run of one instance: after a restart, later messages can overtake "+
+			"unacked ones, which wait for the ack timeout of %s", shortDuration(source.MaxHold)),
+			"make the handler detect older messages, or use a source that redelivers in order")
 	case source.Order == OrderNone:
 		c.addWarning("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
 			"run one instance, or use a subscription that keeps each key on one replica")
