@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package nats_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestStartAppliesOnlyToNewGroups(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	f.produce("old")
+	first := f.subscribe(f.name, options{Group: "first"}).expect("old")[0]
+	atEnd := f.subscribe(f.name, options{Group: "end", Start: "end"})
+	f.produce("new")
+	atEnd.expect("new")
+	f.subscribe(f.name, options{Group: "time", Start: first.PublishedAt.Add(1).Format(time.RFC3339Nano)}).expect("new")
+	f.subscribe(f.name, options{Group: "first", Start: "end"}).expect("new")
+}
+
+func TestExistingConsumerNarrowsCapabilitiesAndStaysUnchanged(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{Storage: jetstream.MemoryStorage, MaxAge: time.Hour})
+	f.createConsumer(jetstream.ConsumerConfig{AckWait: 20 * time.Second, MaxDeliver: 4, MaxRequestBatch: 2, MaxRequestMaxBytes: 4096, MaxRequestExpires: 3 * time.Second})
+	before := f.consumerInfo().Config
+	sub := f.subscribe(f.name, options{Group: "g"})
+	if c := sub.Profiles()[0]; c.MaxHold != 20*time.Second || c.MaxDeliveries != 4 || c.Durable {
+		t.Errorf("got %+v", c)
+	}
+	f.produce("1", "2", "3")
+	sub.expect("1", "2", "3")
+	if diff := cmp.Diff(f.consumerInfo().Config, before); diff != "" {
+		t.Error(diff)
+	}
+	f.awaitLog("WARN", "max_ack_pending=1000")
+	f.awaitLog("WARN", "max_age=1h")
+}
+
+func TestUnsuitableConsumerIsRefused(t *testing.T) {
+	t.Parallel()
+	for want, config := range map[string]jetstream.ConsumerConfig{
+		"backoff":         {BackOff: []time.Duration{time.Minute}},
+		"AckNone":         {AckPolicy: jetstream.AckNonePolicy},
+		"AckAll":          {AckPolicy: jetstream.AckAllPolicy},
+		"only headers":    {HeadersOnly: true},
+		"priority groups": {PriorityGroups: []string{"a"}, PriorityPolicy: jetstream.PriorityPolicyOverflow},
+		"ack wait of 30s": {},
+		"push consumer":   {DeliverSubject: "pushed"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := newFixture(t)
+			f.createStream(jetstream.StreamConfig{})
+			f.createConsumer(config)
+			_, err := f.open(f.name, options{Group: "g", AckWait: core.Duration(time.Minute)})
+			wantFault(t, err, core.FaultConflict, want, "another group")
+		})
+	}
+}
+
+func TestGroupReadsOneSubjectOfAStream(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	f.subscribe(f.name+".paid", options{Group: "g"})
+	for _, other := range []string{".sent", ".*"} {
+		_, err := f.open(f.name+other, options{Group: "g"})
+		wantFault(t, err, core.FaultConflict, f.name+".paid", "another group")
+	}
+}
+
+func TestUnfilteredConsumerNeedsASubjectForTheWholeStream(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{Subjects: []string{f.name + ".*"}})
+	_, err := f.js.CreateConsumer(t.Context(), f.name, jetstream.ConsumerConfig{Durable: "g"})
+	check(t, err)
+	f.subscribe(f.name+".>", options{Group: "g"})
+	_, err = f.open(f.name+".paid", options{Group: "g"})
+	wantFault(t, err, core.FaultConflict)
+}
+
+func TestDelayedNaksDoNotStallTheConsumer(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	const n = 1001 // more than the server's default MaxAckPending
+	f.produce(slices.Repeat([]string{"retry"}, n)...)
+	sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(time.Hour)})
+	sub.settle(pluginapi.Verdict{Kind: core.VerdictRequeue, Delay: time.Hour}, sub.take(n)...)
+	f.produce("next")
+	sub.expect("next")
+	waittest.Until(t, "the backlog", func() bool { return sub.Subscription.(pluginapi.StatsReporter).Stats().Backlog == n+1 })
+	f.log.ExpectNoWarnings(t)
+}
+
+func TestNewConsumerRespectsTheStreamsLimits(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{ConsumerLimits: jetstream.StreamConsumerLimits{MaxAckPending: 7, InactiveThreshold: 4 * time.Minute}})
+	f.subscribe(f.name, options{Temporary: true})
+	f.subscribe(f.name, options{Group: "g"})
+	f.awaitLog("WARN", "max_ack_pending=7")
+}
+
+func TestMessagesThatTheServerGivesUpOnAreLogged(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{MaxMsgs: 2})
+	f.createConsumer(jetstream.ConsumerConfig{MaxDeliver: 1})
+	sub := f.subscribe(f.name, options{Group: "g"})
+	f.produce("evicted", "exhausted")
+	sub.settle(pluginapi.Verdict{Kind: core.VerdictRequeue}, sub.take(2)[1])
+	f.produce("next")
+	sub.expect("next")
+	f.awaitLog("ERROR", "sequence=1", "deleted")
+	f.awaitLog("ERROR", "sequence=2", "max_deliver")
+}
+
+func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	acks, err := f.js.Conn().SubscribeSync("$JS.ACK.>")
+	check(t, err)
+	sub := f.subscribe(f.name, options{Group: "g"})
+	// The second message fits in the pull, but arrives when the host has stopped asking.
+	f.produce("first")
+	for batch := (pluginapi.Batch{}); len(batch.Deliveries) == 0; {
+		batch, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
+		check(t, err)
+	}
+	f.produce("prefetched")
+	if f.consumerInfo().NumPending > 0 && !waittest.Within(10*time.Second, func() bool { return f.consumerInfo().NumPending == 0 }) {
+		return // the machine was so slow that the pull expired, so nothing was prefetched
+	}
+	for {
+		m, err := acks.NextMsg(waittest.Timeout)
+		check(t, err)
+		if strings.Contains(m.Subject, f.name) && string(m.Data) == "+WPI" {
+			break
+		}
+	}
+	sub.expect("prefetched")
+}
+
+func TestMessageLargerThanTheRoomArrives(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	large := strings.Repeat("x", 200<<10)
+	f.produce("before", large, "after")
+	if d := f.subscribe(f.name, options{Group: "g"}).expect("before", large, "after")[1]; d.Attempt != 1 {
+		t.Errorf("got attempt %d, want 1", d.Attempt)
+	}
+}
+
+func TestMessageThatTheClientCannotReadDoesNotBlockOthers(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	_, err := f.js.PublishMsg(t.Context(), &natsgo.Msg{Subject: f.name, Header: natsgo.Header{"Status": {"done"}}})
+	check(t, err)
+	f.produce("next")
+	sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(time.Second)})
+	batch, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
+	if err != nil || len(batch.Reports) != 1 || !strings.Contains(batch.Reports[0].Fault.Message, "Status header") {
+		t.Fatalf("got %+v, %v, want a report", batch, err)
+	}
+	for len(batch.Deliveries) == 0 {
+		batch, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
+		check(t, err)
+	}
+}
+
+func TestDeletedConsumerIsRecreated(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	sub := f.subscribe(f.name, options{Group: "g"})
+	check(t, f.js.DeleteConsumer(t.Context(), f.name, "g"))
+	f.produce("1")
+	sub.expect("1")
+}
+
+func TestTemporaryLeavesAnInterestStreamAsItWas(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{Retention: jetstream.InterestPolicy})
+	service := f.subscribe(f.name, options{Group: "g"})
+	f.produce("old")
+	watcher := f.subscribe(f.name, options{Temporary: true})
+	f.produce("acked", "unacked")
+	watcher.settle(ack, watcher.expect("acked")...)
+	check(t, watcher.Close(context.Background()))
+	if got := f.stream().CachedInfo().State.Consumers; got != 1 {
+		t.Errorf("got %d consumers, want 1", got)
+	}
+	service.settle(ack, service.expect("old", "acked", "unacked")...)
+	waittest.Until(t, "an empty stream", func() bool { return f.stream().CachedInfo().State.Msgs == 0 })
+}
+
+func TestWorkQueueServesAGroupAndRefusesTemporary(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{Retention: jetstream.WorkQueuePolicy})
+	f.produce("job")
+	_, err := f.open(f.name, options{Temporary: true, Start: "beginning"})
+	wantFault(t, err, core.FaultUnsupported, "work queue")
+	sub := f.subscribe(f.name, options{Group: "g"})
+	_, err = f.open(f.name, options{Group: "other"})
+	wantFault(t, err, core.FaultInvalid, "workqueue")
+	sub.settle(ack, sub.expect("job")...)
+	waittest.Until(t, "an empty stream", func() bool { return f.stream().CachedInfo().State.Msgs == 0 })
+}

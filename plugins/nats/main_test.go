@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"os"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+)
+
+// Cleanups run after the last test. The integration tests add their shared server.
+var Cleanups []func()
+
+func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, Cleanups...)) }

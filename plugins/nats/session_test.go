@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package nats_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/nats-io/nkeys"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/certtest"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+const secureConfig = `
+tls { cert_file: %[1]q, key_file: %[2]q, ca_file: %[3]q, verify: true, timeout: 60 }
+authorization { timeout: 60, users: [
+  {user: admin, password: secret}
+  {user: deaf, password: secret, permissions: {subscribe: {deny: ">"}}}
+  {user: limited, password: secret, permissions: {
+    subscribe: "_INBOX.>"
+    publish: {deny: ["open.denied", "$JS.API.STREAM.CREATE.>", "$JS.API.CONSUMER.CREATE.*.nocreate.>", "$JS.API.CONSUMER.MSG.NEXT.*.nopull", "$JS.ACK.*.noack.>", "$JS.ACK.*.*.*.noack.>"]}
+  }}
+]}`
+
+func TestTLSLoginsAndPermissions(t *testing.T) {
+	t.Parallel()
+	dir, authority := t.TempDir(), certtest.NewAuthority()
+	files := credential.TLS{CA: filepath.Join(dir, "ca"), Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key")}
+	check(t, authority.Write(files.CA, ""))
+	check(t, authority.Issue("127.0.0.1").Write(files.Cert, files.Key))
+	server := daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf(secureConfig, files.Cert, files.Key, files.CA)}.Setup)
+	as := func(t *testing.T, user string) *fixture {
+		f := fixtureAt(t, server.URL, natsgo.UserInfo("admin", "secret"), natsgo.RootCAs(files.CA), natsgo.ClientCert(files.Cert, files.Key))
+		f.name, f.settings.TLS, f.settings.Username, f.settings.PasswordFile = "open", files, user, tempFile(t, "secret\n")
+		return f
+	}
+	as(t, "admin").createStream(jetstream.StreamConfig{})
+
+	for want, change := range map[string]func(*settings.Settings){
+		"check username and password": func(s *settings.Settings) { s.PasswordFile, s.Password = "", core.NewSecret("wrong") },
+		"check tls_ca":                func(s *settings.Settings) { s.CA = "" },
+		"subscribe to _INBOX.>":       func(s *settings.Settings) { s.Username = "deaf" },
+		"enable TLS":                  func(s *settings.Settings) { s.URL = settings.URL(shared.Server(t).URL) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := as(t, "admin")
+			change(&f.settings)
+			_, err := f.dial(f.settings)
+			wantFault(t, err, core.FaultDenied, want)
+		})
+	}
+	t.Run("denied subscriptions fail at startup", func(t *testing.T) {
+		f := as(t, "limited")
+		f.settings.AutoCreate = true
+		for _, c := range [][3]string{{"new", "g", "STREAM.CREATE.new"}, {"open", "nocreate", "CONSUMER.CREATE.open"}, {"open", "nopull", "MSG.NEXT.open.nopull"}} {
+			_, err := f.open(c[0], options{Group: c[1]})
+			wantFault(t, err, core.FaultDenied, c[2], "publish permissions")
+		}
+	})
+	t.Run("a denied publish is refused alone", func(t *testing.T) {
+		f := as(t, "limited")
+		denied := servicetest.Message("open.denied", "1")
+		errs := f.publish(f.connect(), denied, servicetest.Message("open.allowed", "2"), denied)
+		wantFault(t, errs[0], core.FaultDenied, "open.denied")
+		check(t, errs[1])
+		wantFault(t, errs[2], core.FaultDenied, "open.denied")
+	})
+	t.Run("a denied ack makes the endpoint unready", func(t *testing.T) {
+		f := as(t, "limited")
+		f.produce("1")
+		conn, reasons := f.connect(), new(servicetest.Log)
+		conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { _, _ = fmt.Fprintln(reasons, s.Reason) })
+		sub, err := f.openOn(conn, f.name, options{Group: "noack"})
+		check(t, err)
+		sub.settle(ack, sub.expect("1")...)
+		waittest.Until(t, "the reason", func() bool { return len(reasons.Lines("may not publish to $JS.ACK.")) > 0 })
+		f.awaitLog("WARN", "will not be logged")
+	})
+}
+
+func TestCredentialsFileLogin(t *testing.T) {
+	t.Parallel()
+	must := func(s string, err error) string { check(t, err); return s }
+	newKey := func(create func() (nkeys.KeyPair, error)) (nkeys.KeyPair, string) {
+		key, err := create()
+		check(t, err)
+		return key, must(key.PublicKey())
+	}
+	operator, operatorID := newKey(nkeys.CreateOperator)
+	account, accountID := newKey(nkeys.CreateAccount)
+	_, systemID := newKey(nkeys.CreateAccount)
+	claims := jwt.NewAccountClaims(accountID)
+	claims.Limits.DiskStorage = jwt.NoLimit
+	server := daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf("operator: %q\nsystem_account: %s\nresolver: MEMORY\nresolver_preload: {%[2]s: %q, %s: %q}",
+		must(jwt.NewOperatorClaims(operatorID).Encode(operator)), systemID, must(jwt.NewAccountClaims(systemID).Encode(operator)), accountID, must(claims.Encode(operator)))}.Setup)
+	credentials := func(issuer nkeys.KeyPair) string {
+		user, id := newKey(nkeys.CreateUser)
+		seed, err := user.Seed()
+		check(t, err)
+		content, err := jwt.FormatUserConfig(must(jwt.NewUserClaims(id).Encode(issuer)), seed)
+		check(t, err)
+		return tempFile(t, string(content))
+	}
+	valid := credentials(account)
+	f := fixtureAt(t, server.URL, natsgo.UserCredentials(valid))
+	f.settings.AutoCreate, f.settings.CredentialsFile = true, valid
+	check(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0])
+
+	stranger, _ := newKey(nkeys.CreateAccount)
+	f.settings.CredentialsFile = credentials(stranger)
+	_, err := f.dial(f.settings)
+	wantFault(t, err, core.FaultDenied, "credentials_file")
+	f.settings.CredentialsFile = tempFile(t, "something else")
+	_, err = f.dial(f.settings)
+	wantFault(t, err, core.FaultInvalid, "credentials_file")
+}
+
+func TestSecondServerIsTriedIfTheFirstIsDown(t *testing.T) {
+	f := newFixture(t)
+	port, release, err := freeport.Reserve()
+	check(t, err)
+	defer func() { check(t, release()) }()
+	f.settings.URL = settings.URL(fmt.Sprintf("nats://127.0.0.1:%d, %s", port, string(f.settings.URL)))
+	for range 8 { // the client shuffles the servers
+		f.connect()
+	}
+}
+
+func TestRestartWithARotatedToken(t *testing.T) {
+	t.Parallel()
+	token := tempFile(t, "first")
+	server := daemon.Start(t, natsbroker.Config{Extra: "authorization { token: first, timeout: 60 }"}.Setup)
+	onDisk, inMemory := fixtureAt(t, server.URL, natsgo.Token("first")), fixtureAt(t, server.URL, natsgo.Token("first"))
+	onDisk.createStream(jetstream.StreamConfig{})
+	inMemory.createStream(jetstream.StreamConfig{Storage: jetstream.MemoryStorage})
+	onDisk.settings.TokenFile, inMemory.settings.TokenFile, inMemory.settings.AutoCreate = token, token, true
+	long := options{Group: "g", AckWait: core.Duration(time.Hour)}
+	kept, lost, watcher := onDisk.subscribe(onDisk.name, long), inMemory.subscribe(inMemory.name, long), onDisk.subscribe(onDisk.name, options{Temporary: true})
+	onDisk.produce("before")
+	inMemory.produce("before")
+	keptBefore, lostBefore := kept.expect("before"), lost.expect("before")
+
+	check(t, server.Process.Stop())
+	config := filepath.Join(server.Dir, "nats.conf")
+	content, err := os.ReadFile(config)
+	check(t, err)
+	check(t, os.WriteFile(config, bytes.Replace(content, []byte("token: first"), []byte("token: second"), 1), 0o600))
+	check(t, os.WriteFile(token, []byte("second"), 0o600))
+	check(t, server.Start())
+	onDisk.js = fixtureAt(t, server.URL, natsgo.Token("second")).js
+	inMemory.js = onDisk.js
+
+	// A delivery can be acked through the new connection.
+	onDisk.produce("after")
+	kept.settle(ack, append(keptBefore, kept.expect("after")...)...)
+	waittest.Until(t, "both acks", func() bool { return onDisk.consumerInfo().NumAckPending == 0 })
+	// A temporary subscription keeps its position.
+	watcher.expect("before", "after")
+	// An ack for the lost stream must not remove the new stream's message with the same number.
+	check(t, inMemory.publish(inMemory.connect(), servicetest.Message(inMemory.name, "after"))[0])
+	lost.expect("after")
+	if got := lost.settle(ack, lostBefore...); got != pluginapi.ResultStale {
+		t.Errorf("got %v, want stale", got)
+	}
+}

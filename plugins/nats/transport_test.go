@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+func TestBadSettingsNameTheirField(t *testing.T) {
+	for raw, want := range map[string]string{
+		`{"url":"nats://u:p@a:4222, tls://b"}`:                                 "",
+		`{"url":"a:4222"}`:                                                     "url",
+		`{"url":"nats://a,"}`:                                                  "url",
+		`{"url":"http://a"}`:                                                   "url",
+		`{"url":"nats://u:hunter2%@a"}`:                                        "url",
+		`{"url":"nats://u:1/hunter2@a"}`:                                       "url",
+		`{"url":"nats://u:hunter2@a","token":"t"}`:                             "token",
+		`{"url":"nats://a","token":"t","token_file":"f"}`:                      "token_file",
+		`{"url":"nats://a","username":"u","credentials_file":"f"}`:             "credentials_file",
+		`{"url":"nats://a","password":"hunter2"}`:                              "username",
+		`{"url":"nats://a","username":"u","password":"p","password_file":"f"}`: "password_file",
+		`{"url":"nats://a","tls_key":"f"}`:                                     "tls_cert",
+	} {
+		_, err := New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(raw))})
+		var got string
+		if f, ok := errors.AsType[*core.Fault](err); ok {
+			got = f.Diagnostics[0].Path
+		}
+		if got != want || strings.Contains(fmt.Sprint(err), "hunter2") {
+			t.Errorf("%s: got %v, want an error for %q without the password", raw, err, want)
+		}
+	}
+}
+
+func inspect(t *testing.T, u pluginapi.Usage) pluginapi.Inspection {
+	t.Helper()
+	e, err := New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(`{"url":"nats://a"}`))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e.Inspect(u)
+}
+
+func TestBadSubscriptionsNameTheirOption(t *testing.T) {
+	for _, c := range []struct{ name, options, want string }{
+		{"orders.*.>", `{"group":"g","start":"2026-01-31T12:00:00Z"}`, ""},
+		{"orders", `{"temporary":true}`, ""},
+		{"orders", `{}`, "group"},
+		{"orders", `{"group":"a.b"}`, "group"},
+		{"orders", `{"group":"g","temporary":true}`, "group"},
+		{"orders", `{"group":"g","stream":"a b"}`, "stream"},
+		{"orders", `{"group":"g","start":"yesterday"}`, "start"},
+		{"orders.>.paid", `{"group":"g"}`, "name"},
+		{"orders.", `{"group":"g"}`, "name"},
+		{"orders\r\nPUB", `{"group":"g"}`, "name"},
+	} {
+		r := pluginapi.Registration{Name: c.name, Options: pluginapi.NewOptions([]byte(c.options))}
+		var got string
+		for _, f := range inspect(t, pluginapi.Usage{Registrations: []pluginapi.Registration{r}}).Registrations[0].Findings {
+			got += f.Option
+		}
+		if got != c.want {
+			t.Errorf("%q %s: got a finding for %q, want %q", c.name, c.options, got, c.want)
+		}
+	}
+}
+
+func TestBadDestinationsAreRefused(t *testing.T) {
+	for _, name := range []string{"orders.*", ">", "$JS.API.STREAM.DELETE.orders", "a b", "\xff", strings.Repeat("a", maxSubject+1)} {
+		if checkDestination(new(settings.Settings), name, new(core.Publishing)) == nil {
+			t.Errorf("%.40q was accepted", name)
+		}
+	}
+}
+
+func TestCovers(t *testing.T) {
+	for pair, want := range map[string]bool{
+		"a a": true, "a b": false, "a a.b": false, "a.b a": false, "a* ab": false,
+		"a.* a.b": true, "a.* a.*": true, "a.* a.b.c": false, "a.* a.>": false, "a.b a.*": false,
+		"a.> a.b.c": true, "a.> a.>": true, "a.> a": false, "> a": true,
+	} {
+		pattern, subject, _ := strings.Cut(pair, " ")
+		if got := covers(pattern, subject); got != want {
+			t.Errorf("covers(%q, %q) = %v, want %v", pattern, subject, got, want)
+		}
+	}
+}
+
+func FuzzSubject(f *testing.F) {
+	for _, seed := range []string{"orders.*", "a/b.>", "..", "a" + strings.Repeat("é", 200)} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, subject string) {
+		if checkSubject(subject) == nil && (!covers(subject, subject) || !isName(hashedName(subject)) || !isName(streamName(firstToken(subject)))) {
+			t.Errorf("%q does not match itself, or has no valid stream name", subject)
+		}
+	})
+}
+
+func FuzzParseDenial(f *testing.F) {
+	f.Add(`a to "b`)
+	f.Fuzz(func(t *testing.T, subject string) {
+		parseDenial(fmt.Errorf("%w: %s", nats.ErrPermissionViolation, subject))
+		got, ok := parseDenial(fmt.Errorf("%w: Permissions Violation for Publish to %s", nats.ErrPermissionViolation, strconv.Quote(subject)))
+		if want := (denial{subject: subject, publish: true}); !ok || got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
