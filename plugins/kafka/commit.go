@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	// commitInterval is the least time between commits. It bounds both the coordinator's load
+	// and the finished work that a crash repeats.
+	commitInterval = 100 * time.Millisecond
+	// commitGrace is how long commits may fail before health reports it. Some fail in any rebalance.
+	commitGrace = 5 * time.Second
+)
+
+// commitUntil commits acks as they arrive, and a last time when stop is closed.
+func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
+	commit := func() error {
+		m.moving.Lock()
+		defer m.moving.Unlock()
+		return m.commit(ctx, m.client)
+	}
+	pause := time.NewTimer(commitInterval)
+	defer pause.Stop()
+	var failingSince time.Time
+	for wake := m.progress; ; {
+		select {
+		case <-stop:
+			if err := retry(ctx, commit); err != nil {
+				m.session.log.Warn("cannot commit the last acks; expect duplicates", "topic", m.sub.Name, "error", err)
+			}
+			return
+		case <-wake:
+		case <-pause.C:
+			if wake = m.progress; failingSince.IsZero() {
+				continue
+			}
+		}
+		var problem error
+		if err := commit(); err == nil {
+			failingSince = time.Time{}
+		} else if failingSince = cmp.Or(failingSince, time.Now()); time.Since(failingSince) > commitGrace {
+			problem = fault("commit for group "+m.options.Group, err)
+		}
+		m.mu.Lock()
+		m.commitErr = problem
+		m.mu.Unlock()
+		wake = nil
+		pause.Reset(commitInterval)
+	}
+}
+
+// commit commits the partitions that have moved since their last commit. m.moving is held.
+func (m *member) commit(ctx context.Context, client *kgo.Client) error {
+	moved := make(map[int32]kgo.EpochOffset)
+	m.mu.Lock()
+	for id, p := range m.partitions {
+		if p.finished.Offset != p.committed && p.finished.Offset != unknown {
+			moved[id] = p.finished
+		}
+	}
+	m.mu.Unlock()
+	err := m.commitOffsets(ctx, client, moved)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, next := range moved {
+		if m.partitions[id].committed = next.Offset; err != nil {
+			m.partitions[id].committed = unknown // a failed request may have been applied
+		}
+	}
+	return err
+}
+
+// commitOffsets waits for a join in progress, which the rebalance timeout bounds.
+func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset) (failure error) {
+	if len(next) == 0 {
+		return nil
+	}
+	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{m.sub.Name: next},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
+			if failure = err; err != nil {
+				return
+			}
+			for _, t := range response.Topics {
+				for _, p := range t.Partitions {
+					failure = cmp.Or(failure, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		})
+	return failure
+}
+
+// commits returns the group's commits for the topic.
+func (m *member) commits(ctx context.Context) (offsets, error) {
+	fetched, err := m.session.admin.FetchOffsets(ctx, m.options.Group)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, nil
+	}
+	found := make(offsets)
+	for id, o := range fetched[m.sub.Name] {
+		if err = cmp.Or(err, o.Err); o.At >= 0 {
+			found[id] = o.At
+		}
+	}
+	return found, err
+}
+
+// commitStart commits the start position of a new group, for all partitions. A crash before the
+// first ack then skips nothing. Any partition without a commit was added later, and is read from
+// its beginning.
+func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
+	if m.first == nil {
+		return nil
+	}
+	existing, err := m.commits(ctx)
+	if err == nil && len(existing) == 0 {
+		start := make(map[int32]kgo.EpochOffset)
+		for id, offset := range m.first {
+			start[id] = kgo.EpochOffset{Epoch: unknown, Offset: offset}
+		}
+		err = retry(ctx, func() error { return m.commitOffsets(ctx, client, start) })
+	}
+	if err == nil {
+		m.first = nil
+	}
+	return err
+}
+
+// backlog returns the group's lag: the offsets between its commits and the end of the topic.
+func (m *member) backlog(ctx context.Context) (int, error) {
+	commits, commitsErr := m.commits(ctx)
+	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
+	ends, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
+	var lag int64
+	for id, end := range ends {
+		lag += max(end-max(commits[id], oldest[id]), 0)
+	}
+	return int(lag), cmp.Or(commitsErr, oldestErr, err)
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// remedies lists the broker's errors that do not go away by themselves.
+var remedies = []struct {
+	err  error
+	code core.FaultCode
+	fix  string
+}{
+	{kerr.SaslAuthenticationFailed, core.FaultDenied, "check username, password and sasl"},
+	{kerr.UnsupportedSaslMechanism, core.FaultDenied, "set sasl to a mechanism that the broker enables"},
+	{kerr.IllegalSaslState, core.FaultDenied, "use the broker's SASL port, or remove the login"},
+	{kerr.TopicAuthorizationFailed, core.FaultDenied, "grant this user Read on the topic to subscribe, Write to publish, and Create for auto_create"},
+	{kerr.GroupAuthorizationFailed, core.FaultDenied, "grant this user Read on the group"},
+	{kerr.ClusterAuthorizationFailed, core.FaultDenied, "grant this user Write on the topic, and IdempotentWrite on a cluster before Kafka 2.8"},
+	{kerr.UnknownTopicOrPartition, core.FaultNotFound, "create the topic, or set auto_create: true"},
+	{kerr.InvalidTopicException, core.FaultInvalid, "use another topic name"},
+	{kerr.PolicyViolation, core.FaultInvalid, "create the topic yourself"},
+	{kerr.InvalidSessionTimeout, core.FaultInvalid, "set session_timeout between the broker's group.min.session.timeout.ms and group.max.session.timeout.ms"},
+	{kerr.InconsistentGroupProtocol, core.FaultConflict, "use another group, or give its other members the cooperative-sticky assignor"},
+	{kerr.MessageTooLarge, core.FaultTooLarge, "raise the topic's max.message.bytes and the setting max_message_size"},
+	{kerr.RecordListTooLarge, core.FaultTooLarge, "raise the topic's segment.bytes"},
+	{kerr.InvalidRecord, core.FaultInvalid, "set the header partition-key if the topic is compacted"},
+	{kerr.InvalidTimestamp, core.FaultInvalid, "check this machine's clock"},
+}
+
+// fault returns the fault for an error from the client. An error without a known fix is transient.
+func fault(action string, err error) *core.Fault {
+	permanent := func(code core.FaultCode, fix string) *core.Fault {
+		return &core.Fault{Code: code, Message: fmt.Sprintf("%s: %v; %s", action, err, fix)}
+	}
+	for _, r := range remedies {
+		if errors.Is(err, r.err) {
+			return permanent(r.code, r.fix)
+		}
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return permanent(core.FaultDenied, "check tls_ca and tls_server_name")
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		return permanent(core.FaultDenied, "check tls_cert and tls_key")
+	}
+	return &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("%s: %v", action, err), Transient: true}
+}

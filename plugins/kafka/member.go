@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	// joinGrace is how long a join may take before health reports it. By default, brokers
+	// delay a new group by three seconds.
+	joinGrace = 4 * time.Second
+	// joinWait is how long startup waits for the join. It exceeds joinGrace by more than the
+	// time between pings, so that the service is never ready without being a member.
+	joinWait = joinGrace + 1500*time.Millisecond
+	// drainTimeout is how long a revoke waits for the handlers of its partitions. Reading pauses meanwhile.
+	drainTimeout = time.Second
+	// closeTimeout limits the last commit, and then the request to leave the group.
+	closeTimeout = 2 * time.Second
+)
+
+// member is a consumer in a consumer group.
+type member struct {
+	*consumer
+	ctx      context.Context //nolint:containedctx // of the Read call
+	first    offsets         // where the group starts if it is new; nil for the beginning, and after the first join
+	joinDone chan error      // gets the first join, or an error that would repeat
+
+	// These are guarded by consumer.mu.
+	outSince  time.Time // when it was last without a membership; zero while it has one
+	joinErr   error
+	commitErr error // set while commits keep failing
+}
+
+func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
+	s, timeout := c.session, time.Duration(c.session.settings.SessionTimeout)
+	m := &member{consumer: c, ctx: ctx, first: first, joinDone: make(chan error, 1), outSince: time.Now()}
+	// With a static id, a restarted plugin replaces its predecessor instead of waiting for its session to expire.
+	instanceID := fmt.Sprintf("longshore-%s-%d", s.instanceID, c.sub.ID)
+	clientCtx, abort := context.WithCancel(s.ctx) // outlives ctx, for the last commit
+	defer abort()
+	client, err := c.newClient(clientCtx,
+		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(instanceID), kgo.ConsumeTopics(c.sub.Name),
+		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // heartbeats bring the news of a rebalance
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(m),
+		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.resumeAt), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
+	)
+	if err != nil {
+		return err
+	}
+	c.client = client
+	s.mu.Lock()
+	s.members[c.sub.ID] = m
+	s.mu.Unlock()
+	stop := make(chan struct{})
+	var committer sync.WaitGroup
+	committer.Go(func() { m.commitUntil(clientCtx, stop) })
+	defer func() {
+		defer time.AfterFunc(closeTimeout, abort).Stop()
+		close(stop)
+		committer.Wait()
+		m.leave(instanceID)
+	}()
+
+	// A dead member can delay the join until its session expires. That must not fail startup.
+	select {
+	case err := <-m.joinDone:
+		if err != nil {
+			return err
+		}
+	case <-time.After(joinWait):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	c.sub.OnBacklog(m.backlog)
+	return c.poll(ctx)
+}
+
+// leave closes the client and leaves the group, which the client does not do for a static member.
+func (m *member) leave(instanceID string) {
+	s := m.session
+	s.mu.Lock()
+	delete(s.members, m.sub.ID)
+	s.mu.Unlock()
+	m.client.Close()
+	memberID, _ := m.client.GroupMetadata() // keeps the request from removing a successor
+	request := kmsg.NewPtrLeaveGroupRequest()
+	request.Group, request.Members = m.options.Group, []kmsg.LeaveGroupRequestMember{{MemberID: memberID, InstanceID: &instanceID}}
+	ctx, cancel := context.WithTimeout(s.ctx, closeTimeout)
+	defer cancel()
+	if _, err := request.RequestWith(ctx, s.client); err != nil {
+		s.log.Warn("cannot leave the group; it waits for session_timeout", "group", m.options.Group, "error", err)
+	}
+}
+
+// problem returns why the subscription is unhealthy, or nil.
+func (m *member) problem() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.joinErr != nil:
+		return m.joinErr
+	case !m.outSince.IsZero() && time.Since(m.outSince) > joinGrace:
+		return &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "waiting to join group " + m.options.Group + "; a member that died holds it up until its session timeout"}
+	}
+	return m.commitErr
+}
+
+// OnGroupManageError implements [kgo.HookGroupManageError]. The client keeps trying to join.
+func (m *member) OnGroupManageError(err error) {
+	f := fault("join group "+m.options.Group, err)
+	m.mu.Lock()
+	m.joinErr = f
+	m.mu.Unlock()
+	if !f.Transient {
+		m.reportJoin(new(*f))
+	}
+}
+
+func (m *member) reportJoin(err error) {
+	select {
+	case m.joinDone <- err:
+	default:
+	}
+}
+
+// assigned runs after each join, with the partitions that the member has gained.
+func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[string][]int32) {
+	if err := m.commitStart(ctx, client); err != nil {
+		f := fault("commit the start of group "+m.options.Group, err)
+		f.Transient = true
+		m.sub.Fail(f)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range gained[m.sub.Name] {
+		m.own(id)
+	}
+	m.outSince, m.joinErr = time.Time{}, nil
+	m.reportJoin(nil)
+}
+
+// resumeAt gets the commits of the gained partitions. It moves on from a commit whose records
+// are deleted, and logs the loss even if no later record arrives.
+func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	oldest, _ := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning}) // without them, the next record reveals the loss
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, commit := range commits[m.sub.Name] {
+		p, offset := m.partitions[id], commit.EpochOffset().Offset
+		if p == nil || offset < 0 || p.read.Offset != unknown {
+			continue // it has no commit, or a seek has moved it
+		}
+		p.moveTo(offset)
+		if p.committed = offset; offset < oldest[id] {
+			m.logExpired(p, offset, oldest[id])
+			p.moveTo(oldest[id])
+			p.finish(p.read)
+			commits[m.sub.Name][id] = kgo.NewOffset().At(oldest[id])
+		}
+	}
+	return commits, nil
+}
+
+// revoked hands partitions over. It lets their handlers finish and commits, so that the next
+// owner does not repeat the work.
+func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+	ids := partitions[m.sub.Name]
+	if len(ids) == 0 {
+		return
+	}
+	drain, cancel := context.WithTimeout(m.ctx, drainTimeout)
+	defer cancel()
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for drain.Err() == nil && m.busy(ids) {
+		<-tick.C
+	}
+	m.release(ids, func() {
+		if err := m.commit(ctx, client); err != nil && !errors.Is(err, context.Canceled) {
+			m.session.log.Warn("cannot commit before a rebalance; expect duplicates", "topic", m.sub.Name, "error", err)
+		}
+	})
+}
+
+// lost runs when the membership has ended. Other members may already own the partitions.
+func (m *member) lost(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+	m.release(partitions[m.sub.Name], func() {})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.outSince = time.Now()
+}
+
+func (m *member) busy(ids []int32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(ids, func(id int32) bool { return m.partitions[id] != nil && !m.partitions[id].idle() })
+}
+
+// release voids the deliveries of partitions, calls commit and forgets the partitions.
+func (m *member) release(ids []int32, commit func()) {
+	for _, id := range ids {
+		m.sub.Revoke(m.scope(id))
+	}
+	m.moving.Lock()
+	defer m.moving.Unlock()
+	commit()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range ids {
+		delete(m.partitions, id)
+	}
+}

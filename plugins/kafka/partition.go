@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// unknown stands for an offset or a leader epoch that is not known yet.
+const unknown = -1
+
+// partition tracks a partition from its assignment to its revocation. As in a Kafka commit, each
+// offset is that of the next record.
+type partition struct {
+	consumer *consumer
+	id       int32
+	scope    string
+
+	read      kgo.EpochOffset // follows the last record or transaction marker that was fetched
+	delivered int64           // follows the last record that the host got
+	finished  kgo.EpochOffset // follows the last record with no unacked one before it
+	committed int64
+}
+
+// handle is the handle of a delivery. It does not keep the record's memory alive.
+type handle struct {
+	partition *partition
+	next      kgo.EpochOffset
+}
+
+func (p *partition) moveTo(offset int64) {
+	p.read = kgo.EpochOffset{Epoch: unknown, Offset: offset}
+	p.delivered, p.finished = offset, p.read
+}
+
+// idle reports whether all deliveries are acked.
+func (p *partition) idle() bool { return p.finished.Offset >= p.delivered }
+
+// finish records that everything before next is acked. If that leaves no delivery, it also
+// finishes the transaction markers and aborted records that follow. They would otherwise
+// count as backlog until the next record arrives.
+func (p *partition) finish(next kgo.EpochOffset) {
+	if p.finished = next; p.idle() {
+		p.finished = p.read
+	}
+	select {
+	case p.consumer.progress <- struct{}{}:
+	default:
+	}
+}
+
+// Settle only records acks. The member commits them in the background, so that neither a round
+// trip nor a rebalance holds up the handlers.
+func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func(int, error)) {
+	for _, v := range verdicts {
+		h := v.Handle.(*handle)
+		h.partition.consumer.mu.Lock()
+		h.partition.finish(h.next)
+		h.partition.consumer.mu.Unlock()
+	}
+}
+
+// convert appends the deliveries for one partition's records to c.deliveries.
+func (c *consumer) convert(fetched *kgo.FetchPartition) {
+	p := c.resume(fetched)
+	if p == nil {
+		return
+	}
+	records, headerCount := fetched.Records, 0
+	for _, r := range records {
+		if headerCount += len(r.Headers); r.Key != nil {
+			headerCount++
+		}
+	}
+	handles, headers, identities := make([]handle, len(records)), make(core.Headers, 0, headerCount), make([]byte, 0, len(records)*identitySize)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, r := range records {
+		if p.read = (kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}); r.Attrs.IsControl() {
+			continue
+		}
+		p.delivered, handles[i] = p.read.Offset, handle{p, p.read}
+		headers, identities = appendHeaders(headers[len(headers):], r), appendIdentity(identities[len(identities):], c.topicSum, r)
+		c.deliveries = append(c.deliveries, pluginapi.Delivery{
+			Handle: &handles[i], Scope: p.scope, Identity: identities, Position: identities[:positionSize], PublishedAt: r.Timestamp,
+			Message: core.Message{Name: r.Topic, Headers: slices.Clip(headers), Payload: r.Value},
+		})
+	}
+	if p.idle() {
+		p.finish(p.read)
+	}
+}
+
+// resume returns the partition of the fetched records, or nil if the consumer does not own it.
+// It notices when the client has left an offset that is out of range, which it does silently.
+func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
+	c.mu.Lock()
+	p := c.partitions[fetched.Partition]
+	if p == nil {
+		c.mu.Unlock()
+		return nil
+	}
+	expected, first := p.read.Offset, fetched.Records[0].Offset
+	c.mu.Unlock()
+	switch {
+	case expected == unknown:
+	case first < expected:
+		c.session.log.Error("the partition was truncated, and is read again from an earlier offset", "partition", p.scope, "from", expected, "to", first)
+		c.sub.Revoke(p.scope) // an ack for the old log would commit past records of the new one
+	case first > expected && fetched.LogStartOffset > expected:
+		c.logExpired(p, expected, min(first, fetched.LogStartOffset))
+		return p
+	default:
+		return p
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.moveTo(first)
+	return p
+}
+
+func (c *consumer) logExpired(p *partition, from, to int64) {
+	c.session.log.Error("records were deleted before they were read; raise the topic's retention, or read faster",
+		"partition", p.scope, "offsets", fmt.Sprintf("%d to %d", from, to-1))
+}
+
+// seek moves the partitions that this consumer owns. An exact position moves one of them. The
+// others then go back to their first unacked record, because a seek voids all deliveries.
+func (c *consumer) seek(ctx context.Context, to pluginapi.Position) (err error) {
+	var targets offsets
+	if to.Kind == pluginapi.PositionExact {
+		id, offset, ok := parsePosition(to.Value, c.topicSum)
+		if !ok {
+			return &core.Fault{Code: core.FaultInvalid, Message: "seek: the position is not from this topic; use the position of one of its messages"}
+		}
+		targets = offsets{id: offset}
+	} else if targets, err = c.offsetsAt(ctx, to); err != nil {
+		return fault("seek", err)
+	}
+	c.moving.Lock()
+	defer c.moving.Unlock()
+	moved := make(map[int32]kgo.EpochOffset)
+	c.mu.Lock()
+	owned := false
+	for id := range targets {
+		owned = owned || c.partitions[id] != nil
+	}
+	if !owned {
+		c.mu.Unlock()
+		return &core.Fault{Code: core.FaultConflict, Message: "seek: this group member owns no partition at that position; seek on the member that does"}
+	}
+	for id, p := range c.partitions {
+		offset, ok := targets[id]
+		if !ok {
+			offset = p.finished.Offset
+		}
+		p.moveTo(offset)
+		p.finish(p.read)
+		moved[id] = p.read
+	}
+	c.mu.Unlock()
+	c.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{c.sub.Name: moved})
+	return nil
+}

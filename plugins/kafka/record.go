@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// keyHeader holds the record's key. A record with a null key has no such header.
+const keyHeader = "partition-key"
+
+// toRecord returns the record for m, which shares its memory.
+func toRecord(m *core.Message) kgo.Record {
+	r := kgo.Record{Topic: m.Name, Value: nonNil(m.Payload)}
+	null := m.IsNull()
+	if null {
+		r.Value = nil
+	}
+	key := -1
+	for i, h := range m.Headers {
+		if len(h.Name) == len(keyHeader) && strings.EqualFold(h.Name, keyHeader) {
+			key = i // the last one counts, as in Headers.Get
+		}
+	}
+	for i, h := range m.Headers {
+		switch {
+		case i == key:
+			r.Key = nonNil(h.Value)
+		case null && strings.EqualFold(h.Name, core.NullHeader):
+		default:
+			if r.Headers == nil {
+				r.Headers = make([]kgo.RecordHeader, 0, len(m.Headers)-i)
+			}
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Name, Value: nonNil(h.Value)})
+		}
+	}
+	return r
+}
+
+// nonNil keeps an empty value from being published as null.
+func nonNil(b []byte) []byte {
+	if b == nil {
+		return []byte{}
+	}
+	return b
+}
+
+// appendHeaders appends the headers of r's message, at most two more than r has. The key comes
+// after the record's own headers, so that it wins a lookup.
+func appendHeaders(headers core.Headers, r *kgo.Record) core.Headers {
+	for _, h := range r.Headers {
+		headers = append(headers, core.Header{Name: h.Key, Value: h.Value})
+	}
+	if r.Key != nil {
+		headers = append(headers, core.Header{Name: keyHeader, Value: r.Key})
+	}
+	if r.Value == nil {
+		headers = append(headers, core.Header{Name: core.NullHeader, Value: []byte("true")})
+	}
+	return headers
+}
+
+// A record's position is a checksum of its topic's name and id, its partition and its offset.
+// Its identity adds the leader epoch, because a log that was truncated reuses offsets.
+const (
+	positionSize = 4 + 4 + 8
+	identitySize = positionSize + 4
+)
+
+func appendIdentity(b []byte, topicSum uint32, r *kgo.Record) []byte {
+	b = binary.BigEndian.AppendUint32(b, topicSum)
+	b = binary.BigEndian.AppendUint32(b, uint32(r.Partition))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
+	return binary.BigEndian.AppendUint32(b, uint32(r.LeaderEpoch))
+}
+
+// parsePosition reports false unless b is a position in the topic with this checksum.
+func parsePosition(b []byte, topicSum uint32) (partition int32, offset int64, ok bool) {
+	if len(b) != positionSize || binary.BigEndian.Uint32(b) != topicSum {
+		return 0, 0, false
+	}
+	partition, offset = int32(binary.BigEndian.Uint32(b[4:])), int64(binary.BigEndian.Uint64(b[8:]))
+	return partition, offset, partition >= 0 && offset >= 0
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
+)
+
+const (
+	// dialTimeout leaves time to try another broker within the ten seconds of a ping.
+	dialTimeout = 5 * time.Second
+	// retryStep is the first delay between attempts at a request. The tenth is the longest.
+	retryStep = 100 * time.Millisecond
+	// metadataAge is how long it can take a client to notice new partitions.
+	metadataAge = 10 * time.Second
+)
+
+// session has one client for publishing and admin requests. Each subscription adds its own,
+// because a client can be only one group member. The clients reconnect by themselves, so a
+// session reports only faults and is never replaced.
+type session struct {
+	settings   *settings.Settings
+	log        *slog.Logger
+	instanceID string
+	client     *kgo.Client
+	admin      *kadm.Client
+
+	ctx     context.Context //nolint:containedctx // ends at Close
+	cancel  context.CancelFunc
+	senders sync.WaitGroup
+
+	mu       sync.Mutex
+	outboxes map[string]*outbox  // by topic
+	members  map[uint32]*member  // by registration
+	firstIDs map[uint32][16]byte // the topic id that each registration first read
+}
+
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+	s := &session{
+		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID,
+		outboxes: make(map[string]*outbox), members: make(map[uint32]*member), firstIDs: make(map[uint32][16]byte),
+	}
+	_, tlsErr := s.settings.Load()
+	_, err := s.password()
+	if err = errors.Join(tlsErr, err); err != nil {
+		return nil, err
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if s.client, err = s.newClient(s.ctx, s.producerOptions()...); err != nil {
+		s.cancel()
+		return nil, err
+	}
+	s.admin = kadm.NewClient(s.client)
+	if err := s.client.Ping(ctx); err != nil {
+		defer func() { _ = s.Close(ctx) }()
+		return nil, s.dialFault(ctx, err)
+	}
+	if s.settings.SASL == "plain" && !s.encrypts() {
+		s.log.Warn("the password is sent unencrypted; set tls: true")
+	}
+	return s, nil
+}
+
+// dialFault explains a failed first connection. A broker that wants a login answers a request
+// for its versions, and hangs up on any other.
+func (s *session) dialFault(ctx context.Context, err error) error {
+	hungUp := func(err error) bool { _, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); return ok }
+	if s.settings.SASL == "" && hungUp(err) {
+		if _, err := s.client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil && hungUp(s.client.Ping(ctx)) {
+			return &core.Fault{Code: core.FaultDenied, Message: "connect to Kafka: the broker requires a login; set sasl, username and password"}
+		}
+	}
+	return fault("connect to "+s.settings.Brokers, err)
+}
+
+// newClient returns a client whose requests end with ctx.
+func (s *session) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
+	brokers, _ := parseBrokers(s.settings.Brokers) // checkSettings has accepted them
+	options = append(options,
+		kgo.WithContext(ctx), kgo.SeedBrokers(brokers...), kgo.Dialer(s.connect), kgo.ClientID(s.settings.ClientID), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(retryStep), kgo.MetadataMaxAge(metadataAge),
+		kgo.RetryBackoffFn(func(failures int) time.Duration { return retryStep * time.Duration(min(max(failures, 1), 10)) }),
+	)
+	if s.settings.SASL != "" {
+		options = append(options, kgo.SASL(s.mechanism()))
+	}
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		return nil, &core.Fault{Code: core.FaultInvalid, Message: "create a Kafka client: " + err.Error()}
+	}
+	return client, nil
+}
+
+func (s *session) encrypts() bool { return s.settings.UseTLS || s.settings.TLS != credential.TLS{} }
+
+// connect opens one connection. It rereads the TLS files, so that users can rotate them.
+func (s *session) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	if !s.encrypts() {
+		return dialer.DialContext(ctx, network, address)
+	}
+	config, err := s.settings.Load()
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err} // the client retries after dial errors
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
+}
+
+func (s *session) password() (string, error) {
+	if s.settings.PasswordFile == "" {
+		return s.settings.Password.Reveal(), nil
+	}
+	password, err := credential.ReadFile("password_file", s.settings.PasswordFile)
+	return string(password), err
+}
+
+func (s *session) mechanism() sasl.Mechanism {
+	login := func(context.Context) (scram.Auth, error) {
+		password, err := s.password()
+		return scram.Auth{User: s.settings.Username, Pass: password}, err
+	}
+	switch s.settings.SASL {
+	case "scram-sha-256":
+		return scram.Sha256(login)
+	case "scram-sha-512":
+		return scram.Sha512(login)
+	}
+	return plain.Plain(func(ctx context.Context) (plain.Auth, error) {
+		auth, err := login(ctx)
+		return plain.Auth{User: auth.User, Pass: auth.Pass}, err
+	})
+}
+
+// Ping returns a fault if no broker answers, or if a subscription has trouble with its group.
+func (s *session) Ping(ctx context.Context) error {
+	if err := s.client.Ping(ctx); err != nil {
+		return fault("reach "+s.settings.Brokers, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var problem error
+	var lowest uint32 // choosing by id keeps the reason from changing with each ping
+	for id, m := range s.members {
+		if err := m.problem(); err != nil && (problem == nil || id < lowest) {
+			problem, lowest = fmt.Errorf("read %s: %w", m.sub.Name, err), id
+		}
+	}
+	return problem
+}
+
+func (s *session) Close(context.Context) error {
+	s.mu.Lock()
+	s.cancel() // with the lock, so that Send starts no more senders
+	s.mu.Unlock()
+	s.client.Close()
+	s.senders.Wait()
+	return nil
+}

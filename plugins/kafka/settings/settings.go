@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package settings holds the settings of the Kafka transport and the options of its
+// subscriptions.
+package settings
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+)
+
+// Settings configures a Kafka endpoint. Only Brokers is required; the field tags give the defaults.
+type Settings struct {
+	// Brokers lists the bootstrap servers, such as a:9092,b:9092.
+	Brokers string `json:"brokers" required:"true" doc:"The bootstrap servers, such as a:9092,b:9092."`
+	// UseTLS encrypts connections. Any field of TLS implies it.
+	UseTLS bool `json:"tls,omitempty" doc:"Encrypts connections. Any tls_ setting implies it."`
+	credential.TLS
+	// SASL is the login mechanism: plain, scram-sha-256 or scram-sha-512.
+	SASL string `json:"sasl,omitempty" enum:"plain,scram-sha-256,scram-sha-512" doc:"The login mechanism. Required with username."`
+	// Username is the SASL user.
+	Username string `json:"username,omitempty" doc:"The SASL user."`
+	// Password is the SASL password.
+	Password core.Secret `json:"password,omitempty" doc:"The SASL password."`
+	// PasswordFile is a file with the password, reread for each connection.
+	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password, reread for each connection."`
+	// ClientID is the name that brokers use in quotas and logs.
+	ClientID string `json:"client_id,omitempty" default:"longshore" min:"1" max:"200" doc:"The name that brokers use in quotas and logs."`
+	// AutoCreate creates missing topics, with the broker's default partitions and replicas.
+	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing topics, with the broker's default partitions and replicas."`
+	// SessionTimeout is how long a group waits for a silent member before it reassigns its partitions.
+	SessionTimeout core.Duration `json:"session_timeout,omitempty" default:"15s" min:"1s" max:"30m" doc:"How long a group waits for a silent member before it reassigns its partitions."`
+	// Partitioner is the client whose mapping of keys to partitions to use: java or librdkafka.
+	Partitioner string `json:"partitioner,omitempty" default:"java" enum:"java,librdkafka" doc:"The client whose mapping of keys to partitions to use."`
+	// Compression is the codec for published batches: none, gzip, snappy, lz4 or zstd.
+	Compression string `json:"compression,omitempty" default:"snappy" enum:"none,gzip,snappy,lz4,zstd" doc:"The codec for published batches."`
+	// MaxMessageSize is the largest published batch in bytes, before compression. It should
+	// match the topics' max.message.bytes.
+	MaxMessageSize int32 `json:"max_message_size,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published batch in bytes, before compression. It should match the topics' max.message.bytes."`
+}
+
+// SubscribeOptions are the options of one subscription. It needs Group or Temporary.
+type SubscribeOptions struct {
+	// Group is the consumer group.
+	Group string `json:"group,omitempty" max:"255" doc:"The consumer group. Required unless the subscription is temporary."`
+	// Start is where a new group starts: beginning, end or an RFC 3339 time. The default is
+	// beginning, or end if the subscription is temporary.
+	Start string `json:"start,omitempty" doc:"Where a new group starts: beginning, end or an RFC 3339 time. The default is beginning, or end if temporary."`
+	// ReadCommitted skips aborted transactions and waits for open ones. It is on unless set to new(false).
+	ReadCommitted *bool `json:"read_committed,omitempty" default:"true" doc:"Skips aborted transactions and waits for open ones."`
+	// Temporary reads all partitions without joining a group, and commits nothing.
+	Temporary bool `json:"temporary,omitempty" doc:"Reads all partitions without joining a group, and commits nothing."`
+}

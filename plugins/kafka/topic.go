@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// topic is what a broker reports about a topic.
+type topic struct {
+	id         [16]byte // changes if the topic is recreated; zero before Kafka 2.8
+	partitions int
+	operations int32 // a bit for each kmsg.ACLOperation that this user may perform
+}
+
+// forbids reports whether the user certainly lacks a permission. Any user who can see the topic
+// may describe it. If that bit is missing, the server does not report permissions.
+func (t topic) forbids(op kmsg.ACLOperation) bool {
+	return t.operations&(1<<kmsg.ACLOperationDescribe) != 0 && t.operations&(1<<op) == 0
+}
+
+func (s *session) describe(ctx context.Context, name string) (topic, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics, request.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil {
+		return topic{}, err
+	}
+	if len(response.Topics) != 1 {
+		return topic{}, kerr.UnknownTopicOrPartition
+	}
+	t := response.Topics[0]
+	return topic{id: t.TopicID, partitions: len(t.Partitions), operations: t.AuthorizedOperations}, kerr.ErrorForCode(t.ErrorCode)
+}
+
+// openTopic checks that a topic exists and allows op. With auto_create it creates a missing one.
+func (s *session) openTopic(ctx context.Context, name string, op kmsg.ACLOperation) (topic, error) {
+	t, err := s.describe(ctx, name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && s.settings.AutoCreate {
+		const brokerDefault = -1
+		if _, err := s.admin.CreateTopic(ctx, brokerDefault, brokerDefault, nil, name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return t, err
+		}
+		err = retry(ctx, func() (err error) {
+			t, err = s.describe(ctx, name)
+			return err
+		})
+	}
+	if err == nil && t.forbids(op) {
+		err = kerr.TopicAuthorizationFailed
+	}
+	return t, err
+}
+
+// retry repeats a request for up to five seconds while the broker calls its error temporary.
+// Brokers need a moment to learn of a new topic or leader.
+func retry(ctx context.Context, request func() error) error {
+	const interval, attempts = 25 * time.Millisecond, 200
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for attempt := 1; ; attempt++ {
+		if err := request(); !kerr.IsRetriable(err) || attempt == attempts {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// offsets holds an offset for some or all partitions of one topic.
+type offsets map[int32]int64
+
+// offsetsAt returns the offset of each partition at the beginning, the end or a time.
+func (c *consumer) offsetsAt(ctx context.Context, at pluginapi.Position) (offsets, error) {
+	admin, name := c.session.admin, c.sub.Name
+	var listed kadm.ListedOffsets
+	err := retry(ctx, func() (err error) {
+		switch {
+		case at.Kind == pluginapi.PositionBeginning:
+			listed, err = admin.ListStartOffsets(ctx, name)
+		case at.Kind == pluginapi.PositionTime:
+			listed, err = admin.ListOffsetsAfterMilli(ctx, max(at.Time.UnixMilli(), 0), name) // negative times have special meanings
+		case *c.options.ReadCommitted:
+			listed, err = admin.ListCommittedOffsets(ctx, name) // ends before any open transaction
+		default:
+			listed, err = admin.ListEndOffsets(ctx, name)
+		}
+		if err != nil {
+			return err
+		}
+		return listed.Error()
+	})
+	found := make(offsets)
+	for id, o := range listed[name] {
+		found[id] = o.Offset
+	}
+	return found, err
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package kafka is the Apache Kafka transport, built on franz-go.
+//
+// A subscription is a member of a consumer group. It commits each partition up to its first
+// unfinished record. Kafka cannot redeliver one record, so the host retries locally.
+//
+// # Caveats
+//
+// A crash or a rebalance repeats the records after the last commit, including finished ones.
+// See docs/transports/kafka.md.
+package kafka
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
+)
+
+// Name is the transport's name.
+const Name = "kafka"
+
+const (
+	// batchOverhead is the part of max_message_size that is reserved for Kafka's framing.
+	batchOverhead = 512
+	// maxTopicLength is Kafka's limit on a topic name.
+	maxTopicLength = 249
+)
+
+// New returns the transport.
+func New() pluginapi.Transport {
+	return driver.Driver[settings.Settings]{
+		Name: Name, Version: "0.1.0",
+		Capabilities: core.Capabilities{
+			Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
+		},
+		Publishing: core.Publishing{
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 64<<20 - batchOverhead,
+			Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true,
+		},
+		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
+		Seeks:               true,
+		Dial:                dial,
+		CheckSettings:       checkSettings,
+		CheckSource:         checkSource,
+		CheckDestination: func(s *settings.Settings, name string, p *core.Publishing) error {
+			p.MaxBytes = int64(s.MaxMessageSize) - batchOverhead
+			return checkTopicName(name)
+		},
+	}.Transport()
+}
+
+func invalid(path, message, fix string) error {
+	return &core.Fault{Code: core.FaultInvalid, Message: "configure kafka", Diagnostics: []core.Diagnostic{{Path: path, Message: message, Fix: fix}}}
+}
+
+func checkSettings(s *settings.Settings) error {
+	_, err := parseBrokers(s.Brokers)
+	switch hasPassword := s.Password.Reveal() != "" || s.PasswordFile != ""; {
+	case err != nil:
+		return err
+	case s.Password.Reveal() != "" && s.PasswordFile != "":
+		return invalid("password_file", "conflicts with password", "set only one of them")
+	case s.Username == "" && (hasPassword || s.SASL != ""):
+		return invalid("username", "is required for a login", "set it, or remove sasl and the password")
+	case s.Username != "" && !hasPassword:
+		return invalid("password", "is required with username", "set password or password_file")
+	case s.Username != "" && s.SASL == "":
+		return invalid("sasl", "is required with username", "set it to plain, scram-sha-256 or scram-sha-512")
+	case s.Cert != "" && s.Key == "":
+		return invalid("tls_key", "is required with tls_cert", "set both, even if one file holds both")
+	case s.Cert == "" && s.Key != "":
+		return invalid("tls_cert", "is required with tls_key", "set both, even if one file holds both")
+	}
+	return nil
+}
+
+// parseBrokers splits the brokers setting. Its error does not quote the value, which could
+// hold a password.
+func parseBrokers(list string) ([]string, error) {
+	brokers := strings.Split(list, ",")
+	for i := range brokers {
+		brokers[i] = strings.TrimSpace(brokers[i])
+		host, port, _ := net.SplitHostPort(brokers[i])
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || strings.ContainsAny(host, "@/ ") {
+			return nil, invalid("brokers", fmt.Sprintf("entry %d is not host:port", i+1), "use addresses such as a:9092,b:9092, without a scheme or a login")
+		}
+	}
+	return brokers, nil
+}
+
+func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
+	o, _, err := parseOptions(r)
+	if source.Group = o.Group; o.Temporary {
+		source.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
+		source.Capabilities = core.Capabilities{Order: core.OrderPerScope, FansOut: true}
+	}
+	return cmp.Or(checkTopicName(r.Name), err)
+}
+
+// parseOptions returns a subscription's options and its start position.
+func parseOptions(r pluginapi.Registration) (o settings.SubscribeOptions, start pluginapi.Position, err error) {
+	switch err := r.Options.Bind(&o); {
+	case err != nil:
+		return o, start, err
+	case o.Group == "" && !o.Temporary:
+		return o, start, invalid("group", "is required", "name the consumer group, for example after the service")
+	case o.Start == "end", o.Start == "" && o.Temporary:
+		return o, pluginapi.Position{Kind: pluginapi.PositionEnd}, nil
+	case o.Start == "beginning", o.Start == "":
+		return o, pluginapi.Position{Kind: pluginapi.PositionBeginning}, nil
+	}
+	at, err := time.Parse(time.RFC3339, o.Start)
+	if err != nil {
+		return o, start, invalid("start", fmt.Sprintf("%.80q is not a position", o.Start), "use beginning, end or a time such as 2026-01-31T08:00:00Z")
+	}
+	return o, pluginapi.Position{Kind: pluginapi.PositionTime, Time: at}, nil
+}
+
+func checkTopicName(name string) error {
+	illegal := func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '_' && r != '-'
+	}
+	if len(name) > maxTopicLength || name == "." || name == ".." || strings.ContainsFunc(name, illegal) {
+		return invalid("name", fmt.Sprintf("%.80q is not a Kafka topic name", name), "use at most 249 ASCII letters, digits, dots, underscores and hyphens")
+	}
+	return nil
+}
