@@ -133,14 +133,9 @@ func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	sub := f.subscribe(f.name, options{Group: "g"})
 	// The second message fits in the pull, but arrives when the host has stopped asking.
 	f.produce("first")
-	for batch := (pluginapi.Batch{}); len(batch.Deliveries) == 0; {
-		batch, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
-		check(t, err)
-	}
+	_, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
+	check(t, err)
 	f.produce("prefetched")
-	if f.consumerInfo().NumPending > 0 && !waittest.Within(10*time.Second, func() bool { return f.consumerInfo().NumPending == 0 }) {
-		return // the machine was so slow that the pull expired, so nothing was prefetched
-	}
 	for {
 		m, err := acks.NextMsg(waittest.Timeout)
 		check(t, err)
@@ -175,6 +170,18 @@ func TestMessageThatTheClientCannotReadDoesNotBlockOthers(t *testing.T) {
 	for len(batch.Deliveries) == 0 {
 		batch, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
 		check(t, err)
+	}
+}
+
+func TestShortenedAckWaitEndsTheSubscription(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	sub := f.subscribe(f.name, options{Group: "g"})
+	f.createConsumer(jetstream.ConsumerConfig{AckWait: time.Second})
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
+	defer cancel()
+	if _, err := sub.Receive(ctx, pluginapi.Room{}); err == nil || !strings.Contains(err.Error(), "MaxHold") {
+		t.Errorf("got %v, want an error that names MaxHold", err)
 	}
 }
 

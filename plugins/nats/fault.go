@@ -50,8 +50,11 @@ func classify(operation string, err error) error {
 		return err
 	case errors.Is(err, nats.ErrNoResponders), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabled), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabledForAccount):
 		return transient(core.FaultUnavailable, "%s: JetStream is not available; check that it is enabled for the server and the account", operation)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, jetstream.ErrAsyncPublishTimeout), hasCode(err, codeSameIDInFlight):
+	case errors.Is(err, context.DeadlineExceeded), hasCode(err, codeSameIDInFlight):
 		return transient(core.FaultTimeout, "%s: JetStream did not answer in time", operation)
+	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, jetstream.ErrInvalidJSAck):
+		// A core NATS subscriber hides that there is no stream, and may even answer in its place.
+		return transient(core.FaultTimeout, "%s: no stream confirmed the message; check that a stream stores the subject", operation)
 	case errors.Is(err, nats.ErrMaxPayload), hasCode(err, jetstream.JSErrCodeStreamMessageExceedsMaximum):
 		return fault(core.FaultTooLarge, "%s: the message is too large; raise the server's max_payload or the stream's max_msg_size", operation)
 	case !isAPI:

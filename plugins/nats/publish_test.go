@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/nats"
 )
 
@@ -53,6 +54,16 @@ func TestBadMessagesAreRefusedAlone(t *testing.T) {
 	}
 	check(t, errors.Join(errs[0], errs[5]))
 	f.subscribe(f.name, options{Group: "g"}).expect("first", "last")
+}
+
+func TestAnswerOfACoreSubscriberIsNoConfirmation(t *testing.T) {
+	f := newFixture(t)
+	_, err := f.js.Conn().Subscribe(f.name, func(m *natsgo.Msg) { _ = m.Respond([]byte("hello")) })
+	check(t, errors.Join(err, f.js.Conn().FlushTimeout(waittest.Timeout)))
+	// Any other code would make the driver reconnect, or promise that nobody got the message.
+	if got, _ := errors.AsType[*core.Fault](f.publish(f.connect(), servicetest.Message(f.name, "1"))[0]); got == nil || got.Code != core.FaultTimeout {
+		t.Errorf("got %#v, want a timeout", got)
+	}
 }
 
 func TestFullStreamRefusesAsTransient(t *testing.T) {

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	// pullTimeout bounds the stall after a pull request is lost, as in a leader election.
-	pullTimeout = 5 * time.Second
+	// pullTimeout gives a full pull time to arrive over a slow network. The client notices a lost
+	// pull sooner, after ten seconds without a heartbeat.
+	pullTimeout = 30 * time.Second
 	// pullGrace is how long a pull stays open after the host stops reading. Messages that are
 	// on their way when it closes return only after the ack wait.
 	pullGrace = 250 * time.Millisecond
@@ -81,12 +82,14 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	}
 	defer stopLogging()
 
+	var renewer sync.WaitGroup
+	defer renewer.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, origin: &origin{stream: info.Stream, name: info.Name, created: info.Created}}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", info.Stream, info.Name, info.Created.UnixNano()))
 	copy(r.origin.id[:], sum[:])
 	defer r.origin.closed.Store(true)
-	var renewer sync.WaitGroup
-	defer renewer.Wait() // Poll ends ctx
 	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
 	sub.OnBacklog(r.backlog)
 	return sub.Poll(r.fetch)
@@ -177,7 +180,7 @@ func (r *reader) endPull() (reported bool, err error) {
 	r.pull = nil
 	switch {
 	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
-		errors.Is(err, jetstream.ErrBatchCompleted), errors.Is(err, jetstream.ErrConsumerLeadershipChanged):
+		errors.Is(err, jetstream.ErrBatchCompleted), errors.Is(err, jetstream.ErrNoHeartbeat), errors.Is(err, jetstream.ErrConsumerLeadershipChanged):
 		return false, nil
 	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrServerShutdown):
 		return false, r.deleted()

@@ -79,3 +79,7 @@ func TestStreamOptionReadsAMirror(t *testing.T) {
 	check(t, err)
 	f.subscribe(f.name, options{Group: "g", Stream: f.name + "-mirror"}).expect("1")
 }
+
+func TestGuideQuotesRealErrors(t *testing.T) {
+	servicetest.CheckTroubleshooting(t, "../../docs/transports/nats.md", nil, ".")
+}
