@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
@@ -52,6 +53,7 @@ func Serve(t Transport) {
 			filepath.Base(os.Args[0]), handshake.Version, versions)
 		os.Exit(1)
 	}
+	keepTimerPending()
 	p := newPlugin(t)
 	go p.exitWithHost()
 	p.serve()
@@ -64,6 +66,11 @@ func Serve(t Transport) {
 	}
 	select {} // block until exitWithHost ends the process
 }
+
+// keepTimerPending limits a stall of the Go 1.26 runtime to one second. If a goroutine enters a
+// blocking system call just as the collector stops the world, the whole process freezes until the
+// next timer is due, or for a minute if there is none. The read in exitWithHost is such a call.
+func keepTimerPending() { time.AfterFunc(time.Second, keepTimerPending) }
 
 // hostSignals returns the signals that a terminal or service manager sends to both host
 // and plugin. The plugin must survive them, because the host still needs it to drain.
