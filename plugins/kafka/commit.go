@@ -81,23 +81,30 @@ func (m *member) commit(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-// commitOffsets waits for a join in progress, which the rebalance timeout bounds.
-func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset) (failure error) {
+// commitOffsets builds the request itself. The client would hold a commit back during a join,
+// which lasts until a dead member's session expires, although the broker accepts it meanwhile.
+func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset) error {
 	if len(next) == 0 {
 		return nil
 	}
-	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{m.sub.Name: next},
-		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
-			if failure = err; err != nil {
-				return
-			}
-			for _, t := range response.Topics {
-				for _, p := range t.Partitions {
-					failure = cmp.Or(failure, kerr.ErrorForCode(p.ErrorCode))
-				}
-			}
-		})
-	return failure
+	t := kmsg.OffsetCommitRequestTopic{Topic: m.sub.Name, TopicID: m.topic.id}
+	for id, o := range next {
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: id, Offset: o.Offset, LeaderEpoch: o.Epoch})
+	}
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group, request.InstanceID, request.Topics = m.options.Group, &m.instanceID, []kmsg.OffsetCommitRequestTopic{t}
+	request.MemberID = m.id // not the client's, which changes without a revoke if it is evicted during a join
+	_, request.Generation = client.GroupMetadata()
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return err
 }
 
 // commits returns the group's commits for the topic.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,9 +34,13 @@ const (
 // member is a consumer in a consumer group.
 type member struct {
 	*consumer
-	ctx      context.Context //nolint:containedctx // of the Read call
-	first    offsets         // where the group starts if it is new; nil for the beginning, and after the first join
-	joinDone chan error      // gets the first join, or an error that would repeat
+	ctx        context.Context //nolint:containedctx // of the Read call
+	first      offsets         // where the group starts if it is new; nil for the beginning, and after the first join
+	instanceID string          // with a static id, a restarted plugin need not wait for its old session to expire
+	replaces   bool            // the group still had a member with this id; false after the first join
+	joinDone   chan error      // gets the first join, or an error that would repeat
+
+	id string // the member id that owns the partitions; guarded by consumer.moving
 
 	// These are guarded by consumer.mu.
 	outSince  time.Time // when it was last without a membership; zero while it has one
@@ -46,12 +51,15 @@ type member struct {
 func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	s, timeout := c.session, time.Duration(c.session.settings.SessionTimeout)
 	m := &member{consumer: c, ctx: ctx, first: first, joinDone: make(chan error, 1), outSince: time.Now()}
-	// With a static id, a restarted plugin replaces its predecessor instead of waiting for its session to expire.
-	instanceID := fmt.Sprintf("longshore-%s-%d", s.instanceID, c.sub.ID)
+	m.instanceID = fmt.Sprintf("longshore-%s-%d", s.instanceID, c.sub.ID)
+	groups, err := s.admin.DescribeGroups(ctx, c.options.Group)
+	m.replaces = err != nil || slices.ContainsFunc(groups[c.options.Group].Members, func(other kadm.DescribedGroupMember) bool {
+		return other.InstanceID != nil && *other.InstanceID == m.instanceID
+	})
 	clientCtx, abort := context.WithCancel(s.ctx) // outlives ctx, for the last commit
 	defer abort()
 	client, err := c.newClient(clientCtx,
-		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(instanceID), kgo.ConsumeTopics(c.sub.Name),
+		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(m.instanceID), kgo.ConsumeTopics(c.sub.Name),
 		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // heartbeats bring the news of a rebalance
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(m),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.resumeAt), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
@@ -70,7 +78,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 		defer time.AfterFunc(closeTimeout, abort).Stop()
 		close(stop)
 		committer.Wait()
-		m.leave(instanceID)
+		m.leave()
 	}()
 
 	// A dead member can delay the join until its session expires. That must not fail startup.
@@ -88,7 +96,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 }
 
 // leave closes the client and leaves the group, which the client does not do for a static member.
-func (m *member) leave(instanceID string) {
+func (m *member) leave() {
 	s := m.session
 	s.mu.Lock()
 	delete(s.members, m.sub.ID)
@@ -96,7 +104,7 @@ func (m *member) leave(instanceID string) {
 	m.client.Close()
 	memberID, _ := m.client.GroupMetadata() // keeps the request from removing a successor
 	request := kmsg.NewPtrLeaveGroupRequest()
-	request.Group, request.Members = m.options.Group, []kmsg.LeaveGroupRequestMember{{MemberID: memberID, InstanceID: &instanceID}}
+	request.Group, request.Members = m.options.Group, []kmsg.LeaveGroupRequestMember{{MemberID: memberID, InstanceID: &m.instanceID}}
 	ctx, cancel := context.WithTimeout(s.ctx, closeTimeout)
 	defer cancel()
 	if _, err := request.RequestWith(ctx, s.client); err != nil {
@@ -124,7 +132,7 @@ func (m *member) OnGroupManageError(err error) {
 	m.joinErr = f
 	m.mu.Unlock()
 	if !f.Transient {
-		m.reportJoin(new(*f))
+		m.reportJoin(f)
 	}
 }
 
@@ -137,11 +145,20 @@ func (m *member) reportJoin(err error) {
 
 // assigned runs after each join, with the partitions that the member has gained.
 func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[string][]int32) {
+	m.moving.Lock()
+	defer m.moving.Unlock()
+	m.id, _ = client.GroupMetadata()
 	if err := m.commitStart(ctx, client); err != nil {
 		f := fault("commit the start of group "+m.options.Group, err)
 		f.Transient = true
 		m.sub.Fail(f)
 		return
+	}
+	if m.replaces {
+		// Taking over causes no rebalance. If the predecessor died between the two rounds of one,
+		// the partitions that it gave up would stay without an owner.
+		m.replaces = false
+		client.ForceRebalance()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,11 +10,11 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -65,14 +65,19 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		return nil, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if s.client, err = s.newClient(s.ctx, s.producerOptions()...); err != nil {
+	hook := new(answerHook)
+	if s.client, err = s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(hook))...); err != nil {
 		s.cancel()
 		return nil, err
 	}
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
-		defer func() { _ = s.Close(ctx) }()
-		return nil, s.dialFault(ctx, err)
+		_ = s.Close(ctx) // never fails
+		// A broker that wants a login reports its versions and then hangs up. A proxy without a broker hangs up at once.
+		if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && hook.answered.Load() && s.settings.SASL == "" {
+			return nil, &core.Fault{Code: core.FaultDenied, Message: "connect to Kafka: the broker requires a login; set sasl, username and password"}
+		}
+		return nil, fault("connect to "+s.settings.Brokers, err)
 	}
 	if s.settings.SASL == "plain" && !s.encrypts() {
 		s.log.Warn("the password is sent unencrypted; set tls: true")
@@ -80,16 +85,13 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 	return s, nil
 }
 
-// dialFault explains a failed first connection. A broker that wants a login answers a request
-// for its versions, and hangs up on any other.
-func (s *session) dialFault(ctx context.Context, err error) error {
-	hungUp := func(err error) bool { _, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); return ok }
-	if s.settings.SASL == "" && hungUp(err) {
-		if _, err := s.client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil && hungUp(s.client.Ping(ctx)) {
-			return &core.Fault{Code: core.FaultDenied, Message: "connect to Kafka: the broker requires a login; set sasl, username and password"}
-		}
+// answerHook is a [kgo.HookBrokerE2E] that records whether a broker has answered any request.
+type answerHook struct{ answered atomic.Bool }
+
+func (h *answerHook) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e kgo.BrokerE2E) {
+	if e.Err() == nil {
+		h.answered.Store(true)
 	}
-	return fault("connect to "+s.settings.Brokers, err)
 }
 
 // newClient returns a client whose requests end with ctx.

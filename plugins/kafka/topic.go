@@ -60,14 +60,16 @@ func (s *session) openTopic(ctx context.Context, name string, op kmsg.ACLOperati
 	return t, err
 }
 
-// retry repeats a request for up to five seconds while the broker calls its error temporary.
-// Brokers need a moment to learn of a new topic or leader.
+// retry repeats a request for up to five seconds while its error is temporary. Brokers need a
+// moment to learn of a new topic or leader, and refuse commits at the end of a rebalance.
 func retry(ctx context.Context, request func() error) error {
 	const interval, attempts = 25 * time.Millisecond, 200
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for attempt := 1; ; attempt++ {
-		if err := request(); !kerr.IsRetriable(err) || attempt == attempts {
+		err := request()
+		rebalancing := errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
+		if !kerr.IsRetriable(err) && !rebalancing || attempt == attempts {
 			return err
 		}
 		select {

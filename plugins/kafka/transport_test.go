@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestBadSettingsNameTheFieldAndTheFix(t *testing.T) {
+	const good = `"brokers":"127.0.0.1:1",`
+	for _, tt := range []struct{ name, json, field string }{
+		{"no port", `"brokers":"a"`, "brokers"},
+		{"port out of range", `"brokers":"a:70000"`, "brokers"},
+		{"empty entry", `"brokers":"a:1,"`, "brokers"},
+		{"scheme", `"brokers":"kafka://a:1"`, "brokers"},
+		{"login in the address", `"brokers":"me:hunter2@a:1"`, "brokers"},
+		{"two passwords", good + `"sasl":"plain","username":"me","password":"hunter2","password_file":"f"`, "password_file"},
+		{"no user", good + `"sasl":"plain","password":"hunter2"`, "username"},
+		{"no password", good + `"sasl":"plain","username":"me"`, "password"},
+		{"no mechanism", good + `"username":"me","password":"hunter2"`, "sasl"},
+		{"no key", good + `"tls_cert":"f"`, "tls_key"},
+		{"no certificate", good + `"tls_key":"f"`, "tls_cert"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			_, err := New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte("{" + tt.json + "}"))})
+			f, ok := errors.AsType[*core.Fault](err)
+			if !ok || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != tt.field || f.Diagnostics[0].Fix == "" || strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("got %v, want a fix for %s without the password", err, tt.field)
+			}
+		})
+	}
+}
+
+func TestSubscriptionsAreCheckedWithoutABroker(t *testing.T) {
+	e, err := New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(`{"brokers":"127.0.0.1:1, [::1]:1"}`))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ topic, options, field string }{
+		{"Orders.eu_1-a", `{"group":"g","start":"2026-01-31T08:00:00+01:00"}`, ""},
+		{"orders", `{"temporary":true}`, ""},
+		{"orders", `{}`, "group"},
+		{"orders", `{"group":"g","start":"latest"}`, "start"},
+		{"orders/*", `{"group":"g"}`, "name"},
+		{"..", `{"group":"g"}`, "name"},
+		{strings.Repeat("a", 250), `{"group":"g"}`, "name"},
+	} {
+		r := pluginapi.Registration{Name: tt.topic, Options: pluginapi.NewOptions([]byte(tt.options))}
+		var got string
+		for _, f := range e.Inspect(pluginapi.Usage{Registrations: []pluginapi.Registration{r}}).Registrations[0].Findings {
+			got += f.Option
+		}
+		if got != tt.field {
+			t.Errorf("%.20s %s: got findings for %q, want %q", tt.topic, tt.options, got, tt.field)
+		}
+	}
+}
+
+func FuzzParsePosition(f *testing.F) {
+	const sum = 7
+	f.Add(appendIdentity(nil, sum, &kgo.Record{Partition: 3, Offset: 1 << 40})[:positionSize])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		partition, offset, ok := parsePosition(b, sum)
+		if ok && (offset < 0 || !bytes.HasPrefix(appendIdentity(nil, sum, &kgo.Record{Partition: partition, Offset: offset}), b)) {
+			t.Errorf("%x is not the position of offset %d in partition %d", b, offset, partition)
+		}
+	})
+}
+
+func FuzzParseBrokers(f *testing.F) {
+	f.Add("a:9092, [::1]:9092")
+	f.Add("me:secret@a:9092")
+	f.Fuzz(func(t *testing.T, list string) {
+		if _, err := parseBrokers(list); err == nil && strings.Contains(list, "@") {
+			t.Errorf("accepted %q, whose login would be logged", list)
+		}
+	})
+}
