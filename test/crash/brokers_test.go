@@ -5,9 +5,14 @@
 package crash
 
 import (
+	"crypto/rand"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
 func TestGuaranteesHoldOnMQTT(t *testing.T) {
@@ -34,4 +39,40 @@ func TestGuaranteesHoldOnPulsar(t *testing.T) {
 			sender:         settings,
 		}
 	})
+}
+
+func TestGuaranteesHoldOnNATS(t *testing.T) {
+	testWithGroups(t, natsbroker.Config{}.Setup, func(t *testing.T, url string) source {
+		settings := object{"url": url, "auto_create": true}
+		return source{Plugin: plugin(t, "nats"), Settings: settings, Options: object{"group": "service", "ack_wait": takeover}, sender: settings}
+	})
+}
+
+func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
+	testWithGroups(t, rabbitmqbroker.Config{}.Setup, func(t *testing.T, url string) source {
+		settings := object{"url": url, "auto_create": true}
+		return source{Plugin: plugin(t, "rabbitmq"), Settings: settings, sender: settings}
+	})
+}
+
+func TestGuaranteesHoldOnKafka(t *testing.T) {
+	testWithGroups(t, kafkabroker.Config{Partitions: 4}.Setup, func(t *testing.T, address string) source {
+		settings := object{"brokers": address, "auto_create": true, "session_timeout": takeover}
+		// Each round has its own group, so that its kills cause no rebalance in another round.
+		return source{Plugin: plugin(t, "kafka"), Settings: settings, Options: object{"group": rand.Text()}, sender: settings, partitioned: true}
+	})
+}
+
+// takeover is how long a broker waits for a killed consumer. It is far below the defaults,
+// because every kill costs that long.
+const takeover = "6s"
+
+// testWithGroups runs the usual tests, and then those of a consumer group. The latter restart
+// the broker, so they need it to themselves.
+func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.T, address string) source) {
+	t.Parallel()
+	broker := daemon.Start(t, setup)
+	s := newSuite(t, func(t *testing.T) source { return newSource(t, broker.URL) })
+	t.Run("alone", s.testAlone) // returns when its parallel subtests have finished
+	s.testGroup(t, broker)
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-var faultRounds = flag.Int("faults", 0, "random rounds of faults for replicas on PostgreSQL, after the fixed ones")
+var faultRounds = flag.Int("faults", 0, "random faults for replicas on PostgreSQL and for consumer groups, after the fixed ones")
 
 const (
 	pastLease    = 13 * time.Second

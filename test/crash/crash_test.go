@@ -41,8 +41,9 @@ type source struct {
 	Options        object // of the subscription
 	OrderedOptions object // replace Options when order is kept, if those do not deliver in order
 
-	sender     object // the settings of the endpoint that sends the load
-	queueLimit int    // the broker drops messages when a subscriber is this far behind
+	sender      object // the settings of the endpoint that sends the load
+	queueLimit  int    // the broker drops messages when a subscriber is this far behind
+	partitioned bool   // order is kept only among messages with the same partition-key
 }
 
 func TestMain(m *testing.M) {
@@ -87,6 +88,7 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 
 // suite is the tests of one transport.
 type suite struct {
+	transport string
 	newSource func(*testing.T) source
 	topics    atomic.Int64
 
@@ -96,40 +98,55 @@ type suite struct {
 
 func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 	t.Parallel()
-	s := &suite{newSource: newSource}
+	newSuite(t, newSource).testAlone(t)
+}
+
+// newSuite returns a suite that logs its totals when t ends.
+func newSuite(t *testing.T, newSource func(*testing.T) source) *suite {
+	s := &suite{transport: strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), newSource: newSource}
 	t.Cleanup(func() {
-		t.Logf("%s, seed %d: %v", strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), *seed, s.sum)
+		t.Logf("%s, seed %d: %v", s.transport, *seed, s.sum)
 		if s.sum.safe == 0 {
 			t.Error("Explain calls no message safe, so the test proves nothing")
 		}
 	})
+	return s
+}
+
+// testAlone runs the tests that have one service at a time.
+func (s *suite) testAlone(t *testing.T) {
 	s.testKills(t)
 	s.testScenarios(t)
 }
 
-// run runs a parallel test with a new source, and then checks what became of its messages.
+// run calls runRound in a parallel subtest.
 func (s *suite) run(t *testing.T, name string, config service, test func(*round)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		dir, err := os.MkdirTemp("", "crash") // t.TempDir is too long for Unix sockets
-		check(t, err)
-		defer os.RemoveAll(dir)
-		config.Source, config.FilePlugin, config.Dir = s.newSource(t), plugin(t, "file"), dir
-		config.Source.Topic = fmt.Sprint("jobs", s.topics.Add(1))
-		r := newRound(t, config)
-		defer func() {
-			r.close()
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if broken := r.audit(&s.sum); len(broken) > 0 {
-				t.Errorf("%d messages broke the guarantees %+v:\n%s", len(broken), r.guarantees, strings.Join(broken[:min(len(broken), 10)], "\n"))
-			}
-			if t.Failed() {
-				t.Logf("service log:\n%s", &r.log)
-			}
-		}()
-		test(r)
+		s.runRound(t, config, test)
 	})
+}
+
+// runRound runs a test with a new source, and then checks what became of its messages.
+func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
+	dir, err := os.MkdirTemp("", "crash") // t.TempDir is too long for Unix sockets
+	check(t, err)
+	defer os.RemoveAll(dir)
+	config.Source, config.FilePlugin, config.Dir = s.newSource(t), plugin(t, "file"), dir
+	config.Source.Topic = fmt.Sprint("jobs", s.topics.Add(1))
+	r := newRound(t, config)
+	defer func() {
+		r.close()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if broken := r.audit(&s.sum); len(broken) > 0 {
+			t.Errorf("%d messages broke the guarantees %+v:\n%s", len(broken), r.guarantees, strings.Join(broken[:min(len(broken), 10)], "\n"))
+		}
+		if t.Failed() {
+			t.Logf("service log:\n%s", &r.log)
+		}
+	}()
+	test(r)
 }
 
 func plugin(t *testing.T, name string) host.Plugin {

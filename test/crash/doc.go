@@ -20,11 +20,14 @@
 // messages must arrive in commit order with stable IDs, and others must not arrive. The run reports
 // how long takeovers took.
 //
+// On NATS, RabbitMQ and Kafka, three members of one consumer group join, leave and crash under
+// load, and the broker is restarted and killed. No message may be lost.
+//
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
-//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar PostgreSQL"
+//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka PostgreSQL"
 //
-// PostgreSQL selects the run with replicas, and FAULTS is its number of random rounds.
+// PostgreSQL selects the run with replicas, and FAULTS is the number of random faults there and in each group.
 // The seed selects the kill points, but process scheduling still varies between runs.
-// Brokers are not killed, and SIGKILL does not simulate a power failure.
+// MQTT and Pulsar brokers are not killed, and SIGKILL does not simulate a power failure.
 package crash

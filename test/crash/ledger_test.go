@@ -26,11 +26,13 @@ type ledger struct {
 	mode                       mode
 	workload                   workload
 	guarantees                 map[core.Stage]core.Guarantee // for the round's victim
+	keepsOrder                 bool                          // Explain promises key order through restarts
 	messages                   []message                     // by ID
 	newest                     int                           // the highest ID that has reached the handler
 	ranked                     int
 	storedTotal, finishedTotal int // each message counts once
 	kills                      int
+	victimPID                  int  // of the victim that started last
 	up                         bool // the victim has started since the last kill
 	ready                      bool // the subscription has been open in the latest process
 }
@@ -40,7 +42,7 @@ func (l *ledger) record(event string, id int) {
 	case eventReady:
 		l.ready = true
 	case eventUp:
-		l.up = true
+		l.up, l.victimPID = true, id
 	case eventKill:
 		l.kills++
 		l.up = false
@@ -131,7 +133,7 @@ func (l *ledger) audit(sum *totals) (broken []string) {
 			broken = append(broken, "duplicated "+l.describe(id))
 		}
 	}
-	if l.mode.Ordered {
+	if l.keepsOrder {
 		broken = append(broken, l.auditOrder(sum)...)
 	}
 	return broken

@@ -43,7 +43,11 @@ func (r *round) newPublisher(h *host.Host) func(id int) error {
 	}
 	p := host.To[int](h, h.Endpoint("sender", s.Plugin, s.sender).To(s.Topic))
 	return func(id int) error {
-		_, err := p.Publish(r.ctx, id)
+		var opts []host.SendOption
+		if s.partitioned {
+			opts = append(opts, host.WithHeader("partition-key", strconv.Itoa(id%keys)))
+		}
+		_, err := p.Publish(r.ctx, id, opts...)
 		return err
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -32,7 +33,7 @@ type round struct {
 	t        *testing.T
 	service  service
 	copies   bool            // retries are published
-	log      strings.Builder // the service's; read it only when no process runs
+	log      servicetest.Log // the service's
 	progress chan struct{}
 	publish  func(id int) error // nil until the first start
 
@@ -75,6 +76,9 @@ func (r *round) explain() {
 			r.guarantees[g.Stage] = g
 		}
 	}
+	r.keepsOrder = r.mode.Ordered && !slices.ContainsFunc(tables[0].Findings, func(f core.Finding) bool {
+		return strings.Contains(f.Message, "only within one run")
+	})
 	r.copies = tables[0].Copies != "" && !r.mode.Local
 }
 
@@ -181,7 +185,7 @@ func (r *round) await(what string, condition func() bool) {
 				if ok = condition(); r.exited {
 					err = cmp.Or(err, r.exitErr)
 				}
-				if r.workload != mixed { // whose load never ends by itself
+				if r.workload != mixed && r.workload != retried { // their load never ends by itself
 					after = r.storedTotal + r.finishedTotal
 				}
 			})

@@ -5,7 +5,6 @@ package crash
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -18,24 +17,22 @@ const fewMessages = 5 * workers
 
 // testScenarios runs the fixed sequences of crashes that apply to the transport.
 func (s *suite) testScenarios(t *testing.T) {
-	on := func(transports ...string) bool {
-		return slices.Contains(transports, strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"))
-	}
+	on := func(transports ...string) bool { return slices.Contains(transports, s.transport) }
 	run := func(name string, m mode, w workload, maxAttempts int, test func(*round)) {
 		s.run(t, name, service{Mode: m, Workload: w, MaxAttempts: maxAttempts, Victim: core.PartyHost}, test)
 	}
 	run("BurstOfLocalRetriesIsNotLost", local, postponedOnce, 3, testBurst)
-	if on("Pipe", "ZeroMQ", "MQTT") { // the others requeue
+	if on("Pipe", "ZeroMQ", "MQTT") { // the others requeue, or retry locally
 		run("BurstOfCopiesIsNotLost", defaultMode, postponedOnce, 3, testBurst)
 	}
 	run("AttemptLimitHoldsAcrossRestarts", local, postponedThrice, 3, testAttemptLimit)
-	if on("File", "MQTT", "Pulsar") { // the others do not redeliver
+	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka") { // the others do not redeliver
 		run("CrashingMessageIsDeadLetteredAlone", defaultMode, succeeding, 3, testCrashingMessage)
 	}
 	if on("Pipe", "MQTT") { // a stored retry no longer depends on its transport
 		run("CrashingRetryIsDeadLetteredAlone", local, postponedOnce, 3, testCrashingRetry)
 	}
-	if on("File", "Pulsar") { // the others do not count deliveries
+	if on("File", "Pulsar", "NATS", "RabbitMQ") { // the others do not count deliveries
 		run("PrefetchedMessagesKeepTheirOnlyAttempt", defaultMode, succeeding, 1, testPrefetched)
 	}
 }

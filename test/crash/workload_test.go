@@ -39,6 +39,7 @@ type workload int
 
 const (
 	mixed workload = iota
+	retried
 	succeeding
 	postponedOnce
 	postponedThrice
@@ -52,6 +53,11 @@ var scripts = [...][]script{
 		{"mixed retries", []error{errLater, errNow, errLater}, retryStages},
 		{"dead letter", []error{errDead}, []core.Stage{core.StageDeadLetter}},
 		{"attempt limit", []error{errLater, errLater, errLater, errLater}, allStages},
+	},
+	retried: {
+		{"success", nil, nil},
+		{"immediate retry", []error{errNow}, []core.Stage{core.StageRetrySent}},
+		{"delayed retry", []error{errLater}, retryStages},
 	},
 	succeeding:      {{"success", nil, nil}},
 	postponedOnce:   {{"postponed once", []error{errPostpone}, retryStages}},

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+)
+
+const (
+	groupSize = 3
+	// groupAttempts is more than the faults of one round can use up, so no message is dead-lettered.
+	groupAttempts = 20
+)
+
+// groupFaults are the things that happen to a group. Each is given one of its instances.
+var groupFaults = []func(*group, *instance){
+	func(g *group, in *instance) { g.leave(in, syscall.SIGINT); g.awaitProgress(); g.join(in) },
+	func(g *group, in *instance) { g.leave(in, syscall.SIGKILL); g.join(in) },
+	(*group).killPlugin,
+	func(g *group, _ *instance) { check(g.t, g.broker.Process.Stop()); check(g.t, g.broker.Start()) },
+	func(g *group, _ *instance) { g.broker.Process.Kill(); check(g.t, g.broker.Start()) },
+}
+
+// group is a round whose service has several instances, each with a journal of its own.
+type group struct {
+	*round
+	broker *daemon.Server
+}
+
+type instance struct {
+	service   service
+	host      *os.Process
+	pluginPID int
+	exited    chan error
+}
+
+// testGroup has every fault happen once in a round. Longer runs add rounds in random order.
+func (s *suite) testGroup(t *testing.T, broker *daemon.Server) {
+	random := rand.New(rand.NewPCG(*seed, 0))
+	for i := range 1 + (*faultRounds+len(groupFaults)-1)/len(groupFaults) {
+		m := []mode{defaultMode, {Name: "no-journal", NoJournal: true}, local}[i%3]
+		config := service{Mode: m, Workload: retried, MaxAttempts: groupAttempts, Victim: core.PartySourcePlugin}
+		t.Run(fmt.Sprintf("group-%d-%s", i, m.Name), func(t *testing.T) {
+			s.runRound(t, config, func(r *round) { (&group{r, broker}).run(random) })
+		})
+	}
+}
+
+func (g *group) run(random *rand.Rand) {
+	for stage := range g.guarantees {
+		g.guarantees[stage] = core.Guarantee{MayDuplicate: true}
+	}
+	instances := make([]*instance, groupSize)
+	for i := range instances {
+		instances[i] = &instance{service: g.service}
+		instances[i].service.Dir = filepath.Join(g.service.Dir, fmt.Sprint(i))
+		check(g.t, os.Mkdir(instances[i].service.Dir, 0o700))
+	}
+	g.join(instances[0])
+	g.startPeer()
+	stopLoad := g.startLoad()
+	for _, in := range instances[1:] {
+		g.awaitProgress()
+		g.join(in)
+	}
+	for _, i := range random.Perm(len(groupFaults)) {
+		g.awaitProgress()
+		groupFaults[i](g, instances[random.IntN(groupSize)])
+		g.locked(func() { g.kills++ })
+	}
+	g.awaitProgress()
+	stopLoad()
+	g.await("all messages to finish", g.complete)
+	for _, in := range instances {
+		g.leave(in, syscall.SIGINT)
+	}
+}
+
+// startLoad sends from several goroutines, so that every fault meets messages in flight.
+// The returned function waits for the last receipts.
+func (g *group) startLoad() (stop func()) {
+	const senders = 8
+	stopped, finished := make(chan struct{}), make(chan struct{}, senders)
+	for range senders {
+		g.tasks.Go(func() {
+			defer func() { finished <- struct{}{} }()
+			for pace := time.Tick(10 * time.Millisecond); g.ctx.Err() == nil; <-pace {
+				select {
+				case <-stopped:
+					return
+				default:
+					g.send(false)
+				}
+			}
+		})
+	}
+	return func() {
+		close(stopped)
+		for range senders {
+			<-finished
+		}
+	}
+}
+
+// awaitProgress waits until a message that is sent from now on has reached a handler.
+func (g *group) awaitProgress() {
+	g.t.Helper()
+	var next int
+	g.locked(func() { next = len(g.messages) + window })
+	g.await("a new message to arrive", func() bool { return g.newest >= next })
+}
+
+// join starts an instance. The ledger describes the latest process, so only one may start at a time.
+func (g *group) join(in *instance) {
+	g.t.Helper()
+	exited := make(chan error, 1)
+	g.locked(func() { g.ready = false })
+	g.tasks.Go(func() {
+		defer childproc.Pin()()
+		exited <- g.runProcess(in.service)
+	})
+	g.await("an instance to start", func() bool { return g.ready || len(exited) > 0 })
+	if len(exited) > 0 {
+		g.t.Fatalf("an instance exited at startup: %v", <-exited)
+	}
+	g.locked(func() { in.host, in.pluginPID, in.exited = g.process, g.victimPID, exited })
+}
+
+func (g *group) leave(in *instance, signal syscall.Signal) {
+	g.t.Helper()
+	check(g.t, in.host.Signal(signal))
+	g.await("an instance to exit", func() bool { return len(in.exited) > 0 })
+	if err := <-in.exited; signal != syscall.SIGKILL {
+		check(g.t, err)
+	}
+}
+
+func (g *group) killPlugin(in *instance) {
+	g.t.Helper()
+	g.locked(func() { g.up = false })
+	check(g.t, syscall.Kill(in.pluginPID, syscall.SIGKILL))
+	g.await("the plugin to restart", func() bool { in.pluginPID = g.victimPID; return g.up })
+}
