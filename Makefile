@@ -21,7 +21,7 @@ export GORACE ?= atexit_sleep_ms=0
 export RAPID_SEED ?= 1
 
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
-PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar)
+PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka)
 # Separate Go modules.
 EXAMPLES := ./examples/custom-transport ./examples/redis-transport
 MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)
@@ -87,7 +87,7 @@ needs: ## install the programs that integration tests need (uses apt-get and sud
 .PHONY: reports
 reports: needs build ## write a conformance report for each transport to bin/reports/
 	@mkdir -p $(BIN)/reports
-	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside ./internal/testkit/longshore-broker
 	@./tools/reports.sh $(BIN)/reports
 
 .PHONY: check
@@ -148,12 +148,13 @@ SEED       ?= 1
 BURST      ?= 20000
 FAULTS     ?= 20
 # PostgreSQL is the run with three replicas. It has FAULTS rounds and no share of KILLS.
-TRANSPORTS ?= Pipe File ZeroMQ MQTT Pulsar PostgreSQL
-UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar PostgreSQL,$(or $(TRANSPORTS),none))
+SERVERS    := MQTT Pulsar NATS RabbitMQ Kafka PostgreSQL
+TRANSPORTS ?= Pipe File ZeroMQ $(SERVERS)
+UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS),none))
 
 .PHONY: crash
-crash: $(if $(filter MQTT Pulsar PostgreSQL,$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
-	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT, Pulsar or PostgreSQL))
+crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
+	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use any of Pipe File ZeroMQ $(SERVERS)))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
 		-seed $(SEED) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 

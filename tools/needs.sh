@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that the integration tests need, builds the
-# SeaStreamer client and downloads Pulsar and HiveMQ. Without apt-get it lists the
-# missing packages and fails.
+# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka and RabbitMQ. Without
+# apt-get it lists the missing packages and fails.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
@@ -27,6 +27,8 @@ has=$(java -version 2>&1 | sed -n 's/.* version "\([0-9]*\).*/\1/p') || has=0
 [ "${has:-0}" -ge "$java" ] || missing+=(default-jre-headless)
 command -v javac >/dev/null || missing+=(default-jdk-headless) # for HiveMQ's launcher
 command -v mvn >/dev/null || missing+=(maven)
+# With micromamba, rabbitmq.sh installs a newer version than Debian's.
+command -v micromamba >/dev/null || [ -d /usr/lib/rabbitmq/bin ] || missing+=(rabbitmq-server)
 command -v "${CHROMIUM:-chromium}" google-chrome >/dev/null || missing+=(chromium fonts-dejavu-core)
 if [ ${#missing[@]} -gt 0 ]; then
 	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
@@ -66,7 +68,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 	fi
 	echo "installing ${missing[*]}"
 	"${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-	for service in redis-server mosquitto prometheus postgresql pgbouncer; do
+	for service in redis-server mosquitto prometheus postgresql pgbouncer rabbitmq-server; do
 		case " ${missing[*]} " in
 		# Do not start newly installed servers at boot either.
 		*" $service "*) "${sudo[@]}" systemctl disable --quiet "$service" 2>/dev/null || true ;;
@@ -76,4 +78,6 @@ fi
 "$(dirname "$0")/seastreamer.sh" >/dev/null
 "$(dirname "$0")/pulsar.sh" >/dev/null
 "$(dirname "$0")/hivemq.sh" >/dev/null
+"$(dirname "$0")/kafka.sh" >/dev/null
+"$(dirname "$0")/rabbitmq.sh" >/dev/null
 "$(dirname "$0")/web.sh" >/dev/null

@@ -9,9 +9,9 @@ dir=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
 mosquitto=
-pulsar=
+brokers= # process IDs
 running=() # indexed by process ID
-trap '[ "${#running[@]}" = 0 ] || wait "${!running[@]}" || true; for p in $mosquitto $pulsar; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
+trap '[ "${#running[@]}" = 0 ] || wait "${!running[@]}" || true; for p in $mosquitto $brokers; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
 report() { # NAME ARGS: writes one report
 	local name=$1
 	shift
@@ -45,14 +45,18 @@ mosquitto() { # starts Mosquitto on a port that is free and sets port
 	cat "$scratch/mosquitto.log" >&2
 	return 1
 }
-pulsar() { # starts a Pulsar broker and sets url
-	bin/longshore-pulsar >"$scratch/pulsar" &
-	pulsar=$!
-	until [ -s "$scratch/pulsar" ]; do
-		kill -0 "$pulsar" 2>/dev/null || return 1
-		sleep 0.05
-	done
-	url=$(head -n 1 "$scratch/pulsar")
+broker() { # NAME COMMAND...: sets url to the first line of COMMAND, which it starts once
+	local out=$scratch/$1.url
+	shift
+	if [ ! -f "$out" ]; then
+		"$@" >"$out" &
+		brokers="$brokers $!"
+		until [ -s "$out" ]; do
+			kill -0 $! 2>/dev/null || return 1
+			sleep 0.05
+		done
+	fi
+	url=$(head -n 1 "$out")
 }
 for settings in tools/conformance/*.yaml; do
 	name=$(basename "$settings" .yaml)
@@ -66,10 +70,15 @@ for settings in tools/conformance/*.yaml; do
 		args+=(--collect 'bin/longshore-mqtt-outside collect')
 	fi
 	if [ "${name%%-*}" = pulsar ]; then
-		[ -n "$pulsar" ] || pulsar
+		broker pulsar bin/longshore-pulsar
 		sed "s,pulsar://127.0.0.1:6650,$url," "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
 		args+=(--collect 'bin/longshore-pulsar-outside collect')
+	fi
+	if grep -q BROKER_URL "$settings"; then
+		broker "${name%%-*}" bin/longshore-broker "${name%%-*}"
+		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"
+		args[1]=$scratch/$name.yaml
 	fi
 	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
 	report "$name" "${args[@]}" &

@@ -63,7 +63,7 @@ func (a *App) root() *cobra.Command {
 		Use:   "longshore",
 		Short: "Run messaging services and manage transport plugins",
 		Long: `longshore runs messaging services described in a YAML service file. A service
-reads messages through transport plugins, such as MQTT or Pulsar, passes them to
+reads messages through transport plugins, such as Kafka or MQTT, passes them to
 a handler, and retries or dead-letters the failures. A handler is a command, a
 long-running worker process or an HTTP endpoint.
 

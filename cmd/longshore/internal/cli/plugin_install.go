@@ -34,7 +34,8 @@ func (a *App) pluginInstallCommand() *cobra.Command {
 		Long: `Install a plugin into $XDG_DATA_HOME/longshore/plugins (default
 ~/.local/share/longshore/plugins). A failure leaves the installed version intact.
 
-  NAME    ` + process.BundledNames + ` (at longshore's version, or add @VERSION)
+  NAME    ` + process.BundledNames + `
+          (at longshore's version, or add @VERSION)
   MODULE  a Go main package, built with the go command and its usual settings
   PATH    an executable, a Go source directory or a .tar.gz archive
   URL     an executable or .tar.gz archive over HTTPS; needs --sha256

@@ -21,7 +21,7 @@ plain strings, and may contain ${env:NAME}. To list the available settings and
 options, run longshore plugin describe TRANSPORT.
 
 You can use this command while the service is running. It does not touch the
-service's MQTT session, file consumer group, Pulsar subscription or journal. If the
+service's MQTT session, consumer groups, Pulsar subscription or journal. If the
 service binds a ZeroMQ address, this command connects to it.`
 
 func (a *App) pubCommand() *cobra.Command {

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+// Command longshore-broker runs a NATS, RabbitMQ or Kafka test broker until SIGINT or SIGTERM,
+// and prints its address.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
+)
+
+var setups = map[string]daemon.Setup{
+	"nats":     natsbroker.Config{}.Setup,
+	"rabbitmq": rabbitmqbroker.Config{}.Setup,
+	"kafka":    kafkabroker.Config{}.Setup,
+}
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "longshore-broker:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) (err error) {
+	if len(args) != 1 || setups[args[0]] == nil {
+		return errors.New("name one broker: nats, rabbitmq or kafka")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	s, err := daemon.New(setups[args[0]])
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if _, err := fmt.Fprintln(os.Stdout, s.URL); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-s.Process.Exited():
+		return errors.New("the server exited:\n" + s.Process.Log())
+	}
+}
