@@ -83,6 +83,16 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 			// temporary subscription.
 			options["type"], options["receiver_queue"] = "exclusive", 100
 		}
+	case "kafka", "nats", "rabbitmq":
+		// A RabbitMQ name without an exchange is a queue, whose messages cannot be observed.
+		queue := e.Transport == "rabbitmq" && strings.Index(t.Name, "/") <= 0
+		if queue && t.Mode == Watch {
+			return e, nil, fmt.Errorf("reading the RabbitMQ queue %q takes its messages from other consumers: "+
+				"name EXCHANGE/KEY to watch through a temporary queue, or %w", t.Name, errWouldConsume)
+		}
+		if t.subscribes() && !queue && !t.hasExplicitGroup() {
+			options["temporary"] = true
+		}
 	case "zmq":
 		e.Settings = settings
 		return e, t.Options, t.adaptZMQ(settings)

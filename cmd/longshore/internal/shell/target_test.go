@@ -3,6 +3,7 @@
 package shell
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -69,5 +70,28 @@ subscriptions:
 				t.Errorf("got error %v, settings (-want +got):\n%s", err, diff)
 			}
 		})
+	}
+}
+
+func TestSubTakesNoMessagesFromAGroupUnlessAsked(t *testing.T) {
+	temporary, group := values{"temporary": true}, values{"group": "g"}
+	for _, tt := range []struct {
+		transport, name string
+		mode            Mode
+		options, want   values // want is nil for a refusal
+	}{
+		{"kafka", "orders", Watch, nil, temporary},
+		{"kafka", "orders", Watch, group, group},
+		{"kafka", "orders", Send, nil, values{}},
+		{"nats", "orders.>", Watch, nil, temporary},
+		{"rabbitmq", "events/order.*", Watch, nil, temporary},
+		{"rabbitmq", "orders", Watch, nil, nil},
+		{"rabbitmq", "/eu/orders", Watch, nil, nil},
+		{"rabbitmq", "orders", Consume, nil, values{}},
+	} {
+		_, got, err := Target{Endpoint: tt.transport, Name: tt.name, Mode: tt.mode, Options: tt.options}.resolve()
+		if diff := cmp.Diff(got, tt.want); diff != "" || errors.Is(err, errWouldConsume) != (tt.want == nil) {
+			t.Errorf("%+v: got error %v, options (-got +want):\n%s", tt, err, diff)
+		}
 	}
 }
