@@ -13,7 +13,7 @@ import (
 // The guides of transports name every setting and option, with its default.
 func TestGuidesHaveEverySetting(t *testing.T) {
 	t.Parallel()
-	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30}
+	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30, "kafka": 12, "nats": 12, "rabbitmq": 12}
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			page, guide := transportPage(transport), readTransportPage(t, transport)
@@ -30,7 +30,7 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 				t.Fatalf("got %v, want the settings of the transport", fields)
 			}
 			for _, f := range fields {
-				row := regexp.MustCompile("(?m)^\\| `" + regexp.QuoteMeta(f.name) + "` \\|.*$").FindString(guide)
+				row := regexp.MustCompile("(?m)^\\| (`\\w+`, )*`" + regexp.QuoteMeta(f.name) + "`(, `\\w+`)* \\|.*$").FindString(guide)
 				if row == "" {
 					t.Errorf("%s has no row for %s", page, f.name)
 				}

@@ -23,7 +23,7 @@ import (
 // bin is the directory that holds longshore and its plugins, as in a release.
 var bin string
 
-// transports are the plugins in bin. The integration tier adds Pulsar, which is slow to link.
+// transports are the plugins in bin. The integration tier adds the others, which are slow to link.
 var transports = []string{"file", "mqtt", "pipe", "zmq"}
 
 // TestMain builds the programs as a user does.

@@ -6,7 +6,7 @@ package main
 
 import "testing"
 
-func init() { transports = append(transports, "pulsar") }
+func init() { transports = append(transports, "kafka", "nats", "pulsar", "rabbitmq") }
 
 func TestTheStoreIsTheDeadLetterThatPulsarRequires(t *testing.T) {
 	file := journaled(t, `journal: {path: retries.db}

@@ -7,12 +7,17 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
 )
 
 // transportSetup is a configuration with its own retry behavior.
@@ -21,6 +26,8 @@ type transportSetup struct {
 	settings, options string // JSON
 	retryTo           bool   // it has no address of its own
 	uncounted         bool   // it refuses attempt limits
+
+	model *core.Capabilities // hosttest's profile, if one is named after the transport
 }
 
 const (
@@ -46,6 +53,12 @@ var transportSetups = map[string][]transportSetup{
 		{label: "QoS 1 and 2, persistent session", settings: mqttPersistent},
 		{label: "QoS 1 and 2, clean session", settings: mqttClean},
 		{label: "QoS 0", settings: mqttClean, options: `{"qos": 0}`},
+	},
+	"kafka": {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
+	"nats":  {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},
+	"rabbitmq": {
+		{label: "Quorum queue", settings: `{"url": "amqp://127.0.0.1"}`, model: new(hosttest.RabbitMQ())},
+		{label: "Classic queue", settings: `{"url": "amqp://127.0.0.1", "queue_type": "classic"}`},
 	},
 	"pulsar": {
 		{label: "`shared`, `key_shared`", settings: pulsarLocal},
@@ -96,19 +109,40 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 
 func TestSummaryFitsOnEveryTransport(t *testing.T) {
 	t.Parallel()
-	journal := host.WithJournal(struct{ host.Journal }{}) // Explain never calls it
+	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			for _, s := range transportSetups[transport] {
 				checkSummaries(t, s.explain(t, transport, nil).Summary())
 				checkSummaries(t, s.explain(t, transport, s.limitedPolicy()).Summary())
-				summary := s.explain(t, transport, s.limitedPolicy(), journal).Summary()
+				summary := s.explain(t, transport, s.limitedPolicy(), host.WithJournal(j)).Summary()
 				checkSummaries(t, summary)
 				if !strings.Contains(strings.Join(strings.Fields(summary), " "), "Waiting retries survive") {
 					t.Errorf("%s: want waiting retries to survive with a journal:\n%s", s.label, summary)
 				}
 			}
 		})
+	}
+}
+
+func TestHosttestProfilesMatchTheirTransports(t *testing.T) {
+	t.Parallel()
+	for _, transport := range transports {
+		for _, s := range transportSetups[transport] {
+			if s.model == nil {
+				continue
+			}
+			b := hosttest.NewBroker()
+			b.Source("orders", *s.model)
+			got, want := s.explain(t, transport, s.limitedPolicy(), b.Replace()), s.explain(t, transport, s.limitedPolicy())
+			if diff := cmp.Diff(got.Profiles[0].Source, want.Profiles[0].Source); diff != "" {
+				t.Errorf("%s (-hosttest +plugin):\n%s", transport, diff)
+			}
+		}
 	}
 }
 

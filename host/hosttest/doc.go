@@ -40,11 +40,12 @@
 //	Pulsar Shared, KeyShared     CountingTopic; an ack timeout sets MaxDelay,
 //	                             MaxHold and UnsettledOnTimeout
 //	Pulsar Exclusive, Failover   the same, without delivery counts
-//	log with offsets             Log
+//	Kafka, NATS, RabbitMQ        the functions of those names
+//	other log with offsets       Log
 //	Redis Streams example        CountingLease, unordered; MaxHold is its hold
 //	SQS and similar              CountingLease; MaxHold is the visibility timeout
 //	lease without requeue        Lease
-//	AMQP                         Queue, or CountingQueue if the broker counts
+//	other queue                  Queue, or CountingQueue if the broker counts
 //	queue with delayed requeue   DelayQueue
 //
 // Destinations default to [Stored], which accepts any headers and payload. Use

@@ -3,6 +3,8 @@
 package hosttest
 
 import (
+	"time"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 )
@@ -60,6 +62,34 @@ func CountingLease() core.Capabilities {
 	c := Lease()
 	c.Requeue, c.MaxDelay, c.Extend, c.Counts = core.RequeueDelayed, c.MaxHold, true, core.CountNative
 	return c
+}
+
+// Kafka returns the capabilities of a Kafka consumer group. Acks are cumulative, and
+// retries are local.
+func Kafka() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
+	}
+}
+
+// NATS returns the capabilities of a JetStream consumer with the default ack wait of 30 s.
+// Deliveries are counted, and can be requeued with a delay or extended.
+func NATS() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 365 * 24 * time.Hour, Reject: core.RejectDrops,
+		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
+		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
+	}
+}
+
+// RabbitMQ returns the capabilities of a quorum queue with the broker's default limits.
+// For a classic queue, clear Counts, Overcounts and MaxDeliveries.
+func RabbitMQ() core.Capabilities {
+	const consumerTimeout = 30 * time.Minute
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: consumerTimeout, MaxHold: consumerTimeout, Reject: core.RejectDrops,
+		Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21, Address: Own, Unsettled: core.UnsettledOnDisconnect, Durable: true,
+	}
 }
 
 // Stream returns the capabilities of a source without acks, such as a socket or

@@ -22,6 +22,7 @@ func TestKinds(t *testing.T) {
 		"queue": hosttest.Queue(), "counting queue": hosttest.CountingQueue(), "delay queue": hosttest.DelayQueue(),
 		"counting topic": hosttest.CountingTopic(), "session": hosttest.Session(), "lease": hosttest.Lease(),
 		"counting lease": hosttest.CountingLease(), "stream": hosttest.Stream(), "group": hosttest.Group(),
+		"kafka": hosttest.Kafka(), "nats": hosttest.NATS(), "rabbitmq": hosttest.RabbitMQ(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
