@@ -54,7 +54,7 @@ func BenchmarkHost(b *testing.B) {
 	orders := source.Options{Size: payloadSize}
 	compare(b, "raw", 300_000, append(bothModes(handle[[]byte](orders)),
 		variant{"tuned-reuse-buffers", func(s *sample) { handle[[]byte](orders, host.ReuseBuffers())(s.synthetic()) }},
-		variant{"watermill", watermill})...)
+		variant{"watermill", func(s *sample) { s.watermill() }})...)
 	compare(b, "raw-no-acks", 300_000, bothModes(func(s *service) {
 		handle[[]byte](source.Options{Size: payloadSize, NoAcks: true}, host.RetryTo(s.endpoint.To("orders")))(s)
 	})...)
@@ -91,8 +91,9 @@ func BenchmarkDriver(b *testing.B) {
 }
 
 // watermill runs the program in the directory of that name.
-func watermill(s *sample) {
+func (s *sample) watermill(args ...string) {
 	cmd := exec.CommandContext(s.ctx, "go", "run", "-C", "watermill", ".", "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	s.check(err)

@@ -18,8 +18,11 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
+	"github.com/longshore-go/longshore/plugins/kafka"
 	"github.com/longshore-go/longshore/plugins/mqtt"
+	"github.com/longshore-go/longshore/plugins/nats"
 	"github.com/longshore-go/longshore/plugins/pulsar"
+	"github.com/longshore-go/longshore/plugins/rabbitmq"
 	"github.com/longshore-go/longshore/plugins/zmq"
 )
 
@@ -72,7 +75,10 @@ func servePeer(spec string) error {
 	if err := json.Unmarshal([]byte(spec), &p); err != nil {
 		return err
 	}
-	transports := map[string]pluginapi.Transport{"file": file.New(), "mqtt": mqtt.New(), "pulsar": pulsar.New(), "zmq": zmq.New()}
+	transports := map[string]pluginapi.Transport{
+		"file": file.New(), "kafka": kafka.New(), "mqtt": mqtt.New(), "nats": nats.New(),
+		"pulsar": pulsar.New(), "rabbitmq": rabbitmq.New(), "zmq": zmq.New(),
+	}
 	ctx, h := context.Background(), newHost()
 	e := h.Endpoint("peer", host.Plugin{Name: p.Transport, InProcess: transports[p.Transport]}, p.Settings)
 	var publisher *host.Publisher[[]byte]

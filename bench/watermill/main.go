@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command watermill measures watermill's router on its Go channel, with default settings.
-// It prints messages per second and CPU nanoseconds per message. It is a module of its
-// own to keep watermill out of longshore's dependencies.
+// Command watermill measures watermill's router or publisher, and prints messages per second
+// and CPU nanoseconds per message. It is a module of its own to keep watermill out of
+// longshore's dependencies.
 package main
 
 import (
@@ -20,38 +20,82 @@ import (
 	"github.com/ThreeDotsLabs/watermill/pubsub/gochannel"
 )
 
-// inFlight matches longshore's largest default window. The channel starts a goroutine for
-// each message and sets no limit itself.
-const inFlight = 1024
+const (
+	window     = 1024 // longshore's largest default window
+	publishers = 256  // longshore's default limit on unconfirmed publishes
+)
+
+var logger = watermill.NopLogger{}
 
 func main() {
 	n := flag.Int64("n", 100_000, "messages, of which the first tenth is warm-up")
 	size := flag.Int("size", 512, "payload bytes")
+	name := flag.String("broker", "", "kafka, nats or rabbitmq; the default is watermill's Go channel")
+	url := flag.String("url", "", "the broker's address")
+	topic := flag.String("topic", "orders", "an existing topic, subject or queue")
+	publish := flag.Bool("publish", false, "publish to the broker instead of consuming its backlog")
 	flag.Parse()
 
-	channel := gochannel.NewGoChannel(gochannel.Config{}, watermill.NopLogger{})
-	router, err := message.NewRouter(message.RouterConfig{}, watermill.NopLogger{})
+	m := &meter{total: *n, warmUp: max(*n/10, 1), readings: make(chan reading, 2)}
+	payload := make([]byte, *size)
+	switch b, ok := brokers[*name]; {
+	case *name == "":
+		runChannel(m, *topic, payload)
+	case !ok:
+		log.Fatalf("unknown broker %q", *name)
+	case *publish:
+		p, err := b.publisher(*url)
+		check(err)
+		runPublishers(m, p, *topic, payload)
+	default:
+		s, err := b.subscriber(*url)
+		check(err)
+		runRouter(s, *topic, m.add)
+	}
+	m.print()
+}
+
+// runChannel keeps a window of messages in flight, because the channel sets no limit itself.
+func runChannel(m *meter, topic string, payload []byte) {
+	channel, inFlight := gochannel.NewGoChannel(gochannel.Config{}, logger), make(chan struct{}, window)
+	runRouter(channel, topic, func() {
+		m.add()
+		<-inFlight
+	})
+	for range m.total {
+		inFlight <- struct{}{}
+		check(channel.Publish(topic, message.NewMessage("", payload)))
+	}
+}
+
+func runRouter(s message.Subscriber, topic string, handle func()) {
+	router, err := message.NewRouter(message.RouterConfig{}, logger)
 	check(err)
-	var handled atomic.Int64
-	warmUp, window, readings := max(*n/10, 1), make(chan struct{}, inFlight), make(chan reading, 2)
-	router.AddConsumerHandler("count", "orders", channel, func(*message.Message) error {
-		if i := handled.Add(1); i == warmUp || i == *n {
-			readings <- read()
-		}
-		<-window
+	router.AddConsumerHandler("count", topic, s, func(*message.Message) error {
+		handle()
 		return nil
 	})
 	go func() { check(router.Run(context.Background())) }()
 	<-router.Running()
+}
 
-	payload := make([]byte, *size)
-	for range *n {
-		window <- struct{}{}
-		check(channel.Publish("orders", message.NewMessage("", payload)))
+// runPublishers uses many goroutines, because Publish waits for its confirmation.
+func runPublishers(m *meter, p message.Publisher, topic string, payload []byte) {
+	var started atomic.Int64
+	for range publishers {
+		go func() {
+			for started.Add(1) <= m.total {
+				check(p.Publish(topic, message.NewMessage("", payload)))
+				m.add()
+			}
+		}()
 	}
-	start, end, measured := <-readings, <-readings, float64(*n-warmUp)
-	_, err = fmt.Fprintln(os.Stdout, measured/end.at.Sub(start.at).Seconds(), float64(end.cpu-start.cpu)/measured)
-	check(err)
+}
+
+type meter struct {
+	total, warmUp int64
+	count         atomic.Int64
+	readings      chan reading
 }
 
 type reading struct {
@@ -59,10 +103,19 @@ type reading struct {
 	cpu int64
 }
 
-func read() reading {
-	var u syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return reading{time.Now(), u.Utime.Nano() + u.Stime.Nano()}
+func (m *meter) add() {
+	if i := m.count.Add(1); i == m.warmUp || i == m.total {
+		var u syscall.Rusage
+		check(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+		m.readings <- reading{time.Now(), u.Utime.Nano() + u.Stime.Nano()}
+	}
+}
+
+// print waits for the last message.
+func (m *meter) print() {
+	start, end, measured := <-m.readings, <-m.readings, float64(m.total-m.warmUp)
+	_, err := fmt.Fprintln(os.Stdout, measured/end.at.Sub(start.at).Seconds(), float64(end.cpu-start.cpu)/measured)
+	check(err)
 }
 
 func check(err error) {
