@@ -77,7 +77,12 @@ func (c *consumer) consume() error {
 	if err := c.ch.Qos(prefetch, 0, false); err != nil {
 		return err
 	}
-	deliveries, err := c.ch.Consume(c.source.queue, fmt.Sprint("longshore-", generation), false, false, false, false, nil)
+	var args amqp.Table
+	if c.source.QueueType == classic {
+		// If the queue restarts, the broker would otherwise consume again and void the deliveries unnoticed.
+		args = amqp.Table{"x-cancel-on-ha-failover": true}
+	}
+	deliveries, err := c.ch.Consume(c.source.queue, consumerTag(generation), false, false, false, false, args)
 	if err != nil {
 		return err
 	}
@@ -85,8 +90,10 @@ func (c *consumer) consume() error {
 	if generation == 1 {
 		return nil
 	}
-	return c.ch.Cancel(fmt.Sprint("longshore-", generation-1), false)
+	return c.ch.Cancel(consumerTag(generation-1), false)
 }
+
+func consumerTag(generation int) string { return fmt.Sprint("longshore-", generation) }
 
 // pump moves deliveries to the buffer, which the prefetch bounds. It reports the consumer's end
 // even while the host has no room.
@@ -130,17 +137,22 @@ func (c *consumer) whyEnded() error {
 		}
 		return transientf(core.FaultUnavailable, "the broker canceled the consumer of queue %q, which was deleted or lost its node", queue)
 	}
-	reason := cmp.Or(<-c.closed, amqp.ErrClosed)
-	if channelException(reason) != nil { // such as the consumer timeout
-		return transientf(core.FaultUnavailable, "the broker closed the channel of queue %q: %s", queue, reason.Reason)
+	return c.closedBy(cmp.Or(<-c.closed, amqp.ErrClosed))
+}
+
+// closedBy returns the error that restarts Read after the broker has closed the channel, as it
+// does at the consumer timeout, or that reconnects.
+func (c *consumer) closedBy(err error) error {
+	if e := channelException(err); e != nil {
+		return transientf(core.FaultUnavailable, "the broker closed the channel of queue %q: %s", c.source.queue, e.Reason)
 	}
-	return fmt.Errorf("read queue %q: %w", queue, reason)
+	return fmt.Errorf("read queue %q: %w", c.source.queue, err)
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	for !c.put(room) {
 		if err := c.grow(room); err != nil {
-			return describe(fmt.Sprintf("read queue %q", c.source.queue), err)
+			return c.closedBy(err)
 		}
 		select {
 		case <-c.arrived:
@@ -187,8 +199,14 @@ func (c *consumer) grow(room pluginapi.Room) error {
 
 func (c *consumer) close() {
 	c.mu.Lock()
+	last := c.generation
 	c.generation++ // no pump reports this end
 	c.mu.Unlock()
+	if last > 0 && c.source.QueueType == quorum {
+		// A channel holds back acks for a busy quorum queue, and loses them if it closes first.
+		// This round trip through the queue lets it send them.
+		_ = c.ch.Cancel(consumerTag(last), false)
+	}
 	_ = c.ch.Close() // if it fails, the connection is broken and the broker closes the channel
 	c.pumps.Wait()
 }

@@ -67,10 +67,10 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 		text, isString := value.(string)
 		switch {
 		case isCount(name):
-		case name == nameHeader && isString:
-			m.Name = text
-		case !utf8.ValidString(name):
-			out.Undecodable = faultf(core.FaultInvalid, "the name of header %q is not UTF-8", name)
+		case name == nameHeader:
+			if checkName("", text) == nil {
+				m.Name, kept.Name = text, text
+			}
 		case isString:
 			m.Headers = append(m.Headers, core.Header{Name: inert(name), Value: []byte(text)})
 		default:
@@ -86,11 +86,7 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	if d.UserId != "" {
 		m.Headers = setHeader(m.Headers, userHeader, d.UserId)
 	}
-	if !utf8.ValidString(m.Name) {
-		out.Undecodable = faultf(core.FaultInvalid, "the routing key in %q is not UTF-8", m.Name)
-		m.Name = strings.ToValidUTF8(m.Name, "\uFFFD")
-	}
-	if copied && d.Exchange != "" || d.Headers[nameHeader] != nil {
+	if copied && d.Exchange != "" {
 		kept.Name = m.Name
 	}
 	out.Carry = kept.marshal()

@@ -43,7 +43,14 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 		return describe(action, err)
 	}
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
-	sub.OnBacklog(func(ctx context.Context) (int, error) { return s.backlog(ctx, src.queue) })
+	sub.OnBacklog(func(ctx context.Context) (int, error) {
+		n, err := s.backlog(ctx, src.queue)
+		if isMissing(err) { // a broker that is starting does not cancel the consumer
+			sub.SourceLost()
+			sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", src.queue))
+		}
+		return n, err
+	})
 	return sub.Poll(c.fetch)
 }
 

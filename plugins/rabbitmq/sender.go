@@ -139,13 +139,13 @@ func (s *sender) await(n int) {
 func (s *sender) awaitOldest() {
 	p := s.inFlight[0]
 	acked := p.confirm.Wait()
-	for len(s.returns) > 0 {
-		s.matchReturn(<-s.returns)
-	}
+	s.matchReturns()
 	var err error
 	switch {
-	case p.returned && p.exchange == "":
+	case p.returned && p.exchange == "" && s.session.settings.AutoCreate && !p.isReply:
 		s.exists = false
+		err = transientf(core.FaultNotFound, "%s: the queue was deleted; publish again to create it", p.action())
+	case p.returned && p.exchange == "":
 		err = faultf(core.FaultNotFound, "%s: there is no such queue; create it, or set auto_create: true", p.action())
 	case p.returned:
 		err = faultf(core.FaultNotFound, "%s: no queue is bound to this routing key; start the subscriber first, or bind a queue", p.action())
@@ -172,6 +172,7 @@ func (s *sender) awaitOldest() {
 func (s *sender) abandon() {
 	reason := cmp.Or(<-s.closed, amqp.ErrClosed)
 	exception := channelException(reason)
+	s.matchReturns()
 	for _, p := range s.inFlight {
 		switch {
 		case p.confirm.Wait() && !p.returned && !p.ambiguous:
@@ -184,6 +185,12 @@ func (s *sender) abandon() {
 	}
 	s.wasDenied = s.wasDenied || reason.Code == amqp.AccessRefused
 	s.ch, s.inFlight, s.exists = nil, nil, false
+}
+
+func (s *sender) matchReturns() {
+	for len(s.returns) > 0 {
+		s.matchReturn(<-s.returns)
+	}
 }
 
 // matchReturn marks the message that the broker has returned. A return has no sequence number, and

@@ -4,7 +4,7 @@ package rabbitmq
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -50,7 +50,10 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		if err = s.open(ctx, server); err == nil {
 			return s, nil
 		}
-		failures = errors.Join(failures, err)
+		if failures != nil {
+			err = fmt.Errorf("%w; %w", failures, err)
+		}
+		failures = err
 	}
 	return nil, failures
 }

@@ -100,8 +100,8 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	}
 	c := &out.Capabilities
 	c.Address, c.MaxHold = own.String(), time.Duration(s.ConsumerTimeout)
-	if s.DeadLetterExchange {
-		c.Reject = core.RejectDeadLetters
+	if !s.DeadLetterExchange {
+		c.Reject = core.RejectDrops
 	}
 	if s.QueueType == quorum {
 		// The queue also counts prefetched messages that return when a consumer closes.

@@ -25,7 +25,7 @@ const Name = "rabbitmq"
 var definition = driver.Driver[settings.Settings]{
 	Name: Name, Version: "0.1.0",
 	Capabilities: core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops, Counts: core.CountNative,
+		Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDeadLetters, Counts: core.CountNative,
 		Address: "queue", Unsettled: core.UnsettledOnDisconnect, Durable: true,
 	},
 	Publishing: core.Publishing{
@@ -42,22 +42,5 @@ var definition = driver.Driver[settings.Settings]{
 	},
 }
 
-// Transport is the RabbitMQ transport.
-type Transport struct{}
-
 // New returns the transport.
-func New() *Transport { return &Transport{} }
-
-// Describe returns the transport's schemas and widest capabilities.
-func (*Transport) Describe() pluginapi.Spec {
-	spec := definition.Transport().Describe()
-	deadLettering := spec.Ceilings[0]
-	deadLettering.Reject = core.RejectDeadLetters
-	spec.Ceilings = append(spec.Ceilings, deadLettering)
-	return spec
-}
-
-// Configure validates the settings.
-func (*Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	return definition.Transport().Configure(s)
-}
+func New() pluginapi.Transport { return definition.Transport() }

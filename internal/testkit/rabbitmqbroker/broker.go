@@ -4,6 +4,7 @@
 package rabbitmqbroker
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,18 +14,18 @@ import (
 	"path/filepath"
 	"strings"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
 // Config describes a broker. The zero value has RabbitMQ's defaults: the virtual host "/"
 // and the user guest, with the password guest.
 type Config struct {
-	// Conf holds further lines of rabbitmq.conf.
+	// Conf holds further lines of rabbitmq.conf. The log level must stay at info or below.
 	Conf []string
+	// Plugins are the broker's plugins to enable. They must not listen on a port.
+	Plugins []string
 	// Definitions are imported at startup, in the format of rabbitmqctl export_definitions.
-	// They replace the default user and virtual host, but must let guest log in to "/".
+	// They replace the default user and virtual host.
 	Definitions map[string]any
 }
 
@@ -38,17 +39,22 @@ func (c Config) Setup(s *daemon.Server) error {
 	if err != nil {
 		return err
 	}
+	epmdPort, err := s.Port() // keeps the broker away from an epmd of the machine's own
+	if err != nil {
+		return err
+	}
 	if err := c.write(s.Dir, port); err != nil {
 		return err
 	}
 	s.URL = fmt.Sprintf("amqp://127.0.0.1:%d", port)
-	s.Command = func() *exec.Cmd { return command(erl, plugins, s.Dir) }
+	s.Command = func() *exec.Cmd { return command(erl, plugins, s.Dir, epmdPort) }
 	s.Ready = func(context.Context) error {
-		conn, err := amqp.Dial(s.URL)
-		if err != nil {
-			return err
+		// The broker takes connections before this, but does not yet tell consumers of a deleted queue.
+		log, err := os.ReadFile(filepath.Join(s.Dir, "server.log"))
+		if err == nil && !bytes.Contains(log, []byte("Server startup complete")) {
+			err = errors.New("startup is not complete")
 		}
-		return conn.Close()
+		return err
 	}
 	return nil
 }
@@ -63,15 +69,15 @@ func (c Config) write(dir string, port int) error {
 		}
 		conf = append(conf, "load_definitions = "+path)
 	}
-	return os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), []byte(strings.Join(conf, "\n")+"\n"), 0o600)
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, "rabbitmq.conf"), []byte(strings.Join(conf, "\n")+"\n"), 0o600),
+		os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte("["+strings.Join(c.Plugins, ",")+"].\n"), 0o600))
 }
 
 // command runs the Erlang VM without the rabbitmq-server script, which would not pass on SIGKILL.
-func command(erl, plugins, dir string) *exec.Cmd {
+func command(erl, plugins, dir string, epmdPort int) *exec.Cmd {
 	cmd := exec.Command(erl, "-noinput", "-boot", "start_sasl", "-s", "rabbit", "boot",
-		// A node that is named here needs no epmd, which would outlive it. It does not listen
-		// for other nodes, so the port is never opened, and rabbitmqctl cannot connect.
-		"-sname", "rabbit@localhost", "-start_epmd", "false", "-dist_listen", "false", "-erl_epmd_port", "1",
+		"-sname", "rabbit@localhost", // a node that already has a name does not look for epmd
 		// Idle schedulers would spin, and take the processor from the test.
 		"+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none",
 		"-syslog", "logger", "[]", "-syslog", "syslog_error_logger", "false",
@@ -80,11 +86,15 @@ func command(erl, plugins, dir string) *exec.Cmd {
 	cmd.Env = []string{
 		"PATH=" + filepath.Dir(erl) + string(os.PathListSeparator) + os.Getenv("PATH"),
 		"HOME=" + dir, "LANG=C.UTF-8", "ERL_LIBS=" + plugins, "ERL_CRASH_DUMP_SECONDS=0",
+		// epmd would listen on all interfaces and outlive the broker. These flags are in the environment
+		// because the broker runs erl every minute to start it. Nothing listens for other nodes either,
+		// so the port numbers are never opened, and rabbitmqctl cannot connect.
+		"ERL_FLAGS=-start_epmd false -dist_listen false -erl_epmd_port 1", fmt.Sprint("ERL_EPMD_PORT=", epmdPort),
 		"RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_LOGS=-", "RABBITMQ_LOG_BASE=" + dir,
 		"RABBITMQ_HOME=" + filepath.Dir(plugins), "RABBITMQ_PLUGINS_DIR=" + plugins,
 		"RABBITMQ_MNESIA_BASE=" + filepath.Join(dir, "data"),
 		"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "rabbitmq.conf"),
-		// These files do not exist. Naming them keeps the machine's own from being read.
+		// Naming these keeps the machine's own files from being read.
 		"RABBITMQ_CONFIG_FILES=" + filepath.Join(dir, "conf.d"),
 		"RABBITMQ_ADVANCED_CONFIG_FILE=" + filepath.Join(dir, "advanced.config"),
 		"RABBITMQ_CONF_ENV_FILE=" + filepath.Join(dir, "rabbitmq-env.conf"),

@@ -22,8 +22,8 @@ func (u URL) String() string {
 	if at < 0 {
 		return text
 	}
-	scheme, _, ok := strings.Cut(text[:at], "://")
-	if scheme += "://"; !ok {
+	scheme, _, _ := strings.Cut(text, "://")
+	if scheme += "://"; scheme != "amqp://" && scheme != "amqps://" {
 		scheme = ""
 	}
 	return scheme + core.NewSecret("x").String() + text[at:]

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"slices"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+func TestAMultipleAckNeverCoversAnUnackedDelivery(t *testing.T) {
+	c := &consumer{unacked: []uint64{1, 2, 3, 4, 5, 6, 7}}
+	for _, step := range []struct {
+		tags   []uint64
+		oldest int
+	}{{[]uint64{2, 3}, 0}, {[]uint64{1, 4, 6}, 2}, {[]uint64{7}, 0}, {[]uint64{5}, 1}} {
+		if got := c.forget(step.tags); got != step.oldest {
+			t.Errorf("%v: a multiple ack covers %d, want %d", step.tags, got, step.oldest)
+		}
+	}
+	if len(c.unacked) > 0 {
+		t.Errorf("%v are still unacked", c.unacked)
+	}
+}
+
+func TestAReturnThatThePluginsOfTheBrokerChangedConfirmsNothing(t *testing.T) {
+	s := new(sender)
+	for _, body := range []string{"once", "twice", "twice", "routed"} {
+		s.inFlight = append(s.inFlight, &publication{message: amqp.Publishing{Body: []byte(body)}})
+	}
+	for _, body := range []string{"once", "twice"} {
+		s.matchReturn(amqp.Return{Body: []byte(body), Headers: amqp.Table{"timestamp_in_ms": int64(1)}})
+	}
+	var got [][2]bool
+	for _, p := range s.inFlight {
+		got = append(got, [2]bool{p.returned, p.ambiguous})
+	}
+	if want := [][2]bool{{true, true}, {false, true}, {false, true}, {false, false}}; !slices.Equal(got, want) {
+		t.Errorf("returned and ambiguous: got %v, want %v", got, want)
+	}
+}
+
+// A carry can come from an old journal, or from another transport.
+func FuzzCarry(f *testing.F) {
+	f.Add(decode(&amqp.Delivery{Priority: 1, Headers: amqp.Table{"h": []any{int8(1), amqp.Table{"d": amqp.Decimal{}}}}}, true).Carry, "1")
+	f.Add([]byte(`{"typed": [{"n": "aA==", "t": "time"}]}`), "")
+	f.Fuzz(func(t *testing.T, carried []byte, value string) {
+		out := pluginapi.Outgoing{Purpose: pluginapi.PurposeRetry, Carry: carried}
+		out.Message.Headers = core.Headers{{Name: "h", Value: []byte(value)}}
+		p, _ := encode(&out, settings.PublishOptions{}, 1<<17)
+		if err := p.Headers.Validate(); err != nil {
+			t.Error(err)
+		}
+	})
+}

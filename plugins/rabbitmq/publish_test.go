@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package rabbitmq_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+func TestMessagesLookOrdinaryInBothDirections(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "quorum")
+	m := servicetest.Message(queue, "m", "Content-Type", "text/plain", "correlation-id", "c", "reply-to", "r", "message-id", "i",
+		"partition-key", "k", "binary", "\xff", "x-delivery-count", "9")
+	var err error
+	m.Options, err = pluginapi.EncodeOptions(settings.PublishOptions{Priority: 5, TTL: core.Duration(time.Hour)})
+	f.check(err)
+	servicetest.Expect(t, "receipt", f.publish(f.connect(), m), "confirmed")
+	got := f.get(queue)
+	got.Acknowledger, got.DeliveryTag = nil, 0
+	want := amqp.Delivery{
+		Body: []byte("m"), Headers: amqp.Table{"partition-key": "k", "binary": []byte("\xff")}, RoutingKey: queue, DeliveryMode: amqp.Persistent,
+		ContentType: "text/plain", CorrelationId: "c", ReplyTo: "r", MessageId: "i", Priority: 5, Expiration: "3600000",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("published (-want +got):\n%s", diff)
+	}
+
+	f.inject("", queue, amqp.Publishing{Body: []byte("plain")},
+		amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"n": int32(7)}, ContentType: "a/b", CorrelationId: "c", ReplyTo: "r", MessageId: "i"},
+		amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"t": amqp.Table{"a": []any{true}}}})
+	servicetest.Expect(t, "received", servicetest.Texts(f.receive(f.subscribe(queue, settings.SubscribeOptions{}), 3)),
+		queue+" plain", queue+" m n=7 content-type=a/b correlation-id=c reply-to=r message-id=i", queue+` m t={"a":[true]}`)
+}
+
+func TestABadMessageIsRefusedAlone(t *testing.T) {
+	f := newFixture(t)
+	queue, long := f.queue("q", "classic"), strings.Repeat("x", 256)
+	full := f.queue("full", "classic", "x-max-length", 0, "x-overflow", "reject-publish")
+	good := servicetest.Message(queue, "good", "reply-to", "amq.rabbitmq.reply-to", "correlation-id", long)
+	msgs, want := []pluginapi.Outgoing{good}, []string{"confirmed"}
+	for _, bad := range []struct {
+		m    pluginapi.Outgoing
+		code string
+	}{
+		{servicetest.Message("missing", ""), "not-found"},
+		{servicetest.Message("missing/key", ""), "not-found"},
+		{servicetest.Message("missing/key", ""), "not-found"},
+		{servicetest.Message("amq.direct/unbound", ""), "not-found"},
+		{servicetest.Message(full, ""), "exhausted"},
+		{servicetest.Message(long, ""), "invalid"},
+		{servicetest.Message(queue, "", "CC", "text"), "invalid"},
+		{servicetest.Message(queue, "", long, ""), "too-large"},
+		{servicetest.Message(queue, "", "h", strings.Repeat(long, 512)), "too-large"},
+	} {
+		msgs, want = append(msgs, bad.m, good), append(want, "refused "+bad.code, "confirmed")
+	}
+	servicetest.Expect(t, "receipts", f.publish(f.connect(), msgs...), want...)
+	f.awaitReady(queue, len(msgs)/2+1)
+}
+
+func TestReturnsAreMatchedAmongMessagesThatDifferOnlyInHeaders(t *testing.T) {
+	f := newFixture(t)
+	exchange, queue := f.exchange("headers", "headers"), f.queue("q", "quorum")
+	f.check(f.ch.QueueBind(queue, "", exchange, false, amqp.Table{"route": "true"}))
+	var msgs []pluginapi.Outgoing
+	var want []string
+	for i := range 300 {
+		routed := i%3 != 1
+		msgs = append(msgs, servicetest.Message(exchange+"/", "same", "route", fmt.Sprint(routed)))
+		want = append(want, map[bool]string{true: "confirmed", false: "refused not-found"}[routed])
+	}
+	servicetest.Expect(t, "receipts", f.publish(f.connect(), msgs...), want...)
+	f.awaitReady(queue, 200)
+}
+
+func TestAutoCreateReplacesADeletedQueueButNoReplyQueue(t *testing.T) {
+	f := newFixture(t)
+	f.set.AutoCreate, f.set.QueueType = true, "classic"
+	c, m := f.connect(), servicetest.Message(f.prefix+"q", "")
+	servicetest.Expect(t, "first", f.publish(c, m), "confirmed")
+	_, err := f.ch.QueueDelete(m.Message.Name, false, false, false)
+	f.check(err)
+	if r := servicetest.Publish(f.context(), t, c, m)[0]; r.Fault == nil || !r.Fault.Transient {
+		t.Errorf("got %+v, want a transient refusal", r)
+	}
+	reply := servicetest.Message(f.prefix+"gone", "")
+	reply.Purpose = pluginapi.PurposeReply
+	servicetest.Expect(t, "again", f.publish(c, m, reply), "confirmed", "refused not-found")
+}
+
+func TestMoreDestinationsThanChannels(t *testing.T) {
+	f := newFixture(t)
+	c := f.connect()
+	for round := range 5 {
+		var msgs []pluginapi.Outgoing
+		for i := range 450 {
+			msgs = append(msgs, servicetest.Message(fmt.Sprint(f.prefix, round, "-", i), ""))
+		}
+		servicetest.Expect(t, "receipts", slices.Compact(f.publish(c, msgs...)), "refused not-found")
+	}
+}
+
+func TestADirectReplyReachesItsClient(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "quorum")
+	replies, err := f.ch.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)
+	f.check(err)
+	f.inject("", queue, amqp.Publishing{ReplyTo: "amq.rabbitmq.reply-to"})
+	request := f.receive(f.subscribe(queue, settings.SubscribeOptions{}), 1)[0]
+	servicetest.Expect(t, "receipt", f.publish(f.connect(), servicetest.Message(request.Message.Headers.Value("reply-to"), "pong")), "confirmed")
+	servicetest.Expect(t, "reply", []string{string(waittest.Receive(t, replies).Body)}, "pong")
+}

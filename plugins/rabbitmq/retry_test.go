@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package rabbitmq_test
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+func TestACreatedQueueHasNoDeliveryLimit(t *testing.T) {
+	f := newFixture(t)
+	f.set.AutoCreate = true
+	queue := f.prefix + "q"
+	s, in := f.service()
+	s.Handle(in.Subscription(queue), servicetest.Always(errFailed), host.MaxAttempts(25), host.DeadLetterTo(in.To(queue+"-dead")))
+	s.Start()
+	// A count that a publisher has copied from another message is not this message's.
+	f.inject("", queue, amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"x-delivery-count": int64(7)}})
+	if runs := s.AwaitRuns(25); runs[0] != queue+" 1 m" || runs[24] != queue+" 25 m" {
+		t.Errorf("runs: %q", runs)
+	}
+	if got := f.get(queue + "-dead").Headers[core.AttemptsHeader]; got != "25" {
+		t.Errorf("the dead letter has had %v attempts", got)
+	}
+	s.Stop()
+}
+
+func TestTheDeliveryLimitOfAnExistingQueueIsNotSilent(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "quorum", "x-delivery-limit", 2)
+	options := host.Options(settings.SubscribeOptions{DeliveryLimit: new(2)})
+	s, in := f.service()
+	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed), host.MaxAttempts(4), host.DeadLetterTo(in.To("dead")))
+	s.ExpectRefused(queue, "MaxAttempts", "after 3 deliveries")
+
+	s, in = f.service()
+	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed))
+	s.Start()
+	f.inject("", queue, numbered(1)...)
+	s.AwaitRuns(3)
+	s.Eventually("the last delivery is logged", func() bool { return len(s.Log.Lines("reached the queue's delivery limit")) == 1 })
+	s.Stop()
+}
+
+func TestAutoCreateDoesNotHideTheDeliveryLimitOfAnExistingQueue(t *testing.T) {
+	f := newFixture(t)
+	f.set.AutoCreate = true
+	s, in := f.service()
+	s.Handle(in.Subscription(f.queue("q", "quorum", "x-max-length", 9)), servicetest.Always(errFailed), host.MaxAttempts(25), host.DeadLetterTo(in.To("dead")))
+	s.Launch()
+	waittest.Until(t, "startup ends", func() bool { return s.Ready() || s.Health().Reason != "" })
+	s.Cancel()
+	if err := s.Wait(); err == nil || !strings.Contains(err.Error(), "after 21 deliveries") {
+		t.Errorf("got %v, want a refusal of MaxAttempts", err)
+	}
+}
+
+func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {
+	f := newFixture(t)
+	for _, stated := range []bool{true, false} {
+		dead := f.queue(fmt.Sprint("dead", stated), "classic")
+		queue := f.queue(fmt.Sprint(stated), "quorum", "x-dead-letter-exchange", "", "x-dead-letter-routing-key", dead)
+		s, in := f.service()
+		s.Handle(in.Subscription(queue, host.Options(settings.SubscribeOptions{DeadLetterExchange: stated})), func(m *host.Message[[]byte]) error {
+			if string(m.Value) == "0" {
+				return host.Drop(errFailed)
+			}
+			return errFailed
+		}, host.MaxAttempts(2))
+		s.Start()
+		f.inject("", queue, numbered(2)...)
+		s.AwaitRuns(3)
+		if !stated { // a drop is then a reject too
+			servicetest.Expect(t, "dropped", []string{string(f.get(dead).Body)}, "0")
+		}
+		servicetest.Expect(t, "failed", []string{string(f.get(dead).Body)}, "1")
+		s.Stop()
+	}
+}
+
+func TestCopiesAndDeadLettersKeepTheOriginal(t *testing.T) {
+	f := newFixture(t)
+	events, queue, other, dead := f.exchange("events", "topic"), f.queue("q", "classic"), f.queue("other", "classic"), f.queue("dead", "classic")
+	f.check(f.ch.QueueBind(other, "#", events, false, nil))
+	s, in := f.service()
+	options := settings.SubscribeOptions{Group: queue, QueueType: "classic"}
+	s.Handle(in.Subscription(events+"/order.*", host.Options(options)), servicetest.Always(errFailed), host.MaxAttempts(3), host.DeadLetterTo(in.To(dead)))
+	s.Start()
+	at := time.Unix(1_700_000_000, 0)
+	typed := amqp.Table{
+		"text": "a", "bytes": []byte("b"), "void": nil, "flag": true, "small": int8(-1), "number": int64(1) << 60, "time": at,
+		"nested": amqp.Table{"list": []any{float32(1.5), "s", amqp.Decimal{Scale: 2, Value: 314}, int32(7), uint8(3), 2.5, int16(4)}},
+	}
+	sent := amqp.Publishing{
+		Body: []byte("m"), Headers: maps.Clone(typed), ContentType: "text/plain", Priority: 4, Timestamp: at, Type: "order", AppId: "shop",
+		Expiration: "600000", UserId: "guest",
+	}
+	sent.Headers["CC"] = []any{other} // a copy that kept it would go to that queue too
+	f.inject(events, "order.new", sent)
+	servicetest.Expect(t, "runs", s.AwaitRuns(3), events+"/order.new 1 m", events+"/order.new 2 m", events+"/order.new 3 m")
+	got := f.get(dead)
+	s.Stop()
+	f.awaitReady(other, 1)
+
+	maps.DeleteFunc(got.Headers, func(name string, _ any) bool { return strings.HasPrefix(name, "x-") })
+	typed["amqp-cc"], typed["amqp-user-id"] = []any{other}, "guest"
+	want := amqp.Delivery{
+		Body: sent.Body, Headers: typed, ContentType: "text/plain", Priority: 4, Timestamp: at, Type: "order", AppId: "shop",
+		DeliveryMode: amqp.Persistent, RoutingKey: dead,
+	}
+	got.Acknowledger, got.DeliveryTag = nil, 0
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("dead letter (-want +got):\n%s", diff)
+	}
+}
