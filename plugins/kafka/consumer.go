@@ -24,6 +24,9 @@ import (
 const (
 	// fetchBytes limits what the client buffers from each broker, before decompression.
 	fetchBytes = 4 << 20
+	// pollRecords is how many records to take from the client at once. It fetches again only when
+	// its buffer is empty, and these keep the handlers busy meanwhile.
+	pollRecords = 2048
 	// fetchWait is how long a broker holds an empty fetch. A partition that becomes readable
 	// meanwhile waits for the next one.
 	fetchWait = 500 * time.Millisecond
@@ -179,6 +182,9 @@ func (c *consumer) watchTopic(ctx context.Context) {
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
+	if !c.options.Temporary { // without acks, records beyond the room would count as lost at shutdown
+		room.Messages = max(room.Messages, pollRecords)
+	}
 	fetches := c.client.PollRecords(ctx, room.Messages)
 	defer c.client.AllowRebalance() // until then, no partition of these records is revoked
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -39,7 +40,7 @@ var remedies = []struct {
 // fault returns the fault for an error from the client. An error without a known fix is transient.
 func fault(action string, err error) *core.Fault {
 	permanent := func(code core.FaultCode, fix string) *core.Fault {
-		return &core.Fault{Code: code, Message: fmt.Sprintf("%s: %v; %s", action, err, fix)}
+		return &core.Fault{Code: code, Message: fmt.Sprintf("%s: %s; %s", action, strings.TrimSuffix(err.Error(), "."), fix)}
 	}
 	for _, r := range remedies {
 		if errors.Is(err, r.err) {

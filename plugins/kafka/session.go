@@ -75,9 +75,9 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		_ = s.Close(ctx) // never fails
 		// A broker that wants a login reports its versions and then hangs up. A proxy without a broker hangs up at once.
 		if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && hook.answered.Load() && s.settings.SASL == "" {
-			return nil, &core.Fault{Code: core.FaultDenied, Message: "connect to Kafka: the broker requires a login; set sasl, username and password"}
+			return nil, &core.Fault{Code: core.FaultDenied, Message: "the broker requires a login; set sasl, username and password"}
 		}
-		return nil, fault("connect to "+s.settings.Brokers, err)
+		return nil, fault("reach "+s.settings.Brokers, err)
 	}
 	if s.settings.SASL == "plain" && !s.encrypts() {
 		s.log.Warn("the password is sent unencrypted; set tls: true")
