@@ -52,7 +52,9 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	} else {
 		found, err = s.findStream(ctx, sub.Name, s.settings.AutoCreate && !o.Temporary)
 	}
-	if err != nil {
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && o.Temporary && o.Stream == "" {
+		return nil, fault(f.Code, "no stream stores subject %s, and a temporary subscription creates none; start the service or publish first", sub.Name)
+	} else if err != nil {
 		return nil, err
 	}
 	stream := &found.CachedInfo().Config

@@ -3,6 +3,7 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -157,7 +158,7 @@ func (p *publisher) publish(m *nats.Msg) {
 
 func (p *publisher) fail(m *nats.Msg, err error) {
 	if !errors.Is(err, jetstream.ErrNoStreamResponse) {
-		p.finish(m, classify("publish to "+m.Subject, err))
+		p.finish(m, classify("publish to "+m.Subject, cmp.Or(context.Cause(p.session.ctx), err)))
 		return
 	}
 	p.mu.Lock()
@@ -169,7 +170,10 @@ func (p *publisher) fail(m *nats.Msg, err error) {
 	p.lookups.Go(func() {
 		names, err := p.session.streamNames(p.session.ctx, m.Subject)
 		f := noStream(m.Subject)
-		if f.Transient = err != nil || p.session.settings.AutoCreate; len(names) > 0 {
+		f.Transient = p.session.settings.AutoCreate
+		if err != nil {
+			f = transient(core.FaultUnavailable, "publish to %s: no stream answered: %v", m.Subject, err)
+		} else if len(names) > 0 {
 			f = transient(core.FaultUnavailable, "publish to %s: stream %s is not available", m.Subject, names[0])
 		}
 		p.finish(m, f)

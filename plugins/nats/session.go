@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -154,7 +155,8 @@ func connectError(url settings.URL, err error) error {
 		fix = "check username and password, token or credentials_file"
 	case untrusted:
 		fix = "check tls_ca and tls_server_name"
-	case netErr != nil && netErr.Op == "remote error": // a TLS alert
+	case netErr != nil && netErr.Op == "remote error", errors.Is(err, nats.ErrTLS) && errors.Is(err, syscall.EPIPE):
+		// The server sent a TLS alert, or closed the connection before the client had read it.
 		fix = "check tls_cert and tls_key"
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		fix = "enable TLS on the server, or use nats:// without tls_ settings"
