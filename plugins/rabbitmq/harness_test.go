@@ -200,7 +200,7 @@ func (f *fixture) awaitVoid(sub pluginapi.Subscription) pluginapi.Void {
 	return batch.Voids[0]
 }
 
-// publish returns each message's receipt as "confirmed", or as its status and fault code.
+// publish returns each message's receipt as its status and fault code.
 func (f *fixture) publish(c pluginapi.Conn, msgs ...pluginapi.Outgoing) (outcomes []string) {
 	f.t.Helper()
 	for _, r := range servicetest.Publish(f.context(), f.t, c, msgs...) {
@@ -219,4 +219,8 @@ func (f *fixture) expectFault(err error, code core.FaultCode, text string) {
 	if fault, ok := errors.AsType[*core.Fault](err); !ok || fault.Code != code || fault.Transient || !strings.Contains(err.Error(), text) {
 		f.t.Errorf("got %#v, want a permanent %v fault with %q", err, code, text)
 	}
+}
+
+func TestTheManualQuotesRealErrors(t *testing.T) {
+	servicetest.CheckTroubleshooting(t, "../../docs/transports/rabbitmq.md", nil, ".")
 }

@@ -22,25 +22,25 @@ import (
 // Name is the transport's name.
 const Name = "rabbitmq"
 
-var definition = driver.Driver[settings.Settings]{
-	Name: Name, Version: "0.1.0",
-	Capabilities: core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDeadLetters, Counts: core.CountNative,
-		Address: "queue", Unsettled: core.UnsettledOnDisconnect, Durable: true,
-	},
-	Publishing: core.Publishing{
-		Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, MaxHeaders: maxHeaders,
-	},
-	SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
-	PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),
-	Dial:                dial,
-	CheckSettings:       checkSettings,
-	CheckSource:         checkSource,
-	CheckDestination: func(set *settings.Settings, name string, p *core.Publishing) error {
-		p.MaxBytes = set.MaxMessageSize
-		return checkName("name", name)
-	},
-}
-
 // New returns the transport.
-func New() pluginapi.Transport { return definition.Transport() }
+func New() pluginapi.Transport {
+	return driver.Driver[settings.Settings]{
+		Name: Name, Version: "0.1.0",
+		Capabilities: core.Capabilities{
+			Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDeadLetters, Counts: core.CountNative,
+			Address: "queue", Unsettled: core.UnsettledOnDisconnect, Durable: true,
+		},
+		Publishing: core.Publishing{
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, MaxHeaders: maxHeaders,
+		},
+		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
+		PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),
+		Dial:                dial,
+		CheckSettings:       checkSettings,
+		CheckSource:         checkSource,
+		CheckDestination: func(set *settings.Settings, name string, p *core.Publishing) error {
+			p.MaxBytes = set.MaxMessageSize
+			return checkName("name", name)
+		},
+	}.Transport()
+}
