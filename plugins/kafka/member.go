@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -82,12 +83,14 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	}()
 
 	// A dead member can delay the join until its session expires. That must not fail startup.
+	wait := time.NewTimer(joinWait)
+	defer wait.Stop()
 	select {
 	case err := <-m.joinDone:
 		if err != nil {
 			return err
 		}
-	case <-time.After(joinWait):
+	case <-wait.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -213,11 +216,12 @@ func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map
 }
 
 // lost runs when the membership has ended. Other members may already own the partitions.
-func (m *member) lost(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
-	m.release(partitions[m.sub.Name], func() {})
+func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.outSince = time.Now()
+	ids := slices.Collect(maps.Keys(m.partitions))
+	m.mu.Unlock()
+	m.release(ids, func() {})
 }
 
 func (m *member) busy(ids []int32) bool {

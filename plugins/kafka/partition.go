@@ -93,7 +93,7 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 			Message: core.Message{Name: r.Topic, Headers: slices.Clip(headers), Payload: r.Value},
 		})
 	}
-	if p.idle() {
+	if p.idle() || c.options.Temporary { // a temporary subscription gets no acks
 		p.finish(p.read)
 	}
 }
