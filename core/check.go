@@ -281,7 +281,7 @@ func (c *checker) checkDeliveryLimit(source *Capabilities) {
 	case p.MaxAttempts > limit:
 		c.addError("MaxAttempts", fmt.Sprintf("%d is more than the broker allows: it discards a message after %d deliveries", p.MaxAttempts, limit),
 			fmt.Sprintf(fix, limit))
-	case p.MaxAttempts == 0 && (p.Elapsed || !p.DeadLetter):
-		c.addWarning("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
+	case p.MaxAttempts == 0 && (p.Elapsed || !p.DeadLetter) && source.Reject != RejectDeadLetters:
+		c.addError("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
 	}
 }

@@ -25,6 +25,8 @@ func TestCheck(t *testing.T) {
 	limited.MaxHold = 30 * time.Second
 	quorum := outcometable.Kinds()["C"]
 	quorum.MaxDeliveries = 21
+	deadLettering := quorum
+	deadLettering.Reject = core.RejectDeadLetters
 	for _, tt := range []struct {
 		name        string
 		p           core.Policy
@@ -47,7 +49,8 @@ func TestCheck(t *testing.T) {
 		{name: "attempts up to the broker's limit", p: core.Policy{MaxAttempts: 21}, s: quorum},
 		{name: "attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22}, s: quorum, refuses: "MaxAttempts"},
 		{name: "local attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22, Local: true}, s: quorum, retry: localStored},
-		{name: "unlimited attempts under a broker's limit", s: quorum, warns: "MaxAttempts"},
+		{name: "unlimited attempts under a broker's limit", s: quorum, refuses: "MaxAttempts"},
+		{name: "unlimited attempts where the broker dead-letters at its limit", s: deadLettering},
 		{name: "backoff within a hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 29 * time.Second}},
 		{name: "backoff beyond the hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
 		{name: "backoff that a copy carries", p: core.Policy{Backoff: true}, s: a, retry: open, d: core.Declared{LongestBackoff: time.Hour}},

@@ -12,6 +12,8 @@ func (e *explainer) describeLocalRetries() string {
 		text, order = "local, on any replica that shares the journal", "; later"
 	case e.source.FansOut:
 		text = "local, because a copy would reach other consumer groups"
+	case e.source.MaxDeliveries > 0 && e.policy.MaxAttempts == 0:
+		text = "local, so that the broker's delivery limit is not reached"
 	case e.policy.Local && (e.source.Address != "" || e.source.Requeue != RequeueNone):
 		text = "local, as configured"
 	}

@@ -31,6 +31,17 @@ func TestSourceThatFansOutRetriesLocallyUnlessItCountsRequeues(t *testing.T) {
 	}
 }
 
+func TestUnlimitedRetriesDoNotUseUpTheBrokersDeliveryLimit(t *testing.T) {
+	source := hosttest.RabbitMQ()
+	source.MaxDeliveries = 2
+	withAndWithoutJournal(t, source, func(_ *testing.T, r *localRig) {
+		r.start(failsAsNamed, every(time.Minute))
+		r.send("a!2")
+		r.expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s]", r.after(time.Hour))
+		r.expect("1", len(r.broker.Verdicts("orders")))
+	})
+}
+
 func TestOvercountedMessageStillReachesAHandlerWithoutAJournal(t *testing.T) {
 	for name, tt := range map[string]struct {
 		overcounts    bool

@@ -28,6 +28,8 @@ type localRules struct {
 // no address for copies, unless it uses [HandleReply]. With a journal that replicas
 // share, local retries replace all copies, unless [RetryTo] is set. The same holds,
 // even without a journal, on a transport that declares core.Capabilities.FansOut.
+// Without [MaxAttempts], they also replace requeues if the broker would discard a message
+// at a delivery limit of its own.
 func LocalRetries() Rule {
 	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
 		s.local = true
@@ -65,8 +67,11 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 // to them for lack of an address: the requester has usually stopped waiting by the time
 // a stored retry runs.
 func (s *servedSubscription) retriesLocally() bool {
-	if rules := s.rules(); rules.local || rules.redirectsRetries() {
-		return rules.local
+	if s.avoidsRequeues() {
+		return true
+	}
+	if s.rules().redirectsRetries() {
+		return false
 	}
 	// Copies would reach other consumer groups. A source that requeues and counts needs none.
 	if slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
@@ -84,6 +89,15 @@ func (s *servedSubscription) retriesLocally() bool {
 	}
 	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.deadLetterRoute, s.declared),
 		func(f core.Finding) bool { return f.Option == "RetryTo" && !f.Warning })
+}
+
+// avoidsRequeues reports whether retries are local even if the source can requeue. A rule can ask
+// for that. Otherwise it keeps unlimited retries from reaching the broker's delivery limit.
+func (s *servedSubscription) avoidsRequeues() bool {
+	unlimited := s.policy.MaxAttempts == 0 && (s.policy.Elapsed || !s.policy.DeadLetter) && !s.rules().redirectsRetries()
+	return s.rules().local || unlimited && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
+		return c.MaxDeliveries > 0 && c.Reject != core.RejectDeadLetters
+	})
 }
 
 // orderFindings reports a KeepOrder rule whose requirements are not met.

@@ -120,10 +120,9 @@ func (s *servedSubscription) resolvePolicy() bool {
 	}
 	if s.retriesLocally() {
 		s.retryRoute = settlement.LocalRoute(s.endpoint.run.localStore() != nil)
-		// If the source can requeue, keep using that, unless a rule asks for local
-		// retries. Otherwise retry locally even without a retry policy, so that failed
-		// messages are not discarded.
-		s.policy.Local = rules.local || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })
+		// If the source can requeue, keep using that where it is safe. Otherwise retry
+		// locally even without a retry policy, so that failed messages are not discarded.
+		s.policy.Local = s.avoidsRequeues() || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })
 	}
 	s.retryRoute = s.endpoint.run.annotateRoute(s.retryRoute, transportpb.Purpose_PURPOSE_RETRY)
 	return known

@@ -48,7 +48,7 @@ func TestTheDeliveryLimitOfAnExistingQueueIsNotSilent(t *testing.T) {
 	s.ExpectRefused(queue, "MaxAttempts", "after 3 deliveries")
 
 	s, in = f.service()
-	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed))
+	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed), host.MaxAttempts(3), host.DeadLetterTo(in.To(f.queue("dead", "classic"))))
 	s.Start()
 	f.inject("", queue, numbered(1)...)
 	s.AwaitRuns(3)
