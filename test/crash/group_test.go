@@ -29,8 +29,7 @@ var groupFaults = []func(*group, *instance){
 	func(g *group, in *instance) { g.leave(in, syscall.SIGINT); g.awaitProgress(); g.join(in) },
 	func(g *group, in *instance) { g.leave(in, syscall.SIGKILL); g.join(in) },
 	(*group).killPlugin,
-	func(g *group, _ *instance) { check(g.t, g.broker.Process.Stop()); check(g.t, g.broker.Start()) },
-	func(g *group, _ *instance) { g.broker.Process.Kill(); check(g.t, g.broker.Start()) },
+	func(g *group, _ *instance) { g.restartBroker() },
 }
 
 // group is a round whose service has several instances, each with a journal of its own.
@@ -152,4 +151,15 @@ func (g *group) killPlugin(in *instance) {
 	g.locked(func() { g.up = false })
 	check(g.t, syscall.Kill(in.pluginPID, syscall.SIGKILL))
 	g.await("the plugin to restart", func() bool { in.pluginPID = g.victimPID; return g.up })
+}
+
+// restartBroker shuts the broker down, and later kills it. The shutdown comes first, because
+// RabbitMQ can lose a quorum queue if it is killed just after creating it.
+func (g *group) restartBroker() {
+	g.t.Helper()
+	check(g.t, g.broker.Process.Stop())
+	check(g.t, g.broker.Start())
+	g.awaitProgress()
+	g.broker.Process.Kill()
+	check(g.t, g.broker.Start())
 }
