@@ -51,6 +51,7 @@ type reader struct {
 	cancelPull  context.CancelFunc
 	pulledNone  bool            // the latest pull has had no message
 	singleUntil time.Time       // messages are pulled one at a time until then
+	largest     int             // bytes of the largest recent message; it decays with each pull
 	waiting     []jetstream.Msg // received, but not yet passed to the host
 	deliveries  []pluginapi.Delivery
 }
@@ -86,7 +87,8 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	defer renewer.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, origin: &origin{stream: info.Stream, name: info.Name, created: info.Created}}
+	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, largest: int(s.conn.MaxPayload())}
+	r.origin = &origin{stream: info.Stream, name: info.Name, created: info.Created}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", info.Stream, info.Name, info.Created.UnixNano()))
 	copy(r.origin.id[:], sum[:])
 	defer r.origin.closed.Store(true)
@@ -152,16 +154,22 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 }
 
 func (r *reader) startPull(room pluginapi.Room) (err error) {
-	limits := &r.consumer.CachedInfo().Config
-	ctx, cancel := context.WithTimeout(r.ctx, capped(pullTimeout, limits.MaxRequestExpires))
-	// A pull with a byte limit gets nothing if the next message is larger. A pull for one message
-	// needs no such limit.
-	if r.pulledNone || time.Now().Before(r.singleUntil) {
-		r.pull, err = r.consumer.Fetch(1, jetstream.FetchContext(ctx))
-	} else {
-		r.pull, err = r.consumer.Fetch(capped(room.Messages, limits.MaxRequestBatch), jetstream.FetchContext(ctx),
-			jetstream.FetchMaxBytes(capped(int(min(room.Bytes, math.MaxInt32)), limits.MaxRequestMaxBytes)))
+	info := r.consumer.CachedInfo()
+	ctx, cancel := context.WithTimeout(r.ctx, capped(pullTimeout, info.Config.MaxRequestExpires))
+	options := []jetstream.FetchOpt{jetstream.FetchContext(ctx)}
+	messages, bytes := capped(room.Messages, info.Config.MaxRequestBatch), int(min(room.Bytes, math.MaxInt32))
+	switch {
+	case r.pulledNone || time.Now().Before(r.singleUntil):
+		messages = 1 // the last pull may have been empty because the next message exceeds its byte limit
+	case info.Cluster == nil:
+		options = append(options, jetstream.FetchMaxBytes(capped(bytes, info.Config.MaxRequestMaxBytes)))
+	default:
+		// In a cluster, the status that ends a pull with a byte limit overtakes the pull's messages,
+		// and the client then drops them. Estimate how many messages fit instead.
+		messages = max(min(messages, bytes/max(r.largest, 1)), 1)
+		r.largest -= r.largest / 4
 	}
+	r.pull, err = r.consumer.Fetch(messages, options...)
 	if err != nil {
 		cancel()
 		return fmt.Errorf("pull messages: %w", err)
@@ -236,7 +244,8 @@ func (r *reader) put(room pluginapi.Room) error {
 			Handle: &handles[i], Message: message, Identity: slices.Clip(identities[i*identityBytes:]),
 			Attempt: uint32(min(meta.NumDelivered, math.MaxUint32)), PublishedAt: meta.Timestamp,
 		})
-		room.Bytes -= int64(message.Size())
+		size := message.Size()
+		room.Bytes, r.largest = room.Bytes-int64(size), max(r.largest, size)
 	}
 	r.sub.Put(r.deliveries...)
 	r.waiting = slices.Delete(r.waiting, 0, len(r.deliveries))
