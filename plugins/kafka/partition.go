@@ -161,6 +161,9 @@ func (c *consumer) seek(ctx context.Context, to pluginapi.Position) (err error) 
 		if !ok {
 			offset = p.finished.Offset
 		}
+		if offset == unknown { // it has delivered nothing, and the client would take -1 for the end
+			continue
+		}
 		p.moveTo(offset)
 		p.finish(p.read)
 		moved[id] = p.read
