@@ -23,9 +23,11 @@ import (
 )
 
 const (
-	// pullTimeout gives a full pull time to arrive over a slow network. The client notices a lost
-	// pull sooner, after ten seconds without a heartbeat.
+	// pullTimeout gives a full pull time to arrive over a slow network.
 	pullTimeout = 30 * time.Second
+	// heartbeatsPerPull sets how soon a lost pull is noticed, as after a server's crash. The client
+	// gives up when it has missed two heartbeats.
+	heartbeatsPerPull = 12
 	// pullGrace is how long a pull stays open after the host stops reading. Messages that are
 	// on their way when it closes return only after the ack wait.
 	pullGrace = 250 * time.Millisecond
@@ -155,8 +157,12 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 
 func (r *reader) startPull(room pluginapi.Room) (err error) {
 	info := r.consumer.CachedInfo()
-	ctx, cancel := context.WithTimeout(r.ctx, capped(pullTimeout, info.Config.MaxRequestExpires))
+	timeout := capped(pullTimeout, info.Config.MaxRequestExpires)
+	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	options := []jetstream.FetchOpt{jetstream.FetchContext(ctx)}
+	if timeout == pullTimeout { // a shorter pull would need heartbeats that a busy client misses
+		options = append(options, jetstream.FetchHeartbeat(pullTimeout/heartbeatsPerPull))
+	}
 	messages, bytes := capped(room.Messages, info.Config.MaxRequestBatch), int(min(room.Bytes, math.MaxInt32))
 	switch {
 	case r.pulledNone || time.Now().Before(r.singleUntil):
