@@ -42,6 +42,7 @@ type cumulative struct {
 // one. Adjacent acked deliveries share one node, so the list is at most twice as long
 // as the window.
 type ackList struct {
+	scope      string
 	head, tail *ackNode
 	blocked    bool // the tail delivery will never be acked, so later deliveries are not added to the list
 }
@@ -49,7 +50,6 @@ type ackList struct {
 // ackNode is one delivery, or the last of several adjacent acked deliveries.
 type ackNode struct {
 	list       *ackList
-	scope      string
 	handle     any
 	acked      bool
 	prev, next *ackNode
@@ -74,25 +74,27 @@ func (c *cumulative) Receive(ctx context.Context, room Room) (Batch, error) {
 	for i := range b.Voids {
 		c.removeVoided(&b.Voids[i])
 	}
-	for i := range b.Deliveries {
-		c.track(&b.Deliveries[i])
-	}
+	c.track(b.Deliveries)
 	return b, err
 }
 
-// track appends a delivery to its scope's list. The caller holds c.mu.
-func (c *cumulative) track(d *Delivery) {
-	list := c.scopes[d.Scope]
-	if list == nil {
-		list = &ackList{}
-		c.scopes[d.Scope] = list
+// track appends deliveries to their scopes' lists. The caller holds c.mu.
+func (c *cumulative) track(deliveries []Delivery) {
+	nodes := make([]ackNode, len(deliveries))
+	var list *ackList
+	for i := range deliveries {
+		d, n := &deliveries[i], &nodes[i]
+		if list == nil || list.scope != d.Scope {
+			if list = c.scopes[d.Scope]; list == nil {
+				list = &ackList{scope: d.Scope}
+				c.scopes[d.Scope] = list
+			}
+		}
+		n.list, n.handle, c.unsettled[d.Handle] = list, d.Handle, n
+		if !list.blocked { // otherwise Settle accepts its ack but does not forward it
+			list.push(n)
+		}
 	}
-	n := &ackNode{list: list, scope: d.Scope, handle: d.Handle}
-	c.unsettled[d.Handle] = n
-	if list.blocked {
-		return // leave it off the list, so that Settle accepts its ack but does not forward it
-	}
-	list.push(n)
 }
 
 // removeVoided stops tracking voided deliveries, so that they no longer delay the
@@ -106,7 +108,7 @@ func (c *cumulative) removeVoided(v *Void) {
 	}
 	byHandle := !v.All && len(v.Handles) > 0
 	for handle, n := range c.unsettled {
-		if !match(handle, n.scope) {
+		if !match(handle, n.list.scope) {
 			continue
 		}
 		delete(c.unsettled, handle)

@@ -36,7 +36,8 @@ type receiveBuffer struct {
 	mu     sync.Mutex
 	ledger ledger
 	next   pluginapi.Batch      // deliveries and reports that Receive has not returned yet
-	spare  []pluginapi.Delivery // memory of the previous batch, to reuse for the next
+	memory []pluginapi.Delivery // the start of next.Deliveries' array, to reuse once that is empty
+	taken  []pluginapi.Delivery // the batch that Receive returned last
 	err    error                // the error that ends the subscription once the buffer is empty
 	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
 	paused bool                 // reading is paused at maxUncommitted, and that was logged
@@ -94,12 +95,12 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	for bytes := int64(0); n < min(len(all), room.Messages) && bytes < room.Bytes; n++ {
 		bytes += int64(all[n].Message.Size())
 	}
-	clear(buf.spare)
-	if b.Deliveries = all[:n]; n == len(all) {
-		buf.next.Deliveries, buf.spare = buf.spare[:0], all
+	clear(buf.taken)
+	buf.taken = append(buf.taken[:0], all[:n]...)
+	clear(all[:n])
+	if b.Deliveries, buf.next.Deliveries = buf.taken, all[n:]; n == len(all) {
+		buf.next.Deliveries = buf.memory
 		b.CaughtUp, buf.next.CaughtUp, err = buf.next.CaughtUp, false, buf.err
-	} else {
-		buf.next.Deliveries, buf.spare = all[n:], all[:n:n]
 	}
 	ok = len(b.Voids)+len(b.Reports)+n > 0 || b.CaughtUp || err != nil
 	if buf.demand = (pluginapi.Room{}); waiting && !ok {
@@ -197,7 +198,9 @@ func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
 	}
 	buf.update(func() {
 		first := len(buf.next.Deliveries)
-		buf.next.Deliveries = append(buf.next.Deliveries, deliveries...)
+		if buf.next.Deliveries = append(buf.next.Deliveries, deliveries...); cap(buf.next.Deliveries) > cap(buf.memory) {
+			buf.memory = buf.next.Deliveries[:0]
+		}
 		buf.ledger.add(buf.next.Deliveries[first:])
 		buf.found, buf.next.CaughtUp, buf.demand = true, false, pluginapi.Room{}
 	})
