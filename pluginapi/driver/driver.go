@@ -66,8 +66,6 @@ type Source struct {
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.
 	Matches func(name string) bool
-	// Warnings are reported at startup and by explain and doctor. They do not stop the service.
-	Warnings []pluginapi.Diagnostic
 }
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The

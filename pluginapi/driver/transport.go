@@ -77,9 +77,6 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
-		for _, w := range sources[i].Warnings {
-			report.Findings = append(report.Findings, pluginapi.Finding{Warning: true, Option: w.Path, Message: w.Message, Fix: w.Fix})
-		}
 		for j, other := range u.Registrations[:i] {
 			if other.Name == r.Name && sources[j].Group == sources[i].Group {
 				report.Shares = append(report.Shares, other.ID)

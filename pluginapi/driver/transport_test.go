@@ -26,7 +26,6 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	d.CheckSource = func(_ *struct{}, r pluginapi.Registration, s *driver.Source) error {
 		if prefix, ok := strings.CutSuffix(r.Name, "*"); ok {
 			s.Capabilities.Address, s.Matches = "", func(name string) bool { return strings.HasPrefix(name, prefix) }
-			s.Warnings = []pluginapi.Diagnostic{{Path: "name", Message: "is wide", Fix: "narrow it"}}
 		}
 		if s.Group = r.Options.String(); r.Name == "bad" {
 			return &core.Fault{Diagnostics: []core.Diagnostic{{Path: "name", Message: "is bad", Fix: "rename it"}}}
@@ -49,8 +48,7 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	}
 	want := pluginapi.Inspection{
 		Registrations: []pluginapi.RegistrationReport{
-			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")},
-			{Profiles: at(""), Findings: []pluginapi.Finding{{Warning: true, Option: "name", Message: "is wide", Fix: "narrow it"}}},
+			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")}, {Profiles: at("")},
 			{Findings: []pluginapi.Finding{{Option: "name", Message: "is bad", Fix: "rename it"}}},
 		},
 		Destinations: []pluginapi.TargetReport{
