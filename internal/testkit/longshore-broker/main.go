@@ -23,7 +23,7 @@ import (
 var setups = map[string]daemon.Setup{
 	"nats":     natsbroker.Config{}.Setup,
 	"rabbitmq": rabbitmqbroker.Config{}.Setup,
-	"kafka":    kafkabroker.Config{}.Setup,
+	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some of them
 }
 
 func main() {
