@@ -308,8 +308,8 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 func TestLocateErrorSaysHowToGetIt(t *testing.T) {
 	for want, e := range map[string]*LocateError{
 		"run: longshore plugin install mqtt":                                     {Name: "mqtt"},
-		"run: longshore plugin install MODULE|PATH":                              {Name: "kafka"},
-		"run: go mod edit -tool MODULE/longshore-transport-kafka && go mod tidy": {Name: "kafka", builtByGoCommand: true},
+		"run: longshore plugin install MODULE|PATH":                              {Name: "harbour"},
+		"run: go mod edit -tool MODULE/longshore-transport-harbour && go mod tidy": {Name: "harbour", builtByGoCommand: true},
 		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":           {Name: "zmq", builtByGoCommand: true},
 	} {
 		if got := e.Fix(); !strings.HasSuffix(got, want) {

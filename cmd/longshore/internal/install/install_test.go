@@ -177,7 +177,7 @@ func TestDownloadIsRememberedWithoutItsToken(t *testing.T) {
 func TestResolveRefusesBadArguments(t *testing.T) {
 	sum := strings.Repeat("ab", 32)
 	for _, tt := range []struct{ arg, sum, want string }{
-		{"kafka", "", "use one of file, mqtt"},
+		{"harbour", "", "use one of file, kafka"},
 		{"./missing", "", "no such file"},
 		{"missing.tar.gz", sum, "no such file"},
 		{os.DevNull, "", "not a regular file"},
