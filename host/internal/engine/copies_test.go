@@ -248,6 +248,27 @@ func TestDedupID(t *testing.T) {
 	})
 }
 
+// Two consumer groups see the same identity. The destination must keep both of their copies.
+func TestDedupIDDiffersBetweenServices(t *testing.T) {
+	var ids [2]string
+	for i := range ids {
+		synctest.Test(t, func(t *testing.T) {
+			b := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
+				s.o.Policy.MaxAttempts, s.o.RetryTo.Caps.Dedups = 5, true
+			})
+			m := message("x")
+			m.Identity = []byte("id")
+			b.p.deliver(m)
+			time.Sleep(time.Second)
+			synctest.Wait()
+			ids[i] = b.p.outgoing()[0].dedup
+		})
+	}
+	if ids[0] == ids[1] {
+		t.Errorf("both services used the id %q", ids[0])
+	}
+}
+
 // What a computed destination was refused for, and what a handler said, is the
 // reason of a reject, on one line.
 func TestRejectReason(t *testing.T) {

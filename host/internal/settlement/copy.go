@@ -47,7 +47,7 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Reco
 		Generation: s.run.generation, Delivery: s.run.id, Attempt: s.Delivery.Number,
 	}
 	if route.Caps.Dedups {
-		r.Out.DedupID = e.ids.next(e.Origin, &s.Delivery, step.To)
+		r.Out.DedupID = e.ids.next(&s.Delivery, step.To, route.To)
 	}
 	if e.o.Retries.Offloads() {
 		r.Key = journalKey(s, r.Destination(), r.Out.Message.Payload)
@@ -92,13 +92,14 @@ type dedupIDs struct {
 }
 
 // next returns the id of a copy. If the message has an identity, a redelivery of the
-// same attempt gets the same id.
-func (d *dedupIDs) next(o *retry.Origin, of *Delivery, to core.Target) string {
+// same attempt in this run gets the same id. Another run gets another id, because it may
+// belong to another consumer group, whose dead letter is no duplicate.
+func (d *dedupIDs) next(of *Delivery, kind core.Target, to core.Destination) string {
 	if len(of.Identity) == 0 {
 		return d.prefix + "-" + strconv.FormatUint(d.count.Add(1), 36)
 	}
 	h := fnv.New128a()
-	for _, part := range []string{o.Endpoint, o.Subscription, string(of.Identity), to.String(), strconv.FormatUint(of.Attempt.Copies+1, 10)} {
+	for _, part := range []string{d.prefix, string(of.Identity), kind.String(), to.String(), strconv.FormatUint(of.Attempt.Copies+1, 10)} {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // hashes do not fail
 	}
 	return hex.EncodeToString(h.Sum(nil))
