@@ -26,9 +26,10 @@ type reader struct {
 	stopped chan struct{}
 	opened  chan error // gets nil at the first Poll, or else the error of the first Read
 
-	buffer  *receiveBuffer               // set by the first Poll
-	current atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
-	mu      sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
+	buffer   *receiveBuffer               // set by the first Poll
+	openedAt time.Time                    // likewise
+	current  atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
+	mu       sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
 }
 
 func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
@@ -70,7 +71,7 @@ func (r *reader) run() {
 // read calls Read once and releases s. It never returns nil.
 func (r *reader) read(s *session) error {
 	defer s.release()
-	sub := &Subscription{Registration: r.registration, Capabilities: r.inspected, reader: r, session: s}
+	sub := &Subscription{Registration: r.registration, Capabilities: r.inspected, Opened: r.openedAt, reader: r, session: s}
 	sub.ctx, sub.cancel = context.WithCancelCause(r.ctx)
 	defer sub.cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { sub.cancel(context.Cause(s.ctx)) })()
@@ -106,7 +107,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	r.mu.Lock()
 	first := r.buffer == nil
 	if first {
-		r.buffer = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log)
+		r.buffer, r.openedAt = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log), time.Now()
 	}
 	r.mu.Unlock()
 	r.current.Store(sub)

@@ -31,6 +31,9 @@ type Subscription struct {
 	// match what it has learned from the broker. If a later Read narrows them further than the
 	// first, the subscription ends.
 	Capabilities core.Capabilities
+	// Opened is when the first Read called Poll. It is zero in that Read. If the broker has lost
+	// the subscription's position since, start no later than this.
+	Opened time.Time
 
 	reader  *reader
 	session *session

@@ -26,8 +26,8 @@ const (
 // commitUntil commits acks as they arrive, and a last time when stop is closed.
 func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 	commit := func() error {
-		m.moving.Lock()
-		defer m.moving.Unlock()
+		m.ownership.Lock()
+		defer m.ownership.Unlock()
 		return m.commit(ctx, m.client)
 	}
 	pause := time.NewTimer(commitInterval)
@@ -60,7 +60,7 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 	}
 }
 
-// commit commits the partitions that have moved since their last commit. m.moving is held.
+// commit commits the partitions that have moved since their last commit. m.ownership is held.
 func (m *member) commit(ctx context.Context, client *kgo.Client) error {
 	moved := make(map[int32]kgo.EpochOffset)
 	m.mu.Lock()

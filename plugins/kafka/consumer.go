@@ -32,6 +32,8 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// watchInterval is the time between checks that the topic still exists.
 	watchInterval = 2 * time.Second
+	// clockSkew is how far a producer's clock may be behind ours.
+	clockSkew = time.Minute
 )
 
 // consumer reads one topic for one call of Read.
@@ -45,22 +47,20 @@ type consumer struct {
 
 	deliveries []pluginapi.Delivery // reused by fetch
 
-	// moving is held during a commit, a seek and the end of a revoke. A commit therefore cannot
+	// ownership is held during a commit, a seek and the end of a revoke. A commit therefore cannot
 	// outlive the ownership of its partitions. Lock it before mu.
-	moving sync.Mutex
-	mu     sync.Mutex // guards partitions and their fields
+	ownership sync.Mutex
+	mu        sync.Mutex // guards the next two fields, and those of each partition
 	// partitions holds the partitions that this consumer owns.
 	partitions map[int32]*partition
+	commitErr  error         // set while commits keep failing
 	progress   chan struct{} // signaled when there may be something to commit
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
-	s.mu.Lock()
-	_, restarted := s.firstIDs[sub.ID]
-	s.mu.Unlock()
 	c := &consumer{session: s, sub: sub, partitions: make(map[int32]*partition), progress: make(chan struct{}, 1)}
 	err := c.read(ctx)
-	if f, ok := errors.AsType[*core.Fault](err); ok && restarted {
+	if f, ok := errors.AsType[*core.Fault](err); ok && !sub.Opened.IsZero() {
 		again := *f
 		again.Transient = true // it worked before, so wait for the topic or the group to be repaired
 		return &again
@@ -91,6 +91,9 @@ func (c *consumer) read(ctx context.Context) (err error) {
 	c.topicSum = crc32.ChecksumIEEE(append(c.topic.id[:], name...))
 	if c.session.recreated(c.sub.ID, c.topic.id) {
 		start.Kind = pluginapi.PositionBeginning // all of its records are new to this subscription
+	} else if start.Kind == pluginapi.PositionEnd && !c.sub.Opened.IsZero() && !c.options.Temporary {
+		// If the group has lost its commits, today's end would skip the unread records.
+		start = pluginapi.Position{Kind: pluginapi.PositionTime, Time: c.sub.Opened.Add(-clockSkew)}
 	}
 	var first offsets
 	if c.options.Temporary || start.Kind != pluginapi.PositionBeginning {
@@ -119,8 +122,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 // addPartitions makes a temporary subscription read each of n partitions that it does not read
 // yet. One without an offset in first starts at its beginning.
 func (c *consumer) addPartitions(n int, first offsets) {
-	c.moving.Lock()
-	defer c.moving.Unlock()
+	c.ownership.Lock()
+	defer c.ownership.Unlock()
 	added := make(map[int32]kgo.Offset)
 	c.mu.Lock()
 	for id := int32(len(c.partitions)); int(id) < n; id++ {
@@ -182,6 +185,12 @@ func (c *consumer) watchTopic(ctx context.Context) {
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
+	c.mu.Lock()
+	failing := c.commitErr != nil
+	c.mu.Unlock()
+	if failing {
+		return nil // reading on would add without limit to what a crash repeats
+	}
 	if !c.options.Temporary { // without acks, records beyond the room would count as lost at shutdown
 		room.Messages = max(room.Messages, pollRecords)
 	}

@@ -41,12 +41,11 @@ type member struct {
 	replaces   bool            // the group still had a member with this id; false after the first join
 	joinDone   chan error      // gets the first join, or an error that would repeat
 
-	id string // the member id that owns the partitions; guarded by consumer.moving
+	id string // the member id that owns the partitions; guarded by consumer.ownership
 
 	// These are guarded by consumer.mu.
-	outSince  time.Time // when it was last without a membership; zero while it has one
-	joinErr   error
-	commitErr error // set while commits keep failing
+	outSince time.Time // when it was last without a membership; zero while it has one
+	joinErr  error
 }
 
 func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
@@ -148,8 +147,8 @@ func (m *member) reportJoin(err error) {
 
 // assigned runs after each join, with the partitions that the member has gained.
 func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[string][]int32) {
-	m.moving.Lock()
-	defer m.moving.Unlock()
+	m.ownership.Lock()
+	defer m.ownership.Unlock()
 	m.id, _ = client.GroupMetadata()
 	if err := m.commitStart(ctx, client); err != nil {
 		f := fault("commit the start of group "+m.options.Group, err)
@@ -235,8 +234,8 @@ func (m *member) release(ids []int32, commit func()) {
 	for _, id := range ids {
 		m.sub.Revoke(m.scope(id))
 	}
-	m.moving.Lock()
-	defer m.moving.Unlock()
+	m.ownership.Lock()
+	defer m.ownership.Unlock()
 	commit()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -144,8 +144,8 @@ func (c *consumer) seek(ctx context.Context, to pluginapi.Position) (err error) 
 	} else if targets, err = c.offsetsAt(ctx, to); err != nil {
 		return fault("seek", err)
 	}
-	c.moving.Lock()
-	defer c.moving.Unlock()
+	c.ownership.Lock()
+	defer c.ownership.Unlock()
 	moved := make(map[int32]kgo.EpochOffset)
 	c.mu.Lock()
 	owned := false

@@ -24,6 +24,9 @@ import (
 // its position through a reconnect.
 const temporaryLifetime = 5 * time.Minute
 
+// clockSkew is how far the server's clock may be behind ours.
+const clockSkew = time.Minute
+
 func temporaryName(instanceID string, subscription uint32) string {
 	return fmt.Sprintf("longshore-temporary-%s-%d", instanceID, subscription)
 }
@@ -74,6 +77,12 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	}
 	consumer, err := s.consumer(ctx, stream.Name, want.Name)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
+		if !sub.Opened.IsZero() && !o.Temporary {
+			s.log.Warn("the consumer is gone and will be recreated; expect duplicates", "stream", stream.Name, "consumer", want.Name)
+			if want.DeliverPolicy == jetstream.DeliverNewPolicy { // today's end would skip the unread messages
+				want.DeliverPolicy, want.OptStartTime = jetstream.DeliverByStartTimePolicy, new(sub.Opened.Add(-clockSkew))
+			}
+		}
 		consumer, err = s.createConsumer(ctx, stream.Name, want)
 	}
 	what := fmt.Sprintf("consumer %s of stream %s", want.Name, stream.Name)
@@ -154,6 +163,10 @@ func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerCo
 		s.log.Warn("the consumer stops delivering while max_ack_pending messages wait for a retry; raise that limit",
 			"stream", stream.Name, "consumer", c.Durable, "max_ack_pending", c.MaxAckPending)
 	}
+	if c.InactiveThreshold > 0 {
+		s.log.Warn("the server deletes the consumer and its position while no replica reads; remove its inactive_threshold",
+			"stream", stream.Name, "consumer", c.Durable, "inactive_threshold", c.InactiveThreshold)
+	}
 	discardsOld := stream.Discard == jetstream.DiscardOld && (stream.MaxMsgs > 0 || stream.MaxBytes > 0)
 	if discardsOld || stream.MaxAge > 0 || stream.MaxMsgsPerSubject > 0 && !stream.DiscardNewPerSubject || stream.AllowMsgTTL {
 		s.log.Warn("the stream's limits delete old messages even if they are unread; watch the backlog",
@@ -161,25 +174,41 @@ func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerCo
 	}
 }
 
-// logLosses logs each delivered message that the server gives up on before it is acked.
-func (s *session) logLosses(info *jetstream.ConsumerInfo) (stop func(), err error) {
+// watchAdvisories logs each delivered message that the server gives up on before it is acked.
+// It also ends Read when the consumer is deleted, because a late ack could remove a message of
+// a recreated stream.
+func (r *reader) watchAdvisories() (stop func(), err error) {
+	o := r.origin
+	logLoss := func(reason string) nats.MsgHandler {
+		return func(m *nats.Msg) {
+			advisory := struct {
+				Sequence uint64 `json:"stream_seq"`
+				Reason   string `json:"reason"`
+			}{Reason: reason}
+			// The host's own rejects have no reason, and it logs them itself.
+			if json.Unmarshal(m.Data, &advisory) == nil && advisory.Reason != "" {
+				r.session.log.Error("the server will not redeliver an unacked message", "stream", o.stream, "consumer", o.name, "sequence", advisory.Sequence, "reason", advisory.Reason)
+			}
+		}
+	}
+	deleted := func(*nats.Msg) {
+		o.closed.Store(true)
+		r.sub.Fail(r.deleted())
+	}
 	var subscriptions []*nats.Subscription
 	stop = func() {
 		for _, sub := range subscriptions {
 			_ = sub.Unsubscribe() // fails only if the connection is closed
 		}
 	}
-	for _, event := range []struct{ name, reason string }{{"MAX_DELIVERIES", "the consumer's max_deliver was reached"}, {"MSG_TERMINATED", ""}} {
-		sub, err := s.conn.Subscribe("$JS.EVENT.ADVISORY.CONSUMER."+event.name+"."+info.Stream+"."+info.Name, func(m *nats.Msg) {
-			advisory := struct {
-				Sequence uint64 `json:"stream_seq"`
-				Reason   string `json:"reason"`
-			}{Reason: event.reason}
-			// The host's own rejects have no reason, and it logs them itself.
-			if json.Unmarshal(m.Data, &advisory) == nil && advisory.Reason != "" {
-				s.log.Error("the server will not redeliver an unacked message", "stream", info.Stream, "consumer", info.Name, "sequence", advisory.Sequence, "reason", advisory.Reason)
-			}
-		})
+	consumer := o.stream + "." + o.name
+	for event, handler := range map[string]nats.MsgHandler{
+		"CONSUMER.MAX_DELIVERIES." + consumer: logLoss("the consumer's max_deliver was reached"),
+		"CONSUMER.MSG_TERMINATED." + consumer: logLoss(""),
+		"CONSUMER.DELETED." + consumer:        deleted,
+		"STREAM.DELETED." + o.stream:          deleted,
+	} {
+		sub, err := r.session.conn.Subscribe("$JS.EVENT.ADVISORY."+event, handler)
 		if err != nil {
 			stop()
 			return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -156,20 +157,28 @@ func TestMessageLargerThanTheRoomArrives(t *testing.T) {
 	}
 }
 
-func TestMessageThatTheClientCannotReadDoesNotBlockOthers(t *testing.T) {
-	f := newFixture(t)
-	f.createStream(jetstream.StreamConfig{})
-	_, err := f.js.PublishMsg(t.Context(), &natsgo.Msg{Subject: f.name, Header: natsgo.Header{"Status": {"done"}}})
-	check(t, err)
-	f.produce("next")
-	sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(time.Second)})
-	batch, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
-	if err != nil || len(batch.Reports) != 1 || !strings.Contains(batch.Reports[0].Fault.Message, "Status header") {
-		t.Fatalf("got %+v, %v, want a report", batch, err)
-	}
-	for len(batch.Deliveries) == 0 {
-		batch, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
-		check(t, err)
+func TestMessageThatTheClientCannotReadCostsItsNeighborsOnlyOneDelivery(t *testing.T) {
+	t.Parallel()
+	for _, status := range []string{"done", "404", "503"} {
+		t.Run(status, func(t *testing.T) {
+			f := newFixture(t)
+			f.createStream(jetstream.StreamConfig{})
+			_, err := f.js.PublishMsg(t.Context(), &natsgo.Msg{Subject: f.name, Header: natsgo.Header{"Status": {status}}})
+			check(t, err)
+			f.produce("next")
+			sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(3 * time.Second)})
+			batch, err := sub.Receive(t.Context(), servicetest.AmpleRoom)
+			if err != nil || len(batch.Reports) != 1 || !strings.Contains(batch.Reports[0].Fault.Message, "Status header") {
+				t.Fatalf("got %+v, %v, want a report", batch, err)
+			}
+			for len(batch.Deliveries) == 0 {
+				batch, err = sub.Receive(t.Context(), servicetest.AmpleRoom)
+				check(t, err)
+			}
+			if d := batch.Deliveries[0]; d.Attempt > 2 {
+				t.Errorf("%s first arrived as attempt %d", d.Message.Payload, d.Attempt)
+			}
+		})
 	}
 }
 
@@ -185,13 +194,29 @@ func TestShortenedAckWaitEndsTheSubscription(t *testing.T) {
 	}
 }
 
-func TestDeletedConsumerIsRecreated(t *testing.T) {
+func TestLateAckDoesNotRemoveAMessageOfARecreatedStream(t *testing.T) {
 	f := newFixture(t)
 	f.createStream(jetstream.StreamConfig{})
+	f.produce("old")
 	sub := f.subscribe(f.name, options{Group: "g"})
+	old := sub.expect("old")
+	check(t, f.js.DeleteStream(t.Context(), f.name))
+	f.createStream(jetstream.StreamConfig{})
+	f.produce("new")
+	sub.expect("new")
+	if got := sub.settle(ack, old...); got != pluginapi.ResultStale {
+		t.Errorf("the old message's ack is %v, want stale", got)
+	}
+}
+
+func TestDeletedConsumerIsRecreatedWithoutSkippingMessages(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	sub := f.subscribe(f.name, options{Group: "g", Start: "end"})
+	f.produce("unread")
 	check(t, f.js.DeleteConsumer(t.Context(), f.name, "g"))
-	f.produce("1")
-	sub.expect("1")
+	sub.expect("unread")
+	f.awaitLog("WARN", "will be recreated")
 }
 
 func TestTemporaryLeavesAnInterestStreamAsItWas(t *testing.T) {

@@ -4,7 +4,6 @@ package nats
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,8 +32,8 @@ const (
 	pullGrace = 250 * time.Millisecond
 	// renewalsPerLease matches the host's safety margin, which is a twentieth of the lease.
 	renewalsPerLease = 20
-	// identityBytes is the size of a delivery's identity: sequence, time and consumer.
-	identityBytes = 24
+	// identityBytes is the size of a delivery's identity: its sequence and time in the stream.
+	identityBytes = 16
 )
 
 // reader passes a consumer's messages to the host. It pulls only as many as the host has room
@@ -52,6 +51,9 @@ type reader struct {
 	arrivals    <-chan jetstream.Msg   // the open pull's messages
 	cancelPull  context.CancelFunc
 	pulledNone  bool            // the latest pull has had no message
+	owed        int             // messages that the latest pull may still get
+	owedBytes   int             // likewise, in bytes
+	owedUntil   time.Time       // the latest pull does not expire before then
 	singleUntil time.Time       // messages are pulled one at a time until then
 	largest     int             // bytes of the largest recent message; it decays with each pull
 	waiting     []jetstream.Msg // received, but not yet passed to the host
@@ -66,6 +68,9 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		return err
 	}
 	consumer, err := s.openConsumer(ctx, sub, &o)
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && !sub.Opened.IsZero() {
+		f.Transient = true // wait for the stream to be created again
+	}
 	if err != nil {
 		return err
 	}
@@ -79,11 +84,6 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if err := s.probe(ctx, pullSubject, func() error { return s.conn.Publish(pullSubject, nil) }); err != nil {
 		return err
 	}
-	stopLogging, err := s.logLosses(info)
-	if err != nil {
-		return err
-	}
-	defer stopLogging()
 
 	var renewer sync.WaitGroup
 	defer renewer.Wait()
@@ -91,9 +91,12 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	defer cancel()
 	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, largest: int(s.conn.MaxPayload())}
 	r.origin = &origin{stream: info.Stream, name: info.Name, created: info.Created}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", info.Stream, info.Name, info.Created.UnixNano()))
-	copy(r.origin.id[:], sum[:])
 	defer r.origin.closed.Store(true)
+	stopWatching, err := r.watchAdvisories()
+	if err != nil {
+		return err
+	}
+	defer stopWatching()
 	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
 	sub.OnBacklog(r.backlog)
 	return sub.Poll(r.fetch)
@@ -164,11 +167,13 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 		options = append(options, jetstream.FetchHeartbeat(pullTimeout/heartbeatsPerPull))
 	}
 	messages, bytes := capped(room.Messages, info.Config.MaxRequestBatch), int(min(room.Bytes, math.MaxInt32))
+	r.owedBytes, r.owedUntil = math.MaxInt32, time.Now().Add(timeout/2)
 	switch {
 	case r.pulledNone || time.Now().Before(r.singleUntil):
 		messages = 1 // the last pull may have been empty because the next message exceeds its byte limit
 	case info.Cluster == nil:
-		options = append(options, jetstream.FetchMaxBytes(capped(bytes, info.Config.MaxRequestMaxBytes)))
+		r.owedBytes = capped(bytes, info.Config.MaxRequestMaxBytes)
+		options = append(options, jetstream.FetchMaxBytes(r.owedBytes))
 	default:
 		// In a cluster, the status that ends a pull with a byte limit overtakes the pull's messages,
 		// and the client then drops them. Estimate how many messages fit instead.
@@ -180,7 +185,7 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 		cancel()
 		return fmt.Errorf("pull messages: %w", err)
 	}
-	r.arrivals, r.cancelPull, r.pulledNone = r.pull.Messages(), cancel, true
+	r.arrivals, r.cancelPull, r.pulledNone, r.owed = r.pull.Messages(), cancel, true, messages
 	return nil
 }
 
@@ -193,10 +198,16 @@ func (r *reader) endPull() (reported bool, err error) {
 	r.cancelPull()
 	r.pull = nil
 	switch {
+	case err == nil && r.owed > 0 && r.owedBytes > 2*int(r.session.conn.MaxPayload()) && time.Now().Before(r.owedUntil):
+		err = errors.New("it ended early") // the client hides the statuses 404 and 408
+	case errors.Is(err, nats.ErrNoResponders):
+		if _, err := r.session.lookUp(r.ctx, r.origin); err != nil {
+			return false, r.deleted()
+		}
 	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, jetstream.ErrBatchCompleted), errors.Is(err, jetstream.ErrNoHeartbeat), errors.Is(err, jetstream.ErrConsumerLeadershipChanged):
 		return false, nil
-	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrServerShutdown):
+	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, jetstream.ErrServerShutdown):
 		return false, r.deleted()
 	}
 	// The client takes an empty message with a Status header for an error, and drops the rest of
@@ -239,11 +250,8 @@ func (r *reader) put(room pluginapi.Room) error {
 		if err != nil {
 			return transient(core.FaultInternal, "read a message's metadata: %v", err)
 		}
-		// The host derives a dead letter's deduplication id from the identity. Without the
-		// consumer in it, the server would discard another group's dead letter as a duplicate.
 		identities = binary.BigEndian.AppendUint64(identities, meta.Sequence.Stream)
 		identities = binary.BigEndian.AppendUint64(identities, uint64(meta.Timestamp.UnixNano()))
-		identities = append(identities, r.origin.id[:]...)
 		handles[i] = handle{reply: m.Reply(), origin: r.origin}
 		message := core.Message{Name: m.Subject(), Headers: decodeHeaders(m.Headers()), Payload: m.Data()}
 		r.deliveries = append(r.deliveries, pluginapi.Delivery{
@@ -252,6 +260,7 @@ func (r *reader) put(room pluginapi.Room) error {
 		})
 		size := message.Size()
 		room.Bytes, r.largest = room.Bytes-int64(size), max(r.largest, size)
+		r.owed, r.owedBytes = r.owed-1, r.owedBytes-size-len(m.Subject())-len(m.Reply())-len(message.Headers)*len(": \r\n")
 	}
 	r.sub.Put(r.deliveries...)
 	r.waiting = slices.Delete(r.waiting, 0, len(r.deliveries))

@@ -26,8 +26,7 @@ type handle struct {
 type origin struct {
 	stream, name string
 	created      time.Time
-	id           [8]byte     // a hash of the fields above
-	closed       atomic.Bool // Read has returned
+	closed       atomic.Bool // Read has returned, or the consumer was deleted
 }
 
 // lookUp returns the state of a consumer, or driver.ErrStale if it was deleted or recreated.
