@@ -42,9 +42,9 @@ func isMissing(err error) bool {
 	return e != nil && e.Code == amqp.NotFound && strings.HasPrefix(e.Reason, "NOT_FOUND - no ")
 }
 
-// describe turns a channel exception into a fault with a fix. Other errors stay plain, which
+// classify turns a channel exception into a fault with a fix. Other errors stay plain, which
 // causes a reconnect.
-func describe(action string, err error) error {
+func classify(action string, err error) error {
 	switch e := channelException(err); {
 	case e == nil:
 		return fmt.Errorf("%s: %w", action, err)

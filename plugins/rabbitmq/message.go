@@ -3,6 +3,7 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -43,8 +44,8 @@ func properties(p *amqp.Publishing) [len(propertyHeaders)]*string {
 // isCount reports whether a header is one in which a quorum queue counts deliveries.
 func isCount(name string) bool { return name == countHeader || name == "x-acquired-count" }
 
-// inert renames the headers with which the broker would route a republished message to more queues.
-func inert(name string) string {
+// safeName renames the headers with which the broker would route a republished message to more queues.
+func safeName(name string) string {
 	if name == "CC" || name == "BCC" {
 		return "amqp-" + strings.ToLower(name)
 	}
@@ -72,10 +73,10 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 				m.Name, kept.Name = text, text
 			}
 		case isString:
-			m.Headers = append(m.Headers, core.Header{Name: inert(name), Value: []byte(text)})
+			m.Headers = append(m.Headers, core.Header{Name: safeName(name), Value: []byte(text)})
 		default:
-			m.Headers = append(m.Headers, core.Header{Name: inert(name), Value: formatValue(value)})
-			kept.Typed = append(kept.Typed, newField(inert(name), value))
+			m.Headers = append(m.Headers, core.Header{Name: safeName(name), Value: formatValue(value)})
+			kept.Typed = append(kept.Typed, newField(safeName(name), value))
 		}
 	}
 	for i, value := range [...]string{d.ContentType, d.ContentEncoding, d.CorrelationId, d.ReplyTo, d.MessageId, d.Type, d.AppId} {
@@ -86,6 +87,7 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	if d.UserId != "" {
 		m.Headers = setHeader(m.Headers, userHeader, d.UserId)
 	}
+	m.Headers = encodeRepeats(m.Headers)
 	if copied && d.Exchange != "" {
 		kept.Name = m.Name
 	}
@@ -102,6 +104,33 @@ func setHeader(headers core.Headers, name, value string) core.Headers {
 	return append(headers, core.Header{Name: name, Value: []byte(value)})
 }
 
+// encodeRepeats sorts the headers. Of those whose names differ at most in case, it keeps the last
+// and moves the others into core.EncodedHeader. The message could not be republished otherwise.
+func encodeRepeats(headers core.Headers) core.Headers {
+	if len(headers) < 2 {
+		return headers
+	}
+	slices.SortStableFunc(headers, func(a, b core.Header) int {
+		return cmp.Or(strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), strings.Compare(a.Name, b.Name))
+	})
+	var repeats core.Headers
+	unique := headers[:0]
+	for i, h := range headers {
+		if i+1 < len(headers) && strings.EqualFold(h.Name, headers[i+1].Name) {
+			repeats = append(repeats, h)
+		} else {
+			unique = append(unique, h)
+		}
+	}
+	if repeats == nil {
+		return unique
+	}
+	if earlier, ok := unique.Get(core.EncodedHeader); ok {
+		repeats, unique = append(repeats, core.Header{Name: core.EncodedHeader, Value: earlier}), unique.Without(core.EncodedHeader)
+	}
+	return append(unique, core.Header{Name: core.EncodedHeader, Value: []byte(repeats.Encode())})
+}
+
 // encode converts a message, or refuses one for which the broker would close the channel or the
 // connection. The result shares the payload, but no other memory.
 func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize int) (amqp.Publishing, error) {
@@ -111,7 +140,7 @@ func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize 
 	}
 	isCopy := out.Purpose == pluginapi.PurposeRetry || out.Purpose == pluginapi.PurposeDeadLetter
 	for _, h := range out.Message.Headers {
-		switch name := inert(h.Name); {
+		switch name := safeName(h.Name); {
 		case isCount(name), setProperty(&p, h):
 		case len(name) > maxShortString:
 			return p, faultf(core.FaultTooLarge, "the name of header %.80q is over 255 bytes; shorten it", name)

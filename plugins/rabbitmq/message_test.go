@@ -45,6 +45,15 @@ func TestAReturnThatThePluginsOfTheBrokerChangedConfirmsNothing(t *testing.T) {
 	}
 }
 
+func TestDeliveryHasNoRepeatedHeaderThatWouldKeepItFromBeingRetried(t *testing.T) {
+	got := decode(&amqp.Delivery{ContentType: "a", Headers: amqp.Table{"Content-Type": "b", "X": "c", "x": "d"}}, true).Message.Headers
+	header := func(name, value string) core.Header { return core.Header{Name: name, Value: []byte(value)} }
+	shadowed := core.Headers{header("Content-Type", "b"), header("X", "c")}
+	if want := (core.Headers{header("content-type", "a"), header("x", "d"), header(core.EncodedHeader, shadowed.Encode())}); got.String() != want.String() {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // A carry can come from an old journal, or from another transport.
 func FuzzCarry(f *testing.F) {
 	f.Add(decode(&amqp.Delivery{Priority: 1, Headers: amqp.Table{"h": []any{int8(1), amqp.Table{"d": amqp.Decimal{}}}}}, true).Carry, "1")

@@ -44,7 +44,7 @@ func TestMessagesLookOrdinaryInBothDirections(t *testing.T) {
 		amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"n": int32(7)}, ContentType: "a/b", CorrelationId: "c", ReplyTo: "r", MessageId: "i"},
 		amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"t": amqp.Table{"a": []any{true}}}})
 	servicetest.Expect(t, "received", servicetest.Texts(f.receive(f.subscribe(queue, settings.SubscribeOptions{}), 3)),
-		queue+" plain", queue+" m n=7 content-type=a/b correlation-id=c reply-to=r message-id=i", queue+` m t={"a":[true]}`)
+		queue+" plain", queue+" m content-type=a/b correlation-id=c message-id=i n=7 reply-to=r", queue+` m t={"a":[true]}`)
 }
 
 func TestABadMessageIsRefusedAlone(t *testing.T) {

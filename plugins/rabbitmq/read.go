@@ -26,7 +26,7 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	action := fmt.Sprintf("subscribe to %q", sub.Name)
 	ch, err := s.consuming.Channel()
 	if err != nil {
-		return describe(action, err)
+		return classify(action, err)
 	}
 	c := newConsumer(s, sub, src, ch)
 	defer c.close()
@@ -40,7 +40,7 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 				return err
 			})
 		}
-		return describe(action, err)
+		return classify(action, err)
 	}
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
 	sub.OnBacklog(func(ctx context.Context) (int, error) {

@@ -86,7 +86,7 @@ func (s *sender) send(p *publication) {
 	}
 	s.await(maxInFlight - 1)
 	if err := s.open(p); err != nil {
-		p.finish(describe(p.action(), err))
+		p.finish(classify(p.action(), err))
 		return
 	}
 	// Some versions of RabbitMQ return a mandatory direct reply although they deliver it.
@@ -95,7 +95,7 @@ func (s *sender) send(p *publication) {
 	case errors.Is(err, amqp.ErrClosed) && !s.session.publishing.IsClosed():
 		p.finish(transientf(core.FaultUnavailable, "%s: the broker closed the channel because of an earlier message", p.action()))
 	case err != nil:
-		p.finish(describe(p.action(), err))
+		p.finish(classify(p.action(), err))
 	default:
 		p.confirm, s.inFlight = confirm, append(s.inFlight, p)
 	}
@@ -180,7 +180,7 @@ func (s *sender) abandon() {
 		case exception != nil && len(s.inFlight) > 1:
 			p.finish(transientf(core.FaultTimeout, "%s: the broker closed the channel before it confirmed the message: %s", p.action(), reason.Reason))
 		default:
-			p.finish(describe(p.action(), reason))
+			p.finish(classify(p.action(), reason))
 		}
 	}
 	s.wasDenied = s.wasDenied || reason.Code == amqp.AccessRefused

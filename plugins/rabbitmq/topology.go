@@ -86,6 +86,7 @@ func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
 		var q amqp.Queue
 		q, err = ch.QueueDeclare("", false, true, true, false, amqp.Table{amqp.QueueTypeArg: classic})
 		src.queue = q.Name
+		s.log.Warn("while the temporary queue is bound, matching messages that no other queue takes are neither refused nor passed to an alternate exchange")
 	case s.settings.AutoCreate:
 		known, err = c.createQueue(src.queue, src.QueueType, src.limit)
 		if !known && src.QueueType == quorum && src.DeliveryLimit == nil {
