@@ -93,7 +93,7 @@ func TestCapabilitiesFollowTheOptions(t *testing.T) {
 		{"", "q", `{}`, counted(21)},
 		{"", "q", `{"delivery_limit": 0}`, counted(1)},
 		{"", "q", `{"delivery_limit": -1}`, counted(0)},
-		{`, "auto_create": true`, "events/#", `{"group": "q"}`, counted(0)},
+		{`, "auto_create": true`, "events/#", `{"group": "q"}`, counted(1_000_001)},
 		{`, "queue_type": "classic"`, "q", `{"dead_letter_exchange": true}`, func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters }},
 		{"", "events/#", `{"group": "a/b", "queue_type": "classic"}`, func(c *core.Capabilities) { c.Address = "/a/b" }},
 		{"", "events/#", `{"temporary": true}`, func(c *core.Capabilities) { c.Address, c.Unsettled, c.Durable = "", core.UnsettledLost, false }},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -22,8 +23,10 @@ const (
 	sparePrefetch = 16
 	// prefetchBytes stops the prefetch from growing when messages are large. RabbitMQ has no limit in bytes.
 	prefetchBytes = 32 << 20
-	maxPrefetch   = 1<<16 - 1 // AMQP's limit
-	usualWindow   = 1024      // for a host that does not tell its window
+	// lastDeliveryWait covers a round trip through the queue.
+	lastDeliveryWait = 100 * time.Millisecond
+	maxPrefetch      = 1<<16 - 1 // AMQP's limit
+	usualWindow      = 1024      // for a host that does not tell its window
 )
 
 // consumer reads one queue on one channel.
@@ -185,8 +188,7 @@ func (c *consumer) grow(room pluginapi.Room) error {
 	c.settling.Lock()
 	defer c.settling.Unlock()
 	c.mu.Lock()
-	older, _ := slices.BinarySearch(c.unacked, c.firstTag)
-	usedUp := len(c.buffer) == 0 && len(c.unacked)-older >= c.prefetch
+	usedUp := len(c.buffer) == 0 && c.prefetchUsedUp()
 	if usedUp {
 		c.prefetch = min(2*max(c.prefetch, room.Messages), c.prefetchLimit(), prefetchBytes/(c.size+1)+1)
 	}
@@ -197,12 +199,32 @@ func (c *consumer) grow(room pluginapi.Room) error {
 	return c.consume()
 }
 
+// prefetchUsedUp reports whether the broker can send nothing more before an ack. c.mu is held.
+func (c *consumer) prefetchUsedUp() bool {
+	older, _ := slices.BinarySearch(c.unacked, c.firstTag)
+	return len(c.unacked)-older >= c.prefetch
+}
+
+// awaitLastDeliveries waits briefly for the messages that the last acks made room for. One that
+// is on its way at a cancel is requeued alone, and so loses its place among the unacked ones.
+func (c *consumer) awaitLastDeliveries() {
+	for end := time.Now().Add(lastDeliveryWait); time.Now().Before(end) && !c.ch.IsClosed(); time.Sleep(lastDeliveryWait / 50) {
+		c.mu.Lock()
+		done := c.lastTag == 0 || c.prefetchUsedUp()
+		c.mu.Unlock()
+		if done {
+			return
+		}
+	}
+}
+
 func (c *consumer) close() {
 	c.mu.Lock()
 	last := c.generation
 	c.generation++ // no pump reports this end
 	c.mu.Unlock()
 	if last > 0 && c.source.QueueType == quorum {
+		c.awaitLastDeliveries()
 		// A channel holds back acks for a busy quorum queue, and loses them if it closes first.
 		// This round trip through the queue lets it send them.
 		_ = c.ch.Cancel(consumerTag(last), false)

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-func TestACreatedQueueHasNoDeliveryLimit(t *testing.T) {
+func TestACreatedQueueAllowsMoreDeliveriesThanTheBrokersDefault(t *testing.T) {
 	f := newFixture(t)
 	f.set.AutoCreate = true
 	queue := f.prefix + "q"
@@ -67,6 +67,23 @@ func TestAutoCreateDoesNotHideTheDeliveryLimitOfAnExistingQueue(t *testing.T) {
 	if err := s.Wait(); err == nil || !strings.Contains(err.Error(), "after 21 deliveries") {
 		t.Errorf("got %v, want a refusal of MaxAttempts", err)
 	}
+}
+
+func TestAutoCreateServesAnExistingQueueWithoutAnAttemptLimit(t *testing.T) {
+	f := newFixture(t)
+	f.set.AutoCreate = true
+	queue := f.queue("q", "quorum")
+	s, in := f.service()
+	s.Handle(in.Subscription(queue), func(m *host.Message[[]byte]) error {
+		if m.Attempt() < 25 {
+			return errFailed
+		}
+		return nil
+	}, host.Backoff(host.Constant(time.Millisecond)))
+	s.Start()
+	f.inject("", queue, numbered(1)...)
+	s.AwaitRuns(25) // more than the queue would deliver
+	s.Stop()
 }
 
 func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {

@@ -112,7 +112,7 @@ func (s *sender) open(p *publication) (err error) {
 	case p.exchange != "":
 		err = conn.createExchange(p.exchange)
 	case !p.isReply && !p.isDirectReply(): // nobody would read a reply queue whose client has gone
-		_, err = conn.createQueue(p.key, set.QueueType, noDeliveryLimit)
+		_, err = conn.createQueue(p.key, set.QueueType, createdDeliveryLimit)
 	}
 	if s.exists = err == nil; err != nil || s.ch != nil {
 		return err

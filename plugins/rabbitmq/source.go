@@ -21,6 +21,9 @@ const (
 
 	// defaultDeliveryLimit is how often a quorum queue of RabbitMQ 4 redelivers a message.
 	defaultDeliveryLimit = 20
+	// createdDeliveryLimit is for the queues that auto_create makes. Restarts cannot reach it. Unlike
+	// no limit, it makes the host plan for one, in case the queue turns out to exist with a lower one.
+	createdDeliveryLimit = 1_000_000
 	noDeliveryLimit      = -1
 )
 
@@ -62,7 +65,9 @@ func parseSource(set *settings.Settings, r pluginapi.Registration) (*source, err
 		return nil, invalid("delivery_limit", "applies only to quorum queues", "remove it")
 	case s.DeliveryLimit != nil:
 		s.limit = *s.DeliveryLimit
-	case s.QueueType == quorum && !set.AutoCreate:
+	case s.QueueType == quorum && set.AutoCreate:
+		s.limit = createdDeliveryLimit
+	case s.QueueType == quorum:
 		s.limit = defaultDeliveryLimit
 	}
 	return s, nil

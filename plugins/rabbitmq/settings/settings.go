@@ -42,8 +42,8 @@ type SubscribeOptions struct {
 	// QueueType overrides the endpoint's QueueType.
 	QueueType string `json:"queue_type,omitempty" enum:"quorum,classic" doc:"Overrides the endpoint's queue_type."`
 	// DeliveryLimit is the quorum queue's delivery-limit, or -1 for none. If it is nil, queues
-	// that AutoCreate makes have none, and others are taken to have RabbitMQ's default of 20.
-	DeliveryLimit *int `json:"delivery_limit,omitempty" min:"-1" max:"1000000" doc:"The quorum queue's delivery-limit, or -1 for none. If unset, none for queues that auto_create makes, and 20 for others."`
+	// that AutoCreate makes have 1,000,000, and others are taken to have RabbitMQ's default of 20.
+	DeliveryLimit *int `json:"delivery_limit,omitempty" min:"-1" max:"1000000" doc:"The quorum queue's delivery-limit, or -1 for none. If unset, 1000000 for queues that auto_create makes, and 20 for others."`
 	// DeadLetterExchange states that the queue has a dead-letter exchange.
 	DeadLetterExchange bool `json:"dead_letter_exchange,omitempty" doc:"States that the queue has a dead-letter exchange."`
 	// ConsumerTimeout states the broker's consumer_timeout.
