@@ -19,7 +19,7 @@ type TLS struct {
 	Key string `json:"tls_key,omitempty" doc:"PEM file with the client key."`
 	// ServerName is the name expected in the server's certificate. The default is the
 	// host that is dialed.
-	ServerName string `json:"tls_server_name,omitempty" doc:"Name expected in the server's certificate; defaults to the host in url."`
+	ServerName string `json:"tls_server_name,omitempty" doc:"Name expected in the server's certificate; defaults to the host that is dialed."`
 }
 
 // Load reads the files and returns a new configuration for TLS 1.2 or later. Errors

@@ -50,8 +50,12 @@ func fault(action string, err error) *core.Fault {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return permanent(core.FaultDenied, "check tls_ca and tls_server_name")
 	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+	f := &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("%s: %v", action, err), Transient: true}
+	switch op, ok := errors.AsType[*net.OpError](err); {
+	case ok && op.Op == "remote error": // a TLS alert
 		return permanent(core.FaultDenied, "check tls_cert and tls_key")
+	case ok && op.Op == "dial":
+		f.Message += "; check brokers, and that the broker is running"
 	}
-	return &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("%s: %v", action, err), Transient: true}
+	return f
 }

@@ -159,7 +159,9 @@ func connectError(url settings.URL, err error) error {
 		// The server sent a TLS alert, or closed the connection before the client had read it.
 		fix = "check tls_cert and tls_key"
 	case errors.Is(err, nats.ErrSecureConnWanted):
-		fix = "enable TLS on the server, or use nats:// without tls_ settings"
+		err, fix = errors.New("the server does not encrypt"), "enable TLS on it, or use nats:// without tls_ settings"
+	case netErr != nil && netErr.Op == "dial":
+		return fmt.Errorf("%w; check url, and that the server is running", err)
 	default:
 		return fmt.Errorf("connect to %v: %w", url, err)
 	}

@@ -108,7 +108,7 @@ func connect(ctx context.Context, set *settings.Settings, s server, name string)
 	address := net.JoinHostPort(s.Host, strconv.Itoa(s.Port))
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; check url, and that the broker is running", err)
 	}
 	config.Dial = func(string, string) (net.Conn, error) { return socket, nil }
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
@@ -147,11 +147,14 @@ func clientConfig(set *settings.Settings, s server) (config amqp.Config, err err
 func loginError(action, vhost string, err error) error {
 	e, _ := errors.AsType[*amqp.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case untrusted:
 		return faultf(core.FaultDenied, "%s: %v; check tls_ca and tls_server_name", action, err)
 	case strings.Contains(err.Error(), "remote error: tls:"): // the client keeps only the text of a TLS alert
 		return faultf(core.FaultDenied, "%s: %v; check tls_cert and tls_key", action, err)
+	case notTLS:
+		return faultf(core.FaultInvalid, "%s: this port does not use TLS; use amqp://, or the broker's TLS port", action)
 	case errors.Is(err, amqp.ErrSASL):
 		return faultf(core.FaultDenied, "%s: the broker does not offer this kind of login; set username and password, or enable EXTERNAL for certificates", action)
 	case errors.Is(err, amqp.ErrCredentials):

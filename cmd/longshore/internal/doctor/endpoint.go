@@ -51,8 +51,10 @@ func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (strin
 		return "", inUseWarning(err)
 	case e.Optional && ok && fault.Transient:
 		return "", warning{err}
+	case e.Transport == "mqtt": // its topics need not exist
+		return "connected to mqtt", err
 	}
-	return "connected to " + e.Transport, err
+	return "connected to " + e.Transport + "; topics and queues were not checked", err
 }
 
 func inUseWarning(err error) error {
