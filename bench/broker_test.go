@@ -55,7 +55,9 @@ func (c brokerCase) settings() map[string]any {
 	return map[string]any{c.addressKey: c.address, "auto_create": true}
 }
 
-func (c brokerCase) service(s *sample) *service { return s.service(s.plugin(c.transport), c.settings()) }
+func (c brokerCase) service(s *sample) *service {
+	return s.service(s.plugin(c.transport), c.settings())
+}
 
 func (c brokerCase) newGroup() host.SubscriptionOption {
 	if c.isQueue {

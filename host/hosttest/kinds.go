@@ -76,7 +76,7 @@ func Kafka() core.Capabilities {
 // Deliveries are counted, and can be requeued with a delay or extended.
 func NATS() core.Capabilities {
 	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 365 * 24 * time.Hour, Reject: core.RejectDrops,
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
 		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
 		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
 	}

@@ -307,10 +307,10 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 // The fix ends with how to get the file.
 func TestLocateErrorSaysHowToGetIt(t *testing.T) {
 	for want, e := range map[string]*LocateError{
-		"run: longshore plugin install mqtt":                                     {Name: "mqtt"},
-		"run: longshore plugin install MODULE|PATH":                              {Name: "harbour"},
+		"run: longshore plugin install mqtt":                                       {Name: "mqtt"},
+		"run: longshore plugin install MODULE|PATH":                                {Name: "harbour"},
 		"run: go mod edit -tool MODULE/longshore-transport-harbour && go mod tidy": {Name: "harbour", builtByGoCommand: true},
-		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":           {Name: "zmq", builtByGoCommand: true},
+		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":             {Name: "zmq", builtByGoCommand: true},
 	} {
 		if got := e.Fix(); !strings.HasSuffix(got, want) {
 			t.Errorf("got %q, want suffix %q", got, want)

@@ -16,6 +16,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
+// maxDelay keeps the server's deadline for a delayed nak from overflowing.
+const maxDelay = 100 * 365 * 24 * time.Hour
+
 // handle identifies a delivery. It holds no connection, so it works after a reconnect.
 type handle struct {
 	reply  string // the subject for the delivery's acks
@@ -74,7 +77,7 @@ func settle(m *nats.Msg, v *pluginapi.Verdict) (err error) {
 	case core.VerdictAck:
 		err = m.Ack()
 	case core.VerdictRequeue:
-		err = m.NakWithDelay(v.Delay)
+		err = m.NakWithDelay(min(v.Delay, maxDelay))
 	case core.VerdictReject:
 		err = m.Term()
 	case core.VerdictExtend:

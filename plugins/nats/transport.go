@@ -30,8 +30,6 @@ const Name = "nats"
 const (
 	defaultAckWait = 30 * time.Second // the server's default
 	maxAckWait     = 24 * time.Hour   // the limit of the ack_wait option
-	// maxDelay keeps the server's deadline for a delayed nak far from overflowing.
-	maxDelay = 365 * 24 * time.Hour
 )
 
 // New returns the transport.
@@ -40,7 +38,7 @@ func New() pluginapi.Transport {
 		Name: Name, Version: "0.1.0",
 		// There is no Order, because the replicas of a group take turns without regard to keys.
 		Capabilities: core.Capabilities{
-			Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: maxDelay, Reject: core.RejectDrops,
+			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
 			Unsettled: core.UnsettledOnTimeout, MaxHold: maxAckWait, Extend: true,
 			Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
 		},
