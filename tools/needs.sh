@@ -77,7 +77,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 "$(dirname "$0")/seastreamer.sh" >/dev/null
 "$(dirname "$0")/pulsar.sh" >/dev/null
-"$(dirname "$0")/hivemq.sh" >/dev/null
-"$(dirname "$0")/kafka.sh" >/dev/null
+"$(dirname "$0")/jars.sh" hivemq >/dev/null
+"$(dirname "$0")/jars.sh" kafkabroker >/dev/null
 "$(dirname "$0")/rabbitmq.sh" >/dev/null
 "$(dirname "$0")/web.sh" >/dev/null

@@ -27,7 +27,7 @@ type reader struct {
 	opened  chan error // gets nil at the first Poll, or else the error of the first Read
 
 	buffer   *receiveBuffer               // set by the first Poll
-	openedAt time.Time                    // likewise
+	openedAt time.Time                    // when the first Poll began
 	current  atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
 	mu       sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
 }

@@ -20,7 +20,7 @@ const (
 	emptyFetchInterval = 5 * time.Millisecond
 	// recoveryTime is how long Poll must last before an idle subscription counts as healthy again.
 	recoveryTime = 500 * time.Millisecond
-	// backlogInterval is the time between two questions for the backlog, and the timeout of each.
+	// backlogInterval is the time between requests for the backlog, and the timeout of each.
 	backlogInterval = 5 * time.Second
 )
 

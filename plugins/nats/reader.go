@@ -52,7 +52,7 @@ type reader struct {
 	cancelPull  context.CancelFunc
 	pulledNone  bool            // the latest pull has had no message
 	owed        int             // messages that the latest pull may still get
-	owedBytes   int             // likewise, in bytes
+	owedBytes   int             // bytes that it may still get
 	owedUntil   time.Time       // the latest pull does not expire before then
 	singleUntil time.Time       // messages are pulled one at a time until then
 	largest     int             // bytes of the largest recent message; it decays with each pull

@@ -54,7 +54,7 @@ func Start(tb testing.TB) Broker {
 		tb.Fatalf("find the module: %v", err)
 	}
 	root := strings.TrimSpace(string(out))
-	fetch := exec.Command(filepath.Join(root, "tools", "hivemq.sh"))
+	fetch := exec.Command(filepath.Join(root, "tools", "jars.sh"), "hivemq")
 	fetch.Stderr = tb.Output()
 	jars, err := fetch.Output()
 	if err != nil {

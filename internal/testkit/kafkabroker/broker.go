@@ -95,13 +95,13 @@ func reserve(s *daemon.Server, addresses ...*string) error {
 	return nil
 }
 
-// fetchJars runs tools/kafka.sh, and returns the directory of Kafka's jars.
+// fetchJars runs tools/jars.sh, and returns the directory of Kafka's jars.
 func fetchJars() (string, error) {
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/longshore-go/longshore").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
-	fetch := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "tools", "kafka.sh"))
+	fetch := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "tools", "jars.sh"), "kafkabroker")
 	fetch.Stderr = os.Stderr
 	jars, err := fetch.Output()
 	if err != nil {

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- SPDX-License-Identifier: Apache-2.0 -->
-<!-- The jars of a Kafka broker, for tests: tools/kafka.sh fetches them. -->
+<!-- The jars of a Kafka broker, for tests: tools/jars.sh fetches them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>longshore</groupId>
