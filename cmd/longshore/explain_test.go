@@ -136,7 +136,8 @@ func TestPluginList(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.out), &list); err != nil || len(list) != len(transports)+1 {
 		t.Fatalf("got %q: %v", r.out, err)
 	}
-	if list[0].Hidden || list[0].Path != filepath.Join(dir, "longshore-transport-pipe") || list[1].Name != "file" || list[1].Hidden || list[3].Name != "pipe" || !list[3].Hidden {
+	second := list[1+slices.Index(slices.Sorted(slices.Values(transports)), "pipe")]
+	if list[0].Hidden || list[0].Path != filepath.Join(dir, "longshore-transport-pipe") || list[1].Name != "file" || list[1].Hidden || second.Name != "pipe" || !second.Hidden {
 		t.Errorf("got %+v, want the second pipe hidden", list)
 	}
 }
