@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // startTimeout limits the broker's startup. It is long enough for a busy machine.
@@ -49,23 +50,20 @@ type Broker struct {
 // Start starts a broker on loopback and stops it when the test ends.
 func Start(tb testing.TB) Broker {
 	tb.Helper()
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
+	root, err := programtest.ModuleRoot()
 	if err != nil {
-		tb.Fatalf("find the module: %v", err)
+		tb.Fatal(err)
 	}
-	root := strings.TrimSpace(string(out))
-	fetch := exec.Command(filepath.Join(root, "tools", "jars.sh"), "hivemq")
-	fetch.Stderr = tb.Output()
-	jars, err := fetch.Output()
+	jars, err := programtest.Install("jars.sh", "hivemq")
 	if err != nil {
-		tb.Fatalf("fetch HiveMQ: %v; run make needs", err)
+		tb.Fatal(err)
 	}
 	dir, tcp, ws := tb.TempDir(), freeport.Hold(tb), freeport.Hold(tb)
 	if err := os.WriteFile(filepath.Join(dir, "config.xml"), fmt.Appendf(nil, config, tcp, ws), 0o600); err != nil {
 		tb.Fatal(err)
 	}
 	cmd := exec.Command("java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir="+dir,
-		"-cp", strings.TrimSpace(string(jars))+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), dir)
+		"-cp", jars+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), dir)
 	cmd.Dir = dir
 	run(tb, cmd)
 	return Broker{fmt.Sprintf("127.0.0.1:%d", tcp), fmt.Sprintf("ws://127.0.0.1:%d/mqtt", ws)}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // Config configures a broker. The zero value keeps Kafka's defaults, apart from those that
@@ -48,7 +49,7 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAIN:PLAINTEXT,TLS:SSL,LOGI
 
 // Setup is a [daemon.Setup]. The server's URL is a listener without TLS or logins.
 func (c Config) Setup(s *daemon.Server) error {
-	jars, err := fetchJars()
+	jars, err := programtest.Install("jars.sh", "kafkabroker")
 	if err != nil {
 		return err
 	}
@@ -93,21 +94,6 @@ func reserve(s *daemon.Server, addresses ...*string) error {
 		*address = fmt.Sprint("127.0.0.1:", port)
 	}
 	return nil
-}
-
-// fetchJars runs tools/jars.sh, and returns the directory of Kafka's jars.
-func fetchJars() (string, error) {
-	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/longshore-go/longshore").Output()
-	if err != nil {
-		return "", fmt.Errorf("find the module: %w", err)
-	}
-	fetch := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "tools", "jars.sh"), "kafkabroker")
-	fetch.Stderr = os.Stderr
-	jars, err := fetch.Output()
-	if err != nil {
-		return "", fmt.Errorf("fetch Kafka: %w; run make needs", err)
-	}
-	return strings.TrimSpace(string(jars)), nil
 }
 
 // java returns a command that runs one of Kafka's classes, with its temporary files in dir.

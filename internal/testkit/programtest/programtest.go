@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -52,6 +53,21 @@ func BuildInto(dir string, importPaths ...string) error {
 	return nil
 }
 
+// Install runs a script in tools/ that installs a server, and returns the directory that it prints.
+func Install(script string, args ...string) (string, error) {
+	root, err := ModuleRoot()
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.Command(filepath.Join(root, "tools", script), args...)
+	cmd.Stderr = os.Stderr
+	dir, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("run tools/%s: %w; run make needs", script, err)
+	}
+	return strings.TrimSpace(string(dir)), nil
+}
+
 func linkOrCopy(program, path string) error {
 	if os.Link(program, path) == nil {
 		return nil
@@ -64,7 +80,7 @@ func linkOrCopy(program, path string) error {
 }
 
 func build(importPaths ...string) (dir string, err error) {
-	root, err := moduleRoot()
+	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
 	}
@@ -125,7 +141,8 @@ func replaceAtomically(source, path string) error {
 	return os.Rename(next, path)
 }
 
-func moduleRoot() (string, error) {
+// ModuleRoot returns the directory of the checkout.
+func ModuleRoot() (string, error) {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok {
 		return "", errors.New("find the module's folder: no caller")

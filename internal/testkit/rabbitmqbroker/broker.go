@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // Config describes a broker. The zero value has RabbitMQ's defaults: the virtual host "/"
@@ -108,17 +109,9 @@ func command(erl, plugins, dir string, epmdPort int) *exec.Cmd {
 func installation() (erl, plugins string, err error) {
 	prefix := os.Getenv("LONGSHORE_RABBITMQ")
 	if prefix == "" {
-		root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/longshore-go/longshore").Output()
-		if err != nil {
-			return "", "", fmt.Errorf("find the module: %w", err)
+		if prefix, err = programtest.Install("rabbitmq.sh"); err != nil {
+			return "", "", err
 		}
-		install := exec.Command(filepath.Join(strings.TrimSpace(string(root)), "tools", "rabbitmq.sh"))
-		install.Stderr = os.Stderr
-		out, err := install.Output()
-		if err != nil {
-			return "", "", fmt.Errorf("install RabbitMQ: %w; run make needs", err)
-		}
-		prefix = strings.TrimSpace(string(out))
 	}
 	for _, layout := range []string{"plugins", "lib/rabbitmq_server-*/plugins"} { // conda-forge, Debian
 		if found, _ := filepath.Glob(filepath.Join(prefix, "lib/rabbitmq", layout)); len(found) > 0 {
