@@ -51,7 +51,8 @@ func TestGuaranteesHoldOnNATS(t *testing.T) {
 func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
 	testWithGroups(t, rabbitmqbroker.Config{}.Setup, func(t *testing.T, url string) source {
 		settings := object{"url": url, "auto_create": true}
-		return source{Plugin: plugin(t, "rabbitmq"), Settings: settings, sender: settings}
+		// auto_create would choose a delivery limit that no test reaches. This is the broker's default.
+		return source{Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings}
 	})
 }
 
