@@ -132,6 +132,12 @@ func caseRedeliveryAfterKill(t *Trial) {
 	p, s := t.startSubscribed()
 	expected := s.feedAndAckSome(9)
 	s.releaseHalf(expected)
+	if len(expected.lost) > 0 {
+		// A source without acks may keep its position in the resume state, which a plugin can
+		// send late and on another stream. Without it, the next process would repeat the messages.
+		s.waitUpTo(t.Subject.Quiet, func() bool { return false })
+		p.Ping()
+	}
 	p.Kill()
 	_, s = t.startSubscribed()
 	redeliveries := s.expectRedelivery(expected.redelivered, keysOf(expected.lost), noRedeliveryReason)
