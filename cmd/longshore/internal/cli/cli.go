@@ -19,7 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 // App is one invocation of longshore. Endpoints with stdio: true bypass In and Out and

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 type progressPrinter struct {

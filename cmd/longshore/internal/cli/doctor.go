@@ -72,7 +72,7 @@ func (a *App) diagnose(ctx context.Context, path string, timeout time.Duration, 
 	} else {
 		report.Add("lock file", "the installed plugins match it", err)
 	}
-	o := service.Options{Logger: log, Host: explainOptions(f), Environ: a.Environ, Resources: new(service.Resources)}
+	o := service.Options{Logger: log, Host: []host.Option{f.Journal.Storage().Unopened()}, Environ: a.Environ, Resources: new(service.Resources)}
 	if report.CheckService(ctx, f, o, timeout); report.Failed > 0 {
 		return report, &doctorError{&host.StartError{}}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 )
 
 func (a *App) explainCommand() *cobra.Command {
@@ -66,7 +67,7 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	}
 	ctx, caught, release := catchSignals(ctx, log)
 	defer release()
-	h, findings := service.Build(f, service.Options{Logger: log, Host: explainOptions(f), Environ: a.Environ})
+	h, findings := service.Build(f, service.Options{Logger: log, Host: []host.Option{f.Journal.Storage().Unopened()}, Environ: a.Environ})
 	for _, fd := range findings { // only warn, because these findings do not affect the tables
 		log.Warn(service.FormatFinding(f, fd), "code", core.LogCheck.String())
 	}

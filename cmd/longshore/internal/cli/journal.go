@@ -7,13 +7,10 @@ import (
 	"log/slog"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/host/localretry"
-	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 // openJournal opens the journal of a service that is about to run, and gives the admin
@@ -24,7 +21,7 @@ func openJournal(ctx context.Context, c *config.Journal, server *adminServer, lo
 		server.journalPath = c.Path
 		return j, j.Close, err
 	}
-	j, err := postgres.Open(ctx, c, c.Migrates())
+	j, err := postgres.Open(ctx, c.Storage())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -37,32 +34,6 @@ func openJournal(ctx context.Context, c *config.Journal, server *adminServer, lo
 		return nil
 	}, nil
 }
-
-// explainOptions returns host options that make Host.Explain plan as longshore run
-// would, without opening the journal.
-func explainOptions(f *config.File) []host.Option {
-	switch {
-	case f.Journal == nil:
-		return nil
-	case f.Journal.Postgres != "":
-		return []host.Option{host.WithJournal((*pgjournal.Journal)(nil))} // Explain checks only the journal's type
-	}
-	return []host.Option{host.WithJournal(unopenedJournal{})}
-}
-
-// unopenedJournal stands in for a SQLite journal in Host.Explain, which only checks its type.
-type unopenedJournal struct {
-	host.BatchJournal
-	unopenedStore
-	unopenedLocalStore
-}
-
-// These aliases rename the embedded fields. A field named Store would hide the
-// journal's Store method.
-type (
-	unopenedStore      = dlq.Store
-	unopenedLocalStore = localretry.Store
-)
 
 // journalError reports that a service's journal cannot be opened.
 type journalError struct {

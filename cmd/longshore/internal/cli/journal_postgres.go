@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 func (a *App) journalCommand() *cobra.Command {
@@ -45,7 +45,7 @@ longshore run does this at startup, unless the journal has migrate: false.`,
 			if err != nil {
 				return err
 			}
-			from, to, err := postgres.Migrate(cmd.Context(), f.Journal)
+			from, to, err := postgres.Migrate(cmd.Context(), f.Journal.Storage())
 			if err != nil {
 				return &journalError{f, err}
 			}
@@ -87,7 +87,7 @@ it first updates the schema, unless the journal has migrate: false.`,
 			if err != nil {
 				return err
 			}
-			j, err := postgres.Open(cmd.Context(), f.Journal, f.Journal.Migrates())
+			j, err := postgres.Open(cmd.Context(), f.Journal.Storage())
 			if err != nil {
 				return &journalError{f, err}
 			}

@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/admin"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const (

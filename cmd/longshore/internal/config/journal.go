@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 // Journal configures durable retries. Exactly one of Path and Postgres is set.
@@ -22,35 +24,31 @@ type Journal struct {
 // Migrates reports whether the service updates its PostgreSQL schema at startup.
 func (j *Journal) Migrates() bool { return j.Migrate == nil || *j.Migrate }
 
-var (
-	postgresURL = regexp.MustCompile(`^postgres(ql)?://`)
-	// unambiguousURL matches a URL with at most one @, placed before the path and
-	// query. In other URLs the end of the password is unclear, so part of it could be
-	// read as the host or database name and appear in errors.
-	unambiguousURL = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
-	keywordValue   = regexp.MustCompile(`^\s*\w+\s*=`)
-	serviceName    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // the same rule as in pgjournal.Open
-)
+// Storage returns the journal's location. A nil Journal gives the zero value.
+func (j *Journal) Storage() storage.Config {
+	if j == nil {
+		return storage.Config{}
+	}
+	return storage.Config{Path: j.Path, Postgres: j.Postgres, Service: j.Service, Migrate: j.Migrates()}
+}
+
+var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // the same rule as in pgjournal.Open
 
 // checkJournalValue checks the expanded value s of a field in the journal section. It
 // never quotes s, because a user may put a URL with a password in any of these fields
 // by mistake.
 func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
-	switch {
+	switch problem, fix := storage.CheckPostgres(s); {
 	case !d.shouldExpand(path):
 		return
-	case path == "journal.path" && (postgresURL.MatchString(s) || keywordValue.MatchString(s) && strings.Contains(s, "password=")):
+	case path == "journal.path" && storage.IsPostgres(s):
 		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a PostgreSQL address, not a file")
 	case path == "journal.service" && !serviceName.MatchString(s):
 		d.fail(n, path, "use 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit", "is not a valid name")
-	case path != "journal.postgres", unambiguousURL.MatchString(s), keywordValue.MatchString(s):
-		return
-	case postgresURL.MatchString(s):
-		d.fail(n, path, "in the user name, password and parameters, write @ as %40, / as %2F and ? as %3F", "has an ambiguous @")
-	case s == "":
-		d.fail(n, path, "use postgres://USER:PASSWORD@HOST:5432/DATABASE", "is empty")
+	case path == "journal.postgres" && problem != "":
+		d.fail(n, path, fix, "%s", problem)
 	default:
-		d.fail(n, path, "use postgres://USER:PASSWORD@HOST:5432/DATABASE", "is not a PostgreSQL URL")
+		return
 	}
 	d.inputUnavailable = d.inputUnavailable || reference.MatchString(n.Value)
 }

@@ -14,9 +14,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/term"
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 	zmq "github.com/longshore-go/longshore/plugins/zmq/settings"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 // Write writes p as human-readable text.

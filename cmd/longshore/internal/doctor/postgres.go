@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
@@ -19,9 +19,9 @@ import (
 func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	j, err := postgres.Open(ctx, c, false)
+	j, err := postgres.Open(ctx, c.Storage().WithoutMigration())
 	if errors.Is(err, pgjournal.ErrNeedsMigration) && c.Migrates() {
-		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c))
+		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c.Storage()))
 		return
 	}
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 // Report is the output of longshore doctor.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 // LetterPage is the output of dlq list.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const shownKeys = 10

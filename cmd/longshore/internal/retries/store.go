@@ -18,9 +18,9 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 // batchSize limits the entries that one journal call reads or cancels.
@@ -58,7 +58,7 @@ func Open(ctx context.Context, f *config.File) (*Store, error) {
 }
 
 func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
-	j, err := postgres.Open(ctx, f.Journal, false)
+	j, err := postgres.Open(ctx, f.Journal.Storage().WithoutMigration())
 	if errors.Is(err, pgjournal.ErrNeedsMigration) && f.Journal.Migrates() {
 		return nil, fmt.Errorf("%w, or start the service", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 // Printer writes messages. It escapes control characters, except in raw output to a

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const (

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package postgres connects to the PostgreSQL journal of a service file. Its errors contain no
+// Package postgres connects to the PostgreSQL journal of a service. Its errors contain no
 // part of the password.
 package postgres
 
@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 // openTimeout ends the wait for a server that accepts connections but does not answer.
@@ -25,14 +25,14 @@ type Journal struct {
 	pool *pgxpool.Pool
 }
 
-// Open opens the journal that c configures. It changes the schema only if migrate is set.
-func Open(ctx context.Context, c *config.Journal, migrate bool) (*Journal, error) {
+// Open opens the journal that c configures. It changes the schema only if c.Migrate is set.
+func Open(ctx context.Context, c storage.Config) (*Journal, error) {
 	pool, err := newPool(ctx, c.Postgres)
 	if err != nil {
 		return nil, err
 	}
 	var opts []pgjournal.Option
-	if !migrate {
+	if !c.Migrate {
 		opts = append(opts, pgjournal.WithoutMigration())
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -52,7 +52,7 @@ func (j *Journal) Close() error {
 }
 
 // Migrate updates the schema, and returns its versions before and after.
-func Migrate(ctx context.Context, c *config.Journal) (from, to int, err error) {
+func Migrate(ctx context.Context, c storage.Config) (from, to int, err error) {
 	pool, err := newPool(ctx, c.Postgres)
 	if err != nil {
 		return 0, 0, err
@@ -63,7 +63,7 @@ func Migrate(ctx context.Context, c *config.Journal) (from, to int, err error) {
 }
 
 // CheckMigration checks, without changing anything, that the role may create the journal's tables.
-func CheckMigration(ctx context.Context, c *config.Journal) error {
+func CheckMigration(ctx context.Context, c storage.Config) error {
 	pool, err := newPool(ctx, c.Postgres)
 	if err != nil {
 		return err
