@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/http"
 
 	"github.com/longshore-go/longshore/core"
@@ -24,9 +25,16 @@ var assets embed.FS
 
 // Options configures the handler. The zero value serves only the health checks.
 type Options struct {
+	// Name is the service's name, which the console shows.
+	Name string
 	// Token grants full access to the API, and so to the console. It needs at least 16
-	// characters; [crypto/rand.Text] makes a good one. If it is empty, the API is disabled.
+	// characters; [crypto/rand.Text] makes a good one. Without it or ReadToken, the API is disabled.
 	Token string
+	// ReadToken is like Token, but can neither change nor export anything. It must differ
+	// from Token, and may be the only one.
+	ReadToken string
+	// Logger records every change and export as L-ADMIN. The default is [slog.Default].
+	Logger *slog.Logger
 	// Hosts lists the DNS names, without ports, under which clients reach the handler.
 	// IP addresses and localhost are always allowed.
 	Hosts []string
