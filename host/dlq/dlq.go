@@ -40,6 +40,10 @@ type Details struct {
 	// Unreadable means that the transport could not decode the message. It is never
 	// passed to a handler.
 	Unreadable bool `json:"unreadable,omitempty"`
+	// Original is the message as it first failed, if the letter has been edited. It is left
+	// out of the JSON, because its headers may hold credentials.
+	Original *core.Message `json:"-"`
+	Edited   time.Time     `json:"edited,omitzero"` // the time of the latest edit
 }
 
 // Attempt is one failed handler call.
@@ -63,6 +67,11 @@ type ReplayOptions struct {
 	Trial int `json:"trial"`
 	// KeepGoing tries every message, however many fail.
 	KeepGoing bool `json:"keep_going"`
+	// ToSubscription, if not empty, receives the letters in place of the subscription
+	// where they failed. A letter that fails again stays stored under its own subscription.
+	ToSubscription string `json:"to_subscription,omitempty"`
+	// ToEndpoint is the endpoint of that subscription. Empty means each letter's own.
+	ToEndpoint string `json:"to_endpoint,omitempty"`
 }
 
 // ReplayState says whether a replay is over, and why.
@@ -90,6 +99,11 @@ type Replay struct {
 	Succeeded int `json:"succeeded"`
 	Failed    int `json:"failed"`
 	Pending   int `json:"pending"`
+	// Waiting counts the pending letters that have failed in this replay and wait for a
+	// retry. Due is when the first of them is retried, and Error is its latest error.
+	Waiting int       `json:"waiting,omitempty"`
+	Due     time.Time `json:"due,omitzero"`
+	Error   string    `json:"error,omitempty"`
 	ReplayOptions
 	Checkpoint `json:"-"`
 }

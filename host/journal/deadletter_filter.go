@@ -18,7 +18,10 @@ type DeadLetterFilter struct {
 	Endpoint     string
 	Subscription string
 	MessageID    string
-	Error        string    // a substring of the latest error, case-sensitive
+	Error        string // a substring of the latest error, case-sensitive
+	// Text is a case-sensitive substring of the latest error, a header's name or value, or
+	// the payload. The values of headers that may hold credentials are not searched.
+	Text         string
 	Since, Until time.Time // stored at or after Since, and before Until
 }
 

@@ -5,6 +5,7 @@ package journal
 import (
 	"context"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -32,6 +33,13 @@ type Inspector interface {
 	Replays(ctx context.Context, limit int) ([]dlq.Replay, error)
 	Replay(ctx context.Context, id string) (dlq.Replay, error)
 	CancelReplay(ctx context.Context, id string) error
+}
+
+// Editor is the optional interface of an [Inspector] that can change and add dead letters. [Admin]
+// implements it for SQLite and documents the methods.
+type Editor interface {
+	EditDeadLetter(ctx context.Context, id string, headers core.Headers, payload []byte) error
+	AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added int, err error)
 }
 
 var _ Inspector = (*Admin)(nil)
