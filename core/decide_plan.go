@@ -140,6 +140,7 @@ const (
 	LogReplay            // L-REPLAY: a replay of stored dead letters began, ended or was stopped
 	LogExpired           // L-EXPIRED: stored dead letters were deleted after their retention
 	LogCrash             // L-CRASH: the previous run crashed, or a message was identified as the cause of crashes
+	LogAdmin             // L-ADMIN: a request to the admin API changed or exported something
 )
 
 // Step is one step of a plan.
