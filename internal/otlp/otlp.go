@@ -27,24 +27,34 @@ import (
 	"github.com/longshore-go/longshore/host/telemetry"
 )
 
+// Options describes the service. The OTEL_* variables override Name and Version.
+type Options struct {
+	Name, Version string
+	// Global also exports the spans and metrics that the program records through package
+	// otel, unless it has set up the SDK itself.
+	Global bool
+}
+
 // Exporter sends telemetry to a collector.
 type Exporter struct {
 	Metrics *telemetry.Metrics // nil unless metrics are exported
 	Tracer  *telemetry.Tracer  // nil unless traces are exported
 
 	log      *slog.Logger
+	global   bool
 	resource func() *resource.Resource
-	shutdown []func(context.Context) error
+	// redirectLogs changes the SDK's global state, so it runs only if something is exported.
+	redirectLogs func()
+	shutdown     []func(context.Context) error
 }
 
 // Start begins to export the signals that the environment asks for, if any. It does not
 // wait for a connection.
-func Start(ctx context.Context, log *slog.Logger, version string) *Exporter {
-	redirectLogs(log)
-	e := &Exporter{log: log}
+func Start(ctx context.Context, log *slog.Logger, o Options) *Exporter {
+	e := &Exporter{log: log, global: o.Global, redirectLogs: sync.OnceFunc(func() { redirectLogs(log) })}
 	e.resource = sync.OnceValue(func() *resource.Resource {
 		r, err := resource.New(ctx, resource.WithTelemetrySDK(),
-			resource.WithAttributes(semconv.ServiceName("longshore"), semconv.ServiceVersion(version), semconv.ServiceInstanceID(rand.Text())),
+			resource.WithAttributes(semconv.ServiceName(o.Name), semconv.ServiceVersion(o.Version), semconv.ServiceInstanceID(rand.Text())),
 			resource.WithFromEnv())
 		if err != nil {
 			log.Warn("part of OTEL_RESOURCE_ATTRIBUTES is ignored", "error", err, "fix", "use key=value,key=value")
@@ -65,6 +75,7 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 	if to == nil {
 		return err
 	}
+	e.redirectLogs()
 	var exporter trace.SpanExporter
 	if to.grpc {
 		exporter, err = otlptracegrpc.New(ctx, optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())...)
@@ -79,6 +90,10 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 		e.log.Warn("part of OTEL_PROPAGATORS is ignored", "names", unknown, "fix", "use tracecontext, baggage or none")
 	}
 	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(e.resource()))
+	if _, own := otel.GetTracerProvider().(*trace.TracerProvider); e.global && !own {
+		otel.SetTracerProvider(provider)
+		otel.SetTextMapPropagator(format)
+	}
 	e.Tracer = telemetry.NewTracer(provider, telemetry.ContinueTraces(), telemetry.WithPropagator(format))
 	e.shutdown = append(e.shutdown, provider.Shutdown)
 	e.log.Info("exporting traces over OTLP")
@@ -90,6 +105,7 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	if to == nil {
 		return err
 	}
+	e.redirectLogs()
 	var exporter metric.Exporter
 	if to.grpc {
 		exporter, err = otlpmetricgrpc.New(ctx, optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())...)
@@ -106,6 +122,9 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	e.Metrics = telemetry.NewMetrics()
 	reader := metric.NewPeriodicReader(exporter, metric.WithProducer(e.Metrics))
 	provider := metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(e.resource()))
+	if _, own := otel.GetMeterProvider().(*metric.MeterProvider); e.global && !own {
+		otel.SetMeterProvider(provider)
+	}
 	e.shutdown = append(e.shutdown, provider.Shutdown)
 	e.log.Info("exporting metrics over OTLP")
 	return nil

@@ -13,6 +13,8 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/demo"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/telemetry"
+	"github.com/longshore-go/longshore/internal/serve"
 )
 
 // defaultPace makes the demo last a few seconds, so that one can watch it.
@@ -22,7 +24,7 @@ func (a *App) demoCommand() *cobra.Command {
 	var (
 		pace    time.Duration
 		console bool
-		server  *adminServer
+		server  *serve.Admin
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -45,8 +47,8 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 			if err != nil {
 				return err
 			}
-			if console || server.address != "" {
-				return liveDemo(cmd.Context(), demo.Options{Out: a.Out, Style: a.Style, Pace: pace, Log: log}, server)
+			if console || server.Address != "" {
+				return rewordServeError(cmd, liveDemo(cmd.Context(), demo.Options{Out: a.Out, Style: a.Style, Pace: pace, Log: log}, *server))
 			}
 			ctx, caught, release := catchSignals(cmd.Context(), log)
 			defer release()
@@ -65,10 +67,10 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 	return cmd
 }
 
-func liveDemo(ctx context.Context, o demo.Options, server *adminServer) error {
-	server.address = cmp.Or(server.address, "127.0.0.1:0")
-	return demo.Live(ctx, o, server.meter(nil), func(h *host.Host, journalPath string) error {
-		server.journalPath = journalPath
-		return server.serve(h, o.Log, func() error { return runUntilSignal(ctx, h) })
+func liveDemo(ctx context.Context, o demo.Options, server serve.Admin) error {
+	server.Name, server.Address, server.Metrics = "shop", cmp.Or(server.Address, "127.0.0.1:0"), telemetry.NewMetrics()
+	return demo.Live(ctx, o, server.Metrics, func(h *host.Host, journalPath string) error {
+		server.JournalPath = journalPath
+		return server.Run(ctx, h, o.Log)
 	})
 }

@@ -16,17 +16,18 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/serve"
 )
 
 // The exit statuses, as the help text documents them.
 const (
-	ExitOK              = 0
-	ExitInternal        = 1   // a bug, an output error, or any error not listed here
-	ExitUsage           = 2   // wrong arguments, or an error in the service file
-	ExitStart           = 3   // startup failed before any message was delivered
-	ExitEndpoint        = 4   // an endpoint was lost permanently, such as a closed standard output
-	ExitShutdownTimeout = 5   // the shutdown timed out with work unfinished
-	ExitHandler         = 6   // a fail_fast outcome stopped the service
+	ExitOK              = serve.ExitOK
+	ExitInternal        = serve.ExitInternal
+	ExitUsage           = serve.ExitUsage
+	ExitStart           = serve.ExitStart
+	ExitEndpoint        = serve.ExitEndpoint
+	ExitShutdownTimeout = serve.ExitShutdownTimeout
+	ExitHandler         = serve.ExitHandler
 	ExitCaseFailed      = 7   // a case of the conformance suite failed
 	ExitNotPlugin       = 8   // the executable under test is not a plugin
 	ExitSettings        = 9   // the plugin rejected its settings, subscription or destination
@@ -94,13 +95,9 @@ func exitStatus(err error) int {
 		usage       *usageError
 		file        *config.Error
 		pathErr     *os.PathError
-		startErr    *host.StartError
 		plugin      *process.StartError
 		pluginErr   *pluginError
 		journalErr  *journalError
-		endpoint    *host.EndpointError
-		abandoned   *host.AbandonedError
-		handler     *host.HandlerError
 		interrupted *interruptedError
 		failed      *casesFailedError
 		notPlugin   *notPluginError
@@ -127,13 +124,9 @@ func exitStatus(err error) int {
 		return ExitSettings
 	case errors.As(err, &connectErr):
 		return ExitConnect
-	case errors.As(err, &handler):
-		return ExitHandler
-	case errors.As(err, &endpoint):
-		return ExitEndpoint
-	case errors.As(err, &abandoned):
-		return ExitShutdownTimeout
-	case errors.As(err, &startErr), errors.As(err, &plugin), errors.As(err, &pluginErr), errors.As(err, &journalErr):
+	case serve.ExitStatus(err) != ExitInternal:
+		return serve.ExitStatus(err)
+	case errors.As(err, &plugin), errors.As(err, &pluginErr), errors.As(err, &journalErr):
 		return ExitStart
 	case errors.As(err, &pathErr) && pathErr.Op != "write": // the service file is unreadable
 		return ExitUsage

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/otlp"
+	"github.com/longshore-go/longshore/internal/serve"
 )
 
 func (a *App) runCommand() *cobra.Command {
@@ -22,7 +24,7 @@ func (a *App) runCommand() *cobra.Command {
 		drain        time.Duration
 		stayUp       bool
 		configStatus int
-		server       *adminServer
+		server       *serve.Admin
 	)
 	cmd := &cobra.Command{
 		Use:   "run FILE",
@@ -56,11 +58,14 @@ exit. A second signal aborts the service immediately.
 			if cmd.Flags().Changed("config-exit-status") && (configStatus < 1 || configStatus > maxCustomStatus) {
 				return &usageError{cmd.CommandPath(), fmt.Errorf("--config-exit-status cannot be %d: use 1 to %d, such as 78", configStatus, maxCustomStatus)}
 			}
+			if server.Address == "" && len(server.Hosts) > 0 {
+				return &usageError{cmd.CommandPath(), errors.New("--admin-host needs --admin")}
+			}
 			opts := []host.Option{host.WithDrainLimit(drain)}
 			if stayUp {
 				opts = append(opts, host.StayUp())
 			}
-			err := a.run(cmd.Context(), args[0], opts, server)
+			err := rewordServeError(cmd, a.run(cmd.Context(), args[0], opts, *server))
 			if configStatus != 0 && needsServiceFileEdit(err) {
 				return &statusError{configStatus, err}
 			}
@@ -75,7 +80,7 @@ exit. A second signal aborts the service immediately.
 }
 
 // run runs the service until its input ends, it fails, or a signal stops it.
-func (a *App) run(ctx context.Context, path string, opts []host.Option, server *adminServer) (err error) {
+func (a *App) run(ctx context.Context, path string, opts []host.Option, server serve.Admin) error {
 	log, err := a.logger(a.Err)
 	if err != nil {
 		return err
@@ -84,44 +89,26 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 	if err != nil {
 		return err
 	}
-	if f.Journal != nil {
-		j, closeJournal, openErr := openJournal(ctx, f.Journal, server, log)
-		if openErr != nil {
-			return &journalError{f, openErr}
-		}
-		defer func() { err = errors.Join(err, closeJournal()) }()
-		opts = append(opts, host.WithJournal(j))
-	}
-	export := otlp.Start(ctx, log, currentVersion().Version)
-	defer func() {
-		if _, aborted := errors.AsType[*interruptedError](err); !aborted {
-			export.Close(ctx)
-		}
-	}()
-	if metrics := server.meter(export.Metrics); metrics != nil {
-		opts = append(opts, host.WithMeter(metrics))
+	server.Name, server.Reword = f.Title(), service.RewordTables
+	c := serve.Config{
+		Journal: f.Journal.Storage(), Admin: server, Log: log,
+		OTLP: otlp.Options{Name: cmp.Or(f.ServiceName, "longshore"), Version: currentVersion().Version},
 	}
 	var resources service.Resources
 	defer resources.Close()
-	o := service.Options{Logger: log, Host: opts, Environ: withoutToken(a.Environ), Resources: &resources}
-	if export.Tracer != nil {
-		o.Tracer = export.Tracer
+	err = serve.Run(ctx, c, func(p serve.Parts) (*host.Host, error) {
+		h, findings := service.Build(f, service.Options{
+			Logger: log, Host: append(opts, p.Journal, p.Meter), Tracer: p.Tracer, Environ: withoutTokens(a.Environ), Resources: &resources,
+		})
+		if len(findings) > 0 {
+			return nil, &host.StartError{Findings: findings}
+		}
+		return h, nil
+	})
+	if errors.As(err, new(*serve.JournalError)) {
+		return &journalError{f, err}
 	}
-	h, findings := service.Build(f, o)
-	if len(findings) > 0 {
-		return rewordStartError(f, &host.StartError{Findings: findings})
-	}
-	server.options.Reword = service.RewordTables
-	return rewordStartError(f, server.serve(h, log, func() error { return runUntilSignal(ctx, h) }))
-}
-
-func runUntilSignal(ctx context.Context, h *host.Host) error {
-	err := host.RunUntilSignal(ctx, h)
-	var aborted *host.SignalError
-	if errors.As(err, &aborted) {
-		return &interruptedError{aborted.Signal}
-	}
-	return err
+	return rewordStartError(f, err)
 }
 
 // startError formats startup findings with the positions and field names of the service

@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/admin"
+	"github.com/longshore-go/longshore/internal/serve"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -42,7 +43,7 @@ func (a *App) statusCommand() *cobra.Command {
 ADDRESS is the service's host:port, or the console link that it printed. With the
 admin token, the output also lists endpoints, subscriptions, their counters, and
 the replicas that share a PostgreSQL journal. The token is read from the link or
-from ` + tokenVariable + `.
+from ` + serve.TokenVariable + `.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that
@@ -58,7 +59,7 @@ for a health check that restarts the service.`,
 				return &usageError{cmd.CommandPath(), err}
 			}
 			if token == "" {
-				token, _ = a.Lookup(tokenVariable)
+				token, _ = a.Lookup(serve.TokenVariable)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -158,7 +159,7 @@ func (a *App) printStatus(s admin.Status, detailed bool) error {
 	if detailed {
 		writeStatusTables(&text, s)
 	} else {
-		fmt.Fprintf(&text, "For details, pass the console link or set %s.\n", tokenVariable)
+		fmt.Fprintf(&text, "For details, pass the console link or set %s.\n", serve.TokenVariable)
 	}
 	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
 	_, err := io.WriteString(w, text.String())

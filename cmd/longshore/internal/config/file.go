@@ -3,6 +3,8 @@
 package config
 
 import (
+	"cmp"
+	"path/filepath"
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
@@ -10,6 +12,7 @@ import (
 
 // File is a parsed service file.
 type File struct {
+	ServiceName   string               `json:"name" env:"true" doc:"The service's name in the console and in OpenTelemetry."`
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
 	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
@@ -19,6 +22,11 @@ type File struct {
 	name      string
 	positions map[string]Position
 	warnings  []Problem
+}
+
+// Title returns the name under which the console shows the service.
+func (f *File) Title() string {
+	return cmp.Or(f.ServiceName, f.Journal.Storage().Service, filepath.Base(f.name))
 }
 
 // Endpoint is one configured transport.

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/admin"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/telemetry"
+	"github.com/longshore-go/longshore/host/telemetry/prom"
+)
+
+// The variables that hold the admin tokens. Flags would show them in the process list.
+const (
+	TokenVariable     = "LONGSHORE_ADMIN_TOKEN"
+	ReadTokenVariable = "LONGSHORE_ADMIN_READ_TOKEN"
+)
+
+// The help texts of the flags --admin and --admin-host.
+const (
+	AdminHelp     = "serve health checks, metrics and the web console on this `host:port`"
+	AdminHostHelp = "allow console requests for this DNS `name` (repeatable)"
+)
+
+// Admin is the HTTP server that --admin starts.
+type Admin struct {
+	admin.Options
+	Address     string             // empty if the server is disabled
+	Metrics     *telemetry.Metrics // the host's meter; required if Address is set
+	JournalPath string             // the SQLite journal to open for the console, if any
+	Lookup      func(name string) (string, bool)
+	Stderr      io.Writer // receives the link to the console
+}
+
+// Run runs h until a signal arrives, and serves its admin routes meanwhile.
+func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err error) {
+	if a.Address == "" {
+		return host.RunUntilSignal(ctx, h)
+	}
+	l, err := a.listen()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }() // the server may have closed it
+
+	o, link := a.Options, "http://"+l.Addr().String()+"/"
+	o.Logger = log
+	o.Token, _ = a.Lookup(TokenVariable)
+	o.ReadToken, _ = a.Lookup(ReadTokenVariable)
+	if local, ok := l.Addr().(*net.TCPAddr); ok && local.IP.IsLoopback() && o.Token == "" {
+		o.Token = rand.Text()
+		link += "#token=" + o.Token // browsers do not send the fragment to servers or proxies
+	}
+	if o.Metrics, err = prom.Handler(a.Metrics); err != nil {
+		return err
+	}
+	if a.JournalPath != "" {
+		if o.Journal, err = journal.OpenAdmin(a.JournalPath); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, o.Journal.Close()) }()
+	}
+	handler, err := admin.New(h, o)
+	if err != nil {
+		return &UsageError{err}
+	}
+	defer serveHTTP(l, handler, log)()
+
+	// Print the link regardless of the log level, because it is the only way to learn a
+	// generated token.
+	switch _, isJSON := log.Handler().(*slog.JSONHandler); {
+	case o.Token == "" && o.ReadToken == "":
+		log.Info("serving health checks and metrics; set "+TokenVariable+" to enable the console", "url", link)
+	case isJSON:
+		slog.New(slog.NewJSONHandler(a.Stderr, nil)).Info("serving the console", "url", link)
+	default:
+		_, _ = fmt.Fprintf(a.Stderr, "Console: %s\n", link)
+	}
+	return host.RunUntilSignal(ctx, h)
+}
+
+func (a Admin) listen() (net.Listener, error) {
+	address, err := net.ResolveTCPAddr("tcp", a.Address)
+	if err != nil {
+		return nil, &UsageError{fmt.Errorf("--admin cannot be %q (%w): use a host and port such as 127.0.0.1:9090", a.Address, err)}
+	}
+	l, err := net.ListenTCP("tcp", address)
+	if err != nil {
+		return nil, &host.StartError{Err: fmt.Errorf("%w; pass another address to --admin", err)}
+	}
+	return l, nil
+}
+
+// serveHTTP serves in the background. stop cancels requests and waits briefly for them.
+func serveHTTP(l net.Listener, handler http.Handler, log *slog.Logger) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	server := &http.Server{
+		Handler:        handler,
+		BaseContext:    func(net.Listener) context.Context { return ctx },
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		MaxHeaderBytes: 64 << 10,
+		ReadTimeout:    30 * time.Second,
+		WriteTimeout:   3 * time.Minute, // longer than the API's own timeout
+		IdleTimeout:    2 * time.Minute,
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("admin server failed", "error", err)
+		}
+	}()
+	return func() {
+		cancel()
+		grace, release := context.WithTimeout(context.Background(), time.Second)
+		defer release()
+		if server.Shutdown(grace) != nil {
+			_ = server.Close()
+		}
+		<-done
+	}
+}

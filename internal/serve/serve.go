@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package serve runs a host as a process: with its journal, telemetry, admin server and
+// signals. longshore run and package service both use it.
+package serve
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/telemetry"
+	"github.com/longshore-go/longshore/internal/otlp"
+	"github.com/longshore-go/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/internal/storage"
+)
+
+// Config describes a process.
+type Config struct {
+	Journal storage.Config
+	Admin   Admin
+	OTLP    otlp.Options
+	Log     *slog.Logger
+}
+
+// Parts are what [Run] has prepared for the host. An unused part is the zero value.
+type Parts struct {
+	Journal, Meter host.Option
+	Tracer         host.PropagatingTracer
+}
+
+// Run runs the host that build returns, until its input ends, it fails, or ctx or a signal stops it.
+func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (err error) {
+	var parts Parts
+	if c.Journal != (storage.Config{}) {
+		j, closeJournal, openErr := c.openJournal(ctx)
+		if openErr != nil {
+			return &JournalError{openErr}
+		}
+		defer func() { err = errors.Join(err, closeJournal()) }()
+		parts.Journal = host.WithJournal(j)
+	}
+	export := otlp.Start(ctx, c.Log, c.OTLP)
+	defer func() {
+		if _, aborted := errors.AsType[*host.SignalError](err); !aborted {
+			export.Close(ctx)
+		}
+	}()
+	if export.Tracer != nil {
+		parts.Tracer = export.Tracer
+	}
+	// Metrics have a cost for each message, so they are recorded only if something reads them.
+	if c.Admin.Metrics = export.Metrics; export.Metrics == nil && c.Admin.Address != "" {
+		c.Admin.Metrics = telemetry.NewMetrics()
+	}
+	if c.Admin.Metrics != nil {
+		parts.Meter = host.WithMeter(c.Admin.Metrics)
+	}
+	h, err := build(parts)
+	if err != nil {
+		return err
+	}
+	return c.Admin.Run(ctx, h, c.Log)
+}
+
+// openJournal opens the journal, and gives the admin server access to it.
+func (c *Config) openJournal(ctx context.Context) (_ host.Journal, closeJournal func() error, _ error) {
+	if c.Journal.Postgres == "" {
+		j, err := journal.Open(c.Journal.Path)
+		c.Admin.JournalPath = c.Journal.Path
+		return j, j.Close, err
+	}
+	j, err := postgres.Open(ctx, c.Journal)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.Admin.Inspector = j.Admin()
+	return j.Journal, func() error {
+		// A failed Close loses no messages, so it does not fail the shutdown.
+		if err := j.Close(); err != nil {
+			c.Log.Warn("cannot release this replica's claims; another replica will take them over", "code", core.LogJournal.String(), "error", err)
+		}
+		return nil
+	}, nil
+}
