@@ -34,6 +34,8 @@ type options struct {
 	publishWindowBytes    int64
 	stayUp                bool
 	defaults              []Rule
+	serviceRules          []Rule   // from WithServiceDefaults; all other rules override them
+	fallbacks             []Option // from WithServiceDefaults
 	backoffFirst          time.Duration
 	backoffMax            time.Duration
 	maxCrashes            int
@@ -227,6 +229,12 @@ func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, 
 func (o *options) apply(opts []Option) []Finding {
 	var found []Finding
 	given := make(map[string]location, len(opts))
+	set := func(opt Option) {
+		given[opt.name] = opt.location
+		if c := opt.set(o); c != nil {
+			found = append(found, Finding{Option: opt.name, Message: c.message, Fix: c.fix, Places: locationStrings(opt.location)})
+		}
+	}
 	for _, opt := range opts {
 		if opt.set == nil {
 			continue
@@ -237,9 +245,11 @@ func (o *options) apply(opts []Option) []Finding {
 			})
 			continue
 		}
-		given[opt.name] = opt.location
-		if c := opt.set(o); c != nil {
-			found = append(found, Finding{Option: opt.name, Message: c.message, Fix: c.fix, Places: locationStrings(opt.location)})
+		set(opt)
+	}
+	for _, opt := range o.fallbacks {
+		if _, overridden := given[opt.name]; opt.set != nil && !overridden {
+			set(opt)
 		}
 	}
 	found = append(found, o.findings...)

@@ -67,6 +67,7 @@ func resolveRules(own []Rule, applies func(Rule) bool, defaults ...[]Rule) (rule
 		delete(set.defaulted, r.name)
 		return true
 	})
+	set.dropDefaultAttempts()
 	return set, found
 }
 
@@ -148,7 +149,7 @@ func (h *Host) mergeDefaults() []Finding {
 		found = append(found, checkDefaults(e.defaults, e.name)...)
 		for _, s := range e.subs {
 			if s.handler != nil {
-				found = append(found, s.handler.mergeDefaults(s, h.options.defaults, e.defaults)...)
+				found = append(found, s.handler.mergeDefaults(s, h.options.serviceRules, h.options.defaults, e.defaults)...)
 			}
 		}
 	}

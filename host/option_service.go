@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// The defaults of a service. Ten attempts span up to eight and a half minutes, which outlasts a
+// deploy or a failover. The drain limit fits into the 30 s that Kubernetes allows for a shutdown.
+const (
+	serviceAttempts     = 10
+	serviceFirstDelay   = time.Second
+	serviceLongestDelay = 5 * time.Minute
+	serviceDrainLimit   = 20 * time.Second
+)
+
+// WithServiceDefaults applies the defaults of package service, which need a journal:
+//
+//   - MaxAttempts(10), unless [MaxElapsed] is set
+//   - Backoff(Exponential(time.Second, 5*time.Minute))
+//   - StoreDeadLetters() and OnUndecodable(AsDeadLetter)
+//   - local retries, unless [RetryTo] is set or the transport counts and delays retries itself
+//   - WithDrainLimit(20*time.Second)
+//
+// Any other rule or option overrides them, including [WithDefaults] and [NoDefaults]. Each of
+// more is a further default, which applies unless the same option is passed to [New].
+func WithServiceDefaults(more ...Option) Option {
+	return Option{name: "WithServiceDefaults", location: caller(), set: func(o *options) *problem {
+		o.fallbacks = append(slices.Clone(more), WithDrainLimit(serviceDrainLimit))
+		o.serviceRules = []Rule{
+			MaxAttempts(serviceAttempts), Backoff(Exponential(serviceFirstDelay, serviceLongestDelay)),
+			StoreDeadLetters(), OnUndecodable(AsDeadLetter),
+			{name: "WithServiceDefaults", set: func(s *ruleSet) *problem { s.prefersLocal = true; return nil }},
+		}
+		for i := range o.serviceRules {
+			o.serviceRules[i].location = "" // it would point into this file
+		}
+		return nil
+	}}
+}
+
+// dropDefaultAttempts lets a time limit replace the service's default attempt limit, which
+// would otherwise end the retries first.
+func (s *ruleSet) dropDefaultAttempts() {
+	if at, ok := s.given["MaxAttempts"]; ok && at == "" && s.maxElapsed > 0 {
+		s.maxAttempts = 0
+		delete(s.given, "MaxAttempts")
+	}
+}
+
+// retriesNatively reports whether a source can count attempts and wait for the longest delay,
+// so that its retries need neither copies nor room in the window.
+func retriesNatively(c core.Capabilities, longest time.Duration) bool {
+	return c.Counts == core.CountNative && c.Requeue == core.RequeueDelayed && (c.MaxDelay == 0 || longest < c.MaxDelay)
+}

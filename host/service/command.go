@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/serve"
+)
+
+const usage = `Commands:
+  run      run the service (the default)
+  explain  show how messages are retried, and what a crash can lose
+  doctor   check that the service can run here, and that it cannot lose messages
+`
+
+// Main runs the command that the program's arguments name, and exits with the same status
+// as the longshore command would. If the program has already called [flag.Parse], Main takes
+// the remaining arguments.
+//
+//	orders [run] [--admin HOST:PORT] [--admin-host NAME]
+//	orders explain [--verbose] [--output json]
+//	orders doctor [--strict] [--offline] [--output json]
+//
+// Main does not return, so the caller's deferred calls do not run. Use [Service.Run] to
+// clean up afterwards.
+func (s Service) Main() {
+	args := os.Args[1:]
+	if flag.Parsed() {
+		args = flag.Args()
+	}
+	err := s.execute(context.Background(), args, os.Stdout)
+	if errors.Is(err, flag.ErrHelp) {
+		err = nil
+	}
+	if err != nil {
+		_, _ = fmt.Fprintf(os.Stderr, "%s: %v\n", cmp.Or(s.Name, "service"), err) // the exit status still reports the failure
+	}
+	os.Exit(serve.ExitStatus(err))
+}
+
+func (s Service) execute(ctx context.Context, args []string, stdout io.Writer) error {
+	command := "run"
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		command, args = args[0], args[1:]
+	}
+	switch command {
+	case "run":
+		flags := flag.NewFlagSet(command, flag.ContinueOnError)
+		flags.StringVar(&s.Admin, "admin", s.Admin, serve.AdminHelp)
+		flags.Func("admin-host", serve.AdminHostHelp, func(names string) error {
+			s.AdminHosts = append(strings.Split(names, ","), s.AdminHosts...)
+			return nil
+		})
+		if err := parseFlags(flags, args, stdout); err != nil {
+			return err
+		}
+		return s.Run(ctx)
+	case "explain":
+		return s.explain(ctx, args, stdout)
+	case "doctor":
+		return s.doctor(ctx, args, stdout)
+	}
+	return &serve.UsageError{Err: fmt.Errorf("unknown command %q: use run, explain or doctor", command)}
+}
+
+// parseFlags parses a command's arguments. For --help, it prints the help and returns [flag.ErrHelp].
+func parseFlags(flags *flag.FlagSet, args []string, stdout io.Writer) error {
+	flags.SetOutput(io.Discard) // Main prints the error
+	err := flags.Parse(args)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		_, _ = fmt.Fprintf(stdout, "%s\nFlags of %s:\n", usage, flags.Name())
+		flags.SetOutput(stdout)
+		flags.PrintDefaults()
+		return err
+	case err == nil && flags.NArg() > 0:
+		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case err == nil:
+		return nil
+	}
+	return &serve.UsageError{Err: fmt.Errorf("%w; see %s --help", err, flags.Name())}
+}
+
+// jsonFlag adds --output, and returns whether it selects JSON.
+func jsonFlag(flags *flag.FlagSet) *bool {
+	isJSON := new(bool)
+	flags.Func("output", "output `format`: text (the default) or json", func(format string) error {
+		if *isJSON = format == "json"; !*isJSON && format != "text" {
+			return errors.New("use text or json")
+		}
+		return nil
+	})
+	return isJSON
+}
+
+func writeJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	return e.Encode(v)
+}
+
+func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) error {
+	flags := flag.NewFlagSet("explain", flag.ContinueOnError)
+	verbose := flags.Bool("verbose", false, "show every step, and what happens if it fails or the service crashes")
+	isJSON := jsonFlag(flags)
+	if err := parseFlags(flags, args, stdout); err != nil {
+		return err
+	}
+	journal, err := s.check()
+	if err != nil {
+		return err
+	}
+	tables, err := s.NewHost(journal.Unopened()).Explain(ctx)
+	if err != nil {
+		return err
+	}
+	if *isJSON {
+		return writeJSON(stdout, tables)
+	}
+	render := core.Table.Summary
+	if *verbose {
+		render = core.Table.String
+	}
+	texts := make([]string, len(tables))
+	for i, t := range tables {
+		texts[i] = render(t)
+	}
+	_, err = io.WriteString(stdout, strings.Join(texts, "\n"))
+	return err
+}

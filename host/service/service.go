@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package service runs a host in production with one call:
+//
+//	func main() {
+//		service.Service{Name: "orders", Journal: "orders.db", Register: register}.Main()
+//	}
+//
+// It opens the journal, and applies [host.WithServiceDefaults]: ten attempts with backoff, local
+// retries, stored dead letters and a shutdown timeout. It serves health checks, metrics and the web
+// console if given an address, exports telemetry as the standard OTEL_* variables say, and shuts
+// down on a signal.
+//
+// To use your own HTTP server or connection pool, build the host with package host instead.
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"runtime/debug"
+	"slices"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/otlp"
+	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/storage"
+)
+
+// Service describes a service. Name, Journal and Register are required.
+type Service struct {
+	// Name identifies the service in the console, in OpenTelemetry and in a PostgreSQL journal.
+	// Replicas share it. With PostgreSQL, a renamed service no longer sees its stored messages.
+	Name string
+	// Journal is the path of a SQLite file, which is created if needed, or a PostgreSQL URL.
+	Journal string
+	// Register declares the endpoints, handlers and publishers. It may be called for more than
+	// one host, so it should do nothing else.
+	Register func(*host.Host)
+
+	// Admin is the host:port for health checks, metrics and the web console. If it is empty, no
+	// port is opened. The tokens are read from LONGSHORE_ADMIN_TOKEN and LONGSHORE_ADMIN_READ_TOKEN.
+	Admin string
+	// AdminHosts lists the DNS names under which clients reach the console.
+	AdminHosts []string
+	// SkipMigration leaves the PostgreSQL schema to "longshore journal migrate".
+	SkipMigration bool
+	// Logger receives the service's logs. The default is slog.Default().
+	Logger *slog.Logger
+	// Options configure the host, and override the defaults. Use [host.WithDefaults] for rules.
+	Options []host.Option
+}
+
+// Run runs the service until its input ends, it fails, or ctx or a signal stops it; see
+// [host.RunUntilSignal]. If telemetry is exported, Run also sets OpenTelemetry's global
+// providers, unless the program has done so.
+func (s Service) Run(ctx context.Context) error {
+	journal, err := s.check()
+	if err != nil {
+		return err
+	}
+	c := serve.Config{
+		Journal: journal, Log: s.logger(), OTLP: otlp.Options{Name: s.Name, Global: true},
+		Admin: serve.Admin{Address: s.Admin, Lookup: os.LookupEnv, Stderr: os.Stderr},
+	}
+	c.Admin.Name, c.Admin.Hosts = s.Name, s.AdminHosts
+	if info, ok := debug.ReadBuildInfo(); ok {
+		c.OTLP.Version = info.Main.Version
+	}
+	return serve.Run(ctx, c, func(p serve.Parts) (*host.Host, error) {
+		defaults := []host.Option{p.Meter}
+		if p.Tracer != nil {
+			defaults = append(defaults, host.WithTracer(p.Tracer))
+		}
+		return s.newHost(defaults, p.Journal), nil
+	})
+}
+
+// NewHost returns a host with the service's defaults, options and handlers, for package
+// hosttest. It opens nothing, so opts must include [host.WithJournal].
+func (s Service) NewHost(opts ...host.Option) *host.Host { return s.newHost(nil, opts...) }
+
+func (s Service) newHost(defaults []host.Option, opts ...host.Option) *host.Host {
+	defaults = append(defaults, host.WithLogger(s.logger()))
+	h := host.New(slices.Concat(s.Options, opts, []host.Option{host.WithServiceDefaults(defaults...)})...)
+	s.Register(h)
+	return h
+}
+
+func (s Service) logger() *slog.Logger { return cmp.Or(s.Logger, slog.Default()) }
+
+// check validates the required fields, and returns the journal's location.
+func (s Service) check() (storage.Config, error) {
+	journal, err := storage.Parse(s.Journal, s.Name)
+	switch {
+	case s.Name == "":
+		err = errors.New(`the service has no name: set Service.Name, such as "orders"`)
+	case s.Journal == "":
+		err = errors.New(`the service has no journal: set Service.Journal to a file such as "orders.db", or to a PostgreSQL URL`)
+	case s.Register == nil:
+		err = errors.New("the service has no handlers: set Service.Register")
+	}
+	if err != nil {
+		return journal, &serve.UsageError{Err: err}
+	}
+	journal.Migrate = journal.Migrate && !s.SkipMigration
+	return journal, nil
+}
