@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package letterfile
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+const (
+	// maxRecord fits the largest message and its original, each as text and as base64.
+	maxRecord = 512 << 20
+	// A page is one transaction. It is small, because the service's writes wait for it.
+	pageLetters = 250
+	pageBytes   = 4 << 20
+
+	useExport = "use the output of longshore dlq export"
+	useTime   = "use a time such as 2026-01-31T09:00:00Z"
+)
+
+// Import adds the dead letters of an export, and skips those that are already stored. It
+// validates all of r first, and keeps it in a temporary file meanwhile. An error in the input
+// names its line and matches [fs.ErrInvalid]. After any other error, the counts say how far the
+// import got, and it is safe to repeat.
+func Import(ctx context.Context, r io.Reader, into journal.Editor) (added, skipped int, err error) {
+	spool, err := os.CreateTemp("", "longshore-import-")
+	if err != nil {
+		return 0, 0, fmt.Errorf("create a temporary file: %v: set TMPDIR to a writable directory", err) //nolint:errorlint // the input is not at fault
+	}
+	defer func() { _ = spool.Close() }() // its content is no longer needed
+	// Remove the name at once, so that a crash leaves no messages behind.
+	if err := os.Remove(spool.Name()); err != nil {
+		return 0, 0, err
+	}
+	if err := readPages(ctx, io.TeeReader(r, spool), func([]dlq.Letter) error { return nil }); err != nil {
+		return 0, 0, fmt.Errorf("%w; nothing was imported", err)
+	}
+	if _, err := spool.Seek(0, io.SeekStart); err != nil {
+		return 0, 0, err
+	}
+	err = readPages(ctx, spool, func(page []dlq.Letter) error {
+		n, err := into.AddDeadLetters(ctx, page)
+		if err == nil {
+			added, skipped = added+n, skipped+len(page)-n
+		}
+		return err
+	})
+	return added, skipped, err
+}
+
+// lineError is an error in the input.
+type lineError struct {
+	line int
+	err  error
+}
+
+func (e *lineError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.err) }
+func (e *lineError) Unwrap() error { return fs.ErrInvalid }
+
+// readPages parses an export and passes its letters to use, a page at a time.
+func readPages(ctx context.Context, r io.Reader, use func([]dlq.Letter) error) error {
+	// Windows tools add a byte order mark, and PowerShell converts to UTF-16.
+	in := recordReader{lines: bufio.NewScanner(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))}
+	in.lines.Buffer(nil, maxRecord)
+	var page []dlq.Letter
+	for size := 0; ctx.Err() == nil; {
+		record, line, err := in.next()
+		if err != nil {
+			return err
+		}
+		if len(page) > 0 && (record == nil || len(page) == pageLetters || size >= pageBytes) {
+			if err := use(page); err != nil {
+				return err
+			}
+			page, size = nil, 0
+		}
+		if record == nil {
+			return nil
+		}
+		l, err := parse(record)
+		if err != nil {
+			return &lineError{line, err}
+		}
+		page, size = append(page, l), size+len(record)
+	}
+	return ctx.Err()
+}
+
+// recordReader splits its input into JSON objects. Each is on one line, or is indented as by jq:
+// it then runs from a line "{" to the next line that starts with "}".
+type recordReader struct {
+	lines *bufio.Scanner
+	count int
+}
+
+// next returns an object and its first line, or nil at the end.
+func (r *recordReader) next() (record []byte, first int, err error) {
+	for len(record) <= maxRecord {
+		if record == nil {
+			first = r.count + 1
+		}
+		if !r.lines.Scan() {
+			break
+		}
+		r.count++
+		line := bytes.TrimPrefix(r.lines.Bytes(), []byte("\ufeff")) // joined files have one mark each
+		start := record == nil
+		if start && len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		record = append(append(record, line...), '\n')
+		if start && string(bytes.TrimSpace(line)) != "{" || bytes.HasPrefix(line, []byte("}")) {
+			break
+		}
+	}
+	// Check for an error even after a line, which a failed read may have cut short.
+	if err = r.lines.Err(); errors.Is(err, bufio.ErrTooLong) || len(record) > maxRecord {
+		err = &lineError{first, fmt.Errorf("the object exceeds %d MiB: %s", maxRecord>>20, useExport)}
+	}
+	return record, first, err
+}
+
+func parse(record []byte) (dlq.Letter, error) {
+	var l Letter
+	switch record = bytes.TrimSpace(record); {
+	case !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0:
+		return dlq.Letter{}, errors.New("the text is not UTF-8: save the file as UTF-8, without compression")
+	case record[0] == '[':
+		return dlq.Letter{}, errors.New("found a JSON array: put one object on each line, as jq -c '.[]' does")
+	case record[0] != '{':
+		return dlq.Letter{}, errors.New("expected a JSON object: " + useExport)
+	}
+	err := json.Unmarshal(record, &l)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return dlq.Letter{}, fmt.Errorf("%q cannot be this JSON %.40s: %s", jsonPath.Replace(e.Field), e.Value, useExport)
+	}
+	if e, ok := errors.AsType[*time.ParseError](err); ok {
+		return dlq.Letter{}, fmt.Errorf("invalid time %.40q: %s", e.Value, useTime)
+	}
+	if err != nil {
+		return dlq.Letter{}, fmt.Errorf("invalid JSON: %w: correct or remove this dead letter", err)
+	}
+	return l.decode()
+}
+
+// jsonPath removes the embedded Go types from the name of a field.
+var jsonPath = strings.NewReplacer("Summary.", "", "Details.", "", "Content.", "")

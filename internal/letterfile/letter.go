@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package letterfile writes and reads exports of dead letters, which hold one JSON object on
+// each line. The command line's other JSON output uses the same types for messages.
+package letterfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// Summary describes a dead letter without its message.
+type Summary struct {
+	ID           string    `json:"id"`
+	MessageID    string    `json:"message_id"`
+	Group        string    `json:"group"`
+	Time         time.Time `json:"time"`
+	Endpoint     string    `json:"endpoint"`
+	Subscription string    `json:"subscription"`
+	Name         string    `json:"name"`
+	Error        string    `json:"error"`
+	Size         int       `json:"payload_bytes"`
+	Replay       string    `json:"replay,omitempty"` // ID of the running replay that includes it, if any
+	Damaged      bool      `json:"damaged,omitempty"`
+	dlq.Details            // without Original
+}
+
+// Letter is a line of an export.
+type Letter struct {
+	Summary
+	Content
+	Original *Message `json:"original,omitempty"` // the message before its first edit
+	Carry    []byte   `json:"carry,omitempty"`    // the transport's own data, such as a reply address
+}
+
+// NewSummary converts l without its message.
+func NewSummary(l journal.DeadLetter) Summary {
+	s := Summary{
+		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Time: l.Time.UTC(), Endpoint: l.Endpoint, Subscription: l.Subscription,
+		Name: l.Message.Name, Error: l.Error, Size: len(l.Message.Payload), Replay: l.Replay, Details: l.Details,
+	}
+	s.Original = nil
+	if l.Err != nil {
+		s.Damaged, s.Error = true, l.Err.Error()
+	}
+	return s
+}
+
+// New converts l.
+func New(l journal.DeadLetter) Letter {
+	out := Letter{Summary: NewSummary(l), Content: NewContent(l.Message), Carry: l.Carry}
+	if l.Original != nil {
+		out.Original = new(NewMessage(*l.Original))
+	}
+	return out
+}
+
+// Write writes l as one line.
+func Write(w io.Writer, l journal.DeadLetter) error {
+	out := json.NewEncoder(w)
+	out.SetEscapeHTML(false)
+	return out.Encode(New(l))
+}
+
+// decode is the inverse of New. It leaves out the IDs that a journal assigns.
+func (l Letter) decode() (out dlq.Letter, err error) {
+	switch {
+	case l.Endpoint == "" || l.Subscription == "":
+		return out, errors.New(`"endpoint" or "subscription" is missing: ` + useExport)
+	case !time.Unix(0, l.Time.UnixNano()).Equal(l.Time): // a journal stores nanoseconds in 64 bits
+		return out, errors.New(`"time" is missing or out of range: ` + useTime)
+	case l.Damaged:
+		return out, errors.New(`the dead letter was exported damaged: remove it, or repair it and remove "damaged"`)
+	}
+	out = dlq.Letter{
+		MessageID: l.MessageID, Endpoint: l.Endpoint, Subscription: l.Subscription, Time: l.Time, Error: l.Error, Carry: l.Carry, Details: l.Details,
+	}
+	if l.Original != nil {
+		original, err := l.Original.decode()
+		if err != nil {
+			return out, fmt.Errorf("original: %w", err)
+		}
+		out.Original = &original
+	}
+	out.Message, err = Message{l.Name, l.Content}.decode()
+	return out, err
+}
