@@ -29,6 +29,8 @@ type Local struct {
 	Recovered bool
 	// Identity is the one that a dead letter had when it arrived, if that was stored.
 	Identity []byte
+	// MessageID is the one that a dead letter is stored under. An edit does not change it.
+	MessageID string
 	// Done is called with the lock held when the delivery has ended. It must not block.
 	Done func()
 
