@@ -8,6 +8,7 @@
 package admin
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
@@ -52,6 +53,7 @@ type Options struct {
 }
 
 // New returns the admin handler for h. It can serve before, during and after [host.Host.Run].
+// With a token, it samples the counters for the console's charts until h has stopped.
 func New(h *host.Host, o Options) (http.Handler, error) {
 	if h == nil {
 		return nil, errors.New("admin handler has no host: pass the result of host.New")
@@ -62,7 +64,7 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 		}
 		o.Inspector = o.Journal
 	}
-	g, err := newGuard(o.Token, o.Hosts)
+	g, err := newGuard(o)
 	if err != nil {
 		return nil, err
 	}
@@ -72,12 +74,7 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	}
 
 	api := http.NewServeMux()
-	hostAPI{h, o.Inspector != nil, o.Reword}.register(api)
-	if o.Inspector != nil {
-		retryAPI{o.Inspector}.register(api)
-		deadLetterAPI{o.Inspector}.register(api)
-	}
-	api.Handle("/", unknownRoute(o.Inspector != nil))
+	register(api, h, o)
 
 	mux := http.NewServeMux()
 	mux.Handle("GET /livez", g.protectProbe(livez(h)))
@@ -89,6 +86,26 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	// The console's files hold no data, and a browser cannot send the token until they run.
 	mux.Handle("/", g.checkHost(http.FileServerFS(console)))
 	return secureHeaders(mux), nil
+}
+
+// router is the part of [http.ServeMux] that routes are added to.
+type router interface {
+	Handle(pattern string, handler http.Handler)
+}
+
+func register(api router, h *host.Host, o Options) {
+	audit := auditLog{cmp.Or(o.Logger, slog.Default())}
+	hostAPI{h, o.Name, o.Inspector != nil, o.Reword, audit}.register(api)
+	if o.Token != "" || o.ReadToken != "" {
+		s := &sampler{health: h.Health}
+		s.tick()
+		api.Handle("GET /counters", jsonHandler(s.list))
+	}
+	if o.Inspector != nil {
+		retryAPI{o.Inspector, audit}.register(api)
+		deadLetterAPI{o.Inspector, h, audit}.register(api)
+	}
+	api.Handle("/", unknownRoute(o.Inspector != nil))
 }
 
 func unknownRoute(hasJournal bool) jsonHandler {

@@ -5,12 +5,15 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -19,7 +22,10 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-const testToken = "0123456789abcdef"
+const (
+	testToken = "0123456789abcdef"
+	readToken = "read-only-0123456"
+)
 
 // fixture is a handler for a host that has not started.
 type fixture struct {
@@ -28,6 +34,8 @@ type fixture struct {
 	orders  *host.Subscription
 	journal *journal.Journal
 	handler http.Handler
+	options Options
+	log     strings.Builder
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -43,7 +51,11 @@ func newFixture(t *testing.T) *fixture {
 	f.orders = f.host.Endpoint("broker", hosttest.NewBroker().Plugin(hosttest.Queue()), nil).Subscription("orders")
 	host.Handle(f.orders, func(context.Context, *host.Message[[]byte]) error { return nil })
 	metrics := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	f.handler, err = New(f.host, Options{Token: testToken, Hosts: []string{"Ops.test"}, Journal: store, Metrics: metrics})
+	f.options = Options{
+		Name: "shop", Token: testToken, ReadToken: readToken, Hosts: []string{"Ops.test"}, Inspector: store, Metrics: metrics,
+		Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
+	}
+	f.handler, err = New(f.host, f.options)
 	must(t, err)
 	return f
 }
@@ -168,6 +180,87 @@ func TestOnlyTheAPINeedsTheToken(t *testing.T) {
 	}
 }
 
+// patterns collects the routes, so that a test covers those that are added later.
+type patterns []string
+
+func (p *patterns) Handle(pattern string, _ http.Handler) { *p = append(*p, pattern) }
+
+func TestReadTokenOnlyReads(t *testing.T) {
+	f := newFixture(t)
+	f.store(time.Now(), "x")
+	f.wait("y")
+	hosttest.Start(t, f.host)
+	var routes patterns
+	register(&routes, f.host, f.options)
+	as := func(token, line string) *http.Request {
+		r := request(line)
+		r.Header.Set("Authorization", "Bearer "+token)
+		return r
+	}
+	for _, route := range routes {
+		method, path, ok := strings.Cut(strings.ReplaceAll(route, "{id}", "1"), " ")
+		if !ok {
+			path = route
+		}
+		if method == http.MethodGet {
+			f.expect(as(readToken, "GET /api/v1"+path), 200, "")
+		} else if !slices.Contains(routes, "GET "+path) {
+			f.expect(as(readToken, "GET /api/v1"+path+` {"all":true}`), 404, "")
+		}
+		for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
+			f.expect(as(readToken, method+" /api/v1"+path+` {"all":true}`), 403, "read-only")
+		}
+	}
+	equal(t, f.log.String(), "")
+	f.expect(as(readToken, "GET /api/v1/status"), 200, `"name":"shop","read_only":true}`)
+	f.expect(as(testToken, "GET /api/v1/status"), 200, `"name":"shop"}`)
+
+	var err error
+	f.handler, err = New(f.host, Options{ReadToken: readToken})
+	must(t, err)
+	f.expect(as(readToken, "GET /api/v1/status"), 200, "")
+	f.expect(as("", "GET /api/v1/status"), 401, "")
+}
+
+func TestEachChangeIsLoggedOnce(t *testing.T) {
+	f := newFixture(t)
+	f.store(time.Now(), "x", "y")
+	f.wait("z")
+	untested := patterns{}
+	register(&untested, f.host, f.options)
+	check := func(path, body, want string) {
+		t.Helper()
+		f.log.Reset()
+		f.expect(request("POST /api/v1"+strings.ReplaceAll(path, "{id}", "1")+" "+body), 200, "")
+		_, got, _ := strings.Cut(f.log.String(), " ")
+		action, attrs, _ := strings.Cut(want, " ")
+		equal(t, got, `level=INFO msg="admin request" code=L-ADMIN action=`+action+" remote=192.0.2.1:1234 "+attrs+"\n")
+		untested = slices.DeleteFunc(untested, func(p string) bool { return p == "POST "+path || !strings.HasPrefix(p, "POST") })
+	}
+	check("/dead-letters/{id}/edit", `{"payload":{"encoding":"text","data":"private"},"headers":{"a":{"encoding":"text","data":"private"}}}`,
+		"edit id=1 payload_changed=true headers=[a] message_id=x")
+	check("/replays", `{"ids":["1"]}`, "replay ids=[1] replays=[1]")
+	check("/replays/{id}/cancel", "", "cancel-replay id=1")
+	check("/dead-letters/export", `{"all":true}`, "export all=true count=2")
+	check("/dead-letters/import", "", "import added=0 skipped=0")
+	check("/dead-letters/delete", `{"group":"2","until":"2100-01-01T00:00:00Z"}`, "delete group=2 until=2100-01-01T00:00:00.000Z count=1")
+	check("/retries/{id}/run-now", "", "run-now id=1")
+	check("/retries/{id}/cancel", "", "cancel-retry id=1")
+	hosttest.Start(t, f.host)
+	const orders = `{"endpoint":"broker","subscription":"orders"}`
+	check("/subscriptions/pause", orders, "pause endpoint=broker subscription=orders")
+	check("/subscriptions/resume", orders, "resume endpoint=broker subscription=orders")
+	equal(t, untested, patterns{})
+}
+
+func TestAChangeThatFailsInTheJournalIsLogged(t *testing.T) {
+	f := newFixture(t)
+	must(t, f.options.Inspector.(*journal.Admin).Close())
+	f.expect(request(`POST /api/v1/dead-letters/delete {"all":true}`), 500, "closed")
+	f.expect(request(`POST /api/v1/dead-letters/export {"all":true}`), 500, "closed")
+	equal(t, strings.Count(f.log.String(), "all=true count=0 error="), 2)
+}
+
 func TestEmptyTokenDisablesTheAPI(t *testing.T) {
 	handler, err := New(host.New(), Options{})
 	must(t, err)
@@ -208,6 +301,7 @@ func TestUnknownHostNamesAreRefused(t *testing.T) {
 func TestNewRejectsBadOptions(t *testing.T) {
 	for want, o := range map[string]Options{
 		"at least 16": {Token: "short"}, "no spaces": {Token: testToken + "\n"}, "without a scheme or port": {Hosts: []string{"ops.test:80"}},
+		"invalid read-only": {ReadToken: "short"}, "equals the full one": {Token: testToken, ReadToken: testToken},
 	} {
 		if _, err := New(host.New(), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -3,17 +3,28 @@
 package admin
 
 import (
-	"errors"
-	"io/fs"
+	"context"
 	"net/http"
 	"time"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
 // deadLetterAPI serves the dead-letter store and its replays.
-type deadLetterAPI struct{ journal journal.Inspector }
+type deadLetterAPI struct {
+	journal journal.Inspector
+	host    *host.Host
+	audit   auditLog
+}
+
+// repairAPI serves the routes that need a [journal.Editor].
+type repairAPI struct {
+	deadLetterAPI
+	editor journal.Editor
+}
 
 type deadLetter struct {
 	ID           string    `json:"id"`
@@ -25,6 +36,7 @@ type deadLetter struct {
 	Time         time.Time `json:"time"`
 	Error        string    `json:"error"`
 	Replay       string    `json:"replay,omitempty"`
+	Original     *content  `json:"original,omitempty"`
 	dlq.Details
 	content
 }
@@ -43,7 +55,7 @@ func summarize(l journal.DeadLetter) deadLetter {
 	return d
 }
 
-// selection names the dead letters to replay or delete.
+// selection names the dead letters to replay, delete or export.
 type selection struct {
 	IDs   []string  `json:"ids"`
 	Group string    `json:"group"`
@@ -51,7 +63,11 @@ type selection struct {
 	Until time.Time `json:"until"` // inclusive; pass a group's "last" time to exclude letters stored later
 }
 
-func (s selection) filter() (journal.DeadLetterFilter, error) {
+// read decodes the request into body, which is or contains s, and returns s as a filter.
+func (s *selection) read(r *http.Request, body any) (journal.DeadLetterFilter, error) {
+	if err := readJSON(r, body); err != nil {
+		return journal.DeadLetterFilter{}, err
+	}
 	f := journal.DeadLetterFilter{IDs: s.IDs, Group: s.Group}
 	if !s.Until.IsZero() {
 		f.Until = s.Until.Add(time.Nanosecond)
@@ -62,30 +78,76 @@ func (s selection) filter() (journal.DeadLetterFilter, error) {
 	return f, nil
 }
 
-func (a deadLetterAPI) register(mux *http.ServeMux) {
+// attrs returns the selection as log attributes, followed by more.
+func (s *selection) attrs(more ...any) (attrs []any) {
+	if s.All {
+		attrs = append(attrs, "all", true)
+	}
+	if len(s.IDs) > 0 {
+		attrs = append(attrs, "ids", s.IDs)
+	}
+	if s.Group != "" {
+		attrs = append(attrs, "group", s.Group)
+	}
+	if !s.Until.IsZero() {
+		attrs = append(attrs, "until", s.Until)
+	}
+	return append(attrs, more...)
+}
+
+func (a deadLetterAPI) register(mux router) {
 	mux.Handle("GET /dead-letters", jsonHandler(a.list))
 	mux.Handle("GET /dead-letters/groups", jsonHandler(a.groups))
 	mux.Handle("GET /dead-letters/{id}", jsonHandler(a.show))
-	mux.Handle("POST /dead-letters/delete", jsonHandler(a.delete))
+	mux.Handle("POST /dead-letters/delete", a.audit.wrap("delete", a.delete))
+	mux.Handle("POST /dead-letters/export", http.HandlerFunc(a.export))
 	mux.Handle("GET /replays", jsonHandler(a.replays))
-	mux.Handle("POST /replays", jsonHandler(a.replay))
-	mux.Handle("POST /replays/{id}/cancel", jsonHandler(a.cancelReplay))
+	mux.Handle("POST /replays", a.audit.wrap("replay", a.replay))
+	mux.Handle("POST /replays/{id}/cancel", a.audit.wrap("cancel-replay", a.cancelReplay))
+	if editor, ok := a.journal.(journal.Editor); ok {
+		repair := repairAPI{a, editor}
+		mux.Handle("POST /dead-letters/{id}/edit", a.audit.wrap("edit", repair.edit))
+		mux.Handle("POST /dead-letters/import", http.HandlerFunc(repair.importLetters))
+	}
 }
 
-func parseDeadLetterQuery(r *http.Request) (listQuery, journal.DeadLetterFilter, error) {
-	q, err := parseListQuery(r, "group", "endpoint", "subscription")
-	return q, journal.DeadLetterFilter{Group: q.Get("group"), Endpoint: q.Get("endpoint"), Subscription: q.Get("subscription")}, err
+func parseDeadLetterQuery(r *http.Request, more ...string) (listQuery, journal.DeadLetterFilter, error) {
+	q, err := parseListQuery(r, append([]string{"group", "endpoint", "subscription"}, more...)...)
+	return q, journal.DeadLetterFilter{
+		Group: q.Get("group"), Endpoint: q.Get("endpoint"), Subscription: q.Get("subscription"),
+		IDs: q.ids(), MessageID: q.Get("message_id"), Error: q.Get("error"), Text: q.Get("text"),
+	}, err
 }
 
 func (a deadLetterAPI) list(r *http.Request) (any, error) {
-	q, filter, err := parseDeadLetterQuery(r)
+	q, filter, err := parseDeadLetterQuery(r, "ids", "message_id", "error", "text")
 	if err != nil {
 		return nil, err
+	}
+	if filter.MessageID != "" || filter.Error != "" || filter.Text != "" {
+		return a.search(r.Context(), q, filter)
 	}
 	return readPage(q, func(after string, limit int) ([]deadLetter, error) {
 		letters, err := a.journal.DeadLetters(r.Context(), filter, journal.Page{After: after, Limit: limit})
 		return mapSlice(letters, summarize), err
 	}, func(l deadLetter) string { return l.ID })
+}
+
+// search returns a page of matches, newest first. Unlike readPage, it makes no second read,
+// which could scan the whole store again.
+func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLetterFilter) (page[deadLetter], error) {
+	letters, err := a.journal.DeadLetters(ctx, f, journal.Page{After: q.Get("after"), Limit: q.limit + 1, NewestFirst: true})
+	p, size := page[deadLetter]{Items: mapSlice(letters[:min(len(letters), q.limit)], summarize)}, 0
+	for _, l := range letters {
+		if size += l.Message.Size(); l.Original != nil {
+			size += l.Original.Size()
+		}
+	}
+	// Large messages end a page early. They take more space in the store than Size counts.
+	if len(letters) > q.limit || size >= stored.PageBytes/2 {
+		p.NextAfter = p.Items[len(p.Items)-1].ID
+	}
+	return p, err
 }
 
 func (a deadLetterAPI) groups(r *http.Request) (any, error) {
@@ -111,56 +173,18 @@ func (a deadLetterAPI) show(r *http.Request) (any, error) {
 	}
 	d := summarize(l)
 	d.Details, d.content = l.Details, newContent(l.Message)
+	if l.Original != nil {
+		d.Original = new(newContent(*l.Original))
+	}
 	return d, nil
 }
 
-func (a deadLetterAPI) delete(r *http.Request) (any, error) {
+func (a deadLetterAPI) delete(r *http.Request) (any, []any, error) {
 	var s selection
-	if err := readJSON(r, &s); err != nil {
-		return nil, err
-	}
-	filter, err := s.filter()
+	filter, err := s.read(r, &s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	n, err := a.journal.DeleteDeadLetters(r.Context(), filter)
-	return map[string]int{"deleted": n}, err
-}
-
-func (a deadLetterAPI) replay(r *http.Request) (any, error) {
-	var request struct {
-		selection
-		dlq.ReplayOptions
-	}
-	if err := readJSON(r, &request); err != nil {
-		return nil, err
-	}
-	filter, err := request.filter()
-	if err != nil {
-		return nil, err
-	}
-	replays, err := a.journal.RequestReplay(r.Context(), filter, request.ReplayOptions)
-	switch {
-	case errors.Is(err, fs.ErrInvalid):
-		err = statusError{err, http.StatusBadRequest}
-	case err == nil && len(replays) == 0:
-		err = errorf(http.StatusConflict, "nothing to replay: the selected dead letters are gone or are already being replayed")
-	}
-	return page[dlq.Replay]{Items: replays}, err
-}
-
-func (a deadLetterAPI) replays(r *http.Request) (any, error) {
-	q, err := parseListQuery(r)
-	if err != nil {
-		return nil, err
-	}
-	replays, err := a.journal.Replays(r.Context(), maxPageSize)
-	return slicePage(q, replays), err
-}
-
-func (a deadLetterAPI) cancelReplay(r *http.Request) (any, error) {
-	if err := a.journal.CancelReplay(r.Context(), r.PathValue("id")); err != nil {
-		return nil, err
-	}
-	return a.journal.Replay(r.Context(), r.PathValue("id"))
+	return map[string]int{"deleted": n}, s.attrs("count", n), err
 }

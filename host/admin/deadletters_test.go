@@ -3,20 +3,32 @@
 package admin
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
 // store adds one dead letter for each error.
 func (f *fixture) store(at time.Time, errs ...string) {
 	letters := mapSlice(errs, func(e string) dlq.Letter {
-		return dlq.Letter{Endpoint: "broker", Subscription: "orders", Time: at, Error: e}
+		return dlq.Letter{Endpoint: "broker", Subscription: "orders", Time: at, Error: e, MessageID: e}
+	})
+	_, err := f.journal.Write(f.t.Context(), host.JournalBatch{DeadLetters: letters})
+	must(f.t, err)
+}
+
+func (f *fixture) storeMessages(messages ...core.Message) {
+	letters := mapSlice(messages, func(m core.Message) dlq.Letter {
+		return dlq.Letter{Endpoint: "broker", Subscription: "old", Time: time.Now(), Error: "failed", MessageID: m.ID(), Message: m}
 	})
 	_, err := f.journal.Write(f.t.Context(), host.JournalBatch{DeadLetters: letters})
 	must(f.t, err)
@@ -24,9 +36,13 @@ func (f *fixture) store(at time.Time, errs ...string) {
 
 // pages follows next_after and returns one field of the items on each page.
 func (f *fixture) pages(route, field string) (pages [][]any) {
+	separator := "?"
+	if strings.Contains(route, "?") {
+		separator = "&"
+	}
 	for after := ""; ; {
 		var p page[map[string]any]
-		f.decode("GET /api/v1/"+route+"?limit=2&after="+after, &p)
+		f.decode("GET /api/v1/"+route+separator+"limit=2&after="+after, &p)
 		pages = append(pages, mapSlice(p.Items, func(item map[string]any) any { return item[field] }))
 		if after = p.NextAfter; after == "" {
 			return pages
@@ -43,6 +59,60 @@ func TestListsArePaged(t *testing.T) {
 	equal(t, f.pages("dead-letters", "error"), [][]any{{"x", "y"}, {"y", "z"}, {"z", "z"}})
 	equal(t, f.pages("dead-letters/groups", "pattern"), [][]any{{"z", "y"}, {"x"}})
 	f.expect(request("GET /api/v1/dead-letters/groups?limit=1"), 200, `"total":6`)
+}
+
+func TestSearchesArePagedNewestFirst(t *testing.T) {
+	f := newFixture(t)
+	f.store(time.Now(), "a%", "b", "a%", "a%")
+	secret := core.Message{Headers: core.Headers{{Name: "Authorization", Value: []byte("hunter2")}}, Payload: []byte("a%")}
+	large := core.Message{Payload: bytes.Repeat([]byte("L"), stored.PageBytes)}
+	f.storeMessages(secret, large, large)
+	for query, want := range map[string][][]any{
+		"message_id=b": {{"2"}},
+		"error=a%25":   {{"4", "3"}, {"1"}},
+		"text=a%25":    {{"5", "4"}, {"3", "1"}},
+		"text=hunter2": {{}}, // or else searches could spell out the credential
+		"text=LLL":     {{"7"}, {"6"}, {}},
+		"ids=4,2,99":   {{"2", "4"}},
+	} {
+		equal(t, f.pages("dead-letters?"+query, "id"), want)
+	}
+}
+
+func TestAnEditChangesOnlyWhatItNames(t *testing.T) {
+	f := newFixture(t)
+	first := core.Message{Payload: bytes.Repeat([]byte("\r\n\xff"), payloadBytes), Headers: core.Headers{
+		{Name: "Authorization", Value: []byte("hunter2")}, {Name: "Tenant", Value: []byte("a")}, {Name: "old", Value: []byte("b")},
+	}}
+	f.storeMessages(first)
+	current := func() core.Message {
+		l, err := f.options.Inspector.DeadLetter(t.Context(), "1")
+		must(t, err)
+		return l.Message
+	}
+	const edit = "POST /api/v1/dead-letters/1/edit "
+	f.expect(request(edit+`{"headers":{"tenant":{"encoding":"hex","data":"00ff"},"old":null}}`), 200, "")
+	want := core.Message{Payload: first.Payload, Headers: core.Headers{first.Headers[0], {Name: "tenant", Value: []byte{0, 0xff}}}}
+	equal(t, current(), want)
+	want.Payload = bytes.Repeat([]byte("\n"), payloadBytes)
+	f.expect(request(edit+`{"payload":{"encoding":"text","data":"`+strings.Repeat(`\n`, payloadBytes)+`"}}`), 200, "")
+	equal(t, current(), want)
+
+	var shown struct{ Original content }
+	f.decode("GET /api/v1/dead-letters/1", &shown)
+	equal(t, shown.Original, newContent(first))
+	f.expect(request(`POST /api/v1/replays {"all":true}`), 200, "")
+	f.expect(request(edit+`{"headers":{"tenant":null}}`), 409, "replay")
+}
+
+func TestAReplayTargetMustBeRunning(t *testing.T) {
+	f := newFixture(t)
+	f.storeMessages(core.Message{})
+	hosttest.Start(t, f.host)
+	for _, target := range []string{`"to_subscription":"typo"`, `"to_endpoint":"broker"`, `"to_endpoint":"typo","to_subscription":"orders"`} {
+		f.expect(request(`POST /api/v1/replays {"all":true,`+target+`}`), 400, `replay to \"orders\" on \"broker\"`)
+	}
+	f.expect(request(`POST /api/v1/replays {"all":true,"to_subscription":"orders"}`), 200, `"to_subscription":"orders"`)
 }
 
 func TestDeletingAGroupSparesNewerLetters(t *testing.T) {
@@ -70,7 +140,7 @@ func TestReplayIsRequestedOnceAndCanBeCancelled(t *testing.T) {
 func TestBadRequestsChangeNothing(t *testing.T) {
 	f := newFixture(t)
 	f.store(time.Now(), "x")
-	const remove = "POST /api/v1/dead-letters/delete "
+	const remove, edit = "POST /api/v1/dead-letters/delete ", "POST /api/v1/dead-letters/1/edit "
 	for _, tt := range []struct {
 		line string
 		code int
@@ -88,6 +158,20 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 		{`POST /api/v1/replays {"all":true,"rate":-1}`, 400, "rate"},
 		{"POST /api/v1/replays/9/cancel", 404, "9"},
 		{"POST /api/v1/retries/9/run-now", 404, "no retry"},
+		{"POST /api/v1/retries/9/cancel", 404, "no retry"},
+		{"GET /api/v1/retries/9", 404, "9"},
+		{edit + `{}`, 400, "changes nothing"},
+		{edit + `{"payload":{"encoding":"text","data":"a","truncated":true}}`, 400, "truncated or redacted"},
+		{edit + `{"headers":{"token":{"encoding":"redacted"}}}`, 400, "truncated or redacted"},
+		{edit + `{"payload":{"encoding":"hex","data":"abc"}}`, 400, "two hex digits"},
+		{edit + `{"payload":{"data":"a"}}`, 400, "use text or hex"},
+		{edit + `{"headers":{"":null}}`, 400, "no name"},
+		{edit + "{\"payload\":{\"encoding\":\"text\",\"data\":\"\xff\"}}", 400, "UTF-8"},
+		{edit + strings.Repeat(" ", maxEditBytes+1), 413, "too large"},
+		{`POST /api/v1/dead-letters/9/edit {"headers":{"a":null}}`, 404, "9"},
+		{"POST /api/v1/dead-letters/export {}", 400, "invalid selection"},
+		{"POST /api/v1/dead-letters/import?dry_run=1", 400, "no parameters"},
+		{"GET /api/v1/dead-letters/groups?text=x", 400, "unknown parameter"},
 		{"GET /api/v1/dead-letters/nine", 404, "nine"},
 		{"GET /api/v1/dead-letters?limit=501", 400, "use 1 to 500"},
 		{"GET /api/v1/dead-letters?group=%zz", 400, "invalid query"},
@@ -97,4 +181,6 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 		f.expect(request(tt.line), tt.code, tt.want)
 	}
 	equal(t, f.pages("dead-letters", "error"), [][]any{{"x"}})
+	equal(t, f.pages("dead-letters", "edited"), [][]any{{nil}})
+	equal(t, strings.Count(f.log.String(), "\n"), 1) // only the deletion that matched nothing
 }

@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"context"
 	"crypto/subtle"
 	"errors"
 	"fmt"
@@ -27,16 +28,25 @@ var (
 
 // guard decides who may use a route.
 type guard struct {
-	token string
-	hosts []string // in lower case
+	token, readToken string
+	hosts            []string // in lower case
 }
 
-func newGuard(token string, hosts []string) (*guard, error) {
-	if token != "" && !validToken.MatchString(token) {
-		return nil, errors.New("invalid admin token: use at least 16 printable ASCII characters and no spaces")
+// readOnlyKey marks the context of a request that used the read-only token.
+type readOnlyKey struct{}
+
+func newGuard(o Options) (*guard, error) {
+	const rule = "use at least 16 printable ASCII characters and no spaces"
+	switch {
+	case o.Token != "" && !validToken.MatchString(o.Token):
+		return nil, errors.New("invalid admin token: " + rule)
+	case o.ReadToken != "" && !validToken.MatchString(o.ReadToken):
+		return nil, errors.New("invalid read-only admin token: " + rule)
+	case o.ReadToken != "" && o.ReadToken == o.Token:
+		return nil, errors.New("the read-only admin token equals the full one: use a different token")
 	}
-	g := &guard{token: token, hosts: []string{"localhost"}}
-	for _, name := range hosts {
+	g := &guard{token: o.Token, readToken: o.ReadToken, hosts: []string{"localhost"}}
+	for _, name := range o.Hosts {
 		if !validHost.MatchString(name) {
 			return nil, fmt.Errorf("invalid admin host %q: use a DNS name without a scheme or port", name)
 		}
@@ -73,21 +83,29 @@ func (g *guard) protectProbe(next http.Handler) http.Handler {
 }
 
 // authorize requires the bearer token. The token is never sent as a cookie, because
-// browsers send cookies to every port of a host.
+// browsers send cookies to every port of a host. The read-only token is limited by method,
+// so a new route that changes something needs no check of its own.
 func (g *guard) authorize(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		is := func(want string) bool {
+			return want != "" && strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1
+		}
 		switch {
-		case g.token == "":
+		case g.token == "" && g.readToken == "":
 			writeError(w, errorf(http.StatusForbidden, "the API is disabled: start the service with LONGSHORE_ADMIN_TOKEN (Options.Token in Go)"))
 		case origins.Check(r) != nil:
 			writeError(w, errorf(http.StatusForbidden, "cross-origin requests are not allowed: use the console on this server"))
-		case !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare([]byte(token), []byte(g.token)) != 1:
+		case is(g.token):
+			next.ServeHTTP(w, r)
+		case !is(g.readToken):
 			w.Header().Set("WWW-Authenticate", `Bearer realm="longshore"`)
 			writeError(w, errorf(http.StatusUnauthorized, "missing or wrong bearer token: use the service's admin token"))
+		case r.Method == http.MethodGet || r.Method == http.MethodHead:
+			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), readOnlyKey{}, true)))
 		default:
-			next.ServeHTTP(w, r)
+			writeError(w, errorf(http.StatusForbidden, "this token is read-only: use the full admin token"))
 		}
 	})
 }

@@ -20,8 +20,10 @@ type Readiness struct {
 // Status is the response of /api/v1/status.
 type Status struct {
 	host.Health
-	Reasons []string `json:"reasons"` // as in [Readiness]
-	Journal bool     `json:"journal"` // true if the API can list retries and dead letters
+	Reasons  []string `json:"reasons"`             // as in [Readiness]
+	Journal  bool     `json:"journal"`             // true if the API can list retries and dead letters
+	Name     string   `json:"name,omitempty"`      // [Options.Name]
+	ReadOnly bool     `json:"read_only,omitempty"` // true if the request used [Options.ReadToken]
 }
 
 // livez returns the liveness handler. It ignores plugins and brokers, because

@@ -14,8 +14,10 @@ import (
 // hostAPI serves the routes that read or control the running host.
 type hostAPI struct {
 	host       *host.Host
+	name       string
 	hasJournal bool
 	reword     func([]core.Table) []core.Table
+	audit      auditLog
 }
 
 type endpoint struct {
@@ -25,16 +27,16 @@ type endpoint struct {
 	Tables       []core.Table    `json:"explain"`
 }
 
-func (a hostAPI) register(mux *http.ServeMux) {
+func (a hostAPI) register(mux router) {
 	mux.Handle("GET /status", jsonHandler(a.status))
 	mux.Handle("GET /endpoints", jsonHandler(a.endpoints))
-	mux.Handle("POST /subscriptions/pause", a.control((*host.Subscription).PauseAll))
-	mux.Handle("POST /subscriptions/resume", a.control((*host.Subscription).ResumeAll))
+	mux.Handle("POST /subscriptions/pause", a.audit.wrap("pause", a.control((*host.Subscription).PauseAll)))
+	mux.Handle("POST /subscriptions/resume", a.audit.wrap("resume", a.control((*host.Subscription).ResumeAll)))
 }
 
-func (a hostAPI) status(*http.Request) (any, error) {
+func (a hostAPI) status(r *http.Request) (any, error) {
 	h := a.host.Health()
-	return Status{Health: h, Reasons: reasons(h), Journal: a.hasJournal}, nil
+	return Status{Health: h, Reasons: reasons(h), Journal: a.hasJournal, Name: a.name, ReadOnly: r.Context().Value(readOnlyKey{}) != nil}, nil
 }
 
 func (a hostAPI) endpoints(*http.Request) (any, error) {
@@ -67,22 +69,23 @@ func capabilities(d host.EndpointDescription) map[string]bool {
 	}
 }
 
-func (a hostAPI) control(change func(*host.Subscription, context.Context) error) jsonHandler {
-	return func(r *http.Request) (any, error) {
+func (a hostAPI) control(change func(*host.Subscription, context.Context) error) changeHandler {
+	return func(r *http.Request) (any, []any, error) {
 		var target struct {
 			Endpoint     string `json:"endpoint"`
 			Subscription string `json:"subscription"`
 		}
 		if err := readJSON(r, &target); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		s := a.host.LookupSubscription(target.Endpoint, target.Subscription)
 		if s == nil {
-			return nil, errorf(http.StatusNotFound, "no running subscription %q on endpoint %q: see /api/v1/status", target.Subscription, target.Endpoint)
+			return nil, nil, errorf(http.StatusNotFound, "no running subscription %q on endpoint %q: see /api/v1/status", target.Subscription, target.Endpoint)
 		}
+		attrs := []any{"endpoint", target.Endpoint, "subscription", target.Subscription}
 		if err := change(s, r.Context()); err != nil {
-			return nil, errorf(http.StatusServiceUnavailable, "%w; repeat the request when the journal is available", err)
+			return nil, attrs, errorf(http.StatusServiceUnavailable, "%w; repeat the request when the journal is available", err)
 		}
-		return map[string]bool{"paused": s.Paused()}, nil
+		return map[string]bool{"paused": s.Paused()}, attrs, nil
 	}
 }

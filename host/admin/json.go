@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"time"
+	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/host/journal"
 )
@@ -27,9 +28,14 @@ type jsonHandler func(*http.Request) (any, error)
 func (h jsonHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	r = r.WithContext(ctx)
-	r.Body = http.MaxBytesReader(w, r.Body, maxRequestBytes)
-	result, err := h(r)
+	result, err := h(r.WithContext(ctx))
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		err = errorf(http.StatusServiceUnavailable, "request timed out after %v: narrow it, or use the longshore command", requestTimeout)
+	}
+	writeResult(w, result, err)
+}
+
+func writeResult(w http.ResponseWriter, result any, err error) {
 	if err != nil {
 		writeError(w, err)
 		return
@@ -47,18 +53,20 @@ func errorf(code int, format string, args ...any) error {
 	return statusError{fmt.Errorf(format, args...), code}
 }
 
-// readJSON decodes the request body. It rejects unknown fields, because a misspelled
-// filter would otherwise select too many messages.
-func readJSON(r *http.Request, into any) error {
+func readJSON(r *http.Request, into any) error { return readJSONUpTo(r, maxRequestBytes, into) }
+
+// readJSONUpTo decodes the request body. It rejects unknown fields, because a misspelled
+// filter would otherwise select too many messages, and invalid UTF-8, which decoding would alter.
+func readJSONUpTo(r *http.Request, limit int64, into any) error {
 	if r.URL.RawQuery != "" {
 		return errorf(http.StatusBadRequest, "unexpected query string: put all parameters in the body")
 	}
-	body, err := io.ReadAll(r.Body)
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return errorf(http.StatusRequestEntityTooLarge, "request body is too large: send at most %d bytes", maxRequestBytes)
+	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
+	if int64(len(body)) > limit {
+		return errorf(http.StatusRequestEntityTooLarge, "request body is too large: send at most %d bytes", limit)
 	}
-	if err != nil || !json.Valid(body) {
-		return errorf(http.StatusBadRequest, "invalid request body: send one JSON object")
+	if err != nil || !json.Valid(body) || !utf8.Valid(body) {
+		return errorf(http.StatusBadRequest, "invalid request body: send one JSON object in UTF-8")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
@@ -68,14 +76,18 @@ func readJSON(r *http.Request, into any) error {
 	return nil
 }
 
-func writeError(w http.ResponseWriter, err error) {
-	code := http.StatusInternalServerError
+func statusCode(err error) int {
 	if e, ok := errors.AsType[statusError](err); ok {
-		code = e.code
-	} else if errors.Is(err, journal.ErrNotFound) {
-		code = http.StatusNotFound
+		return e.code
 	}
-	writeJSON(w, code, map[string]string{"error": err.Error()})
+	if errors.Is(err, journal.ErrNotFound) {
+		return http.StatusNotFound
+	}
+	return http.StatusInternalServerError
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	writeJSON(w, statusCode(err), map[string]string{"error": err.Error()})
 }
 
 func writeJSON(w http.ResponseWriter, code int, v any) {

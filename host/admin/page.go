@@ -53,6 +53,14 @@ func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 	return q, nil
 }
 
+// ids returns the comma-separated values of the ids parameter.
+func (q listQuery) ids() []string {
+	if q.Get("ids") == "" {
+		return nil
+	}
+	return strings.Split(q.Get("ids"), ",")
+}
+
 // readPage reads one page from the journal. It then reads one more item to learn
 // whether another page follows. A short page does not prove the end, because large
 // messages end a page early.

@@ -3,14 +3,19 @@
 package admin
 
 import (
+	"context"
 	"net/http"
 	"time"
 
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
 // retryAPI serves the retries that wait in the journal.
-type retryAPI struct{ journal journal.Inspector }
+type retryAPI struct {
+	journal journal.Inspector
+	audit   auditLog
+}
 
 type retry struct {
 	ID           string        `json:"id"`
@@ -23,6 +28,8 @@ type retry struct {
 	Endpoint     string        `json:"endpoint,omitempty"` // the subscription's endpoint
 	Local        bool          `json:"local,omitempty"`    // a local retry, which is not published to Destination
 	Key          excerpt       `json:"key,omitzero"`
+	MessageID    string        `json:"message_id,omitempty"`
+	History      []dlq.Attempt `json:"history,omitempty"` // not in lists
 	content
 }
 
@@ -44,11 +51,14 @@ func newRetry(e journal.Entry) retry {
 	if e.OrderKey != "" {
 		r.Key = newExcerpt([]byte(e.OrderKey), headerBytes)
 	}
-	if n := len(e.History); n > 0 {
+	// Reason is why a parked copy could not be published, which matters more than why its handler failed.
+	if n := len(e.History); n > 0 && r.Error == "" {
 		r.Error = e.History[n-1].Error
 	}
 	if e.Err != nil {
 		r.Error = e.Err.Error()
+	} else {
+		r.MessageID = e.Copy.Message.ID()
 	}
 	return r
 }
@@ -57,19 +67,23 @@ func newHeldKey(k journal.HeldKey) heldKey {
 	return heldKey{k.Endpoint, k.Subscription, newExcerpt([]byte(k.Key), headerBytes), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
 }
 
-func parseRetryQuery(r *http.Request) (listQuery, journal.Filter, error) {
-	q, err := parseListQuery(r, "endpoint", "subscription", "key")
-	return q, journal.Filter{Endpoint: q.Get("endpoint"), Subscription: q.Get("subscription"), OrderKey: q.Get("key")}, err
+func parseRetryQuery(r *http.Request, more ...string) (listQuery, journal.Filter, error) {
+	q, err := parseListQuery(r, append([]string{"endpoint", "subscription", "key"}, more...)...)
+	return q, journal.Filter{
+		Endpoint: q.Get("endpoint"), Subscription: q.Get("subscription"), OrderKey: q.Get("key"), IDs: q.ids(), MessageID: q.Get("message_id"),
+	}, err
 }
 
-func (a retryAPI) register(mux *http.ServeMux) {
+func (a retryAPI) register(mux router) {
 	mux.Handle("GET /retries", jsonHandler(a.list))
+	mux.Handle("GET /retries/{id}", jsonHandler(a.show))
 	mux.Handle("GET /held-keys", jsonHandler(a.heldKeys))
-	mux.Handle("POST /retries/{id}/run-now", jsonHandler(a.runNow))
+	mux.Handle("POST /retries/{id}/run-now", a.audit.wrap("run-now", a.runNow))
+	mux.Handle("POST /retries/{id}/cancel", a.audit.wrap("cancel-retry", a.cancel))
 }
 
 func (a retryAPI) list(r *http.Request) (any, error) {
-	q, filter, err := parseRetryQuery(r)
+	q, filter, err := parseRetryQuery(r, "ids", "message_id")
 	if err != nil {
 		return nil, err
 	}
@@ -89,10 +103,30 @@ func (a retryAPI) heldKeys(r *http.Request) (any, error) {
 	return slicePage(q, mapSlice(keys, newHeldKey)), err
 }
 
-func (a retryAPI) runNow(r *http.Request) (any, error) {
-	result, err := a.journal.RunNow(r.Context(), journal.Filter{IDs: []string{r.PathValue("id")}})
+func (a retryAPI) show(r *http.Request) (any, error) {
+	e, err := a.journal.Get(r.Context(), r.PathValue("id"))
+	shown := newRetry(e)
+	shown.History, shown.content = e.History, newContent(e.Copy.Message)
+	return shown, err
+}
+
+func (a retryAPI) runNow(r *http.Request) (any, []any, error) {
+	result, err := changeRetry(r, a.journal.RunNow)
+	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
+}
+
+func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
+	result, err := changeRetry(r, a.journal.Cancel)
+	if err == nil && result.Changed == 0 {
+		err = errorf(http.StatusConflict, "retry %q is in flight: cancel it if it fails again", r.PathValue("id"))
+	}
+	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
+}
+
+func changeRetry(r *http.Request, change func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
+	result, err := change(r.Context(), journal.Filter{IDs: []string{r.PathValue("id")}})
 	if err == nil && result == (journal.Result{}) {
 		err = errorf(http.StatusNotFound, "no retry %q: it may have been retried or cancelled", r.PathValue("id"))
 	}
-	return map[string]int{"changed": result.Changed}, err
+	return result, err
 }

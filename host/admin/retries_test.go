@@ -6,9 +6,30 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 )
+
+// wait adds a local retry that failed with the given error, which is also its message ID.
+func (f *fixture) wait(failure string) {
+	must(f.t, f.journal.WriteLocal(f.t.Context(), localretry.Batch{Add: []localretry.Entry{{
+		Endpoint: "broker", Subscription: "orders", Due: time.Now().Add(time.Hour), History: []dlq.Attempt{{Number: 1, Error: failure}},
+		Message: core.Message{Headers: core.Headers{{Name: core.IDHeader, Value: []byte(failure)}, {Name: "cookie", Value: []byte("c")}}},
+	}}}))
+}
+
+func TestARetryIsFoundShownAndCancelled(t *testing.T) {
+	f := newFixture(t)
+	f.wait("a")
+	f.wait("b")
+	equal(t, f.pages("retries?message_id=b", "id"), [][]any{{"2"}})
+	for _, want := range []string{`"message_id":"b"`, `"history":[{"number":1,`, `"cookie","value":{"encoding":"redacted"`} {
+		f.expect(request("GET /api/v1/retries/2"), 200, want)
+	}
+	f.expect(request("POST /api/v1/retries/2/cancel"), 200, `"changed":1`)
+	equal(t, f.pages("retries?ids=1,2", "id"), [][]any{{"1"}})
+}
 
 func TestLocalRetriesAndHeldKeys(t *testing.T) {
 	f := newFixture(t)

@@ -6,6 +6,10 @@ import { errorText } from "./format.js";
 
 const toastMs = 8000;
 
+export function refreshNow() {
+  dispatchEvent(new Event("refresh"));
+}
+
 /** @param {string} text @param {"good" | "bad"} tone */
 function toast(text, tone) {
   const note = h(`p.toast.${tone}`, {}, text);
@@ -15,12 +19,13 @@ function toast(text, tone) {
 
 /**
  * Returns a button that runs an action, reports its result and refreshes the page.
+ * Like everything of the class "change", it is hidden from the read-only token.
  * @param {string} label
  * @param {() => Promise<string | undefined>} action returns a message, unless it was cancelled
  * @param {string} style
  */
 export function button(label, action, style = "") {
-  const element = h("button", { type: "button", class: style }, label);
+  const element = h("button", { type: "button", class: `change ${style}` }, label);
   element.onclick = async () => {
     try {
       const result = await action();
@@ -28,33 +33,45 @@ export function button(label, action, style = "") {
     } catch (error) {
       toast(errorText(error), "bad");
     }
-    dispatchEvent(new Event("refresh"));
+    refreshNow();
   };
   return element;
 }
 
 /**
- * Asks for confirmation in a modal dialog.
+ * Asks for confirmation in a modal dialog. If the action fails, the dialog keeps the user's input.
  * @param {string} title
  * @param {Child} content
  * @param {Element} submit the button that confirms
- * @returns {Promise<FormData | undefined>} undefined if the user cancels
+ * @param {(form: FormData) => Promise<string>} action
+ * @returns {Promise<string | undefined>} the action's message, or undefined if the user cancels
  */
-export function ask(title, content, submit) {
+export function ask(title, content, submit, action) {
   const dialog = document.createElement("dialog");
   const form = document.createElement("form");
+  const problem = h("p.bad", { role: "alert" });
   const cancel = h("button", { type: "button" }, "Cancel");
+  const actions = h("fieldset.actions", {}, cancel, submit);
   cancel.onclick = () => dialog.close();
-  submit.setAttribute("value", "confirmed");
-  form.method = "dialog";
-  render(form, [h("h2", {}, title), content, h("div.actions", {}, cancel, submit)]);
+  form.onsubmit = async (event) => {
+    event.preventDefault();
+    actions.toggleAttribute("disabled", true);
+    try {
+      dialog.close(await action(new FormData(form)));
+    } catch (error) {
+      render(problem, errorText(error));
+    }
+    actions.toggleAttribute("disabled", false);
+  };
+  render(form, [h("h2", {}, title), content, problem, actions]);
   dialog.ariaLabel = title;
   dialog.append(form);
   document.body.append(dialog);
   dialog.showModal();
   return new Promise((resolve) => {
+    dialog.oncancel = (event) => actions.hasAttribute("disabled") && event.preventDefault();
     dialog.onclose = () => {
-      resolve(dialog.returnValue === "confirmed" ? new FormData(form) : undefined);
+      resolve(dialog.returnValue || undefined);
       dialog.remove();
     };
   });

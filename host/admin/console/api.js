@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Letter, Routes } from "./types.js" */
+/** @import { Details, Routes } from "./types.js" */
 
 const tokenKey = `longshore-token:${location.pathname}`;
 const readTimeoutMs = 20_000;
@@ -24,12 +24,12 @@ export function getToken() {
 }
 
 /** @param {string} path @param {RequestInit} init */
-async function request(path, init = { signal: AbortSignal.timeout(readTimeoutMs) }) {
+async function request(path, init) {
   const headers = { Authorization: `Bearer ${getToken()}`, "Content-Type": "application/json" };
   const response = await fetch(`api/v1/${path}`, { ...init, headers }).catch(() => {
     throw new ApiError(0, "The service does not answer. This page may be out of date.");
   });
-  if (response.ok) return response.json();
+  if (response.ok) return response;
   const body = await response.json().catch(() => ({}));
   throw new ApiError(response.status, body.error ?? `The service answered with HTTP ${response.status}.`);
 }
@@ -40,21 +40,35 @@ async function request(path, init = { signal: AbortSignal.timeout(readTimeoutMs)
  * @param {Record<string, string>} params
  * @returns {Promise<Routes[Path]>}
  */
-export function get(path, params = {}) {
-  return request(`${path}?${new URLSearchParams(params)}`);
+export async function get(path, params = {}, signal = AbortSignal.timeout(readTimeoutMs)) {
+  return (await request(`${path}?${new URLSearchParams(params)}`, { signal })).json();
 }
 
-/** @param {string} id @returns {Promise<Letter | undefined>} undefined if it is not stored */
-export async function getLetter(id) {
+/**
+ * @template {keyof Details} Path
+ * @param {Path} path
+ * @param {string} [id]
+ * @returns {Promise<Details[Path] | undefined>} undefined if it is not stored
+ */
+export async function getOne(path, id) {
+  const signal = AbortSignal.timeout(readTimeoutMs);
   try {
-    return await request(`dead-letters/${encodeURIComponent(id)}`);
+    return id && (await (await request(`${path}/${encodeURIComponent(id)}`, { signal })).json());
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return undefined;
     throw error;
   }
 }
 
-/** @param {string} path @param {object} body @returns {Promise<Record<string, unknown>>} */
-export function post(path, body = {}) {
-  return request(path, { method: "POST", body: JSON.stringify(body) });
+/** @param {string} path @param {object} body a file, or else sent as JSON @returns {Promise<Record<string, unknown>>} */
+export async function post(path, body = {}) {
+  return (await request(path, { method: "POST", body: body instanceof File ? body : JSON.stringify(body) })).json();
+}
+
+/** Saves the response to a POST request as a file. @param {string} path @param {object} body @param {string} name */
+export async function download(path, body, name) {
+  const response = await request(path, { method: "POST", body: JSON.stringify(body) });
+  const href = URL.createObjectURL(await response.blob());
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  URL.revokeObjectURL(href);
 }

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, View } from "./types.js" */
+/** @import { Child, Status, View } from "./types.js" */
 import { ApiError, get, getToken, setToken } from "./api.js";
 import { groupsView, groupView, letterView } from "./deadletters.js";
 import { byId, h, render } from "./dom.js";
 import { errorText, number } from "./format.js";
 import { pluginsView } from "./plugins.js";
 import { record } from "./rates.js";
-import { retriesView } from "./retries.js";
+import { retriesView, retryView } from "./retries.js";
+import { endSearch, searchView } from "./search.js";
+import { selected } from "./selection.js";
 import { subscriptionsView, subscriptionView } from "./subscriptions.js";
 import { badge, empty, link } from "./widgets.js";
 
@@ -24,6 +26,8 @@ const views = new Map([
   ["subscriptions/show", subscriptionView],
   ["plugins", pluginsView],
   ["retries", retriesView],
+  ["retries/show", retryView],
+  ["search", searchView],
   ["dead-letters", groupsView],
   ["dead-letters/group", groupView],
   ["dead-letters/show", letterView],
@@ -34,7 +38,7 @@ const views = new Map([
  * @property {string} state
  * @property {string[]} problems
  * @property {Child} [content] if missing, the previous content stays
- * @property {Record<string, number>} [counts] by section
+ * @property {Status} [status]
  */
 
 /** @type {View} */
@@ -42,17 +46,14 @@ async function unknownView() {
   return empty("No such page", link("Show subscriptions", "subscriptions"));
 }
 
-/** @param {View} view @param {Record<string, string>} params @returns {Promise<Screen>} */
-async function load(view, params) {
+/** @param {View} view @param {Record<string, string>} params @param {() => boolean} isCurrent @returns {Promise<Screen>} */
+async function load(view, params, isCurrent) {
   const status = await get("status");
-  record(status);
+  await record(status);
+  if (!isCurrent()) throw new Error("outdated"); // it must not start the search of a page that the user has left
   // A failing journal must not hide the status that explains it.
-  const [content, dead] = await Promise.all([
-    view(status, params).catch((error) => empty("This page could not be loaded", errorText(error))),
-    status.journal ? get("dead-letters/groups", { limit: "1" }).catch(() => undefined) : undefined,
-  ]);
-  const counts = { retries: status.waiting + (status.parked ?? 0), "dead-letters": dead?.total ?? 0 };
-  return { state: status.ready ? "ready" : "not ready", problems: status.reasons, content, counts };
+  const content = await view(status, params).catch((error) => empty("This page could not be loaded", errorText(error)));
+  return { state: status.ready ? "ready" : "not ready", problems: status.reasons, content, status };
 }
 
 /** @param {unknown} error @returns {Screen} */
@@ -83,18 +84,26 @@ function signInForm() {
 }
 
 /** @param {string} route @param {Screen} screen */
-function show(route, { state, problems, content, counts = {} }) {
+function show(route, { state, problems, content, status }) {
+  /** @type {Record<string, number | undefined>} */
+  const counts = { retries: status && status.waiting + (status.parked ?? 0), "dead-letters": status?.dead_letters };
   const tabs = Object.entries(sections).map(([section, title]) => {
-    const tab = link([title, counts[section] > 0 && h("span.chip", {}, number(counts[section]))], section);
-    if (route.startsWith(section)) {
-      tab.ariaCurrent = "page";
-      document.title = `${title} · longshore`;
-    }
+    const count = counts[section] ?? 0;
+    const tab = link([title, count > 0 && h("span.chip", {}, number(count))], section);
+    if (route.startsWith(section)) tab.ariaCurrent = "page";
     return tab;
   });
+  if (status) {
+    const name = status.name ?? "longshore";
+    const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
+    document.title = `${title} · ${name}`;
+    render(byId("name"), name);
+    document.body.classList.toggle("read-only", Boolean(status.read_only));
+  }
+  if (content) byId("search").hidden = !status?.journal;
   const notices = problems.map((text) => h(`p.notice.${state === "ready" ? "warn" : "bad"}`, {}, text));
   render(byId("nav"), tabs);
-  render(byId("state"), badge(state));
+  render(byId("state"), [status?.read_only && badge("read-only"), badge(state)]);
   render(byId("problems"), notices);
   if (content) render(byId("view"), content);
 }
@@ -106,9 +115,10 @@ async function refresh() {
   const [path, query] = location.hash.slice("#/".length).split("?");
   const route = path || "subscriptions";
   const params = Object.fromEntries(new URLSearchParams(query));
-  const screen = await load(views.get(route) ?? unknownView, params).catch(failure);
-  if (current !== latestRefresh) return;
-  setTimeout(() => current === latestRefresh && refresh(), refreshMs);
+  const isCurrent = () => current === latestRefresh;
+  const screen = await load(views.get(route) ?? unknownView, params, isCurrent).catch(failure);
+  if (!isCurrent()) return;
+  setTimeout(() => isCurrent() && refresh(), refreshMs);
   show(route, screen);
 }
 
@@ -129,13 +139,25 @@ function setUpTheme() {
   };
 }
 
+function navigate() {
+  takeToken();
+  endSearch();
+  selected.clear();
+  byId("view").replaceChildren();
+  refresh();
+}
+
+byId("search").onsubmit = (event) => {
+  event.preventDefault();
+  const q = /** @type {HTMLInputElement} */ (byId("query")).value;
+  // Unlike a change of location.hash, this also repeats the same search.
+  history.pushState(null, "", `#/search?${new URLSearchParams({ q })}`);
+  navigate();
+};
 addEventListener("refresh", refresh);
 addEventListener("hashchange", () => {
-  takeToken();
-  byId("view").replaceChildren();
+  navigate();
   byId("view").focus();
-  refresh();
 });
 setUpTheme();
-takeToken();
-refresh();
+navigate();

@@ -68,5 +68,6 @@ function update(old, next) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
   if (old instanceof HTMLElement && next instanceof HTMLElement) old.onclick = next.onclick;
+  if (old instanceof HTMLInputElement && next instanceof HTMLInputElement) old.checked = next.checked;
   render(old, [...next.childNodes]);
 }

@@ -20,6 +20,11 @@ export function plural(n, noun) {
   return `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 }
 
+/** @param {number} n 0 if unknown */
+export function attempt(n) {
+  return n ? number(n) : "unknown";
+}
+
 /** @param {string} time in RFC 3339 format */
 export function fromNow(time) {
   const seconds = (Date.parse(time) - Date.now()) / 1000;

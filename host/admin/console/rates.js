@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Counters, Status } from "./types.js" */
+/** @import { Counters, Sample, Status } from "./types.js" */
+import { get } from "./api.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
 
 /** @typedef {{endpoint: string, subscription: string}} Source */
 /** @typedef {[seconds: number, rate: number]} Point seconds are relative to the latest sample */
 
-const spanSeconds = 60;
+/** A chart covers the shortest of these spans that holds its samples. */
+const spanMinutes = [1, 2, 4, 10, 20, 30, 60];
+const maxPoints = 180;
 /** A refresh after a click comes early, and such a short interval would make the rate jump. */
 const minIntervalSeconds = 0.9;
 const series = /** @type {const} */ ([
@@ -16,26 +19,43 @@ const series = /** @type {const} */ ([
   { counter: "dead_lettered", label: "Dead-lettered", tone: "bad" },
 ]);
 
-/** The service keeps only counters. Rates come from these samples. @type {{at: number, status: Status}[]} */
-const samples = [];
+/** Rates come from these samples of the counters. @type {{at: number, subscriptions: Sample["subscriptions"]}[]} */
+let samples = [];
 
-/** @param {Status} status */
-export function record(status) {
-  const at = performance.now() / 1000;
+/** Starts with the service's samples of the last hour, and adds one at each refresh. @param {Status} status */
+export async function record(status) {
+  const at = Date.now() / 1000;
   const last = samples.at(-1);
-  if (last && at - last.at < minIntervalSeconds) return;
-  samples.push({ at, status });
-  // Two samples beyond the span let the line reach the left edge.
-  while (samples.length > 2 && samples[2].at < at - spanSeconds) samples.shift();
+  // A sleeping tab misses samples.
+  if (!last || at - last.at > 30) {
+    const { items } = await get("counters");
+    const now = Date.parse(items[items.length - 1].time);
+    samples = items.map((s) => ({ ...s, at: at + (Date.parse(s.time) - now) / 1000 }));
+  } else if (at - last.at >= minIntervalSeconds) {
+    samples.push({ at, subscriptions: subscriptionsOf(status).map((s) => ({ ...s.counters, ...s })) });
+    const step = spanSeconds() / maxPoints;
+    const isFirstOfStep = (/** @type {number} */ i) =>
+      i === 0 || Math.floor(samples[i].at / step) > Math.floor(samples[i - 1].at / step);
+    // One sample beyond the hour lets the line reach the left edge.
+    samples = samples.filter((_, i) => i >= samples.length - 2 || (samples[i + 1].at > at - 3600 && isFirstOfStep(i)));
+  }
+}
+
+function spanSeconds() {
+  const known = (samples.at(-1)?.at ?? 0) - (samples[0]?.at ?? 0);
+  return 60 * (spanMinutes.find((minutes) => 60 * minutes >= known) ?? 60);
+}
+
+/** @param {Source} s @param {Source} [only] */
+function matches(s, only) {
+  return !only || (s.endpoint === only.endpoint && s.subscription === only.subscription);
 }
 
 /** Lists all subscriptions, or only one. @param {Status} status @param {Source} [only] */
 export function subscriptionsOf(status, only) {
-  return status.endpoints.flatMap((e) =>
-    e.subscriptions
-      .filter((s) => !only || (e.name === only.endpoint && s.name === only.subscription))
-      .map((s) => ({ ...s, endpoint: e.name, subscription: s.name })),
-  );
+  return status.endpoints
+    .flatMap((e) => e.subscriptions.map((s) => ({ ...s, endpoint: e.name, subscription: s.name })))
+    .filter((s) => matches(s, only));
 }
 
 /** @param {Status} status @param {keyof Counters} counter @param {Source} [only] */
@@ -43,9 +63,9 @@ export function total(status, counter, only) {
   return subscriptionsOf(status, only).reduce((sum, s) => sum + s.counters[counter], 0);
 }
 
-/** @param {keyof Counters} counter @param {Source} [only] @returns {Point[]} */
+/** @param {(typeof series)[number]["counter"]} counter @param {Source} [only] @returns {Point[]} */
 function rates(counter, only) {
-  const counts = samples.map((s) => total(s.status, counter, only));
+  const counts = samples.map((s) => s.subscriptions.reduce((sum, c) => sum + (matches(c, only) ? c[counter] : 0), 0));
   return samples.slice(1).map(({ at }, i) => {
     const increase = Math.max(0, counts[i + 1] - counts[i]); // a restart resets counters
     return [at - samples[samples.length - 1].at, increase / (at - samples[i].at)];
@@ -69,7 +89,7 @@ function plot(only) {
     return active && [h(`path.area.${tone}`, { d: `${d}V0H${points[0][0]}Z` }), h(`path.line.${tone}`, { d })];
   });
   const label = lines.map((line) => `${line.label} ${latest(line.points)}`).join(", ");
-  const viewBox = `${-spanSeconds} -100 ${spanSeconds} 100`;
+  const viewBox = `${-spanSeconds()} -100 ${spanSeconds()} 100`;
   return { top, svg: h("svg", { viewBox, preserveAspectRatio: "none", role: "img", "aria-label": label }, paths) };
 }
 
@@ -89,6 +109,7 @@ export function legend(only) {
 export function chart(only) {
   const { top, svg } = plot(only);
   const y = [top, top / 2, 0].map((rate) => h("span", {}, number(rate)));
-  const x = [`${spanSeconds}s ago`, `${spanSeconds / 2}s ago`, "now"].map((text) => h("span", {}, text));
+  const ago = (/** @type {number} */ seconds) => (seconds < 60 ? `${seconds}s ago` : `${seconds / 60}m ago`);
+  const x = [ago(spanSeconds()), ago(spanSeconds() / 2), "now"].map((text) => h("span", {}, text));
   return h("div.chart", {}, h("div.y-axis", {}, y), svg, h("div.x-axis", {}, x));
 }

@@ -1,49 +1,85 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, Group, Replay } from "./types.js" */
+/** @import { Group, Replay } from "./types.js" */
+/** @import { Source } from "./rates.js" */
 import { ask, button } from "./actions.js";
-import { get, post } from "./api.js";
+import { download, get, post } from "./api.js";
 import { h } from "./dom.js";
 import { number, plural } from "./format.js";
+import { subscriptionsOf } from "./rates.js";
 import { badge, card, source, table, time } from "./widgets.js";
 
-/** @typedef {{ids: string[]} | {group: string, until: string}} Selection */
+/** @typedef {{ids: string[]} | {group: string, until: string} | {all: true}} Selection */
+/** @typedef {{selection: Selection, count: number, sources: (Source & {error: string})[]}} Choice */
 
 const recentReplays = 5;
 
-/** @param {Selection} selection @param {number} count @param {string} error @param {Child} origin */
-export function replayAndDeleteButtons(selection, count, error, origin) {
-  const subject = h("div.subject", {}, h("p", {}, origin), h("code", {}, error));
+/** @param {() => Choice} choose is called at the click, when the selection is final */
+export function letterButtons(choose, canExport = true) {
   return [
-    button("Replay", () => replay(selection, count, subject)),
-    button("Delete", () => remove(selection, count, subject), "bad"),
+    button("Replay", () => replay(choose())),
+    canExport && exportButton("Export", () => choose().selection),
+    button("Delete", () => remove(choose()), "bad"),
   ];
 }
 
-/** @param {Selection} selection @param {number} count @param {Child} subject */
-async function replay(selection, count, subject) {
+/** @param {string} label @param {() => Selection} choose */
+export function exportButton(label, choose) {
+  return button(label, async () => {
+    await download("dead-letters/export", choose(), "dead-letters.jsonl");
+    return "Exported. The file's headers are not redacted.";
+  });
+}
+
+/** @param {Choice} choice */
+function subject({ sources }) {
+  const lines = sources.map((s) => [h("p", {}, source(s)), h("code", {}, s.error)]);
+  return h("div.subject", {}, lines);
+}
+
+/** Offers the running subscriptions as the target of a replay. @param {Source[]} sources */
+export async function targetField(sources) {
+  const status = await get("status");
+  const running = subscriptionsOf(status);
+  const isGone = sources.some((s) => !subscriptionsOf(status, s).length);
+  const own = isGone ? "Choose one: the subscription that failed is not running" : "The subscription that failed";
+  const choices = running.map((s, i) => h("option", { value: i }, `${s.subscription} on ${s.endpoint}`));
+  const select = h("select", isGone ? { required: "" } : {}, h("option", { value: "" }, own), choices);
+  const options = () => {
+    const to = running[/** @type {HTMLSelectElement} */ (select).selectedIndex - 1];
+    return { to_endpoint: to?.endpoint, to_subscription: to?.subscription };
+  };
+  return { element: h("label.field", {}, "Replay to", select), options };
+}
+
+/** @param {Choice} choice */
+async function replay(choice) {
+  const { selection, count, sources } = choice;
+  const target = await targetField(sources);
   const rate = h("input", { name: "rate", type: "number", min: 0.01, step: "any", placeholder: "No limit" });
   const content = [
-    subject,
-    h("p", {}, "Messages return to the subscription that failed, and leave the store only if they succeed."),
+    subject(choice),
+    h("p", {}, "Messages leave the store only if they succeed."),
+    target.element,
     count > 1 && [
       h("label.field", {}, "Messages per second", rate),
       h("label", {}, h("input", { name: "stop", type: "checkbox", checked: "" }), " Stop if several fail in a row"),
     ],
   ];
-  const form = await ask(`Replay ${plural(count, "dead letter")}?`, content, h("button.primary", {}, "Replay"));
-  if (!form) return undefined;
-  await post("replays", { ...selection, rate: Number(form.get("rate")), keep_going: !form.has("stop") });
-  return "Replay requested.";
+  return ask(`Replay ${plural(count, "dead letter")}?`, content, h("button.primary", {}, "Replay"), async (form) => {
+    const pace = { rate: Number(form.get("rate")), keep_going: !form.has("stop") };
+    await post("replays", { ...selection, ...pace, ...target.options() });
+    return "Replay requested.";
+  });
 }
 
-/** @param {Selection} selection @param {number} count @param {Child} subject */
-async function remove(selection, count, subject) {
-  const content = [subject, h("p", {}, "This cannot be undone. To keep a copy, run longshore dlq export first.")];
-  const form = await ask(`Delete ${plural(count, "dead letter")}?`, content, h("button.danger", {}, "Delete"));
-  if (!form) return undefined;
-  const { deleted } = await post("dead-letters/delete", selection);
-  return `Deleted ${plural(Number(deleted), "dead letter")}.`;
+/** @param {Choice} choice */
+function remove(choice) {
+  const content = [subject(choice), h("p", {}, "This cannot be undone. To keep a copy, export first.")];
+  return ask(`Delete ${plural(choice.count, "dead letter")}?`, content, h("button.danger", {}, "Delete"), async () => {
+    const { deleted } = await post("dead-letters/delete", choice.selection);
+    return `Deleted ${plural(Number(deleted), "dead letter")}.`;
+  });
 }
 
 /** Shows running and recent replays, if there are any. @param {Group} [group] limits them to its subscription */
@@ -52,13 +88,19 @@ export async function replaysCard(group) {
     .filter((r) => !group || (r.endpoint === group.endpoint && r.subscription === group.subscription))
     .filter((r, i) => r.state === "running" || i < recentReplays);
   const list = table(replays, [
-    ["Subscription", source],
+    ["Subscription", (r) => [source(r), target(r)]],
     ["State", (r) => badge(r.state)],
     ["Progress", progress, "wide"],
     ["Requested", (r) => time(r.requested)],
-    ["Actions", (r) => r.state === "running" && button("Cancel", () => cancel(r)), "right"],
+    ["Actions", (r) => r.state === "running" && button("Cancel", () => cancel(r)), "change"],
   ]);
   return h("div", {}, replays.length > 0 && card("Replays", "", list));
+}
+
+/** @param {Replay} r */
+function target({ to_endpoint, to_subscription, endpoint, subscription }) {
+  const text = `to ${to_subscription ?? subscription} on ${to_endpoint ?? endpoint}`;
+  return (to_endpoint || to_subscription) && h("p.muted", {}, text);
 }
 
 /** @param {Replay} r */
@@ -70,6 +112,7 @@ function progress(r) {
       "aria-label": "Messages tried",
     }),
     h("p.muted", {}, `${number(r.succeeded)} of ${number(r.total)} succeeded, ${number(r.failed)} failed`),
+    r.due && h("p.warn", {}, `${number(r.waiting ?? 0)} waiting for a retry, due `, time(r.due), `: ${r.error}`),
     r.reason && h("p.warn", {}, r.reason),
   ];
 }

@@ -2,12 +2,13 @@
 
 /** @import { Child, HeldKey, Page, Retry, Subscription, View } from "./types.js" */
 /** @import { Source } from "./rates.js" */
-import { button } from "./actions.js";
-import { get, post } from "./api.js";
+import { ask, button } from "./actions.js";
+import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { inline, number } from "./format.js";
+import { historyCard, messageCard } from "./message.js";
 import { subscriptionsOf } from "./rates.js";
-import { badge, card, empty, heading, link, pager, source, table, time } from "./widgets.js";
+import { badge, card, empty, facts, heading, link, pager, source, table, time } from "./widgets.js";
 
 const shownKeys = 10;
 
@@ -31,23 +32,69 @@ export async function retriesView(status, params) {
     get("retries", params),
     get("held-keys", { ...filters, limit: String(shownKeys) }),
   ]);
-  const list = table(page.items, [
-    ["Subscription", (r) => r.subscription || h("span.muted", {}, "delayed publish")],
-    ["Destination", (r) => (r.local ? h("span.muted", {}, "local") : r.destination)],
-    ["State", (r) => badge(r.state)],
-    ["Attempt", (r) => number(r.attempt), "right"],
-    ["Due", (r) => (r.state === "held" ? h("span.muted", {}, "after its key") : time(r.due))],
-    ["Payload", payload, "clip"],
-    ["Actions", (r) => ["waiting", "parked"].includes(r.state) && runNowButton(r.id), "right"],
-  ]);
   const none = empty("No retries in the journal", "Retries that the transport redelivers itself are not listed.");
   const retries = card(
     scope.some(Boolean) ? "Matching retries" : counts,
     pager(page, "retries", params),
-    page.items.length ? list : none,
+    page.items.length ? retriesTable(page.items) : none,
   );
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
   return [title, h("div", {}, local, heldKeysCard(keys)), retries];
+}
+
+/** @param {Retry[]} retries */
+export function retriesTable(retries) {
+  return table(retries, [
+    ["ID", (r) => link(`#${r.id}`, "retries/show", { id: r.id })],
+    ["Subscription", (r) => r.subscription || h("span.muted", {}, "delayed publish")],
+    ["Destination", destination],
+    ["State", (r) => badge(r.state)],
+    ["Attempt", (r) => number(r.attempt), "right"],
+    ["Due", due],
+    ["Payload", payload, "clip"],
+    ["Actions", (r) => h("div.actions", {}, retryButtons(r)), "change"],
+  ]);
+}
+
+/** @type {View} */
+export async function retryView(_, { id }) {
+  const r = await getOne("retries", id);
+  if (!r) return empty("This retry is no longer waiting", link("Show all retries", "retries"));
+  const summary = facts({
+    Error: r.error && h("code.bad", {}, r.error),
+    "Message ID": r.message_id && link(h("code", {}, r.message_id), "search", { q: `message_id="${r.message_id}"` }),
+    Destination: destination(r),
+    Key: r.key && h("code", {}, inline(r.key)),
+    Due: due(r),
+  });
+  return [
+    heading(`Retry #${r.id}`, r.subscription || "Delayed publish", retryButtons(r)),
+    card("Next attempt", badge(r.state), summary),
+    messageCard(r),
+    historyCard(r.history),
+  ];
+}
+
+/** @param {Retry} r */
+function destination(r) {
+  return r.local ? h("span.muted", {}, "local") : r.destination;
+}
+
+/** @param {Retry} r */
+function due(r) {
+  return r.state === "held" ? h("span.muted", {}, "after its key") : time(r.due);
+}
+
+/** @param {Retry} retry */
+function retryButtons({ id, state }) {
+  const warning = h("p", {}, "The message is discarded, and does not become a dead letter. This cannot be undone.");
+  const cancel = () =>
+    ask(`Cancel retry #${id}?`, warning, h("button.danger", {}, "Discard message"), async () => {
+      await post(`retries/${id}/cancel`);
+      return "The retry was cancelled.";
+    });
+  const canRun = ["waiting", "parked"].includes(state);
+  return [canRun && runNowButton(id), (canRun || state === "held") && button("Cancel", cancel, "bad")];
 }
 
 /** Counts the local retries of the subscriptions that have any. @param {(Subscription & Source)[]} all @param {Child} [aside] */
@@ -70,7 +117,7 @@ function heldKeysCard({ items, next_after }) {
     ["Subscription", source],
     ["Held messages", (k) => number(k.held), "right"],
     ["Waits for", holder],
-    ["Actions", (k) => k.retry && runNowButton(k.retry), "right"],
+    ["Actions", (k) => k.retry && runNowButton(k.retry), "change"],
   ]);
   const more = next_after && h("span.muted", {}, `The ${shownKeys} with the most messages`);
   return rows.length > 0 && card("Held keys", more, list);

@@ -16,6 +16,9 @@ const replicaNote = "The counters are this replica's. Pause and Resume apply to 
 /** @type {[string, (s: {backlog?: number}) => string, "right"]} */
 const backlogColumn = ["Backlog", (s) => (s.backlog === undefined ? "unknown" : number(s.backlog)), "right"];
 
+/** @type {[string, (s: {dead_letters?: number}) => string, "right"]} */
+const storedColumn = ["Stored", (s) => number(s.dead_letters ?? 0), "right"];
+
 /** @type {View} */
 export async function subscriptionsView(status) {
   const rows = subscriptionsOf(status);
@@ -26,13 +29,14 @@ export async function subscriptionsView(status) {
       "wide",
     ],
     ["State", (s) => badge(s.state)],
-    ["Last minute", sparkline],
+    ["Rate", sparkline],
     ["Acked", (s) => number(s.counters.acked), "right"],
     ["Retried", (s) => number(s.counters.retried), "right"],
     ["Dead", (s) => number(s.counters.dead_lettered), "right"],
+    ...(status.journal ? [storedColumn] : []),
     ["In flight", (s) => number(s.counters.in_work), "right"],
     ...(rows.some((s) => s.backlog !== undefined) ? [backlogColumn] : []),
-    ["Actions", (s) => pauseButton(status, s), "right"],
+    ["Actions", (s) => pauseButton(status, s), "change"],
   ]);
   return [
     heading("Subscriptions", status.replicas ? replicaNote : "Deliveries since the service started."),
@@ -59,13 +63,14 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   ];
 }
 
-/** @param {Status} status @param {Source & {backlog?: number}} [only] */
+/** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number}} [only] */
 function traffic(status, only) {
   const totals = {
     Received: number(total(status, "received", only)),
     Acked: number(total(status, "acked", only)),
     Retried: number(total(status, "retried", only)),
     "Dead-lettered": number(total(status, "dead_lettered", only)),
+    "Stored dead letters": status.journal && number((only ?? status).dead_letters ?? 0),
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
     Backlog: only?.backlog === undefined ? undefined : number(only.backlog),

@@ -6,6 +6,9 @@ export interface Status {
   ready: boolean;
   reasons: string[];
   journal: boolean;
+  name?: string;
+  read_only?: boolean;
+  dead_letters?: number;
   waiting: number;
   parked?: number;
   outbox?: number;
@@ -41,6 +44,7 @@ export interface Subscription {
   held_keys?: number;
   held?: number;
   backlog?: number;
+  dead_letters?: number;
   counters: Counters;
 }
 
@@ -81,7 +85,30 @@ export interface Excerpt {
   truncated: boolean;
 }
 
-export interface Retry {
+export interface Header {
+  name: string;
+  value: Excerpt;
+}
+
+export interface Content {
+  payload: Excerpt;
+  headers?: Header[];
+  omitted_headers?: number;
+}
+
+export interface Attempt {
+  number: number;
+  time: string;
+  error: string;
+  replay?: string;
+}
+
+export interface Sample {
+  time: string;
+  subscriptions: ({ endpoint: string; subscription: string } & Pick<Counters, "acked" | "retried" | "dead_lettered">)[];
+}
+
+export interface Retry extends Content {
   id: string;
   state: string;
   due: string;
@@ -92,7 +119,8 @@ export interface Retry {
   endpoint?: string;
   local?: boolean;
   key?: Excerpt;
-  payload: Excerpt;
+  message_id?: string;
+  history?: Attempt[];
 }
 
 export interface HeldKey {
@@ -118,7 +146,7 @@ export interface Group extends Sourced {
   last: string;
 }
 
-export interface Letter extends Sourced {
+export interface Letter extends Sourced, Content {
   message_id: string;
   group: string;
   name: string;
@@ -128,10 +156,9 @@ export interface Letter extends Sourced {
   attempts: number;
   replays: number;
   replay?: string;
-  history?: { number: number; time: string; error: string; replay?: string }[];
-  payload: Excerpt;
-  headers?: { name: string; value: Excerpt }[];
-  omitted_headers?: number;
+  history?: Attempt[];
+  edited?: string;
+  original?: Content;
 }
 
 export interface Replay extends Sourced {
@@ -142,9 +169,20 @@ export interface Replay extends Sourced {
   succeeded: number;
   failed: number;
   pending: number;
+  waiting?: number;
+  due?: string;
+  error?: string;
+  to_endpoint?: string;
+  to_subscription?: string;
+}
+
+export interface Details {
+  "dead-letters": Letter;
+  retries: Retry;
 }
 
 export interface Routes {
+  counters: Page<Sample>;
   status: Status;
   endpoints: Endpoint[];
   retries: Page<Retry>;

@@ -63,12 +63,14 @@ export function codeBlock(text) {
 /**
  * @template {object} Row
  * @param {Row[]} rows
- * @param {[title: string, cell: (row: Row) => Child, layout?: "right" | "wide" | "clip"][]} columns
+ * @param {[title: string, cell: (row: Row) => Child, layout?: "right" | "wide" | "clip" | "change"][]} columns
  */
 export function table(rows, columns) {
   const head = columns.map(([title, , layout = ""]) => h("th", { scope: "col", class: layout }, title));
   const body = rows.map((row) => {
-    const cells = columns.map(([, cell, layout = ""]) => h("td", { class: layout }, cell(row)));
+    const cells = columns.map(([title, cell, layout = ""]) =>
+      h("td", { class: layout, "data-title": title }, cell(row)),
+    );
     return h("tr", "id" in row ? { "data-key": String(row.id) } : {}, cells);
   });
   return h("div.scroll", {}, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"log/slog"
+	"net/http"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+)
+
+// auditLog records the changes and exports that clients request.
+type auditLog struct{ log *slog.Logger }
+
+// changeHandler is an API route that changes something. It also returns log attributes that
+// say what it selected. They must not include payloads or header values.
+type changeHandler func(*http.Request) (result any, attrs []any, err error)
+
+func (a auditLog) wrap(action string, change changeHandler) jsonHandler {
+	return func(r *http.Request) (any, error) {
+		result, attrs, err := change(r)
+		a.record(r, action, attrs, err)
+		return result, err
+	}
+}
+
+// record skips a refused request, which has changed nothing. One that failed in the journal
+// may be partly done.
+func (a auditLog) record(r *http.Request, action string, attrs []any, err error) {
+	if err != nil {
+		if statusCode(err) < http.StatusInternalServerError {
+			return
+		}
+		attrs = append(attrs, "error", err)
+	}
+	lograte.Log(a.log, slog.LevelInfo, core.LogAdmin, "admin request", append([]any{"action", action, "remote", r.RemoteAddr}, attrs...)...)
+}

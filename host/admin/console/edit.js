@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Excerpt, Header, Letter } from "./types.js" */
+import { ask, button } from "./actions.js";
+import { post } from "./api.js";
+import { h } from "./dom.js";
+import { targetField } from "./replays.js";
+
+/** @param {Letter} letter */
+export function editButton(letter) {
+  return button("Edit", async () => {
+    const payload = payloadField(letter.payload);
+    const headers = headerFields(letter.headers ?? []);
+    const target = await targetField([letter]);
+    const note = h("p.muted", {}, "The dead letter keeps its original message.");
+    const content = [payload.element, headers.element, target.element, note];
+    return ask(`Edit dead letter #${letter.id}`, content, h("button.primary", {}, "Save and replay"), async () => {
+      // Only changes are sent, because this page may not have the exact values.
+      const patch = { payload: payload.change(), headers: headers.changes() };
+      if (patch.payload || Object.keys(patch.headers).length) await post(`dead-letters/${letter.id}/edit`, patch);
+      await post("replays", { ids: [letter.id], ...target.options() });
+      return "Replay requested.";
+    });
+  });
+}
+
+/** @param {Excerpt} payload */
+function payloadField({ encoding, data, truncated }) {
+  if (truncated) return { element: h("p.warn", {}, "The payload is too large to edit here."), change: () => undefined };
+  // A text area turns every line ending into \n. Only one kind can be restored, so a mix is edited as hex.
+  const endings = new Set(data.match(/\r\n?|\n/g));
+  const [ending = "\n"] = endings;
+  const isHex = encoding === "hex" || endings.size > 1;
+  const toHex = () => Array.from(new TextEncoder().encode(data), (b) => b.toString(16).padStart(2, "0")).join("");
+  const area = /** @type {HTMLTextAreaElement} */ (h("textarea", { rows: 9, spellcheck: "false" }));
+  area.value = isHex ? (encoding === "hex" ? data : toHex()).replace(/../g, "$& ") : data;
+  const initial = area.value;
+  const value = () =>
+    isHex
+      ? { encoding: "hex", data: area.value.replace(/\s/g, "") }
+      : { encoding: "text", data: area.value.replaceAll("\n", ending) };
+  return {
+    element: h("label.field", {}, isHex ? "Payload (hex)" : "Payload", area),
+    change: () => (area.value === initial ? undefined : value()),
+  };
+}
+
+/** @param {Header[]} headers */
+function headerFields(headers) {
+  const rows = [...Map.groupBy(headers, (header) => header.name.toLowerCase()).values()].map(headerRow);
+  const add = h("button", { type: "button" }, "Add header");
+  add.onclick = () => {
+    const row = headerRow([]);
+    rows.push(row);
+    add.before(row.element);
+  };
+  const elements = rows.map((row) => row.element);
+  return {
+    element: h("div.field", {}, "Headers", elements, add),
+    changes: () => Object.fromEntries(rows.flatMap((row) => row.change())),
+  };
+}
+
+/** @param {Header[]} same the headers of one name, or none for a new header */
+function headerRow([old, ...repeats]) {
+  const input = (/** @type {Record<string, string>} */ attributes) =>
+    /** @type {HTMLInputElement} */ (h("input", attributes));
+  const { encoding, data, truncated } = old?.value ?? { encoding: "text", data: "" };
+  const isExact = encoding === "text" && !truncated && !/[\r\n]/.test(data) && !repeats.length;
+  const initial = isExact ? data : "";
+  const name = input({ "aria-label": "Header name", value: old?.name ?? "", ...(old && { readonly: "" }) });
+  const label = `Value of ${old?.name ?? "the new header"}`;
+  const value = input({ "aria-label": label, value: initial, placeholder: isExact ? "" : "(unchanged)" });
+  const remove = input({ type: "checkbox", "aria-label": `Remove ${old?.name ?? "the new header"}` });
+  /** @returns {[string, object | null][]} */
+  const change = () => {
+    if (remove.checked) return old ? [[old.name, null]] : [];
+    const changed = value.value !== initial || (!old && name.value);
+    return changed ? [[old?.name ?? name.value, { encoding: "text", data: value.value }]] : [];
+  };
+  return { element: h("div.header-row", {}, name, value, h("label", {}, remove, " Remove")), change };
+}

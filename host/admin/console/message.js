@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Attempt, Content } from "./types.js" */
+import { h } from "./dom.js";
+import { attempt, hexDump, indentJSON, inline, number, plural } from "./format.js";
+import { card, codeBlock, table } from "./widgets.js";
+
+/** @param {Content} content @param {string} title */
+export function messageCard({ payload, headers, omitted_headers = 0 }, title = "Message") {
+  const { encoding, data, size, truncated } = payload;
+  const note = [plural(size, "byte"), truncated && ". Only the start is shown."];
+  const list = table(headers ?? [], [
+    ["Header", (header) => h("code", {}, header.name)],
+    ["Value", (header) => h("code", {}, inline(header.value)), "wide"],
+  ]);
+  return card(
+    title,
+    h("span.muted", {}, note, omitted_headers > 0 && ` (${number(omitted_headers)} headers not shown)`),
+    codeBlock(encoding === "hex" ? hexDump(data) : indentJSON(data)),
+    headers && list,
+  );
+}
+
+/** @param {Attempt[]} [history] */
+export function historyCard(history) {
+  if (!history) return undefined;
+  const list = table(history, [
+    ["Attempt", (a) => [attempt(a.number), a.replay && h("span.muted", {}, ` in replay ${a.replay}`)]],
+    ["Time", (a) => new Date(a.time).toLocaleString()],
+    ["Error", (a) => a.error, "wide"],
+  ]);
+  return card("Attempt history", "", list);
+}

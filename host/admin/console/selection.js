@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Child, Letter } from "./types.js" */
+import { refreshNow } from "./actions.js";
+import { h } from "./dom.js";
+import { attempt, inline } from "./format.js";
+import { letterButtons } from "./replays.js";
+import { badge, card, link, source, table, time } from "./widgets.js";
+
+/** The IDs of the ticked dead letters. @type {Set<string>} */
+export const selected = new Set();
+
+/** Lists dead letters, with buttons for the ticked ones. @param {string} title @param {Child} pages @param {Letter[]} letters */
+export function lettersCard(title, pages, letters) {
+  const ticked = () => letters.filter((l) => selected.has(l.id));
+  const buttons = letterButtons(() => {
+    const all = ticked();
+    return { selection: { ids: all.map((l) => l.id) }, count: all.length, sources: all };
+  });
+  const toolbar = h(
+    "div.toolbar.change",
+    {},
+    h("label", {}, checkbox(letters, "Select all"), ` ${ticked().length} selected`),
+    h("fieldset.actions", ticked().length ? {} : { disabled: "" }, buttons),
+  );
+  const list = table(letters, [
+    ["ID", (l) => [checkbox([l], `Select #${l.id}`), link(`#${l.id}`, "dead-letters/show", { id: l.id })]],
+    ["Subscription", (l) => [source(l), " ", l.replay && badge("replaying")]],
+    ["Stored", (l) => time(l.time)],
+    ["Attempts", (l) => attempt(l.attempts), "right"],
+    ["Error", (l) => l.error, "clip"],
+    ["Payload", (l) => h("code", {}, inline(l.payload)), "clip"],
+  ]);
+  return card(title, pages, toolbar, list);
+}
+
+/** @param {Letter[]} letters @param {string} label */
+function checkbox(letters, label) {
+  const box = /** @type {HTMLInputElement} */ (h("input.change", { type: "checkbox", "aria-label": label }));
+  box.checked = letters.every((l) => selected.has(l.id));
+  box.onclick = ({ target }) => {
+    for (const { id } of letters) selected[/** @type {HTMLInputElement} */ (target).checked ? "add" : "delete"](id);
+    refreshNow();
+  };
+  return box;
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// maxEditBytes leaves room for the largest payload that the API shows, with JSON's escapes.
+const maxEditBytes = 1 << 20
+
+// patch names only what changes, because a client sees some values redacted or truncated.
+type patch struct {
+	Payload *excerpt            `json:"payload"`
+	Headers map[string]*excerpt `json:"headers"` // nil removes a header
+}
+
+func (p patch) apply(m core.Message) (_ core.Message, err error) {
+	if p.Payload == nil && len(p.Headers) == 0 {
+		return m, errors.New(`it changes nothing: set "payload" or "headers"`)
+	}
+	if p.Payload != nil {
+		if m.Payload, err = p.Payload.decode(); err != nil {
+			return m, fmt.Errorf("payload: %w", err)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Headers)) {
+		if name == "" {
+			return m, errors.New("a header has no name: give it one")
+		}
+		m.Headers = m.Headers.Without(name)
+		if e := p.Headers[name]; e != nil {
+			value, err := e.decode()
+			if err != nil {
+				return m, fmt.Errorf("header %q: %w", name, err)
+			}
+			m.Headers = append(m.Headers, core.Header{Name: name, Value: value})
+		}
+	}
+	return m, nil
+}
+
+func (e excerpt) decode() ([]byte, error) {
+	switch {
+	case e.Truncated || e.Encoding == "redacted":
+		return nil, errors.New("the value is truncated or redacted: send all of it, or leave it out to keep it")
+	case e.Encoding == "text":
+		return []byte(e.Data), nil
+	case e.Encoding != "hex":
+		return nil, fmt.Errorf("encoding cannot be %q: use text or hex", e.Encoding)
+	}
+	data, err := hex.DecodeString(e.Data)
+	if err != nil {
+		return nil, fmt.Errorf("%w; use two hex digits for each byte", err)
+	}
+	return data, nil
+}
+
+func (a repairAPI) edit(r *http.Request) (any, []any, error) {
+	var p patch
+	if err := readJSONUpTo(r, maxEditBytes, &p); err != nil {
+		return nil, nil, err
+	}
+	id := r.PathValue("id")
+	attrs := []any{"id", id, "payload_changed", p.Payload != nil, "headers", slices.Sorted(maps.Keys(p.Headers))}
+	l, err := a.journal.DeadLetter(r.Context(), id)
+	if err != nil {
+		return nil, attrs, err
+	}
+	m, err := p.apply(l.Message)
+	if err != nil {
+		return nil, nil, errorf(http.StatusBadRequest, "invalid edit: %w", err)
+	}
+	if err = a.editor.EditDeadLetter(r.Context(), id, m.Headers, m.Payload); errors.Is(err, fs.ErrInvalid) {
+		err = statusError{err, http.StatusConflict}
+	}
+	return map[string]int{"changed": 1}, append(attrs, "message_id", l.MessageID), err
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"time"
+
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/letterfile"
+)
+
+const (
+	maxImportBytes = 64 << 20 // an import waits in a temporary file until it has been checked
+	// transferTimeout replaces the server's timeouts, which suit small requests.
+	transferTimeout = 10 * time.Minute
+)
+
+// allowTransfer returns r with time for a large upload or download.
+func allowTransfer(w http.ResponseWriter, r *http.Request) (*http.Request, context.CancelFunc) {
+	deadline, c := time.Now().Add(transferTimeout), http.NewResponseController(w)
+	// If a wrapper hides these methods, the server's timeouts apply.
+	_, _ = c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline.Add(time.Minute))
+	ctx, cancel := context.WithDeadline(r.Context(), deadline)
+	return r.WithContext(ctx), cancel
+}
+
+func (a repairAPI) importLetters(w http.ResponseWriter, r *http.Request) {
+	r, cancel := allowTransfer(w, r)
+	defer cancel()
+	if r.URL.RawQuery != "" {
+		writeError(w, errorf(http.StatusBadRequest, "unexpected query string: an import takes no parameters"))
+		return
+	}
+	added, skipped, err := letterfile.Import(r.Context(), http.MaxBytesReader(w, r.Body, maxImportBytes), a.editor)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		err = errorf(http.StatusRequestEntityTooLarge, "import exceeds %d MiB: split it, or use longshore dlq import", maxImportBytes>>20)
+	} else if errors.Is(err, fs.ErrInvalid) {
+		err = statusError{err, http.StatusBadRequest}
+	}
+	a.audit.record(r, "import", []any{"added", added, "skipped", skipped}, err)
+	writeResult(w, map[string]int{"added": added, "skipped": skipped}, err)
+}
+
+// export is a POST route, which keeps its unredacted headers from the read-only token.
+func (a deadLetterAPI) export(w http.ResponseWriter, r *http.Request) {
+	r, cancel := allowTransfer(w, r)
+	defer cancel()
+	var s selection
+	filter, err := s.read(r, &s)
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	n := 0
+	for p := (journal.Page{Limit: maxPageSize}); err == nil; {
+		var letters []journal.DeadLetter
+		if letters, err = a.journal.DeadLetters(r.Context(), filter, p); len(letters) == 0 {
+			break
+		}
+		for i := 0; err == nil && i < len(letters); i++ {
+			p.After, n, err = letters[i].ID, n+1, letterfile.Write(w, letters[i])
+		}
+	}
+	a.audit.record(r, "export", s.attrs("count", n), err)
+	switch {
+	case err != nil && n == 0:
+		writeError(w, err)
+	case err != nil:
+		panic(http.ErrAbortHandler) // breaks the response, so that a part cannot pass for the whole
+	}
+}
