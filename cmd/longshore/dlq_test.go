@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -86,6 +87,28 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 		t.Errorf("status %d, handled:\n%s%s", r.status, got, r.err)
 	}
 	expect(t, 0, "No dead letters found", "dlq", "list", file)
+}
+
+func TestReplayShowsWhyItWaits(t *testing.T) {
+	file := journaled(t, storingService)
+	if r := run(t, file, "[orders] a\n"); r.status != 0 {
+		t.Fatal(r.err)
+	}
+	slow := service(t, storingService+"    max_attempts: 2\n    backoff: {delays: [10m], jitter: 0}\n")
+	defer background(t, "host is ready", "run", slow, "--stay-up")(true)
+	cmd, errs := command(t, "dlq", "replay", "retries.db", "1"), new(log)
+	cmd.Stderr = errs
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	errs.waitFor(t, "Press Ctrl-C")
+	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); cmd.ProcessState.ExitCode() != 130 {
+		t.Errorf("got %v, want status 130", err)
+	}
+	if want := `1 waiting for a retry; the first is due at \S+ \(in \d+m\d+s\) and failed with: .*status 1`; !regexp.MustCompile(want).MatchString(errs.String()) {
+		t.Errorf("got %q, want %s", errs, want)
+	}
+	expect(t, 0, "1 pending (running)\n  1 waiting for a retry", "dlq", "replays", "retries.db")
 }
 
 func TestDLQCommandsOnAStoppedService(t *testing.T) {

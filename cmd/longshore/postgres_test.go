@@ -89,7 +89,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 3, "does not know one of its settings", "run", service(t, onPostgres(storingService, superuser+"&password=a&hush=b")))
 	sql("GRANT CREATE ON DATABASE " + pool.Config().ConnConfig.Database + " TO app")
 	expect(t, 0, "will be created", "doctor", file)
-	for _, args := range [][]string{{"doctor", manual}, {"run", manual}, {"dlq", "list", file}, {"retries", "list", file}} {
+	for _, args := range [][]string{{"doctor", manual}, {"run", manual}, {"dlq", "list", file}, {"retries", "list", url}} {
 		expect(t, 3, "longshore journal migrate", args...)
 	}
 	expect(t, 0, "Created the schema", "journal", "migrate", manual)
@@ -100,6 +100,18 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 0, "0 dead letters.\nSkipped 2 already imported", "journal", "import", file, "retries.db")
 	expect(t, 0, `"skipped": 2`, "journal", "import", file, "retries.db", "-o", "json")
 	expect(t, 0, "(orphaned)", "retries", "list", file)
+
+	// A URL stands in for the service file.
+	if out := expect(t, 0, "refunds", "retries", "list", url); strings.Contains(out, "orphaned") {
+		t.Errorf("a retry is called orphaned without a service file:\n%s", out)
+	}
+	if err := os.WriteFile("export", []byte(expect(t, 0, `"text":"old"`, "dlq", "export", url)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 2, "use --service with one of orders", "dlq", "list", url, "--service", "billing")
+	expect(t, 0, "is new to this database", "dlq", "import", url, "export", "--service", "billing")
+	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
+	expect(t, 0, "Deleted 1 dead letter", "dlq", "delete", url, "--service", "billing", "--all", "--yes")
 
 	a, b := startReplica(t, file), startReplica(t, manual)
 	if out := expect(t, 0, "refunds", "retries", "list", file); strings.Contains(out, "orphaned") {

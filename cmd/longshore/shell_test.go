@@ -78,6 +78,17 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	wantOutput(t, "sub service.yaml in orders --option group=mine --option replay=true -o raw", "address2\naddress3\n")
 }
 
+func TestReadingAMissingStreamFileCreatesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file := service(t, "endpoints: {in: {transport: file, settings: {path: typo.ss}}}\nsubscriptions: [{from: in, name: a, exec: cat}]\n")
+	for _, args := range []string{"sub -t file -s path=typo.ss a", "sub " + file + " in a --option group=g", "request " + file + " in a x"} {
+		expect(t, 3, "there is no stream file at typo.ss", strings.Fields(args)...)
+		if files, _ := os.ReadDir("."); len(files) > 0 {
+			t.Fatalf("%s created %v", args, files)
+		}
+	}
+}
+
 func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -5,6 +5,7 @@
 package letterfile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ type Summary struct {
 	Size         int       `json:"payload_bytes"`
 	Replay       string    `json:"replay,omitempty"` // ID of the running replay that includes it, if any
 	Damaged      bool      `json:"damaged,omitempty"`
-	dlq.Details            // without Original
+	dlq.Details
 }
 
 // Letter is a line of an export.
@@ -45,7 +46,6 @@ func NewSummary(l journal.DeadLetter) Summary {
 		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Time: l.Time.UTC(), Endpoint: l.Endpoint, Subscription: l.Subscription,
 		Name: l.Message.Name, Error: l.Error, Size: len(l.Message.Payload), Replay: l.Replay, Details: l.Details,
 	}
-	s.Original = nil
 	if l.Err != nil {
 		s.Damaged, s.Error = true, l.Err.Error()
 	}
@@ -68,7 +68,8 @@ func Write(w io.Writer, l journal.DeadLetter) error {
 	return out.Encode(New(l))
 }
 
-// decode is the inverse of New. It leaves out the IDs that a journal assigns.
+// decode is the inverse of New. A journal uses the old ID only to recognize a repeated import,
+// so a letter without one gets "0".
 func (l Letter) decode() (out dlq.Letter, err error) {
 	switch {
 	case l.Endpoint == "" || l.Subscription == "":
@@ -78,8 +79,13 @@ func (l Letter) decode() (out dlq.Letter, err error) {
 	case l.Damaged:
 		return out, errors.New(`the dead letter was exported damaged: remove it, or repair it and remove "damaged"`)
 	}
+	// Go parses some time zones that it cannot write, and a journal would then fail in mid-import.
+	if _, err := json.Marshal(l.Details); err != nil {
+		return out, errors.New("a time has an invalid zone: " + useTime)
+	}
 	out = dlq.Letter{
-		MessageID: l.MessageID, Endpoint: l.Endpoint, Subscription: l.Subscription, Time: l.Time, Error: l.Error, Carry: l.Carry, Details: l.Details,
+		ID: cmp.Or(l.ID, "0"), MessageID: l.MessageID, Endpoint: l.Endpoint, Subscription: l.Subscription,
+		Time: l.Time, Error: l.Error, Carry: l.Carry, Details: l.Details,
 	}
 	if l.Original != nil {
 		original, err := l.Original.decode()

@@ -51,6 +51,25 @@ func (j *Journal) Close() error {
 	return j.Journal.Close(context.Background()) // it has its own timeout
 }
 
+// Services returns the sorted names of the services that have a replica or have stored a message.
+// It ignores c.Service, and does not change the schema.
+func Services(ctx context.Context, c storage.Config) (names []string, err error) {
+	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // for its checks of the server, schema and role
+	if errors.Is(err, pgjournal.ErrNeedsMigration) {
+		return nil, fmt.Errorf("%w, or start the service", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	const query = "SELECT ARRAY(SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas ORDER BY 1)"
+	if err = j.pool.QueryRow(ctx, query).Scan(&names); err != nil {
+		err = fmt.Errorf("list the services: %w", err)
+	}
+	return names, errors.Join(err, j.Close())
+}
+
 // Migrate updates the schema, and returns its versions before and after.
 func Migrate(ctx context.Context, c storage.Config) (from, to int, err error) {
 	pool, err := newPool(ctx, c.Postgres)

@@ -21,6 +21,12 @@ const quotingAdvice = "percent-encode special characters in a URL, and put value
 
 var passwordSetting = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
 
+// MayHoldPassword reports whether s could be a part of a connection string with a password,
+// however malformed. Errors must not quote such an argument.
+func MayHoldPassword(s string) bool {
+	return strings.Contains(s, "@") && strings.Contains(s, ":") || passwordSetting.MatchString(s)
+}
+
 // newPool returns a pool that has not connected yet.
 func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 	c, err := parse(url)

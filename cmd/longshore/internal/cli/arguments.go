@@ -5,10 +5,13 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 // maxSuggestionDistance is the largest edit distance at which a command name is
@@ -24,12 +27,20 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	if !cmd.HasSubCommands() {
 		return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 	}
-	text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
+	text := fmt.Sprintf("unknown command %s for %q", quoteArg(args[0]), cmd.CommandPath())
 	cmd.SuggestionsMinimumDistance = maxSuggestionDistance
 	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
 		text += ": did you mean " + strings.Join(suggestions, " or ") + "?"
 	}
 	return errors.New(text)
+}
+
+// quoteArg quotes an argument for an error, unless it may be a misplaced database address.
+func quoteArg(arg string) string {
+	if postgres.MayHoldPassword(arg) {
+		return "(hidden, because it may hold a password)"
+	}
+	return strconv.Quote(arg)
 }
 
 // exactlyOne requires exactly one argument. name describes the argument in errors.

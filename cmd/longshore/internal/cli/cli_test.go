@@ -72,7 +72,7 @@ func TestUsageErrors(t *testing.T) {
 		{"empty filter", []string{"retries", "cancel", "x.yaml", "--state=parked", "--endpoint="}, "give a name"},
 		{"repeated filter", []string{"retries", "list", "x.yaml", "--endpoint=a", "--endpoint=b"}, "use each filter once"},
 		{"empty ID", []string{"retries", "cancel", "x.yaml", ""}, `invalid ID ""`},
-		{"no ID", []string{"retries", "show", "x.yaml"}, "expected SERVICE_FILE and one ID"},
+		{"no ID", []string{"retries", "show", "x.yaml"}, "expected JOURNAL and one ID"},
 		{"unknown state", []string{"retries", "list", "x.yaml", "--state=dead"}, "use waiting, held, running, parked or publishing"},
 		{"page size", []string{"retries", "list", "x.yaml", "--limit=0"}, "use 1 to 10000"},
 		{"page start", []string{"retries", "list", "x.yaml", "--after=x"}, `invalid ID "x"`},

@@ -4,32 +4,33 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/internal/letterfile"
 )
 
 func (a *App) dlqCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
-		Short: "List, replay, delete or export stored dead letters",
-		Long: `List, replay, delete or export the messages that dead_letter: {store: true}
-keeps in a service's journal, whether or not the service is running.
+		Short: "Find, edit, replay or delete stored dead letters",
+		Long: `Find, edit, replay, delete, export or import the dead letters in a service's
+journal, whether or not the service is running.
 
 ` + journalAccessHelp,
 		Example: `  longshore dlq list service.yaml --since 2h
-  longshore dlq show service.yaml 17
+  longshore dlq list retries.db --text alice@example.com
+  longshore dlq show postgres://app@db/shop --service orders 17
   longshore dlq replay service.yaml --group 3 --rate 50
   longshore dlq delete service.yaml --until 720h --dry-run`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(a.dlqListCommand(), a.dlqShowCommand(), a.dlqReplayCommand(), a.dlqReplaysCommand(), a.dlqCancelCommand(),
-		a.dlqDeleteCommand(), a.dlqExportCommand())
+		a.dlqEditCommand(), a.dlqDeleteCommand(), a.dlqExportCommand(), a.dlqImportCommand())
+	addServiceFlag(cmd)
 	return cmd
 }
 
@@ -40,10 +41,12 @@ func (a *App) dlqListCommand() *cobra.Command {
 		limit         int
 	)
 	cmd := &cobra.Command{
-		Use:   "list SERVICE_FILE",
+		Use:   "list JOURNAL",
 		Short: "List dead letters, oldest first, and group them by error",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			page, err := s.LetterPage(cmd.Context(), sel.filter, after, limit)
+			page, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.LetterPage, error) {
+				return s.LetterPage(ctx, sel.filter, after, limit)
+			})
 			if err != nil {
 				return err
 			}
@@ -59,7 +62,7 @@ func (a *App) dlqListCommand() *cobra.Command {
 func (a *App) dlqShowCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:   "show SERVICE_FILE ID",
+		Use:   "show JOURNAL ID",
 		Short: "Show a dead letter with its attempts, headers and payload",
 		Args:  fileAndID(&id),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
@@ -67,7 +70,7 @@ func (a *App) dlqShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			letter := retries.NewLetter(stored)
+			letter := retries.Letter{Letter: letterfile.New(stored)}
 			return a.print(output, letter, letter.Text())
 		}),
 	}
@@ -75,37 +78,10 @@ func (a *App) dlqShowCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) dlqExportCommand() *cobra.Command {
-	var sel letterSelection
-	cmd := &cobra.Command{
-		Use:   "export SERVICE_FILE [ID...]",
-		Short: "Print dead letters in full, one JSON object on each line",
-		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			if err := sel.checkExists(cmd.Context(), s); err != nil {
-				return err
-			}
-			out := json.NewEncoder(a.Out)
-			out.SetEscapeHTML(false)
-			for l, err := range s.Letters(cmd.Context(), sel.filter, "") {
-				if err == nil {
-					err = out.Encode(retries.NewLetter(l))
-				}
-				if err != nil {
-					return fmt.Errorf("export dead letters: %w", err)
-				}
-			}
-			return nil
-		}),
-	}
-	sel.requireArgs(cmd, "")
-	outputFlag(cmd, new(string), "json")
-	return cmd
-}
-
 func (a *App) dlqDeleteCommand() *cobra.Command {
 	c := dlqChangeArgs{action: "permanently delete"}
 	cmd := &cobra.Command{
-		Use:   "delete SERVICE_FILE [ID...]",
+		Use:   "delete JOURNAL [ID...]",
 		Short: "Delete dead letters permanently",
 		Long:  "Delete dead letters permanently. Select them by ID, with filters, or with --all.",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {

@@ -7,8 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,44 +19,34 @@ import (
 
 // How often dlq replay polls and prints its progress.
 const (
-	replayPollInterval  = 100 * time.Millisecond
-	replayPrintInterval = 2 * time.Second
+	replayPollInterval   = 100 * time.Millisecond
+	replayPrintInterval  = 2 * time.Second
+	replayRepeatInterval = time.Minute // if nothing has changed
 )
 
+// replayArgs holds the arguments of dlq replay.
+type replayArgs struct {
+	dlqChangeArgs
+	options dlq.ReplayOptions
+	noWait  bool
+}
+
 func (a *App) dlqReplayCommand() *cobra.Command {
-	var (
-		c      = dlqChangeArgs{action: "replay"}
-		o      dlq.ReplayOptions
-		noWait bool
-	)
+	c := replayArgs{dlqChangeArgs: dlqChangeArgs{action: "replay"}}
+	o := &c.options
 	cmd := &cobra.Command{
-		Use:   "replay SERVICE_FILE [ID...]",
-		Short: "Redeliver dead letters to their original subscription",
-		Long: `Redeliver dead letters to their original subscription, starting at attempt 1.
-Other subscribers do not see them. Each is deleted once its handler succeeds.
-Select them by ID, with filters, or with --all. Filters and --all need confirmation.
+		Use:   "replay JOURNAL [ID...]",
+		Short: "Redeliver dead letters to their subscription, or to another",
+		Long: `Redeliver dead letters to their subscription, or to the one that --to names,
+starting at attempt 1. Other subscribers do not see them. Each is deleted once its
+handler succeeds. Select them by ID, with filters, or with --all. Filters and --all
+need confirmation.
 
 The service performs the replay. If it is stopped, the replay waits until it
 starts. If it is running, this command shows the progress, and exits with status
 1 unless every message succeeds. Ctrl-C does not stop the replay: use
 longshore dlq cancel.`,
-		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			c.yes = c.yes || len(c.filter.IDs) > 0
-			if err := a.previewOrConfirm(cmd, s, &c); err != nil || c.dryRun {
-				return err
-			}
-			replays, err := interruptible(cmd.Context(), func(ctx context.Context) ([]dlq.Replay, error) {
-				replays, err := s.RequestReplay(ctx, c.filter, o)
-				if err == nil && !noWait {
-					err = a.followReplays(ctx, s, replays)
-				}
-				return replays, err
-			})
-			if err != nil && len(replays) == 0 {
-				return err
-			}
-			return errors.Join(err, a.printReplays(cmd, s, c.output, replays, "Nothing to replay: no dead letters match, or they are already in a replay.\n"))
-		}),
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error { return a.replay(cmd, s, c) }),
 	}
 	c.addFlags(cmd)
 	cmd.Args = cobra.MatchAll(cmd.Args, func(*cobra.Command, []string) error {
@@ -68,18 +58,43 @@ longshore dlq cancel.`,
 		}
 		return nil
 	})
+	cmd.Flags().Var((*nameValue)(&o.ToSubscription), "to", "replay to the subscription `NAME`, without @ENDPOINT")
+	cmd.Flags().Var((*nameValue)(&o.ToEndpoint), "to-endpoint", "replay on the endpoint `NAME` instead of each letter's own")
 	cmd.Flags().Float64Var(&o.Rate, "rate", 0, "replay at most `N` messages per second to each subscription")
 	cmd.Flags().IntVar(&o.Trial, "trial", dlq.DefaultTrial, "start with `N` messages, and stop whenever N fail in a row")
 	cmd.Flags().BoolVar(&o.KeepGoing, "keep-going", false, "do not stop after consecutive failures")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "request the replay and exit without waiting for it")
+	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "request the replay and exit without waiting for it")
 	return cmd
+}
+
+func (a *App) replay(cmd *cobra.Command, s *retries.Store, c replayArgs) error {
+	note, err := s.CheckTargets(cmd.Context(), c.filter, c.options)
+	if err != nil {
+		return usageIfInvalid(err)
+	}
+	a.note(note)
+	c.yes = c.yes || len(c.filter.IDs) > 0
+	if err := a.previewOrConfirm(cmd, s, &c.dlqChangeArgs); err != nil || c.dryRun {
+		return err
+	}
+	replays, err := interruptible(cmd.Context(), func(ctx context.Context) ([]dlq.Replay, error) {
+		replays, err := s.RequestReplay(ctx, c.filter, c.options)
+		if err == nil && !c.noWait {
+			err = a.followReplays(ctx, s, replays)
+		}
+		return replays, usageIfInvalid(err)
+	})
+	if err != nil && len(replays) == 0 {
+		return err
+	}
+	return errors.Join(err, a.printReplays(cmd, s, c.output, replays, "Nothing to replay: no dead letters match, or they are already in a replay.\n"))
 }
 
 // followReplays prints progress until the replays finish or the service stops. It
 // returns an error if a message was not replayed successfully.
 func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq.Replay) error {
-	var shown string
-	for next := time.Now(); ; time.Sleep(replayPollInterval) {
+	var shown []dlq.Replay
+	for shownAt := (time.Time{}); ; time.Sleep(replayPollInterval) {
 		r, err := s.Progress(ctx, replays)
 		if err != nil {
 			return err
@@ -89,14 +104,17 @@ func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq
 			for _, p := range r.Replays {
 				left += p.Failed + p.Pending
 			}
-			if queued := shown == "" && r.Unfinished(); left == 0 || queued {
+			if queued := shown == nil && r.Unfinished(); left == 0 || queued {
 				return nil
 			}
 			return fmt.Errorf("%s not replayed successfully and still stored: see longshore dlq list", retries.CountLetters(left))
 		}
-		if text := r.Text(); text != shown && !time.Now().Before(next) {
-			_, _ = io.WriteString(a.Err, text) // a failure to print progress does not fail the replay
-			shown, next = text, time.Now().Add(replayPrintInterval)
+		if quiet := time.Since(shownAt); quiet >= replayRepeatInterval || quiet >= replayPrintInterval && !slices.Equal(r.Replays, shown) {
+			shown, shownAt = r.Replays, time.Now()
+			a.note(r.Text(shownAt))
+			if slices.ContainsFunc(shown, func(p dlq.Replay) bool { return p.Due.Sub(shownAt) > replayPrintInterval }) {
+				a.note("Press Ctrl-C to stop watching. The replay continues until longshore dlq cancel ends it.\n")
+			}
 		}
 	}
 }
@@ -106,15 +124,15 @@ func (a *App) printReplays(cmd *cobra.Command, s *retries.Store, output string, 
 	if err != nil {
 		return err
 	}
-	return a.print(output, r, cmp.Or(r.Text(), emptyText))
+	return a.print(output, r, cmp.Or(r.Text(time.Now()), emptyText))
 }
 
 func (a *App) dlqReplaysCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "replays SERVICE_FILE",
+		Use:   "replays JOURNAL",
 		Short: "Show the progress of running and recent replays",
-		Args:  exactlyOne("SERVICE_FILE"),
+		Args:  exactlyOne("JOURNAL"),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			replays, err := s.Replays(cmd.Context(), defaultListLimit)
 			if err != nil {
@@ -130,7 +148,7 @@ func (a *App) dlqReplaysCommand() *cobra.Command {
 func (a *App) dlqCancelCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:         "cancel SERVICE_FILE REPLAY_ID",
+		Use:         "cancel JOURNAL REPLAY_ID",
 		Short:       "Cancel a replay and keep its pending dead letters",
 		Args:        fileAndID(&id),
 		Annotations: map[string]string{"listed-by": "replays"},

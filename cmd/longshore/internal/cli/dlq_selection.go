@@ -17,20 +17,15 @@ import (
 )
 
 // letterSelection is the set of dead letters that a command's arguments choose.
-type letterSelection struct {
-	filter   journal.DeadLetterFilter
-	filtered bool
-}
+type letterSelection struct{ filter journal.DeadLetterFilter }
 
 func (s *letterSelection) addFilterFlags(cmd *cobra.Command) {
-	f := &s.filter
-	add := func(name, usage string, set func(string) error) {
-		cmd.Flags().Func(name, usage, func(value string) error { s.filtered = true; return set(value) })
-	}
-	add("endpoint", "only from the endpoint `NAME`", setFilter(&f.Endpoint))
-	add("subscription", "only from the subscription `NAME`", setFilter(&f.Subscription))
+	f, add := &s.filter, cmd.Flags().Func
+	cmd.Flags().Var((*nameValue)(&f.Endpoint), "endpoint", "only from the endpoint `NAME`")
+	cmd.Flags().Var((*nameValue)(&f.Subscription), "subscription", "only from the subscription `NAME`")
 	add("group", "only the error group with this `ID`, as shown by dlq list", func(id string) error { return cmp.Or(checkID(cmd, id), setFilter(&f.Group)(id)) })
 	add("error", "only errors that contain `TEXT`", setFilter(&f.Error))
+	add("text", "only those with `TEXT` in their error, headers or payload; case-sensitive", setFilter(&f.Text))
 	add("message-id", "only the message with this `ID`, as shown in the logs", setFilter(&f.MessageID))
 	add("since", "only those stored since `TIME`: an age such as 2h, a date or an RFC 3339 time", setTime(&f.Since))
 	add("until", "only those stored before `TIME`", setTime(&f.Until))
@@ -58,7 +53,10 @@ func setTime(into *time.Time) func(string) error {
 
 func (s *letterSelection) requireArgs(cmd *cobra.Command, example string) {
 	s.addFilterFlags(cmd)
-	requireSelection(cmd, "dead letters", example, &s.filter.IDs, func() bool { return s.filtered })
+	requireSelection(cmd, "dead letters", example, &s.filter.IDs, func() bool {
+		f := s.filter
+		return cmp.Or(f.Endpoint, f.Subscription, f.Group, f.Error, f.Text, f.MessageID) != "" || !f.Since.IsZero() || !f.Until.IsZero()
+	})
 }
 
 // checkExists fails on an unknown ID.
@@ -95,7 +93,7 @@ func (a *App) previewOrConfirm(cmd *cobra.Command, s *retries.Store, c *dlqChang
 		return nil
 	}
 	now := time.Now()
-	m, err := s.Matches(cmd.Context(), c.filter)
+	m, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Matches, error) { return s.Matches(ctx, c.filter) })
 	if err != nil {
 		return err
 	}

@@ -8,12 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -24,15 +26,11 @@ const (
 	maxListLimit     = 10_000 // limited because a page is built in memory
 )
 
-const journalAccessHelp = `These commands use only the journal, so they need no plugins, brokers or broker
-credentials. If the journal's path is relative, run them in the service's working
-directory.`
-
-// addPageFlags makes cmd take a service file, --limit and --after.
+// addPageFlags makes cmd take a journal, --limit and --after.
 func addPageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
 	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "maximum number of "+items+" to list")
 	cmd.Flags().StringVar(after, "after", "", "start after this `ID`")
-	cmd.Args = cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
+	cmd.Args = cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error {
 		if *limit < 1 || *limit > maxListLimit {
 			return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", *limit, maxListLimit)
 		}
@@ -46,21 +44,21 @@ func addPageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
 func fileAndID(id *string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
-			return errors.New("expected SERVICE_FILE and one ID")
+			return errors.New("expected JOURNAL and one ID")
 		}
 		*id = args[1]
 		return checkID(cmd, *id)
 	}
 }
 
-// requireSelection makes cmd take a service file and one kind of selection: IDs,
+// requireSelection makes cmd take a journal and one kind of selection: IDs,
 // filters or --all. If the user selects nothing, the error suggests exampleFilter. If
 // exampleFilter is empty, selecting nothing means --all.
 func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]string, filtered func() bool) {
 	all := cmd.Flags().Bool("all", false, "select all "+items+" in the journal")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return errors.New("SERVICE_FILE is missing")
+			return errors.New("JOURNAL is missing")
 		}
 		*ids = args[1:]
 		for _, id := range *ids {
@@ -80,7 +78,7 @@ func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]st
 
 func checkID(cmd *cobra.Command, id string) error {
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil || id[0] == '0' {
-		return fmt.Errorf("invalid ID %q: use a number from %s %s", id, cmd.Parent().CommandPath(), cmp.Or(cmd.Annotations["listed-by"], "list"))
+		return fmt.Errorf("invalid ID %s: use a number from %s %s", quoteArg(id), cmd.Parent().CommandPath(), cmp.Or(cmd.Annotations["listed-by"], "list"))
 	}
 	return nil
 }
@@ -98,6 +96,29 @@ func setFilter[T ~string](into *T) func(string) error {
 		*into = T(value)
 		return nil
 	}
+}
+
+// nameValue is a flag that follows the rules of setFilter, and that flagValue can read.
+type nameValue string
+
+func (v *nameValue) Set(value string) error { return setFilter(v)(value) }
+func (v *nameValue) String() string         { return string(*v) }
+func (*nameValue) Type() string             { return "string" }
+
+// flagValue returns the value of a flag, or "" if cmd has no such flag.
+func flagValue(cmd *cobra.Command, name string) string {
+	if f := cmd.Flag(name); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
+// usageIfInvalid gives the exit status for invalid arguments to an error about the user's input.
+func usageIfInvalid(err error) error {
+	if errors.Is(err, fs.ErrInvalid) || errors.Is(err, retries.ErrUnknownTarget) {
+		return &statusError{ExitUsage, err}
+	}
+	return err
 }
 
 func (a *App) requireTerminal(cmd *cobra.Command, action string) error {

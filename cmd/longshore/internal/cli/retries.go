@@ -3,14 +3,12 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 )
 
@@ -29,13 +27,14 @@ service is running. A retry is in one of these states:
 
 ` + journalAccessHelp,
 		Example: `  longshore retries list service.yaml --state parked
-  longshore retries show service.yaml 17
+  longshore retries show retries.db 17
   longshore retries run-now service.yaml --all
   longshore retries cancel service.yaml 17 18`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesCancelCommand())
+	addServiceFlag(cmd)
 	return cmd
 }
 
@@ -46,7 +45,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 		limit         int
 	)
 	cmd := &cobra.Command{
-		Use:   "list SERVICE_FILE",
+		Use:   "list JOURNAL",
 		Short: "List stored retries, oldest first, and the keys they block",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
@@ -65,7 +64,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 func (a *App) retriesShowCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:   "show SERVICE_FILE ID",
+		Use:   "show JOURNAL ID",
 		Short: "Show a retry with its errors, headers and payload",
 		Args:  fileAndID(&id),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
@@ -80,21 +79,8 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	return cmd
 }
 
-// withJournalStore wraps a command's body. It opens the journal of the service file
-// named by the first argument, and closes it afterwards.
-func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		f, err := config.LoadForJournal(args[0], a.Lookup)
-		if err != nil {
-			return err
-		}
-		s, err := retries.Open(cmd.Context(), f)
-		if err != nil {
-			return &journalError{f, err}
-		}
-		return errors.Join(run(cmd, s), s.Close())
-	}
-}
+// note writes text to standard error. A failure to do so does not fail the command.
+func (a *App) note(text string) { _, _ = io.WriteString(a.Err, text) }
 
 func (a *App) print(output string, result any, text string) error {
 	if output == "json" {

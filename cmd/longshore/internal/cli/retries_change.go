@@ -19,7 +19,7 @@ func (a *App) retriesRunNowCommand() *cobra.Command {
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "run-now SERVICE_FILE [ID...]",
+		Use:   "run-now JOURNAL [ID...]",
 		Short: "Run retries now instead of after their delay",
 		Long: `Run retries now instead of after their delay. Select them by ID, with filters,
 or with --all.
@@ -52,12 +52,12 @@ Held messages still wait for earlier messages with the same key.`,
 
 func (a *App) retriesCancelCommand() *cobra.Command {
 	var (
-		sel    retrySelection
-		output string
-		yes    bool
+		sel         retrySelection
+		output      string
+		dryRun, yes bool
 	)
 	cmd := &cobra.Command{
-		Use:   "cancel SERVICE_FILE [ID...]",
+		Use:   "cancel JOURNAL [ID...]",
 		Short: "Delete retries permanently",
 		Long: `Delete retries permanently, without a dead letter. Select them by ID, with
 filters, or with --all. Filters and --all need confirmation.
@@ -68,6 +68,13 @@ the same key.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
+			}
+			if dryRun {
+				r, err := s.Preview(cmd.Context(), sel.Filter)
+				if err != nil {
+					return err
+				}
+				return a.print(output, retries.Change(r), changeText("Would cancel %s.\n", "Would skip", r))
 			}
 			cancel := func(ctx context.Context) (journal.Result, error) { return s.Cancel(ctx, sel.Filter) }
 			if len(sel.IDs) == 0 && !yes {
@@ -85,6 +92,7 @@ the same key.`,
 		}),
 	}
 	sel.requireArgs(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the selected retries and change nothing")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
@@ -106,9 +114,13 @@ func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filt
 // applyChange applies a change and prints its counts, even if an error or a signal cut it short.
 func (a *App) applyChange(ctx context.Context, output, format string, apply func(context.Context) (journal.Result, error)) (journal.Result, error) {
 	r, err := interruptible(ctx, apply)
+	return r, errors.Join(err, a.print(output, retries.Change(r), changeText(format, "Skipped", r)))
+}
+
+func changeText(format, skipped string, r journal.Result) string {
 	text := fmt.Sprintf(format, retries.Count(r.Changed))
 	if r.Publishing > 0 {
-		text += fmt.Sprintf("Skipped %s that the service is running or publishing.\n", retries.Count(r.Publishing))
+		text += fmt.Sprintf("%s %s that the service is running or publishing.\n", skipped, retries.Count(r.Publishing))
 	}
-	return r, errors.Join(err, a.print(output, retries.Change(r), text))
+	return text
 }

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,9 @@ import (
 type retrySelection struct{ journal.Filter }
 
 func (s *retrySelection) addFilterFlags(cmd *cobra.Command) {
-	cmd.Flags().Func("endpoint", "only retries for the endpoint `NAME`", setFilter(&s.Endpoint))
-	cmd.Flags().Func("subscription", "only retries from the subscription `NAME`", setFilter(&s.Subscription))
+	cmd.Flags().Var((*nameValue)(&s.Endpoint), "endpoint", "only retries for the endpoint `NAME`")
+	cmd.Flags().Var((*nameValue)(&s.Subscription), "subscription", "only retries from the subscription `NAME`")
+	cmd.Flags().Func("message-id", "only the message with this `ID`, as shown in the logs", setFilter(&s.MessageID))
 	cmd.Flags().Func("key", "only messages with this keep_order `KEY`", setFilter(&s.OrderKey))
 	const states = "waiting, held, running, parked or publishing"
 	cmd.Flags().Func("state", "only retries in this `STATE`: "+states, func(value string) error {
@@ -30,10 +32,12 @@ func (s *retrySelection) addFilterFlags(cmd *cobra.Command) {
 	})
 }
 
-// requireArgs makes cmd take a service file and exactly one of IDs, filters and --all.
+// requireArgs makes cmd take a journal and exactly one of IDs, filters and --all.
 func (s *retrySelection) requireArgs(cmd *cobra.Command) {
 	s.addFilterFlags(cmd)
-	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool { return s.Endpoint != "" || s.Subscription != "" || s.State != "" || s.OrderKey != "" })
+	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool {
+		return cmp.Or(s.Endpoint, s.Subscription, string(s.State), s.OrderKey, s.MessageID) != ""
+	})
 }
 
 // checkExists fails on an unknown ID, before anything is changed.

@@ -33,7 +33,7 @@ func (a *App) pubCommand() *cobra.Command {
 		Example: `  longshore pub service.yaml in orders '{"id":1}' -H tenant:north
   longshore pub -t mqtt -s url=mqtt://localhost --option retain=true status up`,
 		Args: f.checkArgs(1),
-		RunE: a.sendAction(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+		RunE: a.sendAction(&f, shell.Send, func(ctx context.Context, c *shell.Client, m core.Message) error {
 			sent, err := c.Publish(ctx, m, f.count)
 			if sent.Published == 0 {
 				return err
@@ -73,7 +73,7 @@ The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
 ` + targetHelp,
 		Example: `  longshore request -t zmq -s pattern=rpc -s connect=tcp://localhost:5555 price '{"id":1}'`,
 		Args:    f.checkArgs(1),
-		RunE: a.sendAction(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+		RunE: a.sendAction(&f, shell.Request, func(ctx context.Context, c *shell.Client, m core.Message) error {
 			return c.Request(ctx, m, f.count, a.shellPrinter(&f).Print)
 		}),
 	}
@@ -84,9 +84,9 @@ The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
 }
 
 // sendAction returns the body of a command that sends a message.
-func (a *App) sendAction(f *shellFlags, send func(context.Context, *shell.Client, core.Message) error) func(*cobra.Command, []string) error {
+func (a *App) sendAction(f *shellFlags, mode shell.Mode, send func(context.Context, *shell.Client, core.Message) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		client, err := a.shellClient(cmd, f, args, shell.Send)
+		client, err := a.shellClient(cmd, f, args, mode)
 		if err != nil {
 			return err
 		}

@@ -136,33 +136,47 @@ func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error
 }
 
 func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m core.Message, err error) {
-	for _, header := range f.headers {
-		name, value, ok := strings.Cut(header, ":")
-		if name = strings.TrimSpace(name); !ok || name == "" {
-			return m, &usageError{cmd.CommandPath(), fmt.Errorf("invalid header %q: use key:value", header)}
-		}
-		m.Headers = append(m.Headers, core.Header{Name: name, Value: []byte(strings.TrimSpace(value))})
+	if m.Headers, err = parseHeaders(cmd, f.headers); err != nil {
+		return m, err
 	}
-	in := a.In
-	switch {
-	case len(args) > f.targetArgCount():
+	if len(args) > f.targetArgCount() {
 		m.Payload = []byte(args[f.targetArgCount()])
 		return m, nil
-	case f.file != "" && f.file != "-":
-		if in, err = os.Open(f.file); err != nil {
-			return m, fmt.Errorf("read payload: %w", err)
+	}
+	m.Payload, err = a.readPayload(cmd, f.file)
+	return m, err
+}
+
+func parseHeaders(cmd *cobra.Command, flags []string) (headers core.Headers, err error) {
+	for _, header := range flags {
+		name, value, ok := strings.Cut(header, ":")
+		if name = strings.TrimSpace(name); !ok || name == "" {
+			return nil, &usageError{cmd.CommandPath(), fmt.Errorf("invalid header %q: use key:value", header)}
+		}
+		headers = append(headers, core.Header{Name: name, Value: []byte(strings.TrimSpace(value))})
+	}
+	return headers, nil
+}
+
+// readPayload reads a file, or standard input if path is empty or "-".
+func (a *App) readPayload(cmd *cobra.Command, path string) (payload []byte, err error) {
+	in := a.In
+	switch {
+	case path != "" && path != "-":
+		if in, err = os.Open(path); err != nil {
+			return nil, fmt.Errorf("read payload: %w", err)
 		}
 		defer func() { _ = in.Close() }() // a close error cannot affect data already read
 	case term.IsTerminal(in):
-		_, _ = fmt.Fprintln(a.Err, "Type the payload, then press Ctrl-D.")
+		a.note("Type the payload, then press Ctrl-D.\n")
 	}
-	if m.Payload, err = io.ReadAll(io.LimitReader(in, frame.MaxPayload+1)); err != nil {
-		return m, fmt.Errorf("read payload: %w", err)
+	if payload, err = io.ReadAll(io.LimitReader(in, frame.MaxPayload+1)); err != nil {
+		return nil, fmt.Errorf("read payload: %w", err)
 	}
-	if len(m.Payload) > frame.MaxPayload {
-		return m, &usageError{cmd.CommandPath(), fmt.Errorf("the payload exceeds %d MiB: split it into several messages", frame.MaxPayload>>20)}
+	if len(payload) > frame.MaxPayload {
+		return nil, &usageError{cmd.CommandPath(), fmt.Errorf("the payload exceeds %d MiB: split it into several messages", frame.MaxPayload>>20)}
 	}
-	return m, nil
+	return payload, nil
 }
 
 func (a *App) shellPrinter(f *shellFlags) shell.Printer {

@@ -72,7 +72,7 @@ func read(path, kind string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
-	if bytes.HasPrefix(text, []byte("SQLite format 3\x00")) {
+	if bytes.HasPrefix(text, []byte(sqliteMagic)) {
 		return nil, &Error{File: path, Problems: []Problem{{
 			Position: Position{1, 1}, Message: "this is a journal or another SQLite database", Fix: "pass the " + kind + " instead",
 		}}}

@@ -6,10 +6,10 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -28,27 +28,13 @@ type Matches struct {
 
 // LetterSummary describes a dead letter without its message.
 type LetterSummary struct {
-	ID           string    `json:"id"`
-	MessageID    string    `json:"message_id"`
-	Group        string    `json:"group"`
-	Time         time.Time `json:"time"`
-	Endpoint     string    `json:"endpoint"`
-	Subscription string    `json:"subscription"`
-	Name         string    `json:"name"`
-	Error        string    `json:"error"`
-	Size         int       `json:"payload_bytes"`
-	Replay       string    `json:"replay,omitempty"` // ID of the running replay that includes it, if any
-	Damaged      bool      `json:"damaged,omitempty"`
-	dlq.Details
+	letterfile.Summary
 
 	preview string
 }
 
-// Letter is the output of dlq show, and a line of dlq export.
-type Letter struct {
-	LetterSummary
-	Content
-}
+// Letter is the output of dlq show.
+type Letter struct{ letterfile.Letter }
 
 // Replays is the output of dlq replay, dlq replays and dlq cancel.
 type Replays struct {
@@ -56,45 +42,54 @@ type Replays struct {
 	Running bool         `json:"service_running"`
 }
 
-// NewLetter returns the report of a dead letter.
-func NewLetter(l journal.DeadLetter) Letter {
-	return Letter{newLetterSummary(l), newContent(l.Message)}
-}
-
-func newLetterSummary(l journal.DeadLetter) LetterSummary {
-	s := LetterSummary{
-		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Time: l.Time.UTC(), Endpoint: l.Endpoint, Subscription: l.Subscription,
-		Name: l.Message.Name, Error: l.Error, Size: len(l.Message.Payload), Replay: l.Replay, Details: l.Details,
-		preview: term.Escape(string(l.Message.Payload), cellLimit),
-	}
-	if l.Err != nil {
-		s.Damaged, s.Error = true, l.Err.Error()
-	}
-	return s
-}
-
-// Letters yields the matching dead letters after afterID, oldest first.
-func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter, afterID string) iter.Seq2[journal.DeadLetter, error] {
-	return paged(afterID, func(l journal.DeadLetter) string { return l.ID }, func(afterID string) ([]journal.DeadLetter, error) {
+// Letters yields the matching dead letters, oldest first.
+func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter) iter.Seq2[journal.DeadLetter, error] {
+	return paged("", func(l journal.DeadLetter) string { return l.ID }, func(afterID string) ([]journal.DeadLetter, error) {
 		return s.DeadLetters(ctx, f, journal.Page{After: afterID, Limit: batchSize})
 	})
 }
 
 // LetterPage returns up to limit matching dead letters after afterID.
 func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afterID string, limit int) (p LetterPage, err error) {
-	p.Letters = []LetterSummary{}
-	for l, err := range s.Letters(ctx, f, afterID) {
+	p.Letters, p.Groups = []LetterSummary{}, []journal.DeadLetterGroup{}
+	var ids []string
+	for after, more := afterID, true; more && p.NextAfter == ""; {
+		page, err := s.DeadLetters(ctx, f, journal.Page{After: after, Limit: limit + 1 - len(ids)})
 		if err != nil {
 			return p, err
 		}
-		if len(p.Letters) == limit {
-			p.NextAfter = p.Letters[limit-1].ID
-			break
+		more = mayBeCut(page)
+		for _, l := range page {
+			if len(ids) == limit {
+				p.NextAfter = after
+				break
+			}
+			after, ids = l.ID, append(ids, l.ID)
+			p.Letters = append(p.Letters, LetterSummary{letterfile.NewSummary(l), term.Escape(string(l.Message.Payload), cellLimit)})
 		}
-		p.Letters = append(p.Letters, newLetterSummary(l))
+	}
+	// If the page has all the matches, count them without another search.
+	if afterID == "" && p.NextAfter == "" {
+		if len(ids) == 0 {
+			return p, nil
+		}
+		f.IDs = ids
 	}
 	p.Matches, err = s.Matches(ctx, f)
 	return p, err
+}
+
+// mayBeCut reports whether a journal may have ended a page early because of its size. Asking
+// for the next page would settle that too, but repeats the end of a search.
+func mayBeCut(page []journal.DeadLetter) bool {
+	const small = 1 << 20 // far below the journals' 16 MiB
+	size := 0
+	for _, l := range page {
+		if size += l.Message.Size(); size > small || l.Err != nil || l.Original != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Matches counts the matching dead letters.

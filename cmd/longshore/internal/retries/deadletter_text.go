@@ -3,6 +3,7 @@
 package retries
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -68,11 +69,16 @@ func (l Letter) Text() string {
 	for line := range strings.Lines(l.Stack) {
 		b.add("Stack", strings.TrimSpace(line))
 	}
-	return b.finishWithContent(l.Content)
+	b.addContent(l.Content, "Header", "Payload")
+	if l.Original != nil {
+		b.add("Edited", l.Edited.UTC().Format(time.RFC3339))
+		b.addContent(l.Original.Content, "Original header", "Original payload")
+	}
+	return align(b.String())
 }
 
-// Text formats one line for each replay.
-func (r Replays) Text() string {
+// Text formats each replay, with the reason if it waits or has stopped.
+func (r Replays) Text(now time.Time) string {
 	var b strings.Builder
 	for _, p := range r.Replays {
 		state := string(p.State)
@@ -80,7 +86,11 @@ func (r Replays) Text() string {
 			state = "waiting for the service to start"
 		}
 		fmt.Fprintf(&b, "Replay %s to %s: %d succeeded, %d failed, %d pending (%s)\n",
-			p.ID, sourceCell(p.Endpoint, p.Subscription), p.Succeeded, p.Failed, p.Pending, state)
+			p.ID, sourceCell(cmp.Or(p.ToEndpoint, p.Endpoint), cmp.Or(p.ToSubscription, p.Subscription)), p.Succeeded, p.Failed, p.Pending, state)
+		if p.Waiting > 0 {
+			fmt.Fprintf(&b, "  %d waiting for a retry; the first is due at %s (%s) and failed with: %s\n",
+				p.Waiting, p.Due.UTC().Format(time.RFC3339), relativeTime(p.Due, now), term.Escape(p.Error, valueLimit))
+		}
 		if p.Reason != "" {
 			fmt.Fprintf(&b, "  %s\n", term.Escape(p.Reason, valueLimit))
 		}

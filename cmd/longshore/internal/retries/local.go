@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -26,13 +27,13 @@ type LocalTotal struct {
 
 // HeldKey is a key whose later messages wait behind a retry or a dead letter.
 type HeldKey struct {
-	Endpoint     string    `json:"endpoint"`
-	Subscription string    `json:"subscription"`
-	Key          Bytes     `json:"key"`
-	Held         int       `json:"held"`
-	Retry        string    `json:"retry,omitempty"`
-	Due          time.Time `json:"due,omitzero"` // when Retry is due
-	DeadLetter   string    `json:"dead_letter,omitempty"`
+	Endpoint     string           `json:"endpoint"`
+	Subscription string           `json:"subscription"`
+	Key          letterfile.Bytes `json:"key"`
+	Held         int              `json:"held"`
+	Retry        string           `json:"retry,omitempty"`
+	Due          time.Time        `json:"due,omitzero"` // when Retry is due
+	DeadLetter   string           `json:"dead_letter,omitempty"`
 }
 
 func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {
@@ -48,7 +49,7 @@ func (s *Store) heldKeys(ctx context.Context, f journal.Filter, limit int) ([]He
 	held, err := s.HeldKeys(ctx, f, limit)
 	keys := make([]HeldKey, len(held))
 	for i, k := range held {
-		keys[i] = HeldKey{k.Endpoint, k.Subscription, newBytes([]byte(k.Key)), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
+		keys[i] = HeldKey{k.Endpoint, k.Subscription, letterfile.NewBytes([]byte(k.Key)), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
 	}
 	return keys, err
 }
@@ -92,7 +93,7 @@ func heldKeysText(keys []HeldKey, now time.Time) string {
 			holder = "retry " + k.Retry + ", due " + relativeTime(k.Due, now)
 			byRetry = "To release a key from its retry: longshore retries run-now, or retries cancel.\n"
 		}
-		fmt.Fprintf(&b, "%s\t%s\t%d\t%s\n", term.Escape(string(k.Key.raw), patternLimit), sourceCell(k.Endpoint, k.Subscription), k.Held, holder)
+		fmt.Fprintf(&b, "%s\t%s\t%d\t%s\n", term.Escape(string(k.Key.Raw), patternLimit), sourceCell(k.Endpoint, k.Subscription), k.Held, holder)
 	}
 	if len(keys) > shownKeys {
 		b.WriteString("More keys are held. Use --key, or --output json with --limit.\n")

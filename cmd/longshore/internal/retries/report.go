@@ -3,15 +3,11 @@
 package retries
 
 import (
-	"bytes"
-	"encoding/base64"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -36,20 +32,21 @@ type Total struct {
 
 // Summary describes a retry without its message.
 type Summary struct {
-	ID           string        `json:"id"`
-	State        journal.State `json:"state"`
-	Kind         string        `json:"kind"`
-	Due          time.Time     `json:"due"`
-	Endpoint     string        `json:"endpoint"` // the destination's endpoint, or the subscription's for a local retry
-	Name         string        `json:"name"`
-	From         string        `json:"from"`
-	Subscription string        `json:"subscription"`
-	Attempt      uint64        `json:"attempt"`
-	Failures     int           `json:"publish_failures"`
-	Error        string        `json:"error,omitempty"`
-	Size         int           `json:"payload_bytes"`
-	Orphaned     bool          `json:"orphaned"`      // the service file no longer has its endpoint or subscription
-	Key          *Bytes        `json:"key,omitempty"` // the ordering key, for a local retry with keep_order
+	ID           string            `json:"id"`
+	MessageID    string            `json:"message_id,omitempty"`
+	State        journal.State     `json:"state"`
+	Kind         string            `json:"kind"`
+	Due          time.Time         `json:"due"`
+	Endpoint     string            `json:"endpoint"` // the destination's endpoint, or the subscription's for a local retry
+	Name         string            `json:"name"`
+	From         string            `json:"from"`
+	Subscription string            `json:"subscription"`
+	Attempt      uint64            `json:"attempt"`
+	Failures     int               `json:"publish_failures"`
+	Error        string            `json:"error,omitempty"` // why its publish failed, or else why its handler did
+	Size         int               `json:"payload_bytes"`
+	Orphaned     bool              `json:"orphaned"`      // the service file no longer has its endpoint or subscription
+	Key          *letterfile.Bytes `json:"key,omitempty"` // the ordering key, for a local retry with keep_order
 
 	preview string
 	local   bool
@@ -58,28 +55,8 @@ type Summary struct {
 // Detail is the output of retries show.
 type Detail struct {
 	Summary
-	History []dlq.Attempt `json:"history,omitempty"` // earlier attempts; local retries only
-	Content
-}
-
-// Content is a message's headers and payload.
-type Content struct {
-	Headers []Header `json:"headers"`
-	Payload Bytes    `json:"payload"`
-}
-
-// Header is a message header.
-type Header struct {
-	Name  string `json:"name"`
-	Value Bytes  `json:"value"`
-}
-
-// Bytes is message data in JSON, whose strings cannot hold arbitrary bytes.
-type Bytes struct {
-	Text   *string `json:"text,omitempty"` // set if the data is printable UTF-8
-	Base64 string  `json:"base64"`
-
-	raw []byte
+	History []dlq.Attempt `json:"history,omitempty"` // the known attempts, oldest first
+	letterfile.Content
 }
 
 // Change is the output of retries run-now and retries cancel.
@@ -97,10 +74,13 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: e.Reason,
 		Size: len(c.Message.Payload), Orphaned: orphaned, preview: term.Escape(string(c.Message.Payload), cellLimit), local: e.Local,
 	}
-	if e.OrderKey != "" {
-		s.Key = new(newBytes([]byte(e.OrderKey)))
+	if e.Err == nil {
+		s.MessageID = c.Message.ID()
 	}
-	if n := len(e.History); n > 0 {
+	if e.OrderKey != "" {
+		s.Key = new(letterfile.NewBytes([]byte(e.OrderKey)))
+	}
+	if n := len(e.History); n > 0 && s.Error == "" {
 		s.Error = e.History[n-1].Error
 	}
 	switch {
@@ -117,22 +97,5 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 }
 
 func newDetail(e journal.Entry, orphaned bool) Detail {
-	return Detail{newSummary(e, orphaned), e.History, newContent(e.Copy.Message)}
-}
-
-func newContent(m core.Message) Content {
-	c := Content{Headers: []Header{}, Payload: newBytes(m.Payload)}
-	for _, h := range m.Headers {
-		c.Headers = append(c.Headers, Header{h.Name, newBytes(h.Value)})
-	}
-	return c
-}
-
-func newBytes(data []byte) Bytes {
-	b := Bytes{Base64: base64.StdEncoding.EncodeToString(data), raw: data}
-	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' }
-	if utf8.Valid(data) && !bytes.ContainsFunc(data, control) {
-		b.Text = new(string(data))
-	}
-	return b
+	return Detail{newSummary(e, orphaned), e.History, letterfile.NewContent(e.Copy.Message)}
 }

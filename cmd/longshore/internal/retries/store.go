@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 // batchSize limits the entries that one journal call reads or cancels.
@@ -29,20 +30,21 @@ const batchSize = 1000
 // Store is the journal of a service, which may be running.
 type Store struct {
 	journal.Inspector
+	journal.Editor
 	io.Closer
-	file *config.File
+	file *config.File // nil without a service file
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is
 	// reported as orphaned.
 	hasRunningReplicas bool
 }
 
-// Open opens the journal that f configures. It never creates or migrates one.
-func Open(ctx context.Context, f *config.File) (*Store, error) {
-	if f.Journal.Postgres != "" {
-		return openPostgres(ctx, f)
+// Open opens a journal. It never creates or migrates one. f is the service file, or nil.
+func Open(ctx context.Context, c storage.Config, f *config.File) (*Store, error) {
+	if c.Postgres != "" {
+		return openPostgres(ctx, c, f)
 	}
-	path := f.Journal.Path
+	path := c.Path
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		fix := "start the service to create it"
@@ -54,18 +56,18 @@ func Open(ctx context.Context, f *config.File) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Inspector: admin, Closer: admin, file: f}, nil
+	return &Store{Inspector: admin, Editor: admin, Closer: admin, file: f}, nil
 }
 
-func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
-	j, err := postgres.Open(ctx, f.Journal.Storage().WithoutMigration())
-	if errors.Is(err, pgjournal.ErrNeedsMigration) && f.Journal.Migrates() {
+func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store, error) {
+	j, err := postgres.Open(ctx, c.WithoutMigration())
+	if errors.Is(err, pgjournal.ErrNeedsMigration) && c.Migrate {
 		return nil, fmt.Errorf("%w, or start the service", err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{Inspector: j.Admin(), Closer: j, file: f}
+	s := &Store{Inspector: j.Admin(), Editor: j.Admin().(journal.Editor), Closer: j, file: f}
 	if s.hasRunningReplicas, err = s.HostRunning(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -119,6 +121,21 @@ func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
 	return ids, nil
 }
 
+// Preview returns what Cancel would report now.
+func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result, err error) {
+	for e, err := range s.entries(ctx, f, "", batchSize) {
+		switch {
+		case err != nil:
+			return r, err
+		case e.State == journal.StateRunning || e.State == journal.StatePublishing:
+			r.Publishing++
+		default:
+			r.Changed++
+		}
+	}
+	return r, nil
+}
+
 // CancelIDs cancels the given retries in batches. ids must be in the order in which
 // they were stored. An empty list cancels nothing.
 func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
@@ -144,11 +161,11 @@ func (s *Store) orphaned(e journal.Entry) bool {
 }
 
 func (s *Store) lacksEndpoint(name string) bool {
-	return !s.hasRunningReplicas && s.file.Endpoints[name] == nil
+	return s.file != nil && !s.hasRunningReplicas && s.file.Endpoints[name] == nil
 }
 
 func (s *Store) lacksSubscription(endpoint, name string) bool {
-	return !s.hasRunningReplicas && !s.file.MayHave(endpoint, name)
+	return s.file != nil && !s.hasRunningReplicas && !s.file.MayHave(endpoint, name)
 }
 
 // entries yields the matching entries, and holds at most n in memory.

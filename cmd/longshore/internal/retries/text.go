@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/letterfile"
 	"github.com/longshore-go/longshore/internal/redact"
 	"github.com/longshore-go/longshore/internal/term"
 )
@@ -50,7 +51,7 @@ func (p Page) Text(now time.Time) string {
 		}
 		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", s.ID, s.State, s.Kind, s.dueIn(now), s.Attempt, endpoint, term.Escape(s.Name, cellLimit))
 		if keyTitle != "" {
-			b.WriteString(term.Escape(string(cmp.Or(s.Key, &Bytes{}).raw), cellLimit) + "\t")
+			b.WriteString(term.Escape(string(cmp.Or(s.Key, &letterfile.Bytes{}).Raw), cellLimit) + "\t")
 		}
 		b.WriteString(s.preview + "\n")
 	}
@@ -75,6 +76,7 @@ func (p Page) Text(now time.Time) string {
 func (d Detail) Text(now time.Time) string {
 	var b detailBuilder
 	b.add("ID", d.ID)
+	b.add("Message ID", d.MessageID)
 	b.add("State", d.State)
 	b.add("Kind", d.Kind)
 	if d.State == journal.StateHeld {
@@ -87,7 +89,9 @@ func (d Detail) Text(now time.Time) string {
 	} else {
 		d.addCopy(&b)
 	}
-	return b.finishWithContent(d.Content)
+	b.addHistory(d.History)
+	b.addContent(d.Content, "Header", "Payload")
+	return align(b.String())
 }
 
 func (d Detail) addLocal(b *detailBuilder) {
@@ -97,13 +101,12 @@ func (d Detail) addLocal(b *detailBuilder) {
 	}
 	b.add("Name", d.Name)
 	if d.Key != nil {
-		b.add("Key", string(d.Key.raw))
+		b.add("Key", string(d.Key.Raw))
 	}
 	b.add("Failed attempts", d.Attempt)
 	if d.Error != "" {
 		b.add("Last error", d.Error)
 	}
-	b.addHistory(d.History)
 }
 
 func (d Detail) addCopy(b *detailBuilder) {
@@ -115,9 +118,12 @@ func (d Detail) addCopy(b *detailBuilder) {
 	if d.Orphaned {
 		b.add("Orphaned", d.Endpoint+" is "+orphanedNote("endpoint"))
 	}
-	if d.Error != "" {
+	if d.Failures > 0 || d.Kind == kindDamaged {
 		b.add("Publish failures", d.Failures)
 		b.add("Last error", d.Error)
+	}
+	if n := len(d.History); n > 0 {
+		b.add("Handler error", d.History[n-1].Error)
 	}
 }
 
@@ -138,21 +144,20 @@ func (b *detailBuilder) addHistory(history []dlq.Attempt) {
 	}
 }
 
-// finishWithContent adds a message and returns the whole view.
-func (b *detailBuilder) finishWithContent(c Content) string {
+// addContent adds a message, with the given labels for its headers and its payload.
+func (b *detailBuilder) addContent(c letterfile.Content, header, payload string) {
 	for _, h := range c.Headers {
-		value := string(h.Value.raw)
+		value := string(h.Value.Raw)
 		if redact.Header(h.Name) {
 			value = "(redacted; use --output json)"
 		}
-		b.add("Header", h.Name+": "+value)
+		b.add(header, h.Name+": "+value)
 	}
-	b.add("Payload bytes", len(c.Payload.raw))
-	b.add("Payload", string(c.Payload.raw))
-	if len(c.Payload.raw) > valueLimit {
+	b.add(payload+" bytes", len(c.Payload.Raw))
+	b.add(payload, string(c.Payload.Raw))
+	if len(c.Payload.Raw) > valueLimit {
 		b.WriteString("Use --output json for the whole payload.\n")
 	}
-	return align(b.String())
 }
 
 // Count returns "1 retry" or "n retries".

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/letterfile"
 )
 
 func TestDetailViewsHideCredentials(t *testing.T) {
-	c := newContent(core.Message{Headers: core.Headers{
+	c := letterfile.NewContent(core.Message{Headers: core.Headers{
 		{Name: "Authorization", Value: []byte("hidden")}, {Name: core.EncodedHeader, Value: []byte("hidden")}, {Name: "tenant", Value: []byte("north")},
 	}})
-	for _, text := range []string{Letter{Content: c}.Text(), Detail{Content: c}.Text(time.Now())} {
+	for _, text := range []string{Letter{letterfile.Letter{Content: c, Original: &letterfile.Message{Content: c}}}.Text(), Detail{Content: c}.Text(time.Now())} {
 		if strings.Contains(text, "hidden") || !strings.Contains(text, "tenant: north") {
 			t.Error(text)
 		}

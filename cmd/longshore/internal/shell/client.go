@@ -51,12 +51,6 @@ func New(t Target, log *slog.Logger) (*Client, error) {
 	return c, nil
 }
 
-// Connect connects and disconnects.
-func (c *Client) Connect(ctx context.Context) error {
-	h, _ := c.newHost()
-	return c.whileRunning(ctx, h, func(context.Context) error { return nil })
-}
-
 // Sent counts confirmed publishes.
 type Sent struct {
 	Published int `json:"published"`

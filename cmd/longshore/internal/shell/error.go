@@ -33,7 +33,10 @@ func (c *Client) Explain(err error) error {
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded):
 			f.Fix = "check the address, or raise --timeout"
-		case c.endpoint.Transport == "file" && c.target.Mode == Send && InUse(f.Err):
+		case c.endpoint.Transport == "file" && strings.HasSuffix(f.Option, "existing_only"):
+			f.Option, f.Message = "", fmt.Sprintf("there is no stream file at %v", c.endpoint.Settings["path"])
+			f.Fix = "check the path and the working directory, or create the file with longshore pub or by starting its writer"
+		case c.endpoint.Transport == "file" && c.target.Mode == Send && inUse(f.Err):
 			f.Fix += ". A service leaves a file free for pub if it reads with options: {group: NAME} and publishes elsewhere"
 		}
 		lines[i] = f.String()
@@ -44,8 +47,8 @@ func (c *Client) Explain(err error) error {
 	return &startError{strings.Join(lines, "\n"), err}
 }
 
-// InUse reports whether err means that another process holds a file or an address.
-func InUse(err error) bool {
+// inUse reports whether err means that another process holds a file or an address.
+func inUse(err error) bool {
 	fault, ok := errors.AsType[*core.Fault](err)
 	return ok && fault.Code == core.FaultConflict
 }

@@ -10,8 +10,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -54,7 +54,7 @@ func (p Printer) Print(m core.Message) error {
 func escape[T string | []byte](text T) string { return term.Escape(string(text), len(text)) }
 
 func jsonLine(out *bytes.Buffer, m core.Message) error {
-	line, err := json.Marshal(retries.NewMessage(m))
+	line, err := json.Marshal(letterfile.NewMessage(m))
 	// json.Marshal leaves C1 control characters and text direction overrides unescaped.
 	// Terminals act on them, so escape them here.
 	for _, r := range string(line) {

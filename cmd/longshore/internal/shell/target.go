@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/internal/identity"
 )
 
 // Mode is what a client does with its endpoint.
@@ -26,8 +27,8 @@ type Mode int
 
 // The modes.
 const (
-	Probe   Mode = iota // only connect
-	Send                // publish or request
+	Send    Mode = iota // publish
+	Request             // send a request and read its reply
 	Watch               // subscribe, taking no messages from other consumers
 	Consume             // subscribe, even if that takes messages from other consumers
 )
@@ -63,20 +64,17 @@ func (t Target) resolve() (e config.Endpoint, options map[string]any, err error)
 	}
 	settings, options := map[string]any{}, map[string]any{}
 	maps.Copy(settings, e.Settings)
+	identity.Remove(e.Transport, settings, t.Timeout)
 	switch e.Transport {
 	case "file":
-		delete(settings, "end_with_eos") // an end-of-stream marker would end the service's subscriptions
-	case "mqtt":
-		for _, name := range []string{"client_id", "clean_start", "session_expiry", "will"} {
-			delete(settings, name)
+		if t.subscribes() || t.Mode == Request {
+			settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
 		}
-		settings["connect_timeout"] = t.Timeout.String()
+	case "mqtt":
 		if t.subscribes() && strings.ContainsAny(t.Name, "+#") {
 			options["filter"] = true
 		}
 	case "pulsar":
-		delete(settings, "producer_name")
-		settings["connect_timeout"] = t.Timeout.String()
 		if t.subscribes() && !t.hasExplicitGroup() {
 			options["subscription"], options["temporary"] = "longshore-sub-"+rand.Text(), true
 			// Keep the receiver queue small, because the plugin never shrinks it for a
@@ -115,8 +113,8 @@ func (t Target) hasExplicitGroup() bool {
 	return t.Options["group"] != nil || t.Options["subscription"] != nil || t.Settings["default_subscription"] != nil
 }
 
-// ServiceReads reports whether the service subscribes on the endpoint.
-func (t Target) ServiceReads() bool {
+// serviceReads reports whether the service subscribes on the endpoint.
+func (t Target) serviceReads() bool {
 	return slices.ContainsFunc(t.File.Subscriptions, func(s *config.Subscription) bool { return s.From == t.Endpoint })
 }
 
@@ -132,13 +130,13 @@ func (t Target) adaptZMQ(settings map[string]any) error {
 	if address, ok := t.Settings["connect"].(string); ok {
 		settings["connect"] = []any{address}
 	}
-	if !explicit && t.File != nil && t.Mode != Probe {
+	if !explicit && t.File != nil {
 		verb := "send"
-		if t.ServiceReads() {
+		if t.serviceReads() {
 			verb = "receive"
 		}
 		bind, binds := settings["bind"].(string)
-		switch sameSide := t.ServiceReads() == t.subscribes(); {
+		switch sameSide := t.serviceReads() == t.subscribes(); {
 		case binds && sameSide:
 			return fmt.Errorf("the service binds %s to %s, and only one process can: to replace a stopped service, add --set bind=ADDRESS", bind, verb)
 		case !binds && !sameSide:

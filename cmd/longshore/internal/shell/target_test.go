@@ -41,7 +41,7 @@ subscriptions:
 		set, want values
 		refusal   string
 	}{
-		{endpoint: "mqtt", mode: Probe, want: values{"url": "u", "connect_timeout": "1s"}},
+		{endpoint: "mqtt", mode: Send, want: values{"url": "u", "connect_timeout": "1s"}},
 		{endpoint: "mqtt", mode: Send, set: values{"client_id": "b"}, want: values{"url": "u", "connect_timeout": "1s", "client_id": "b"}},
 		{endpoint: "pulsar", mode: Send, want: values{"connect_timeout": "1s"}},
 		{endpoint: "file", mode: Send, want: values{"path": "p"}},

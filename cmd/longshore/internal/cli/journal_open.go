@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/internal/storage"
+)
+
+const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put
+the URL's password in PGPASSWORD, where other users cannot see it, and add
+--service if the database holds several services. These commands need no plugins
+or brokers. If a service file gives a relative path, run them in the service's
+working directory.`
+
+func addServiceFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().Var(new(nameValue), "service", "with a PostgreSQL URL, the service's `NAME`; set the password in PGPASSWORD")
+}
+
+// withJournalStore wraps a command's body. It opens the journal that the first argument
+// names, and closes it afterwards.
+func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s, err := a.openStore(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		// An unknown name is not an error, because it may be a real one with nothing stored.
+		note, err := s.UnknownNames(cmd.Context(), flagValue(cmd, "endpoint"), flagValue(cmd, "subscription"))
+		if err == nil {
+			a.note(note)
+			err = run(cmd, s)
+		}
+		return errors.Join(err, s.Close())
+	}
+}
+
+func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, error) {
+	c, err := storage.Parse(location, flagValue(cmd, "service"))
+	var f *config.File
+	switch {
+	case err != nil:
+		return nil, &usageError{cmd.Parent().CommandPath(), err}
+	case c.Postgres != "":
+		c.Service, err = a.chooseService(cmd, c)
+	case flagValue(cmd, "service") != "":
+		err = &usageError{cmd.Parent().CommandPath(), errors.New("--service applies only to a PostgreSQL URL: remove it")}
+	default:
+		if f, err = config.LoadUnlessJournal(location, a.Lookup); f != nil {
+			c = f.Journal.Storage()
+		} else if err != nil {
+			err = &statusError{ExitUsage, err}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := retries.Open(cmd.Context(), c, f)
+	switch {
+	case err == nil:
+		return s, nil
+	case f != nil:
+		return nil, &journalError{f, err}
+	}
+	return nil, &statusError{ExitStart, err}
+}
+
+// chooseService checks --service against the database, or finds the only service in it.
+func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error) {
+	known, err := postgres.Services(cmd.Context(), c)
+	if err != nil {
+		return "", &statusError{ExitStart, err}
+	}
+	list := strings.Join(known, ", ")
+	switch {
+	case c.Service == "" && len(known) == 1:
+		return known[0], nil
+	case c.Service == "" && len(known) == 0:
+		err = errors.New("no service is running on this database or has stored anything in it: check the URL, or add --service NAME")
+	case c.Service == "":
+		err = errors.New("the database holds several services: add --service with one of " + list)
+	case postgres.MayHoldPassword(c.Service):
+		err = errors.New("--service is not a name: give the service's name, and the URL as the first argument")
+	case len(known) == 0 || slices.Contains(known, c.Service):
+	case cmd.Name() == "import": // the database does not know a stopped service that has stored nothing
+		a.note(fmt.Sprintf("The service %q is new to this database. Known services: %s.\n", c.Service, list))
+	default:
+		err = fmt.Errorf("the service %q is not running and has stored nothing: use --service with one of %s", c.Service, list)
+	}
+	if err != nil {
+		return "", &statusError{ExitUsage, err}
+	}
+	return c.Service, nil
+}

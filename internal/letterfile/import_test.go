@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package letterfile
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// recorder keeps the pages that an import adds.
+type recorder struct {
+	journal.Editor
+	pages [][]dlq.Letter
+}
+
+func (r *recorder) AddDeadLetters(_ context.Context, page []dlq.Letter) (int, error) {
+	r.pages = append(r.pages, page)
+	return len(page), nil
+}
+
+func sample() dlq.Letter {
+	at := time.Date(2020, 1, 2, 3, 4, 5, 6, time.UTC)
+	return dlq.Letter{
+		ID: "7", MessageID: "m", Endpoint: "in", Subscription: "a@b/c", Time: at, Error: "<late>", Carry: []byte{0, 1},
+		Message: core.Message{Name: "café", Payload: []byte("old"), Headers: core.Headers{{Name: "k", Value: []byte{0xff, 0}}, {Name: "k"}}},
+		Details: dlq.Details{
+			Attempts: 2, Replays: 1, ErrorType: "E", Stack: "s\n", Identity: []byte{9}, Unreadable: true, Edited: at.Add(time.Hour),
+			History:  []dlq.Attempt{{Number: 1, Time: at, Error: "busy", Replay: "3"}},
+			Original: &core.Message{Name: "café", Payload: []byte{0xfe}},
+		},
+	}
+}
+
+func export(t testing.TB, l dlq.Letter) string {
+	t.Helper()
+	var b strings.Builder
+	if err := Write(&b, journal.DeadLetter{Letter: l}); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+func TestExportRoundTripsHoweverItWasSaved(t *testing.T) {
+	line := export(t, sample())
+	var pretty bytes.Buffer
+	if err := json.Indent(&pretty, []byte(line), "", "  "); err != nil {
+		t.Fatal(err)
+	}
+	crlf := strings.NewReplacer("\n", "\r\n").Replace
+	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(crlf(line + line))
+	for name, input := range map[string]string{
+		"as written":       line + line,
+		"no final newline": line + strings.TrimSpace(line),
+		"blank lines":      "\n" + line + " \n\n" + line + "\n",
+		"joined with BOMs": crlf("\ufeff" + line + "\ufeff" + line),
+		"UTF-16":           utf16,
+		"indented":         pretty.String() + crlf(pretty.String()),
+		"only text":        strings.ReplaceAll(line+line, `,"base64":"b2xk"`, ""),
+		"only base64":      strings.NewReplacer(`"text":"old",`, "", `"text":"",`, "").Replace(line + line),
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got recorder
+			if added, skipped, err := Import(t.Context(), strings.NewReader(input), &got); added != 2 || skipped != 0 || err != nil {
+				t.Fatalf("got %d added, %d skipped, %v", added, skipped, err)
+			}
+			if diff := cmp.Diff([][]dlq.Letter{{sample(), sample()}}, got.pages, cmpopts.EquateEmpty()); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestBadLineIsNamedAndNothingIsAdded(t *testing.T) {
+	line := export(t, sample())
+	edit := func(from, to string) string { return strings.Replace(line, from, to, 1) }
+	good := strings.Repeat(line, pageLetters+1) + "\n"
+	for input, want := range map[string]string{
+		edit(`"text":"old"`, `"text":"new"`):       `payload: "text" and "base64" differ`,
+		edit(`"text":""`, `"text":"new"`):          `header "k": "text" and "base64" differ`,
+		edit(`"/g=="`, `"/g"`):                     "original: payload: illegal base64",
+		edit(`"payload":`, `"body":`):              "payload: the data is missing",
+		edit(`"endpoint":"in",`, ""):               `"endpoint" or "subscription" is missing`,
+		edit(`"time":"2020`, `"time":"9999`):       `"time" is missing or out of range`,
+		edit(`T03:04`, ` 03:04`):                   `invalid time "2020-01-02 03:04`,
+		edit(`"attempts":2`, `"attempts":"2"`):     `"attempts" cannot be this JSON string`,
+		edit(`"name"`, `"damaged":true,"name"`):    "the dead letter was exported damaged",
+		edit("café", "caf\xe9"):                    "the text is not UTF-8",
+		line[:40] + "\n" + line:                    "invalid JSON",
+		"{\n  \"id\": \"1\",\n":                    "invalid JSON",
+		"[" + strings.TrimSpace(line) + "]":        "found a JSON array",
+		"ID  STORED  SUBSCRIPTION  ATTEMPTS ERROR": "expected a JSON object",
+	} {
+		var got recorder
+		_, _, err := Import(t.Context(), strings.NewReader(good+input), &got)
+		if !errors.Is(err, fs.ErrInvalid) || !strings.HasPrefix(err.Error(), "line 253: "+want) || got.pages != nil {
+			t.Errorf("got %v and %d pages, want %q and none", err, len(got.pages), want)
+		}
+	}
+}
+
+func TestFailedReadAddsNothingAndDoesNotBlameALine(t *testing.T) {
+	line, got := export(t, sample()), new(recorder)
+	_, _, err := Import(t.Context(), io.MultiReader(strings.NewReader(line+line[:40]), iotest.ErrReader(io.ErrClosedPipe)), got)
+	if !errors.Is(err, io.ErrClosedPipe) || got.pages != nil {
+		t.Errorf("got %v and %d pages", err, len(got.pages))
+	}
+}
+
+func TestPagesAreBoundedByCountAndSize(t *testing.T) {
+	large, got := sample(), new(recorder)
+	large.Message.Payload = make([]byte, pageBytes)
+	input := export(t, large) + strings.Repeat(export(t, sample()), pageLetters+1)
+	if _, _, err := Import(t.Context(), strings.NewReader(input), got); err != nil {
+		t.Fatal(err)
+	}
+	var sizes []int
+	for _, page := range got.pages {
+		sizes = append(sizes, len(page))
+	}
+	if want := []int{1, pageLetters, 1}; !slices.Equal(sizes, want) {
+		t.Errorf("got pages of %v, want %v", sizes, want)
+	}
+}
+
+// FuzzImport checks that input is refused by line, or gives letters that can be exported again.
+func FuzzImport(f *testing.F) {
+	line := export(f, sample())
+	for _, seed := range []string{line, "{\n" + line[1:], "\xff\xfe{\x00", strings.Replace(line, `Z","error":"busy"`, `+24:00","error":"busy"`, 1)} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, input string) {
+		err := readPages(t.Context(), strings.NewReader(input), func(page []dlq.Letter) error {
+			for _, l := range page {
+				again, err := parse([]byte(export(t, l)))
+				if diff := cmp.Diff(l, again, cmpopts.EquateEmpty()); err != nil || diff != "" {
+					t.Errorf("%v (-first +second):\n%s", err, diff)
+				}
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, fs.ErrInvalid) {
+			t.Error(err)
+		}
+	})
+}
