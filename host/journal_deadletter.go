@@ -51,8 +51,8 @@ func CollectDeadLetters(s, failedIn *Subscription) {
 	}
 }
 
-// WithDeadLetterRetention deletes dead letters d after they were stored, unless they are
-// being replayed. The host checks at startup and once a minute, and logs each deletion as
+// WithDeadLetterRetention deletes dead letters d after they were stored or imported, unless
+// they are being replayed. The host checks at startup and once a minute, and logs each deletion as
 // L-EXPIRED. By default dead letters are kept until they are replayed or deleted.
 func WithDeadLetterRetention(d time.Duration) Option {
 	return Option{name: "WithDeadLetterRetention", location: caller(), set: func(o *options) *problem {
@@ -105,7 +105,7 @@ func (r *run) startReplays() *replay.Replayer {
 	targets := make(map[core.Destination]replay.Target)
 	for _, s := range r.subs {
 		if s.rules().collectFor == nil {
-			targets[s.endpoint.config.To(s.config.name)] = replay.Target{Injector: s.consumer.NewInjector(), Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
+			targets[s.endpoint.config.To(s.config.name)] = replay.Target{NewInjector: s.consumer.NewInjector, Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
 		}
 	}
 	return replay.Start(replay.Options{Store: guardedStore{store}, Log: r.log, Targets: targets, Retention: r.opts.retention})

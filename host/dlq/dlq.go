@@ -92,7 +92,7 @@ type Replay struct {
 	Subscription string      `json:"subscription"`
 	Requested    time.Time   `json:"requested"`
 	State        ReplayState `json:"state"`
-	Reason       string      `json:"reason,omitempty"`
+	Reason       string      `json:"reason,omitempty"` // why it stopped, or why a running one starts no more letters
 	// Total is Succeeded + Failed + Pending, plus any letters that were deleted during
 	// the replay.
 	Total     int `json:"total"`
@@ -122,6 +122,10 @@ type Progress struct {
 	Failed     []Letter    // letters that failed again, with their new Error and Details but no Message; they leave the replay
 	Stop       string      // if not empty, the reason to stop the replay
 	Checkpoint *Checkpoint // if not nil, replaces the stored one
+	// These replace the fields of the [Replay], if Checkpoint is not nil.
+	Waiting int
+	Due     time.Time
+	Error   string
 }
 
 // Store is the optional interface of a host.BatchJournal that keeps dead letters. New
@@ -138,7 +142,7 @@ type Store interface {
 	ReadReplay(ctx context.Context, id, after string, n, size int) ([]Letter, error)
 	// RecordReplay applies p atomically and durably. It ignores letters that no longer exist.
 	RecordReplay(ctx context.Context, id string, p Progress) error
-	// ExpireDeadLetters deletes some of the letters that were stored before t and are in no
-	// running replay, and returns how many. The host calls it until that is zero.
+	// ExpireDeadLetters deletes some of the letters that were stored or imported before t and
+	// are in no running replay, and returns how many. The host calls it until that is zero.
 	ExpireDeadLetters(ctx context.Context, t time.Time) (int, error)
 }

@@ -38,6 +38,13 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 }
 
 func (d *database) addLetters(letters []dlq.Letter) error {
+	_, err := d.insertLetters(letters, false)
+	return err
+}
+
+// insertLetters returns how many of the letters were no duplicates. The retention of imported
+// letters counts from now.
+func (d *database) insertLetters(letters []dlq.Letter, imported bool) (total int, err error) {
 	groups, added, last := make(map[groupKey]int64), make(map[int64]int64), make(map[int64]int64)
 	for i := range letters {
 		l := &letters[i]
@@ -47,27 +54,32 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 			groups[k], err = d.groupID(k)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
-		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message)
-			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?)`,
-			groups[k], stored.Nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), stored.LetterMessage(l))
+		saved, firstStored := stored.Nanos(l.Time), any(nil)
+		if imported {
+			saved, firstStored = stored.Nanos(time.Now()), saved
+		}
+		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message, original, first_stored)
+			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?, ?, ?)`,
+			groups[k], saved, l.Key, l.MessageID, l.Error, string(details), stored.LetterMessage(l), stored.LetterOriginal(l), firstStored)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if id := groups[k]; n > 0 {
 			last[id] = max(last[id], stored.Nanos(l.Time))
 		}
 		added[groups[k]] += n
+		total += int(n)
 	}
 	// Update a group even if n is 0. A trigger then deletes a group that was created
 	// for a duplicate letter and is empty.
 	for id, n := range added {
 		if _, err := d.exec("UPDATE letter_groups SET size = size + ?, last = max(last, ?) WHERE id = ?", n, last[id], id); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	return nil
+	return total, nil
 }
 
 // readLetters reads the letters whose IDs query selects, until their messages total
@@ -75,17 +87,22 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 // ASC or DESC.
 func (d *database) readLetters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
 	var (
-		row              DeadLetter
-		saved            int64
-		details, message []byte
+		row                        DeadLetter
+		saved                      int64
+		details, message, original []byte
 	)
-	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message
+	version, err := d.version()
+	if err != nil {
+		return nil, err
+	}
+	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, `+letterTime(version)+`,
+		coalesce(key, ''), message_id, error, details, message, `+editColumns(version, "original", "NULL")+`
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
-		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message},
+		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &original},
 		func() bool {
 			l := row
-			l.Time, l.Err = time.Unix(0, saved), stored.DecodeLetter(&l.Letter, details, message)
-			page, size = append(page, l), size-l.Message.Size()
+			l.Time, l.Err = time.Unix(0, saved), stored.DecodeLetter(&l.Letter, details, message, original)
+			page, size = append(page, l), size-stored.LetterSize(&l.Letter)
 			return size > 0
 		})
 	return page, err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
@@ -18,20 +19,24 @@ type Page struct {
 
 // DeadLetters returns a page of matching dead letters, by default in the order they were
 // stored. A page ends early at 16 MiB of messages, so only an empty page marks the end.
-func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (letters []DeadLetter, err error) {
+//
+// Error, Text, Since and Until have no index. Every method that takes them scans in steps of a
+// few milliseconds, which do not block the host, and stops when ctx ends.
+func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) ([]DeadLetter, error) {
 	if err := stored.CheckPage(p.After, p.Limit); err != nil {
 		return nil, err
 	}
-	where, order, after := f.fullCondition(), "ASC", "id > ?"
-	if p.NewestFirst {
-		order, after = "DESC", "id < ?"
+	s, err := a.search(ctx, f, p.NewestFirst)
+	if err != nil {
+		return nil, err
 	}
-	where.andIf(p.After != "", after, stored.ParseID(p.After))
-	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() (err error) {
-		letters, err = a.db.readLetters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, stored.PageBytes)
-		return err
+	return stored.ReadPage(s.After(p.After), p.Limit, func(l *DeadLetter) *dlq.Letter { return &l.Letter }, func(ids []int64, size int) (page []DeadLetter, err error) {
+		err = a.db.read(ctx, func() error {
+			page, err = a.db.readLetters("SELECT value FROM json_each(?)", []any{numberList(ids)}, direction(p.NewestFirst), size)
+			return err
+		})
+		return page, err
 	})
-	return letters, err
 }
 
 // DeadLetter returns one dead letter, or an error that matches [ErrNotFound].
@@ -52,23 +57,18 @@ func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int,
 // changeLetters calls change with each page of matching IDs, in a transaction, and adds up
 // the results. It searches between the transactions, which leaves the host time to write.
 func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change func(w *database, ids string) (int64, error)) (total int, err error) {
-	var after, last int64
-	if err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error { return a.db.queryRow("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
+	s, err := a.search(ctx, f, false)
+	if err != nil || s.High == 0 {
 		return 0, err
 	}
-	where := f.fullCondition()
-	query := "SELECT json_group_array(id), coalesce(max(id), 0) FROM (SELECT id FROM letters WHERE " + where.String() + " AND id > ? AND id <= ? ORDER BY id LIMIT ?)"
 	err = a.withWriter(func(w *database) error {
 		for {
-			var ids string
-			err := a.db.read(ctx, func() error {
-				return a.db.queryRow(query, append(where.args, after, last, stored.PageEntries), &ids, &after)
-			})
-			if err != nil || after == 0 {
+			ids, err := s.Next(stored.PageEntries)
+			if err != nil || len(ids) == 0 {
 				return err
 			}
 			var n int64
-			if err := w.write(ctx, synced, func() (err error) { n, err = change(w, ids); return err }); err != nil {
+			if err := w.write(ctx, synced, func() (err error) { n, err = change(w, numberList(ids)); return err }); err != nil {
 				return err
 			}
 			total += int(n)

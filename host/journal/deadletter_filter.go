@@ -25,13 +25,6 @@ type DeadLetterFilter struct {
 	Since, Until time.Time // stored at or after Since, and before Until
 }
 
-// fullCondition returns the whole filter as a condition on the letters table.
-func (f DeadLetterFilter) fullCondition() condition {
-	c, g := f.letterCondition(), f.groupCondition()
-	c.andIf(len(g.terms) > 0, "group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
-	return c
-}
-
 func (f DeadLetterFilter) groupCondition() (c condition) {
 	c.andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
 	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
@@ -39,12 +32,26 @@ func (f DeadLetterFilter) groupCondition() (c condition) {
 	return c
 }
 
-func (f DeadLetterFilter) letterCondition() (c condition) {
+// indexCondition returns the part of the filter that one index covers, as a condition on the
+// letters table.
+func (f DeadLetterFilter) indexCondition(version int) (c condition) {
+	g := f.groupCondition()
 	c.andIf(len(f.IDs) > 0, idInList, idList(f.IDs))
-	c.andIf(f.MessageID != "", "message_id = ?", f.MessageID)
+	c.andIf(len(c.terms) == 0 && f.MessageID != "" && version >= editVersion, "message_id = ?", f.MessageID)
+	c.andIf(len(c.terms) == 0 && len(g.terms) > 0, "group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
+	return c
+}
+
+// fullCondition adds the rest of the filter to indexCondition. Each + keeps SQLite from using
+// another index.
+func (f DeadLetterFilter) fullCondition(version int) condition {
+	c, g := f.indexCondition(version), f.groupCondition()
+	c.andIf(len(g.terms) > 0, "+group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
+	c.andIf(f.MessageID != "", "+message_id = ?", f.MessageID)
 	c.andIf(f.Error != "", "instr(error, ?) > 0", f.Error)
-	c.andIf(!f.Since.IsZero(), "+time >= ?", stored.Nanos(f.Since)) // the + disables the index, so that SQLite reads in ID order
-	c.andIf(!f.Until.IsZero(), "+time < ?", stored.Nanos(f.Until))
+	c.andIf(f.Text != "", "(instr(CAST(error AS BLOB), ?) OR instr(message, ?))", []byte(f.Text), []byte(f.Text))
+	c.andIf(!f.Since.IsZero(), letterTime(version)+" >= ?", stored.Nanos(f.Since))
+	c.andIf(!f.Until.IsZero(), letterTime(version)+" < ?", stored.Nanos(f.Until))
 	return c
 }
 

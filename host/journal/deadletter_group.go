@@ -13,12 +13,12 @@ import (
 )
 
 // DeadLetterGroup counts the dead letters of one subscription whose errors differ only in
-// numbers and IDs.
+// numbers, IDs and quoted strings.
 type DeadLetterGroup struct {
 	ID           string    `json:"id"`
 	Endpoint     string    `json:"endpoint"`
 	Subscription string    `json:"subscription"`
-	Pattern      string    `json:"pattern"` // the error, with * for each number or ID
+	Pattern      string    `json:"pattern"` // the error, with * for each number, ID or quoted string
 	Example      string    `json:"example"` // the error of the newest letter
 	Count        int       `json:"count"`
 	First        time.Time `json:"first"`
@@ -29,26 +29,37 @@ type DeadLetterGroup struct {
 // has at most 200 groups, and one more for all other errors. If f uses only Group, Endpoint
 // and Subscription, the cost does not depend on the number of letters.
 func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (groups []DeadLetterGroup, err error) {
+	var (
+		all         []stored.Group
+		g           stored.Group
+		first, last int64
+	)
 	where := f.groupCondition()
-	counts := `SELECT id, size, last, (SELECT min(id) FROM letters WHERE group_id = g.id), (SELECT max(id) FROM letters WHERE group_id = g.id)
-		FROM letter_groups g WHERE ` + where.String()
-	if len(f.letterCondition().terms) > 0 {
-		where = f.fullCondition()
-		counts = "SELECT group_id, count(*), max(time), min(id), max(id) FROM letters WHERE " + where.String() + " GROUP BY group_id"
-	}
-	var g DeadLetterGroup
-	var first, last int64
-	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
-		return a.db.eachRow(`WITH c (id, size, last, oldest, newest) AS MATERIALIZED (`+counts+`)
-			SELECT g.id, endpoint, subscription, pattern, n.error, c.size, o.time, c.last FROM c CROSS JOIN letter_groups g ON g.id = c.id
-			CROSS JOIN letters o ON o.id = oldest CROSS JOIN letters n ON n.id = newest ORDER BY c.size DESC, g.id`, where.args,
+	err = a.db.read(ctx, func() error {
+		version, err := a.db.version()
+		if err != nil || version < deadLetterVersion {
+			return err
+		}
+		const end = "FROM letters WHERE group_id = g.id ORDER BY id"
+		return a.db.eachRow("SELECT id, endpoint, subscription, pattern, coalesce((SELECT error "+end+" DESC LIMIT 1), ''), size, "+
+			"coalesce((SELECT "+letterTime(version)+" "+end+" LIMIT 1), 0), last FROM letter_groups g WHERE "+where.String()+" ORDER BY size DESC, id", where.args,
 			[]any{&g.ID, &g.Endpoint, &g.Subscription, &g.Pattern, &g.Example, &g.Count, &first, &last},
 			func() bool {
-				g.First, g.Last = time.Unix(0, first).UTC(), time.Unix(0, last).UTC()
-				groups = append(groups, g)
+				g.First, g.Last = time.Unix(0, first), time.Unix(0, last)
+				all = append(all, g)
 				return true
 			})
 	})
+	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
+		var s *stored.LetterSearch
+		if s, err = a.search(ctx, f, false); err == nil {
+			all, err = s.Recount(all)
+		}
+	}
+	for _, g := range all {
+		g.First, g.Last = g.First.UTC(), g.Last.UTC()
+		groups = append(groups, DeadLetterGroup(g))
+	}
 	return groups, err
 }
 

@@ -56,7 +56,7 @@ func TestVersion1GainsTheDeadLetterStoreWhenAHostOpensIt(t *testing.T) {
 	equal(t, must(a.Get(t.Context(), "1")).JournalEntry, samples()[0])
 }
 
-func TestErrorPatternsHideNumbersAndIDs(t *testing.T) {
+func TestErrorPatternsHideNumbersIDsAndQuotedStrings(t *testing.T) {
 	for text, want := range map[string]string{
 		"order 17: balance -3.50":                        "order *: balance *",
 		`no user "f47ac10b-abcd-4372-a567-0e02b2c3d479"`: `no user "*"`,
@@ -64,6 +64,10 @@ func TestErrorPatternsHideNumbersAndIDs(t *testing.T) {
 		"GET /orders/ord_9Xk at 2026-01-02T03:04:05Z.":   "GET /orders/* at *.",
 		"HTTP 503: order 7, exit status 2, status 12345": "HTTP 503: order *, exit status 2, status *",
 		"commit deadbeef by ann@example.com failed":      "commit * by * failed",
+		`customer "Ann \"A\" Lee" in "" is unknown`:      `customer "*" in "*" is unknown`,
+		"can't find 'O'Brien', 'a b' or `x y`":           "can't find '*', '*' or `*`",
+		"'Ann' isn't in José's or the users' list":       "'*' isn't in José's or the users' list",
+		`"it's" at an unclosed "quote`:                   `"*" at an unclosed "quote`,
 		"publish to orders@broker: bad field":            "publish to orders@broker: bad field",
 	} {
 		equal(t, groupKeyOf(&dlq.Letter{Error: text}).pattern, want)

@@ -13,7 +13,7 @@ import (
 
 // RunningReplays implements [dlq.Store].
 func (j *Journal) RunningReplays(ctx context.Context) (replays []dlq.Replay, err error) {
-	err = j.db.read(ctx, func() (err error) { replays, err = j.db.readReplays("state = 'running' ORDER BY id"); return err })
+	err = j.db.read(ctx, func() (err error) { replays, err = j.db.readReplays(true, "state = 'running' ORDER BY id"); return err })
 	return replays, err
 }
 
@@ -44,7 +44,8 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) e
 	d, replay := j.db, stored.ParseID(id)
 	return d.write(ctx, synced, func() error {
 		if c := p.Checkpoint; c != nil {
-			if _, err := d.exec("UPDATE replays SET starts = ?, failed_in_a_row = ? WHERE id = ?", c.Starts, c.FailedInARow, replay); err != nil {
+			if _, err := d.exec("UPDATE replays SET starts = ?, failed_in_a_row = ?, waiting = ?, due = ?, error = ? WHERE id = ?",
+				c.Starts, c.FailedInARow, p.Waiting, stored.Nanos(p.Due), p.Error, replay); err != nil {
 				return err
 			}
 		}
@@ -93,14 +94,23 @@ func (d *database) endReplay(id int64, state dlq.ReplayState, reason string) err
 	return err
 }
 
-func (d *database) readReplays(where string, args ...any) (all []dlq.Replay, err error) {
+// readReplays reads the replays that match a SQL clause. live says whether a host is running.
+func (d *database) readReplays(live bool, where string, args ...any) (all []dlq.Replay, err error) {
+	version, err := d.version()
+	if err != nil {
+		return nil, err
+	}
 	var r dlq.Replay
-	var requested int64
-	err = d.eachRow(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
-		FROM replays WHERE `+where, args,
-		[]any{&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
+	var requested, due int64
+	err = d.eachRow(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row,
+		`+editColumns(version, "to_endpoint, to_subscription, waiting, due, error", "'', '', 0, 0, ''")+` FROM replays WHERE `+where, args,
+		[]any{
+			&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow,
+			&r.ToEndpoint, &r.ToSubscription, &r.Waiting, &due, &r.Error,
+		},
 		func() bool {
-			r.Requested = time.Unix(0, requested).UTC()
+			r.Requested, r.Due = time.Unix(0, requested).UTC(), time.Unix(0, due)
+			stored.ShowWaiting(&r, live)
 			all = append(all, r)
 			return true
 		})

@@ -14,7 +14,7 @@ import (
 )
 
 // RequestReplay asks the host to hand the matching dead letters to their subscriptions
-// again. A running host begins within a second. A stopped host begins when it next
+// again, or to the one that o names. A running host begins within a second. A stopped host begins when it next
 // starts.
 //
 // It returns one replay for each subscription, and skips letters that are already in a
@@ -23,6 +23,11 @@ import (
 func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.ReplayOptions) ([]dlq.Replay, error) {
 	if err := stored.CheckReplay(&o); err != nil {
 		return nil, err
+	}
+	if o.ToEndpoint+o.ToSubscription != "" {
+		if err := a.checkEditVersion(ctx, "replay to another subscription"); err != nil {
+			return nil, err
+		}
 	}
 	request := replayRequest{o, make(map[subscriptionKey]string)}
 	n, err := a.changeLetters(ctx, f, request.add)
@@ -59,7 +64,13 @@ func (a *Admin) CancelReplay(ctx context.Context, id string) error {
 }
 
 func (a *Admin) replays(ctx context.Context, where string, args ...any) (replays []dlq.Replay, err error) {
-	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() (err error) { replays, err = a.db.readReplays(where, args...); return err })
+	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
+		running, err := hostRunning(a.db.path)
+		if err == nil {
+			replays, err = a.db.readReplays(running, where, args...)
+		}
+		return err
+	})
 	return replays, err
 }
 
@@ -91,6 +102,11 @@ func (r replayRequest) add(w *database, page string) (total int64, err error) {
 			if err := w.queryRow("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
 				[]any{s.endpoint, s.subscription, stored.Nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
 				return 0, err
+			}
+			if r.ToEndpoint+r.ToSubscription != "" { // an older file lacks these columns
+				if _, err := w.exec("UPDATE replays SET to_endpoint = ?, to_subscription = ? WHERE id = ?", r.ToEndpoint, r.ToSubscription, stored.ParseID(id)); err != nil {
+					return 0, err
+				}
 			}
 			r.ids[s.subscriptionKey] = id
 		}

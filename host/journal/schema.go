@@ -103,10 +103,23 @@ END;
 CREATE TRIGGER replay_dequeue AFTER DELETE ON replay_queue BEGIN
 	UPDATE replays SET pending = pending - 1 WHERE id = old.replay;
 END;
-`, localSchema}
+`, localSchema, `
+ALTER TABLE letters ADD original BLOB; -- NULL unless the letter was edited
+ALTER TABLE letters ADD first_stored INTEGER; -- the Time of an imported letter; time is that of the import
+CREATE INDEX letters_message_id ON letters (message_id);
+ALTER TABLE replays ADD to_endpoint TEXT NOT NULL DEFAULT '';
+ALTER TABLE replays ADD to_subscription TEXT NOT NULL DEFAULT '';
+ALTER TABLE replays ADD waiting INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE replays ADD due INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE replays ADD error TEXT NOT NULL DEFAULT '';
+`}
 
-// deadLetterVersion is the first schema version with a dead-letter store.
-const deadLetterVersion = 2
+const (
+	// deadLetterVersion is the first schema version with a dead-letter store.
+	deadLetterVersion = 2
+	// editVersion added edits, the index of message IDs, and the target and retries of a replay.
+	editVersion = 4
+)
 
 // version returns the schema version, which is 0 for an empty database. It refuses other
 // applications' databases and newer journals.
@@ -136,6 +149,19 @@ func (d *database) ifVersionAtLeast(version int, f func() error) error {
 		return err
 	}
 	return f()
+}
+
+// editColumns returns columns that editVersion added, or what stands in for them in an older file.
+func editColumns(version int, columns, older string) string {
+	if version < editVersion {
+		return older
+	}
+	return columns
+}
+
+// letterTime returns the SQL expression for a dead letter's Time.
+func letterTime(version int) string {
+	return editColumns(version, "coalesce(first_stored, time)", "+time")
 }
 
 // migrate brings the schema up to date. It runs in the caller's transaction.

@@ -32,8 +32,9 @@ type Store struct {
 // [Store] and calls that function again. The subtests run one at a time, unless create calls
 // t.Parallel.
 //
-// A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store or an
-// Inspector that the store lacks. IDs can have any form. Times may be rounded to a second.
+// A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store, an
+// Inspector or a [journal.Editor] that the store lacks. IDs can have any form. Times may be
+// rounded to a second.
 func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 	for _, c := range allChecks() {
 		t.Run(c.name, func(t *testing.T) { c.run(t, create(t)) })
@@ -41,7 +42,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 }
 
 func allChecks() []check {
-	return slices.Concat(plainChecks, copyChecks, letterChecks, replayChecks, localChecks, adminChecks, modelChecks())
+	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, modelChecks())
 }
 
 // requirements is the set of optional interfaces that a check needs.
@@ -52,6 +53,7 @@ const (
 	needsLetters
 	needsLocal
 	needsInspector
+	needsEditor
 )
 
 // check is one subtest.
@@ -83,6 +85,7 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		{needsLetters | needsLocal, s.letters != nil, "dlq.Store"},
 		{needsLocal, s.local != nil, "localretry.Store"},
 		{needsInspector, s.admin != nil, "journal.Inspector"},
+		{needsEditor, s.editor != nil, "journal.Editor"},
 	} {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)

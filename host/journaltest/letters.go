@@ -3,6 +3,7 @@
 package journaltest
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -20,6 +21,7 @@ var letterChecks = []check{
 	{"DeadLetters/OnlyOlderOnesExpire", needsLetters, checkLettersExpire},
 	{"DeadLetters/AnyBytesRoundTrip", needsLetters | needsInspector, checkLettersRoundTrip},
 	{"DeadLetters/AreFilteredGroupedAndPaged", needsLetters | needsInspector, checkLetterFilters},
+	{"DeadLetters/TextMatchesOnlyWhatUsersSee", needsLetters | needsInspector, checkLetterText},
 	{"DeadLetters/GroupsAreBounded", needsLetters | needsInspector, checkGroupLimit},
 	{"DeadLetters/GroupCoversLettersStoredOutOfOrder", needsLetters | needsInspector, checkGroupLastTime},
 	{"DeadLetters/ChangesSpanPagesAndSubscriptions", needsLetters | needsInspector, checkLetterChangesSpanPages},
@@ -103,7 +105,7 @@ func checkLettersRoundTrip(s *suite) {
 	s.reopen()
 	equal(s, "number of groups", len(s.groupSummaries()), len(want))
 	for _, l := range want {
-		for _, f := range []journal.DeadLetterFilter{{Endpoint: l.Endpoint}, {Subscription: l.Subscription}, {MessageID: l.MessageID, Error: l.Error}} {
+		for _, f := range []journal.DeadLetterFilter{{Endpoint: l.Endpoint}, {Subscription: l.Subscription}, {MessageID: l.MessageID, Error: l.Error, Text: l.Error}} {
 			equal(s, "DeadLetters matching "+formatValue(f), mapSlice(s.deadLetters(f), messageID), []string{l.MessageID})
 		}
 		f := journal.DeadLetterFilter{MessageID: l.MessageID}
@@ -169,6 +171,40 @@ func checkLetterFilters(s *suite) {
 	equal(s, "the largest group", groups[0], journal.DeadLetterGroup{
 		ID: all[0].Group, Endpoint: "a", Subscription: "x", Pattern: "late *", Example: "late 4", Count: 2, First: timeAt(0), Last: timeAt(3),
 	})
+}
+
+func checkLetterText(s *suite) {
+	header := func(name, value string) core.Message {
+		return core.Message{Headers: core.Headers{{Name: name, Value: []byte(value)}}}
+	}
+	all := []dlq.Letter{
+		{MessageID: "error", Error: "a pin 1"},
+		{MessageID: "hidden", Message: header("Authorization", "pin")},
+		{MessageID: "payload", Message: core.Message{Payload: []byte("\x00\xffpin%")}},
+		{MessageID: "other", Message: core.Message{Name: "pin"}, Carry: []byte("pin"), Details: dlq.Details{Stack: "pin"}},
+		{MessageID: "name", Message: header("pin-token", "")},
+		{MessageID: "value", Message: header("x", "spin")},
+		{MessageID: "case", Error: "PIN", Message: header("p", "in")},
+	}
+	for i := range all {
+		all[i].Time = timeAt(i)
+	}
+	s.addLetters(all...)
+	for text, want := range map[string]string{"pin": "error payload name value", "\xffp": "payload", "%": "payload", "p_n": "", "\x04pin": "", "Author": "hidden"} {
+		equal(s, "DeadLetters with the text "+formatValue(text), mapSlice(s.deadLetters(journal.DeadLetterFilter{Text: text}), messageID), names(want))
+	}
+	f := journal.DeadLetterFilter{Text: "pin"}
+	page := must(s.admin.DeadLetters(s.ctx, f, journal.Page{After: s.deadLetters(f)[3].ID, Limit: 2, NewestFirst: true}))
+	equal(s, "a page of matches", mapSlice(page, messageID), names("name payload"))
+	equal(s, "count, first and last time of each group", mapSlice(must(s.admin.DeadLetterGroups(s.ctx, f)), func(g journal.DeadLetterGroup) []int64 {
+		return []int64{int64(g.Count), g.First.Unix() - timeAt(0).Unix(), g.Last.Unix() - timeAt(0).Unix()}
+	}), [][]int64{{3, 2, 5}, {1, 0, 0}})
+	cancelled, cancel := context.WithCancel(s.ctx)
+	cancel()
+	s.expectError("a cancelled search", errorOf(s.admin.DeleteDeadLetters(cancelled, f)), context.Canceled)
+	equal(s, "letters in a replay", s.startReplay(f).Total, 4)
+	equal(s, "DeleteDeadLetters", must(s.admin.DeleteDeadLetters(s.ctx, f)), 4)
+	equal(s, "the remaining letters", mapSlice(s.deadLetters(allLetters), messageID), names("hidden other case"))
 }
 
 func checkGroupLimit(s *suite) {

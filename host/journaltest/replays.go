@@ -4,6 +4,7 @@ package journaltest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
@@ -14,6 +15,8 @@ var replayChecks = []check{
 	{"Replays/RemoveOnlyLettersThatSucceeded", needsLetters | needsInspector, checkReplayResults},
 	{"Replays/AreReadInPages", needsLetters | needsInspector, checkReplayPages},
 	{"Replays/ContinueAfterARestart", needsLetters | needsInspector, checkReplayAfterRestart},
+	{"Replays/GoToAnotherSubscription", needsLetters | needsInspector, checkReplayTarget},
+	{"Replays/ShowWaitingLettersWhileRunning", needsLetters | needsInspector, checkReplayWaiting},
 	{"Replays/AreListedRunningFirst", needsLetters | needsInspector, checkReplayOrder},
 }
 
@@ -102,6 +105,37 @@ func checkReplayAfterRestart(s *suite) {
 	want.State, want.Reason = dlq.ReplayStopped, "too many failures"
 	equal(s, "stopped replay", must(s.admin.Replay(s.ctx, want.ID)), want)
 	equal(s, "RunningReplays after a stop", must(s.letters.RunningReplays(s.ctx)), nil)
+}
+
+func checkReplayTarget(s *suite) {
+	s.addLettersFromSpecs("s late")
+	options := dlq.ReplayOptions{Trial: 1, ToEndpoint: "b\x00", ToSubscription: "t\xff"}
+	must(s.admin.RequestReplay(s.ctx, allLetters, options))
+	running := must(s.letters.RunningReplays(s.ctx))
+	equal(s, "number of RunningReplays", len(running), 1)
+	r := running[0]
+	equal(s, "source and options of the replay", []any{r.Endpoint, r.Subscription, r.ReplayOptions}, []any{"a", "s", options})
+	mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))}))
+	equal(s, "replay", s.replayProgress(r.ID), "done: 1 = 0 succeeded, 1 failed, 0 pending")
+	equal(s, "letters of the first subscription", len(s.deadLetters(journal.DeadLetterFilter{Endpoint: "a", Subscription: "s"})), 1)
+}
+
+func checkReplayWaiting(s *suite) {
+	s.addLettersFromSpecs(slices.Repeat([]string{"s late"}, dlq.DefaultTrial+1)...)
+	id := s.startReplay(allLetters).ID
+	waiting := func() []any {
+		r := must(s.admin.Replay(s.ctx, id))
+		return []any{r.Waiting, r.Due.Unix(), r.Error, r.Reason != ""}
+	}
+	p, none := dlq.Progress{Checkpoint: &dlq.Checkpoint{}, Waiting: 2, Due: timeAt(9), Error: "down\x00\xff"}, []any{0, time.Time{}.Unix(), "", false}
+	mustSucceed(s.letters.RecordReplay(s.ctx, id, p))
+	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{}))
+	equal(s, "Waiting, Due, Error and whether a Reason names the trial", waiting(), []any{2, timeAt(9).Unix(), p.Error, true})
+	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{Checkpoint: p.Checkpoint}))
+	equal(s, "the same after the retries", waiting(), none)
+	mustSucceed(s.letters.RecordReplay(s.ctx, id, p))
+	mustSucceed(s.admin.CancelReplay(s.ctx, id))
+	equal(s, "the same after CancelReplay", waiting(), none)
 }
 
 func checkReplayOrder(s *suite) {

@@ -28,6 +28,7 @@ type suite struct {
 	letters dlq.Store
 	local   localretry.Store
 	admin   journal.Inspector
+	editor  journal.Editor
 }
 
 func (s *suite) open() {
@@ -42,6 +43,7 @@ func (s *suite) open() {
 	s.batch, _ = s.plain.(host.BatchJournal)
 	s.letters, _ = s.plain.(dlq.Store)
 	s.local, _ = s.plain.(localretry.Store)
+	s.editor, _ = s.admin.(journal.Editor)
 }
 
 func (s *suite) close() {

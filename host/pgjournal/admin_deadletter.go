@@ -15,33 +15,25 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// letterCondition returns a condition on the letters table, and the column to sort by.
-func (a admin) letterCondition(f journal.DeadLetterFilter) (c *condition, order string) {
-	c = a.d.newCondition("service = $1").
-		andIf(len(f.IDs) > 0, "id = ANY(?)", stored.ParseIDs(f.IDs)).
-		andIf(f.Group != "", "group_id = ?", stored.ParseID(f.Group)).
-		andIf(f.MessageID != "", "message_id = ?", []byte(f.MessageID)).
-		andIf(f.Error != "", "position(? IN error) > 0", []byte(f.Error)).
-		andIf(!f.Since.IsZero(), "time >= ?", a.d.toDBNanos(f.Since)).
-		andIf(!f.Until.IsZero(), "time < ?", a.d.toDBNanos(f.Until))
-	if f.Endpoint != "" || f.Subscription != "" {
-		c.terms = append(c.terms, queueCondition(c, f.Endpoint, f.Subscription))
-	}
-	return c, idSortKey(f.Group != "" && len(f.IDs) == 0)
-}
-
-func (a admin) DeadLetters(ctx context.Context, f journal.DeadLetterFilter, p journal.Page) (page []journal.DeadLetter, err error) {
+func (a admin) DeadLetters(ctx context.Context, f journal.DeadLetterFilter, p journal.Page) ([]journal.DeadLetter, error) {
 	if err := stored.CheckPage(p.After, p.Limit); err != nil {
 		return nil, err
 	}
-	c, order := a.letterCondition(f)
-	after := order + " > ?"
-	if p.NewestFirst {
-		after, order = order+" < ?", order+" DESC"
+	s, err := a.search(ctx, f, p.NewestFirst)
+	if err != nil {
+		return nil, err
 	}
-	c.andIf(p.After != "", after, stored.ParseID(p.After))
-	err = a.read(ctx, func() error { page, err = a.d.readLetters(ctx, c, order, p.Limit, stored.PageBytes); return err })
-	return page, err
+	order := "id"
+	if p.NewestFirst {
+		order += " DESC"
+	}
+	return stored.ReadPage(s.After(p.After), p.Limit, func(l *journal.DeadLetter) *dlq.Letter { return &l.Letter }, func(ids []int64, size int) (page []journal.DeadLetter, err error) {
+		err = a.read(ctx, func() error {
+			page, err = a.d.readLetters(ctx, new(condition).andIf(true, "id = ANY(?)", ids), order, len(ids), size)
+			return err
+		})
+		return page, err
+	})
 }
 
 func (a admin) DeadLetter(ctx context.Context, id string) (journal.DeadLetter, error) {
@@ -50,45 +42,49 @@ func (a admin) DeadLetter(ctx context.Context, id string) (journal.DeadLetter, e
 }
 
 func (a admin) DeadLetterGroups(ctx context.Context, f journal.DeadLetterFilter) (groups []journal.DeadLetterGroup, err error) {
-	c, _ := a.letterCondition(f)
-	counts := "SELECT group_id, min(queue), count(*), max(time), min(id), max(id) FROM longshore.letters WHERE " + c.String() + " GROUP BY 1"
-	if len(f.IDs) == 0 && f.MessageID == "" && f.Error == "" && f.Since.IsZero() && f.Until.IsZero() { // without these filters, use the counts that the groups store
-		const end = "(SELECT id FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
-		c = a.d.newCondition().andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
-		counts = "SELECT id, queue, size, last, " + end + "LIMIT 1), " + end + "DESC LIMIT 1) FROM longshore.letter_groups g WHERE " +
-			c.String() + " AND " + queueCondition(c, f.Endpoint, f.Subscription)
-	}
-	var g journal.DeadLetterGroup
-	err = a.eachRow(ctx, `WITH c (id, queue, size, last, oldest, newest) AS MATERIALIZED (`+counts+`)
-		SELECT id, `+queueNamesSQL("c")+`, (SELECT pattern FROM longshore.letter_groups WHERE id = c.id), (SELECT error FROM longshore.letters WHERE id = newest),
-		size, (SELECT time FROM longshore.letters WHERE id = oldest), last FROM c ORDER BY size DESC, id`, c,
+	const end = " FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
+	var all []stored.Group
+	var g stored.Group
+	c := a.d.newCondition().andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
+	err = a.eachRow(ctx, "SELECT id, "+queueNamesSQL("g")+", pattern, (SELECT error"+end+"DESC LIMIT 1), size, (SELECT "+letterTime+end+"LIMIT 1), last FROM longshore.letter_groups g WHERE "+
+		c.String()+" AND "+queueCondition(c, f.Endpoint, f.Subscription)+" ORDER BY size DESC, id", c,
 		[]any{&g.ID, scanText(&g.Endpoint), scanText(&g.Subscription), scanText(&g.Pattern), scanText(&g.Example), &g.Count, a.d.scanTime(&g.First), a.d.scanTime(&g.Last)},
-		func() {
-			g.First, g.Last = g.First.UTC(), g.Last.UTC()
-			groups = append(groups, g)
-		})
+		func() { all = append(all, g) })
+	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
+		var s *stored.LetterSearch
+		if s, err = a.search(ctx, f, false); err == nil {
+			all, err = s.Recount(all)
+		}
+	}
+	for _, g := range all {
+		g.First, g.Last = g.First.UTC(), g.Last.UTC()
+		groups = append(groups, journal.DeadLetterGroup(g))
+	}
 	return groups, err
 }
 
 // changeLetters calls change for each subscription in each page of matching letters, except those
 // stored after the call began.
 func (a admin) changeLetters(ctx context.Context, f journal.DeadLetterFilter, change func(at core.Destination, ids []int64) error) error {
-	var after, last int64
-	if err := a.eachRow(ctx, "SELECT coalesce(max(id), 0) FROM longshore.letters", new(condition), []any{&last}, func() {}); err != nil {
+	s, err := a.search(ctx, f, false)
+	if err != nil {
 		return err
 	}
 	for {
+		page, err := s.Next(stored.PageEntries)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		var id int64
 		var at core.Destination
 		var sources []core.Destination
 		ids := make(map[core.Destination][]int64)
-		c, order := a.letterCondition(f)
-		c.andIf(true, order+" > ?", after).andIf(true, order+" <= ?", last)
-		query := "SELECT id, " + queueNamesSQL("l") + " FROM longshore.letters l WHERE " + c.String() + " ORDER BY " + order + " LIMIT " + c.arg(stored.PageEntries)
-		if err := a.eachRow(ctx, query, c, []any{&after, scanText(&at.Endpoint), scanText(&at.Name)}, func() {
-			if ids[at] = append(ids[at], after); len(ids[at]) == 1 {
+		c := new(condition).andIf(true, "id = ANY(?)", page)
+		if err := a.eachRow(ctx, "SELECT id, "+queueNamesSQL("l")+" FROM longshore.letters l WHERE "+c.String()+" ORDER BY id", c, []any{&id, scanText(&at.Endpoint), scanText(&at.Name)}, func() {
+			if ids[at] = append(ids[at], id); len(ids[at]) == 1 {
 				sources = append(sources, at)
 			}
-		}); err != nil || len(sources) == 0 {
+		}); err != nil {
 			return err
 		}
 		for _, at := range sources {

@@ -23,17 +23,21 @@ const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay 
 // columns "queue" and "pattern".
 var groupIDSQL = fmt.Sprintf("longshore.group_of(queue, pattern, %d, '%s')", stored.MaxGroups, stored.OtherErrors)
 
+// letterTime is the SQL expression for a dead letter's Time.
+const letterTime = "coalesce(first_stored, time)"
+
 // letterRow is a dead letter to insert.
 type letterRow struct {
 	dlq.Letter
-	dedup, details, message []byte
-	replaces                string   // the ID of the local retry that the letter replaces, if any
-	heldKeys                []string // the order keys that the letter blocks
+	dedup, details, message, original []byte
+	imported                          time.Time // if not zero, the retention counts from here
+	replaces                          string    // the ID of the local retry that the letter replaces, if any
+	heldKeys                          []string  // the order keys that the letter blocks
 }
 
 func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
 	details, err := json.Marshal(l.Details)
-	return letterRow{Letter: *l, dedup: d.dedupValue("letter", l.Key), details: details, message: stored.LetterMessage(l)}, err
+	return letterRow{Letter: *l, dedup: d.dedupValue("letter", l.Key), details: details, message: stored.LetterMessage(l), original: stored.LetterOriginal(l)}, err
 }
 
 // insertLetters adds statements to the batch that insert dead letters. It skips a
@@ -49,9 +53,13 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 			entry, replaced = stored.ParseID(l.replaces), append(replaced, l.replaces)
 		}
 		queue := queues.id(true, l.Endpoint, l.Subscription)
+		saved, firstStored := d.toDBNanos(l.Time), any(nil)
+		if !l.imported.IsZero() {
+			saved, firstStored = d.toDBNanos(l.imported), saved
+		}
 		rows = append(rows, []any{
-			entry, queue, []byte(stored.Pattern(l.Error)), d.toDBNanos(l.Time), l.Message.Size(),
-			l.dedup, []byte(l.Key), []byte(l.MessageID), []byte(l.Error), l.details, l.message,
+			entry, queue, []byte(stored.Pattern(l.Error)), saved, stored.LetterSize(&l.Letter),
+			l.dedup, []byte(l.Key), []byte(l.MessageID), []byte(l.Error), l.details, l.message, l.original, firstStored,
 		})
 		for _, key := range l.heldKeys {
 			holds = append(holds, []any{entry, l.dedup, d.lineID(l.Endpoint, l.Subscription, key), queue, []byte(key)})
@@ -60,10 +68,10 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 	const allowed = " WHERE entry IS NULL OR entry = ANY(ARRAY(SELECT id FROM longshore.entries WHERE local AND " + fenceCondition + ")) ON CONFLICT DO NOTHING"
 	args := f.args(replaced)
 	queues.create(b)
-	queueRows(b, `INSERT INTO longshore.letters (service, group_id, queue, time, size, dedup, key, message_id, error, details, message)
-		SELECT $1::text, `+groupIDSQL+`, queue, time, size, dedup, key, message_id, error, details, message
-		FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[], $13::bytea[], $14::bytea[], $15::bytea[])
-		u (entry, queue, pattern, time, size, dedup, key, message_id, error, details, message)`+allowed, rows, args...)
+	queueRows(b, `INSERT INTO longshore.letters (service, group_id, queue, time, size, dedup, key, message_id, error, details, message, original, first_stored)
+		SELECT $1::text, `+groupIDSQL+`, queue, time, size, dedup, key, message_id, error, details, message, original, first_stored
+		FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[], $13::bytea[], $14::bytea[], $15::bytea[],
+			$16::bytea[], $17::bigint[]) u (entry, queue, pattern, time, size, dedup, key, message_id, error, details, message, original, first_stored)`+allowed, rows, args...)
 	queueRows(b, `INSERT INTO longshore.holds SELECT (SELECT id FROM longshore.letters WHERE dedup = u.dedup), line, queue, key
 		FROM unnest($5::bigint[], $6::bytea[], $7::bigint[], $8::bigint[], $9::bytea[]) u (entry, dedup, line, queue, key)`+allowed, holds, args...)
 }
@@ -71,15 +79,15 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 // readLetters reads the first n matching letters, up to a total size.
 func (d *database) readLetters(ctx context.Context, where *condition, order string, n, size int) (page []journal.DeadLetter, err error) {
 	var row journal.DeadLetter
-	var details, message []byte
-	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", time, key, message_id, error, details, message FROM " +
+	var details, message, original []byte
+	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", " + letterTime + ", key, message_id, error, details, message, original FROM " +
 		limitByBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
 	err = d.eachRow(ctx, query, where.args, []any{
 		&row.ID, &row.Group, &row.Replay, scanText(&row.Endpoint), scanText(&row.Subscription), d.scanTime(&row.Time),
-		scanText(&row.Key), scanText(&row.MessageID), scanText(&row.Error), &details, &message,
+		scanText(&row.Key), scanText(&row.MessageID), scanText(&row.Error), &details, &message, &original,
 	}, func() {
 		l := row
-		l.Err = stored.DecodeLetter(&l.Letter, details, message)
+		l.Err = stored.DecodeLetter(&l.Letter, details, message, original)
 		page = append(page, l)
 	})
 	return page, err

@@ -17,11 +17,12 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// The SQLite schema versions that added dead letters and local retries. Importing a
+// The SQLite schema versions that added dead letters, local retries and edits. Importing a
 // later version needs a change here.
 const (
 	sqliteLettersVersion = 2
 	sqliteLocalVersion   = 3
+	sqliteEditVersion    = 4
 )
 
 // sqliteSource reads a snapshot of a SQLite journal. It queries the tables directly,
@@ -60,7 +61,7 @@ func (s *sqliteSource) begin(ctx context.Context, path string) (err error) {
 	if s.tx, err = s.db.BeginTx(ctx, nil); err != nil {
 		return err
 	}
-	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteLocalVersion {
+	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteEditVersion {
 		err = fmt.Errorf("format %d cannot be imported: upgrade longshore", s.version)
 	}
 	return err
@@ -137,22 +138,30 @@ func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter])
 	if s.version >= sqliteLocalVersion {
 		holds = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
 	}
+	added := "NULL, NULL"
+	if s.version >= sqliteEditVersion {
+		added = "original, first_stored"
+	}
 	var (
 		row                    sourceLetter
 		saved                  int64
+		firstStored            sql.NullInt64
 		keys, details, message string
 	)
-	return s.eachRow(ctx, sqliteLettersVersion, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message,
+	return s.eachRow(ctx, sqliteLettersVersion, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message, `+added+`,
 		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+holds+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
-		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.replay, &keys}, func() error {
+		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.original, &firstStored, &row.replay, &keys}, func() error {
 			l := row
 			l.Time, l.details, l.message = time.Unix(0, saved), []byte(details), []byte(message)
-			_ = stored.DecodeLetter(&l.Letter, l.details, l.message) // decoded only to get the message's size
+			if firstStored.Valid {
+				l.Time, l.imported = time.Unix(0, firstStored.Int64), l.Time
+			}
+			_ = stored.DecodeLetter(&l.Letter, l.details, l.message, l.original) // decoded only to get the size
 			for key := range strings.FieldsSeq(keys) {
 				b, _ := hex.DecodeString(key) // cannot fail, because SQLite's hex function wrote it
 				l.heldKeys = append(l.heldKeys, string(b))
 			}
-			return visit(l, len(message)+len(details), "letter", l.ID, fmt.Sprint(saved), l.Endpoint, l.Subscription, l.Key, message)
+			return visit(l, len(message)+len(details)+len(l.original), "letter", l.ID, fmt.Sprint(saved), l.Endpoint, l.Subscription, l.Key, message)
 		})
 }
 
@@ -162,9 +171,13 @@ func (s *sqliteSource) replays(ctx context.Context) (map[int64]*dlq.Replay, erro
 	var r dlq.Replay
 	var id, requested int64
 	all := make(map[int64]*dlq.Replay)
-	return all, s.eachRow(ctx, sqliteLettersVersion, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
-		FROM replays WHERE state = 'running'`,
-		[]any{&id, &r.Endpoint, &r.Subscription, &requested, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
+	target := "'', ''"
+	if s.version >= sqliteEditVersion {
+		target = "to_endpoint, to_subscription"
+	}
+	return all, s.eachRow(ctx, sqliteLettersVersion, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row,
+		`+target+` FROM replays WHERE state = 'running'`,
+		[]any{&id, &r.Endpoint, &r.Subscription, &requested, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow, &r.ToEndpoint, &r.ToSubscription},
 		func() error {
 			r.Requested = time.Unix(0, requested)
 			all[id] = new(r)

@@ -24,6 +24,8 @@ var (
 	replicasSchema string
 	//go:embed schema/1_messages.sql
 	messagesSchema string
+	//go:embed schema/2_edits.sql
+	editsSchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -36,7 +38,7 @@ type migration struct {
 }
 
 // migrations[n] upgrades version n to n+1.
-var migrations = []migration{{replicasSchema + messagesSchema, 1}}
+var migrations = []migration{{replicasSchema + messagesSchema, 1}, {editsSchema, 1}}
 
 // Migrate creates or updates the schema "longshore", which all services in the database share,
 // and returns its versions before and after. It is safe to run at any time, also from several

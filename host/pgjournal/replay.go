@@ -3,6 +3,7 @@
 package pgjournal
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -20,7 +21,7 @@ import (
 var mayReplay = `(SELECT coalesce((SELECT replayer FROM longshore.queues WHERE id = r.queue), $3) = $3
 	FROM longshore.replays r WHERE id = $2 AND service = $1) AND ` + isLiveSQL("$3")
 
-// RunningReplays implements [dlq.Store]. All replays of a subscription are assigned to
+// RunningReplays implements [dlq.Store]. All replays to a subscription are assigned to
 // one replica that serves the subscription, or to any replica if none serves it.
 func (j *Journal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
 	d := j.db
@@ -110,7 +111,8 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 			const allowed = "current_setting('longshore.may_replay')::bool AND service = $1"
 			replay, succeeded := args()[:2:2], stored.ParseIDs(p.Succeeded)
 			if c := p.Checkpoint; c != nil {
-				b.Queue("UPDATE longshore.replays SET starts = $3, failed_in_a_row = $4 WHERE id = $2 AND "+allowed, append(replay, c.Starts, c.FailedInARow)...)
+				b.Queue("UPDATE longshore.replays SET starts = $3, failed_in_a_row = $4, waiting = $5, due = $6, error = $7 WHERE id = $2 AND "+allowed,
+					append(replay, c.Starts, c.FailedInARow, p.Waiting, j.db.toDBNanos(p.Due), []byte(p.Error))...)
 			}
 			b.Queue(`UPDATE longshore.replays SET (succeeded, failed, pending) = (
 				SELECT succeeded + count(*) FILTER (WHERE id = ANY($3)), failed + count(*) FILTER (WHERE id = ANY($4)), pending - count(*) FILTER (WHERE id = ANY($4))
@@ -131,12 +133,18 @@ const endReplay = "UPDATE longshore.replays SET ended = $3, reason = $4 WHERE se
 // to arg as $2.
 func (d *database) readReplays(ctx context.Context, clause string, arg any) (all []dlq.Replay, err error) {
 	var r dlq.Replay
-	err = d.eachRow(ctx, "SELECT id, "+queueNamesSQL("r")+`, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
+	var live bool
+	const source = " FROM longshore.queues WHERE id = coalesce(r.source, r.queue))"
+	err = d.eachRow(ctx, "SELECT id, (SELECT endpoint"+source+", (SELECT subscription"+source+`,
+		requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row, to_endpoint, to_subscription, waiting, due, error,
+		coalesce((SELECT replayer FROM longshore.queues WHERE id = r.queue) = ANY(ARRAY(`+liveReplicas+`)), false)
 		FROM longshore.replays r WHERE service = $1 AND `+clause, []any{d.service, arg}, []any{
 		&r.ID, scanText(&r.Endpoint), scanText(&r.Subscription), d.scanTime(&r.Requested), &r.State, scanText(&r.Reason),
 		&r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow,
+		scanText(&r.ToEndpoint), scanText(&r.ToSubscription), &r.Waiting, d.scanTime(&r.Due), scanText(&r.Error), &live,
 	}, func() {
 		r.Requested = r.Requested.UTC()
+		stored.ShowWaiting(&r, live)
 		all = append(all, r)
 	})
 	return all, err
@@ -147,14 +155,18 @@ func (d *database) readReplays(ctx context.Context, clause string, arg any) (all
 // $2. Letters in a running replay are skipped. If r has no ID and a letter matches, the
 // replay is created and r.ID is set.
 func (d *database) addToReplay(b *pgx.Batch, r *dlq.Replay, letters string, arg any) {
+	queues := d.newQueueSet()
+	target := queues.id(true, cmp.Or(r.ToEndpoint, r.Endpoint), cmp.Or(r.ToSubscription, r.Subscription))
+	queues.create(b)
 	queueEach(b, `WITH free AS (SELECT id FROM longshore.letters l WHERE `+letters+" AND "+runningReplaySQL+` IS NULL),
 		n AS (SELECT count(*) AS n FROM free),
-		created AS (INSERT INTO longshore.replays (service, queue, requested, rate, trial, keep_going, total, succeeded, failed, pending, starts, failed_in_a_row)
-			SELECT $1, $4, $5, $6, $7, $8, $9 + n, $10, $11, n, $12, $13 FROM n WHERE n > 0 AND $3::bigint = 0 RETURNING id),
+		created AS (INSERT INTO longshore.replays (service, queue, requested, rate, trial, keep_going, total, succeeded, failed, pending, starts, failed_in_a_row,
+				source, to_endpoint, to_subscription)
+			SELECT $1, $4, $5, $6, $7, $8, $9 + n, $10, $11, n, $12, $13, $14, $15, $16 FROM n WHERE n > 0 AND $3::bigint = 0 RETURNING id),
 		grown AS (UPDATE longshore.replays SET (total, pending) = (SELECT total + n, pending + n FROM n) WHERE id = $3),
 		added AS (UPDATE longshore.letters SET replay = coalesce((SELECT id FROM created), $3) WHERE id = ANY(ARRAY(SELECT id FROM free)))
 		SELECT id FROM created`, []any{
-		d.service, arg, stored.ParseID(r.ID), d.localQueueID(r.Endpoint, r.Subscription), d.toDBNanos(r.Requested), r.Rate, r.Trial, r.KeepGoing,
-		r.Total - r.Pending, r.Succeeded, r.Failed, r.Starts, r.FailedInARow,
+		d.service, arg, stored.ParseID(r.ID), target, d.toDBNanos(r.Requested), r.Rate, r.Trial, r.KeepGoing,
+		r.Total - r.Pending, r.Succeeded, r.Failed, r.Starts, r.FailedInARow, d.localQueueID(r.Endpoint, r.Subscription), []byte(r.ToEndpoint), []byte(r.ToSubscription),
 	}, []any{&r.ID}, func() {})
 }

@@ -61,7 +61,8 @@ func newFixture(letters, size int, o dlq.ReplayOptions, handle func(letter, atte
 // start runs a replayer for a subscription with ten workers. stop shuts it down.
 func (f *fixture) start(t *testing.T, retention time.Duration) (r *Replayer, stop func()) {
 	log := slog.New(slog.DiscardHandler)
-	injector := stream.NewSource(stream.Options{Log: log, Lock: &f.mu}).NewInjector(f)
+	source := stream.NewSource(stream.Options{Log: log, Lock: &f.mu})
+	injector := func() *stream.Injector { return source.NewInjector(f) }
 	r = Start(Options{Store: f, Log: log, Retention: retention, Targets: map[core.Destination]Target{{Name: "orders"}: {injector, 10}}})
 	stop = sync.OnceFunc(func() { r.Close(context.Background()) })
 	t.Cleanup(stop)

@@ -5,11 +5,14 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,12 +31,16 @@ const (
 	// failing store is tried again.
 	pollInterval   = time.Second
 	expireInterval = time.Minute
+	// A subscription starts no further replay while this many wait for retries, or while their
+	// letters have this total size.
+	maxStalled      = 64
+	maxStalledBytes = 64 << 20
 )
 
 // Target is a subscription that takes replays.
 type Target struct {
-	*stream.Injector
-	Capacity int // messages that its workers can hold
+	NewInjector func() *stream.Injector // each replay has its own, so that it withdraws only its own letters
+	Capacity    int                     // messages that its workers can hold
 }
 
 // Options configure a Replayer.
@@ -44,8 +51,8 @@ type Options struct {
 	Retention time.Duration               // 0 keeps dead letters forever
 }
 
-// Replayer runs a store's replays, one at a time for each subscription. A nil Replayer
-// does nothing.
+// Replayer runs a store's replays, one at a time for each subscription, except that a replay
+// that only waits for retries lets the next one run. A nil Replayer does nothing.
 type Replayer struct {
 	Options
 	running, open context.Context // until Stop, and until Close returns
@@ -56,12 +63,12 @@ type Replayer struct {
 	busy          atomic.Bool
 	errorLog      rate.Sometimes
 
-	jobs map[core.Destination]*job // used by poll alone
+	jobs map[string]*job // by replay ID; used by poll alone
 }
 
 // Start resumes the unfinished replays and watches for new ones. Close must be called.
 func Start(o Options) *Replayer {
-	r := &Replayer{Options: o, closing: make(chan struct{}), wake: make(chan struct{}, 1), jobs: make(map[core.Destination]*job)}
+	r := &Replayer{Options: o, closing: make(chan struct{}), wake: make(chan struct{}, 1), jobs: make(map[string]*job)}
 	r.open, r.close = context.WithCancel(context.Background())
 	r.running, r.stop = context.WithCancel(r.open)
 	r.errorLog.Interval = time.Minute
@@ -113,23 +120,58 @@ func (r *Replayer) every(interval time.Duration, wake <-chan struct{}, f func())
 
 func (r *Replayer) poll() {
 	// Before the query, so that its result includes the last write of each finished job.
-	maps.DeleteFunc(r.jobs, func(_ core.Destination, j *job) bool { return j.finished.Load() })
+	maps.DeleteFunc(r.jobs, func(_ string, j *job) bool { return j.finished.Load() })
 	defer func() { r.busy.Store(len(r.jobs) > 0) }()
 	replays, err := r.Store.RunningReplays(r.running)
 	if !r.succeeded(err) || r.running.Err() != nil {
 		return
 	}
+	// ahead describes a subscription's earlier replays.
+	type ahead struct {
+		active      bool
+		jobs, bytes int64
+	}
+	all := make(map[core.Destination]ahead)
 	for _, j := range r.jobs {
 		if !slices.ContainsFunc(replays, func(p dlq.Replay) bool { return p.ID == j.ID }) {
 			j.cancel()
+			all[targetOf(&j.Replay)] = ahead{active: true} // its letters may be in a new replay already
 		}
 	}
 	for _, p := range replays {
-		if at := (core.Destination{Endpoint: p.Endpoint, Name: p.Subscription}); r.jobs[at] == nil {
-			r.jobs[at] = newJob(r, p, r.Targets[at])
-			r.goroutines.Go(r.jobs[at].run)
+		j, a := r.jobs[p.ID], all[targetOf(&p)]
+		turn := !a.active && a.jobs < maxStalled && a.bytes < maxStalledBytes
+		switch {
+		case j != nil:
+			j.turn.Store(turn)
+		case turn:
+			j = newJob(r, p)
+			r.jobs[p.ID] = j
+			r.goroutines.Go(j.run)
+		default:
+			if p.Waiting > 0 { // they waited in a host that has crashed
+				r.succeeded(r.Store.RecordReplay(r.running, p.ID, dlq.Progress{Checkpoint: &p.Checkpoint}))
+			}
+			continue
 		}
+		all[targetOf(&p)] = ahead{a.active || !j.stalled.Load(), a.jobs + 1, a.bytes + j.bytes.Load()}
 	}
+}
+
+// targetOf returns the subscription that receives a replay's letters.
+func targetOf(p *dlq.Replay) core.Destination {
+	return core.Destination{Endpoint: cmp.Or(p.ToEndpoint, p.Endpoint), Name: cmp.Or(p.ToSubscription, p.Subscription)}
+}
+
+// unknownTarget returns the reason to stop a replay to a subscription that the service lacks.
+func (r *Replayer) unknownTarget(at core.Destination) string {
+	var known []string
+	for t := range r.Targets {
+		known = append(known, t.String())
+	}
+	slices.Sort(known)
+	return fmt.Sprintf("the service has no handler for %s: add one, or replay to another subscription (--to, --to-endpoint); it has %s",
+		at, cmp.Or(strings.Join(known, ", "), "none"))
 }
 
 func (r *Replayer) expire() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
 )
@@ -53,6 +54,17 @@ func CheckReplay(o *dlq.ReplayOptions) error {
 		o.Trial = dlq.DefaultTrial
 	}
 	return nil
+}
+
+// ShowWaiting corrects what a replay's row says about waiting letters. They wait in the memory of
+// a host, so the row is out of date unless a live one is running the replay.
+func ShowWaiting(r *dlq.Replay, live bool) {
+	r.Waiting, r.Due = min(r.Waiting, r.Pending), r.Due.UTC()
+	if r.Waiting == 0 || !live || r.State != dlq.ReplayRunning {
+		r.Waiting, r.Due, r.Error = 0, time.Time{}, ""
+	} else if left := r.Trial - r.Succeeded - r.Failed; !r.KeepGoing && left > 0 && r.Pending > left {
+		r.Reason = fmt.Sprintf("%d more start once the first %d have finished: to start them now, cancel this replay and request one that keeps going", r.Pending-left, r.Trial)
+	}
 }
 
 // First returns the result of a lookup by ID, or the error missing if the page is empty.

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/internal/redact"
+)
+
+// One step of a search covers this much at most, which takes a few milliseconds.
+const (
+	stepLetters = 2048
+	stepBytes   = 4 << 20
+)
+
+// LetterSearch finds dead letters in short steps. Between them the database is free for other work,
+// and the caller can cancel.
+type LetterSearch struct {
+	Low, High  int64 // the IDs that are left to search, inclusive
+	Descending bool
+	Text       string // the filter's
+
+	// Span returns the lowest and highest ID, and the total size, of the next n letters that
+	// an index yields for the filter. The IDs are 0 if there are none.
+	Span func(n int) (low, high, size int64, err error)
+	// Match visits the matching letters in a range of IDs, in order. It may also visit those
+	// that have Text anywhere in their message column.
+	Match func(low, high int64, visit func(*Hit)) error
+}
+
+// Hit is a letter that [LetterSearch].Match has found.
+type Hit struct {
+	ID      int64
+	Group   string
+	Time    time.Time
+	Error   string
+	Message []byte // the column; needed only if the search has a Text
+}
+
+// has reports whether text is in a part of the letter that users can see. Otherwise they could
+// guess a hidden header byte by byte.
+func (h *Hit) has(text string) bool {
+	if strings.Contains(h.Error, text) {
+		return true
+	}
+	c, _ := DecodeCopy(h.Message) // a damaged message is empty
+	return bytes.Contains(c.Message.Payload, []byte(text)) || slices.ContainsFunc(c.Message.Headers, func(h core.Header) bool {
+		return strings.Contains(h.Name, text) || bytes.Contains(h.Value, []byte(text)) && !redact.Header(h.Name)
+	})
+}
+
+// Next returns the IDs of up to limit further matches, or none at the end.
+func (s *LetterSearch) Next(limit int) (ids []int64, err error) {
+	err = s.each(limit, func(h *Hit) { ids = append(ids, h.ID) })
+	return ids, err
+}
+
+// each visits up to limit further matches.
+func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
+	for n := min(limit, stepLetters); limit > 0 && s.Low <= s.High; {
+		low, high, size, err := s.Span(n)
+		if err != nil || low == 0 {
+			return err
+		}
+		if size > stepBytes && n > 1 {
+			n /= 2
+			continue
+		}
+		if err := s.Match(low, high, func(h *Hit) {
+			if limit > 0 && h.has(s.Text) {
+				visit(h)
+				if limit--; limit == 0 {
+					low, high = h.ID, h.ID // the next call continues behind it
+				}
+			}
+		}); err != nil {
+			return err
+		}
+		if s.Descending {
+			s.High = low - 1
+		} else {
+			s.Low = high + 1
+		}
+		if size <= stepBytes/2 {
+			n = min(2*n, stepLetters)
+		}
+	}
+	return nil
+}
+
+// ReadPage returns up to limit matches, or [PageBytes] of them. read returns the letters that
+// still exist, up to a total size.
+func ReadPage[T any](s *LetterSearch, limit int, letter func(*T) *dlq.Letter, read func(ids []int64, size int) ([]T, error)) (page []T, _ error) {
+	for size := PageBytes; len(page) < limit && size > 0; {
+		ids, err := s.Next(limit - len(page))
+		if err != nil || len(ids) == 0 {
+			return page, err
+		}
+		more, err := read(ids, size)
+		if err != nil {
+			return nil, err
+		}
+		for i := range more {
+			size -= LetterSize(letter(&more[i]))
+		}
+		if page = append(page, more...); len(more) > 0 && len(more) < len(ids) {
+			s.After(letter(&more[len(more)-1]).ID)
+		}
+	}
+	return page, nil
+}
+
+// Group has the fields of journal.DeadLetterGroup.
+type Group struct {
+	ID, Endpoint, Subscription, Pattern, Example string
+	Count                                        int
+	First, Last                                  time.Time
+}
+
+// Recount returns those of the groups that have matches, largest first, describing only their
+// matches. The search must be ascending.
+func (s *LetterSearch) Recount(groups []Group) ([]Group, error) {
+	byID := make(map[string]*Group, len(groups))
+	for i := range groups {
+		groups[i].Count, byID[groups[i].ID] = 0, &groups[i]
+	}
+	if err := s.each(math.MaxInt, func(h *Hit) {
+		if g := byID[h.Group]; g != nil {
+			if g.Count++; g.Count == 1 {
+				g.First, g.Last = h.Time, h.Time
+			}
+			if g.Example = h.Error; h.Time.After(g.Last) {
+				g.Last = h.Time
+			}
+		}
+	}); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(groups, func(a, b Group) int { return cmp.Or(b.Count-a.Count, cmp.Compare(ParseID(a.ID), ParseID(b.ID))) })
+	return slices.DeleteFunc(groups, func(g Group) bool { return g.Count == 0 }), nil
+}
+
+// After makes the search start behind the last ID of a page, unless that is empty.
+func (s *LetterSearch) After(id string) *LetterSearch {
+	if !s.Descending {
+		s.Low = min(ParseID(id), s.High) + 1
+	} else if id != "" {
+		s.High = ParseID(id) - 1
+	}
+	return s
+}

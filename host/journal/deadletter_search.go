@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/stored"
+)
+
+// search starts a search of the letters that are stored now.
+func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool) (*stored.LetterSearch, error) {
+	s, version := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}, 0
+	err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
+		return a.db.queryRow("SELECT (SELECT coalesce(max(id), 0) FROM letters), user_version FROM pragma_user_version", nil, &s.High, &version)
+	})
+	index, full := f.indexCondition(version), f.fullCondition(version)
+	s.Span = func(n int) (low, high, size int64, err error) {
+		err = a.step(ctx, func() error {
+			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) AS size"+lettersInRange(index, descending)+" LIMIT ?)",
+				append(index.args, s.Low, s.High, n), &low, &high, &size)
+		})
+		return low, high, size, err
+	}
+	s.Match = func(low, high int64, visit func(*stored.Hit)) error {
+		var h stored.Hit
+		var saved int64
+		return a.step(ctx, func() error {
+			return a.db.eachRow("SELECT id, group_id, "+letterTime(version)+", error, iif(?, message, NULL)"+lettersInRange(full, descending),
+				slices.Concat([]any{f.Text != ""}, full.args, []any{low, high}), []any{&h.ID, &h.Group, &saved, &h.Error, &h.Message},
+				func() bool { h.Time = time.Unix(0, saved); visit(&h); return true })
+		})
+	}
+	return s, err
+}
+
+// lettersInRange returns the end of a query. Its last two parameters are a range of IDs.
+func lettersInRange(where condition, descending bool) string {
+	return " FROM letters WHERE " + where.String() + " AND id BETWEEN ? AND ? ORDER BY id " + direction(descending)
+}
+
+func direction(descending bool) string {
+	if descending {
+		return "DESC"
+	}
+	return "ASC"
+}
+
+// step runs one statement of a search, and then keeps the connection idle for as long as a slow
+// one took. SQLite can restart its write-ahead log only at a moment when nobody reads.
+func (a *Admin) step(ctx context.Context, f func() error) error {
+	return a.db.read(ctx, func() error {
+		start := time.Now()
+		err := f()
+		if took := time.Since(start); took > minPause {
+			time.Sleep(min(took, maxPause))
+		}
+		return err
+	})
+}
+
+// The pauses of a search. An indexed search is too quick for one.
+const (
+	minPause = time.Millisecond
+	maxPause = 20 * time.Millisecond
+)

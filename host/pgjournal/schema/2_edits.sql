@@ -1,0 +1,28 @@
+-- SPDX-License-Identifier: Apache-2.0
+
+-- Running replicas lock these two tables in either order, so waiting for the second could deadlock.
+DO $$ BEGIN
+	LOOP
+		BEGIN
+			LOCK longshore.letters;
+			LOCK longshore.replays NOWAIT;
+			EXIT;
+		EXCEPTION WHEN lock_not_available THEN
+			PERFORM pg_sleep(0.01);
+		END;
+	END LOOP;
+END $$;
+
+ALTER TABLE longshore.letters
+	ADD original     bytea,  -- NULL unless the letter was edited; size includes it
+	ADD first_stored bigint; -- the Time of an imported letter; time is that of the import
+CREATE INDEX letters_message_id ON longshore.letters (sha256(message_id), (id + 0));
+
+-- The queue of a replay is the one that receives the letters, because that decides which replica runs it.
+ALTER TABLE longshore.replays
+	ADD source          bigint, -- the queue of the letters; NULL stands for queue
+	ADD to_endpoint     bytea NOT NULL DEFAULT '',
+	ADD to_subscription bytea NOT NULL DEFAULT '',
+	ADD waiting         bigint NOT NULL DEFAULT 0,
+	ADD due             bigint,
+	ADD error           bytea NOT NULL DEFAULT '';
