@@ -214,12 +214,19 @@ func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
 // code. replace receives the arguments of each [Host.Endpoint] call and returns the
 // plugin and settings to use instead. Of the originals, only the presence of
 // Plugin.Name is validated. Package hosttest uses this option to provide an
-// in-memory transport.
+// in-memory transport. If it is given more than once, each function receives the
+// result of the one before.
 func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, any)) Option {
-	return Option{name: "WithPlugins", location: caller(), set: func(o *options) *problem {
-		o.plugins = replace
+	return Option{name: "WithPlugins", location: caller(), repeatable: true, set: func(o *options) *problem {
 		if replace == nil {
 			return &problem{"is nil", "pass a function, or omit the option"}
+		}
+		earlier := o.plugins
+		o.plugins = func(endpoint string, p Plugin, settings any) (Plugin, any) {
+			if earlier != nil {
+				p, settings = earlier(endpoint, p, settings)
+			}
+			return replace(endpoint, p, settings)
 		}
 		return nil
 	}}

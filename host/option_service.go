@@ -23,7 +23,7 @@ const (
 //   - MaxAttempts(10), unless [MaxElapsed] is set
 //   - Backoff(Exponential(time.Second, 5*time.Minute))
 //   - StoreDeadLetters() and OnUndecodable(AsDeadLetter)
-//   - local retries, unless [RetryTo] is set or the transport counts and delays retries itself
+//   - local retries, unless [RetryTo] is set or the transport counts retries and can delay them without limit
 //   - WithDrainLimit(20*time.Second)
 //
 // Any other rule or option overrides them, including [WithDefaults] and [NoDefaults]. Each of
@@ -52,8 +52,8 @@ func (s *ruleSet) dropDefaultAttempts() {
 	}
 }
 
-// retriesNatively reports whether a source can count attempts and wait for the longest delay,
-// so that its retries need neither copies nor room in the window.
-func retriesNatively(c core.Capabilities, longest time.Duration) bool {
-	return c.Counts == core.CountNative && c.Requeue == core.RequeueDelayed && (c.MaxDelay == 0 || longest < c.MaxDelay)
+// retriesNatively reports whether a source counts attempts and delays retries by itself. One
+// that limits the delay usually keeps the message unacked meanwhile, which slows down the others.
+func retriesNatively(c core.Capabilities) bool {
+	return c.Counts == core.CountNative && c.Requeue == core.RequeueDelayed && c.MaxDelay == 0
 }

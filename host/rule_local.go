@@ -99,7 +99,7 @@ func (s *servedSubscription) avoidsRequeues() bool {
 	unlimited := s.policy.MaxAttempts == 0 && (s.policy.Elapsed || !s.policy.DeadLetter)
 	return rules.local || !rules.redirectsRetries() && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
 		return unlimited && c.MaxDeliveries > 0 && c.Reject != core.RejectDeadLetters ||
-			rules.prefersLocal && !retriesNatively(c, rules.backoff.longest)
+			rules.prefersLocal && !retriesNatively(c)
 	})
 }
 
