@@ -35,6 +35,13 @@ type Health struct {
 	// not yet published, up to 10,000. With a shared journal, Waiting, Parked, Orphaned
 	// and Outbox cover all replicas.
 	Outbox int `json:"outbox,omitempty"`
+	// OverdueSince is the due time of the oldest stored retry that has not started although it
+	// is due. It is zero if there is none.
+	OverdueSince time.Time `json:"overdue_since,omitzero"`
+	// DeadLetters counts the stored dead letters, including those of subscriptions that are no
+	// longer configured. OldestDeadLetter is when the first was stored. Both lag by up to 5 s.
+	DeadLetters      int       `json:"dead_letters,omitempty"`
+	OldestDeadLetter time.Time `json:"oldest_dead_letter,omitzero"`
 	// Replicas lists the live hosts that share the journal, oldest first. It is empty unless the
 	// journal is shared.
 	Replicas []Replica `json:"replicas,omitempty"`
@@ -141,6 +148,9 @@ type SubscriptionHealth struct {
 	// [KeepOrder]. Held counts the messages that wait behind them.
 	HeldKeys int `json:"held_keys,omitempty"`
 	Held     int `json:"held,omitempty"`
+	// DeadLetters and OldestDeadLetter are the subscription's part of those in [Health].
+	DeadLetters      int       `json:"dead_letters,omitempty"`
+	OldestDeadLetter time.Time `json:"oldest_dead_letter,omitzero"`
 	// Uncommitted counts the messages read beyond the last cumulative commit, if the transport
 	// reports it. A crash or a rebalance repeats them, even if they were acked.
 	Uncommitted int `json:"uncommitted,omitempty"`

@@ -28,6 +28,9 @@ func (h *Host) Health() Health {
 		now.Ready = now.State == StateServing && r.ready()
 		retries := r.retryStatus()
 		now.Waiting, now.Parked, now.Orphaned = retries.Waiting, retries.Parked, retries.Orphaned
+		if retries.NextDue.Before(time.Now()) {
+			now.OverdueSince = retries.NextDue
+		}
 		r.addReplicas(&now)
 		if now.State == StateServing {
 			now.Reason = r.retryProblem(retries)
@@ -35,6 +38,7 @@ func (h *Host) Health() Health {
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
+		r.addDeadLetters(&now)
 	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
 			now.Endpoints = append(now.Endpoints, e.unopenedHealth(now))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -47,6 +48,8 @@ type Copy struct {
 	Subscription string // the subscription that received it; empty for a delayed publish
 	DedupID      string // the ID by which the destination discards duplicates, if any
 	Options      []byte // the transport's publish options, as JSON
+	// History lists the known failed attempts, oldest first. A journal need not store it.
+	History []dlq.Attempt
 }
 
 // Row is a copy stored in a [Journal].

@@ -123,7 +123,7 @@ func callJournal[T any](f func() (T, error)) (result T, err error) {
 func toCopy(r *retry.Record) Copy {
 	return Copy{
 		To: r.Destination(), Message: r.Out.Message, Purpose: pluginapi.Purpose(r.Out.Purpose), Carry: r.Out.Carry,
-		Endpoint: r.Origin.Endpoint, Subscription: r.Origin.Subscription, DedupID: r.Out.DedupID, Options: r.Out.Options,
+		Endpoint: r.Origin.Endpoint, Subscription: r.Origin.Subscription, DedupID: r.Out.DedupID, Options: r.Out.Options, History: r.History,
 	}
 }
 

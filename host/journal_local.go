@@ -27,6 +27,7 @@ func (r *run) retryStatus() retry.Status {
 	status, local := r.retries.Status(), r.localRetries.Status()
 	status.Waiting += local.Waiting
 	status.Orphaned += local.Orphaned
+	status.NoteDue(local.NextDue)
 	status.Err = cmp.Or(r.relay.Err(), status.Err, local.Err)
 	for _, s := range r.subs {
 		status.Waiting += s.consumer.Retrying()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/kit"
@@ -38,9 +39,11 @@ type run struct {
 	replays      *replay.Replayer
 	shared       shared.Store // nil unless replicas share the journal; so is relay
 	relay        *relay.Relay
-	joined       bool         // the host has registered as a replica
-	storedRoutes storedRoutes // destinations of journal rows
-	warnings     []Finding    // the warnings of the startup checks
+	joined       bool                        // the host has registered as a replica
+	storedRoutes storedRoutes                // destinations of journal rows
+	deadLetters  atomic.Pointer[[]dlq.Stats] // nil until they have been counted
+	counting     sync.WaitGroup              // the goroutine that counts them
+	warnings     []Finding                   // the warnings of the startup checks
 
 	// When the host last became idle, and the delivery count at that time. Only serve
 	// uses them.

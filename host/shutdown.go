@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -138,6 +139,7 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	r.leave(drain)
 	r.clock.Close()
 	r.stopGoroutines()
+	_ = monitor.Join(ctx, &r.counting) // a journal that ignores its context is left behind
 }
 
 // abandonStart cleans up after a startup that failed once the engine was built.

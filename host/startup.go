@@ -49,6 +49,7 @@ func (r *run) start(ctx context.Context) error {
 			Option: "WithJournal", Message: err.Error(), Err: err, Fix: "repair the journal, or start without it",
 		}})
 	}
+	r.countDeadLetters(ctx)
 	r.host.run.Store(r)
 	r.bindPublishers() // before the host reports ready, and before any handler runs
 	r.state.Store(stateServing)

@@ -62,6 +62,9 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 	if err := cmp.Or(stored.CheckPage(after, limit), stored.CheckState(string(f.State))); err != nil {
 		return nil, err
 	}
+	if f.MessageID != "" {
+		return a.searchMessageID(ctx, f).Page(after, limit)
+	}
 	err = a.db.read(ctx, func() error {
 		last, err := a.db.lastID()
 		// Search a range of IDs that doubles until the page is full. Otherwise, if one
@@ -87,6 +90,17 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 		return err
 	})
 	return page, err
+}
+
+// searchMessageID returns a search for f. Message IDs are not stored, because computing one
+// would slow down every write.
+func (a *Admin) searchMessageID(ctx context.Context, f Filter) stored.Search[Entry] {
+	id := f.MessageID
+	f.MessageID = ""
+	return stored.Search[Entry]{
+		List:  func(after string, limit int) ([]Entry, error) { return a.List(ctx, f, after, limit) },
+		Check: func(e Entry) (string, bool) { return e.ID, e.Err == nil && e.Copy.Message.ID() == id },
+	}
 }
 
 // pageLength returns how many of the entries fill a page, or 0 if there is room for more.

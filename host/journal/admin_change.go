@@ -61,6 +61,11 @@ func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Resu
 	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
 	}
+	if f.MessageID != "" {
+		if f.IDs, err = a.searchMessageID(ctx, f).IDs(); err != nil || len(f.IDs) == 0 {
+			return total, err
+		}
+	}
 	// Ignore entries stored after this point. Otherwise RunNow could loop forever,
 	// because a retry that fails again is stored as a new entry.
 	var newest int64

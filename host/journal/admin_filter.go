@@ -35,7 +35,7 @@ type Entry struct {
 	// message's name. Attempt counts the failed attempts.
 	Local    bool
 	OrderKey string        // set for a local retry under host.KeepOrder
-	History  []dlq.Attempt // the known attempts of a local retry, oldest first
+	History  []dlq.Attempt // the known attempts, oldest first
 }
 
 // Filter selects the entries that match all of its non-empty fields. The zero Filter
@@ -46,6 +46,7 @@ type Filter struct {
 	Subscription string
 	State        State
 	OrderKey     string // matches only local retries
+	MessageID    string // see core.Message.ID; a search for it reads all other matches
 }
 
 // idCondition returns the SQL condition for f.IDs, limited to the range (after, last].

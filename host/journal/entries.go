@@ -43,6 +43,7 @@ func (d *database) scanCopies(where string, args []any, next func(e Entry, lease
 			e.ID, e.Due, e.Attempt, e.Failures = stored.FormatID(id), time.Unix(0, due), uint64(attempt), int(failures)
 			e.Copy, e.Err = stored.DecodeCopy(message)
 			e.Copy.To.Endpoint, e.Copy.Subscription = endpoint, subscription
+			e.History = e.Copy.History
 			return next(e, leased)
 		})
 }

@@ -26,6 +26,9 @@ var adminChecks = []check{
 	{"Inspector/PageEndsAtItsByteLimit", needsInspector | needsLocal, checkPageByteLimit},
 	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", needsInspector | needsLocal, checkCancelKeepsHeldEntries},
 	{"Inspector/HeldKeysAreFiltered", needsInspector | needsLocal, checkHeldKeyFilters},
+	{"Inspector/EntriesAreFoundByMessageID", needsInspector | needsLocal, checkFindByMessageID},
+	{"Inspector/CopyKeepsItsHistory", needsInspector, checkCopyHistory},
+	{"DeadLetters/AreCountedBySubscription", needsLetters, checkLetterStats},
 }
 
 // list pages through the matching entries, one per page, and returns "NAME:STATE" for
@@ -199,4 +202,38 @@ func checkHeldKeyFilters(s *suite) {
 	for want, f := range map[string]journal.Filter{"long": {Endpoint: "a"}, "short": {OrderKey: "short"}, "": {Subscription: "other"}} {
 		equal(s, "the first of the HeldKeys matching "+formatValue(f), mapSlice(must(s.admin.HeldKeys(s.ctx, f, 1)), func(k journal.HeldKey) string { return k.Key }), names(want))
 	}
+}
+
+func checkFindByMessageID(s *suite) {
+	first, last := copyEntry("first", 0), localEntry("last", "", 0)
+	first.Copy.Message.Payload, last.Message.Payload = []byte("wanted"), []byte("wanted")
+	s.add(first)
+	s.add(slices.Repeat([]host.JournalEntry{copyEntry("other", 0)}, moreThanAPage)...)
+	s.addLocal(last)
+	found, missing := journal.Filter{MessageID: last.Message.ID()}, journal.Filter{MessageID: "missing"}
+	equal(s, "List", s.list(found), names("first:waiting last:waiting"))
+	equal(s, "Cancel of an unknown message ID", must(s.admin.Cancel(s.ctx, missing)), journal.Result{})
+	equal(s, "Cancel", must(s.admin.Cancel(s.ctx, found)), journal.Result{Changed: 2})
+	equal(s, "List after Cancel", s.list(found), nil)
+}
+
+func checkCopyHistory(s *suite) {
+	e := copyEntry("failed", 0)
+	e.Copy.History = []dlq.Attempt{{Number: 1, Time: timeAt(1), Error: "timeout"}, {Number: 2, Time: timeAt(2), Error: "refused"}}
+	got := must(s.admin.Get(s.ctx, s.add(e)[0]))
+	equal(s, "History", got.History, e.Copy.History)
+	equal(s, "Copy", got.Copy, e.Copy)
+}
+
+func checkLetterStats(s *suite) {
+	counter, ok := s.letters.(dlq.Counter)
+	if !ok {
+		s.Skip("the store has no dlq.Counter")
+	}
+	equal(s, "DeadLetterStats of an empty store", must(counter.DeadLetterStats(s.ctx)), nil)
+	s.addLettersFromSpecs("s expired", "s timeout", "t timeout", "s refused", "s timeout")
+	s.expire(timeAt(1))
+	equal(s, "DeadLetterStats", must(counter.DeadLetterStats(s.ctx)), []dlq.Stats{
+		{Endpoint: "a", Subscription: "s", Count: 3, Oldest: timeAt(1)}, {Endpoint: "a", Subscription: "t", Count: 1, Oldest: timeAt(2)},
+	})
 }

@@ -131,6 +131,9 @@ func (a admin) List(ctx context.Context, f journal.Filter, after string, limit i
 	if err := cmp.Or(stored.CheckPage(after, limit), stored.CheckState(string(f.State))); err != nil {
 		return nil, err
 	}
+	if f.MessageID != "" {
+		return a.searchMessageID(ctx, f).Page(after, limit)
+	}
 	var row entryRow
 	var state journal.State
 	query, c := a.entriesQuery(f, "*", stored.ParseID(after), false, limit)
@@ -142,13 +145,24 @@ func (a admin) List(ctx context.Context, f journal.Filter, after string, limit i
 			e.History, e.Err = stored.ShowLocal(&e.JournalEntry, r.endpoint, r.subscription, r.body)
 		} else {
 			e.Err = r.decode()
-			e.JournalEntry = r.JournalEntry
+			e.JournalEntry, e.History = r.JournalEntry, r.Copy.History
 		}
 		page = append(page, e)
 	}); err != nil {
 		return nil, err
 	}
 	return page, nil
+}
+
+// searchMessageID returns a search for f. Message IDs are not stored, because computing one
+// would slow down every write.
+func (a admin) searchMessageID(ctx context.Context, f journal.Filter) stored.Search[journal.Entry] {
+	id := f.MessageID
+	f.MessageID = ""
+	return stored.Search[journal.Entry]{
+		List:  func(after string, limit int) ([]journal.Entry, error) { return a.List(ctx, f, after, limit) },
+		Check: func(e journal.Entry) (string, bool) { return e.ID, e.Err == nil && e.Copy.Message.ID() == id },
+	}
 }
 
 func (a admin) Get(ctx context.Context, id string) (journal.Entry, error) {
@@ -186,6 +200,11 @@ func (a admin) Cancel(ctx context.Context, f journal.Filter) (journal.Result, er
 func (a admin) changeEntries(ctx context.Context, f journal.Filter, statement string, args ...any) (total journal.Result, err error) {
 	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
+	}
+	if f.MessageID != "" {
+		if f.IDs, err = a.searchMessageID(ctx, f).IDs(); err != nil || len(f.IDs) == 0 {
+			return total, err
+		}
 	}
 	for before := neverDue; ; {
 		var ids []int64

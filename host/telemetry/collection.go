@@ -44,6 +44,14 @@ func (c *collection) gauge(in instrument, value int, attrs ...attribute.KeyValue
 	c.add(c.gauges, in, int64(value), attribute.NewSet(attrs...))
 }
 
+// secondsSince returns the age of t, or 0 if t is zero.
+func (c *collection) secondsSince(t time.Time) int {
+	if t.IsZero() {
+		return 0
+	}
+	return max(int(c.now.Sub(t)/time.Second), 0)
+}
+
 func (c *collection) add(to map[instrument][]metricdata.DataPoint[int64], in instrument, value int64, attrs attribute.Set) {
 	key := series{in.name, attrs.Equivalent()}
 	if i, ok := c.index[key]; ok {

@@ -28,6 +28,10 @@ var (
 	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints or subscriptions that are not configured or are lost."}
 	outbox   = instrument{"longshore.outbox.pending", unitMessage, "Committed outbox messages that are not yet published, up to 10,000."}
 
+	overdue       = instrument{"longshore.retry.overdue", unitSecond, "How long the oldest stored retry has been due without starting."}
+	deadLetters   = instrument{"longshore.dead_letters.stored", unitMessage, "Dead letters in the journal."}
+	deadLetterAge = instrument{"longshore.dead_letters.oldest_age", unitSecond, "Age of the oldest dead letter in the journal."}
+
 	pluginUp    = instrument{"longshore.plugin.up", "", "1 if the plugin is running, else 0."}
 	linkUp      = instrument{"longshore.link.up", "", "1 if the plugin is connected, else 0."}
 	restarts    = instrument{"longshore.plugin.restarts", "{restart}", "Attempts to restart the plugin."}
@@ -60,12 +64,23 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(parked, h.Parked)
 	c.gauge(orphaned, h.Orphaned)
 	c.gauge(outbox, h.Outbox)
+	c.gauge(overdue, c.secondsSince(h.OverdueSince))
+	// A series with empty labels counts the dead letters of subscriptions that are no longer configured.
+	others, counted := h.DeadLetters, map[subscriptionKey]bool{}
 	for _, e := range h.Endpoints {
 		m.collectEndpoint(c, &e)
 		for _, s := range e.Subscriptions {
 			m.collectSubscription(c, &e, &s)
+			if key := (subscriptionKey{e.Name, s.Name}); !counted[key] {
+				counted[key], others = true, others-s.DeadLetters
+				c.gauge(deadLetters, s.DeadLetters, attribute.String("endpoint", e.Name), attribute.String("subscription", s.Name))
+			}
 		}
 	}
+	if others > 0 {
+		c.gauge(deadLetters, others, attribute.String("endpoint", ""), attribute.String("subscription", ""))
+	}
+	c.gauge(deadLetterAge, c.secondsSince(h.OldestDeadLetter))
 }
 
 func (m *Metrics) collectEndpoint(c *collection, e *host.EndpointHealth) {

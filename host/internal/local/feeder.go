@@ -59,10 +59,11 @@ type Feeder struct {
 
 // Status describes a Feeder.
 type Status struct {
-	Waiting  int   // entries of the host's subscriptions
-	Orphaned int   // entries of other subscriptions
-	Busy     bool  // some entry will run without an operator's help
-	Err      error // why the journal does not work, or nil
+	Waiting  int       // entries of the host's subscriptions
+	Orphaned int       // entries of other subscriptions
+	NextDue  time.Time // the earliest due time of an unclaimed entry, or zero
+	Busy     bool      // some entry will run without an operator's help
+	Err      error     // why the journal does not work, or nil
 }
 
 // NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
@@ -117,6 +118,9 @@ func (f *Feeder) Status() (s Status) {
 	for _, q := range f.queues {
 		s.Waiting += q.stats.Waiting
 		s.Busy = s.Busy || len(q.claimed) > 0 || !q.stats.NextDue.IsZero()
+		if due := q.stats.NextDue; !due.IsZero() && (s.NextDue.IsZero() || due.Before(s.NextDue)) {
+			s.NextDue = due
+		}
 	}
 	return s
 }

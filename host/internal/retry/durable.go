@@ -247,6 +247,7 @@ func (d *Durable) claimDue(ctx context.Context, to Loader) (wait time.Duration, 
 		}
 		status.Waiting += s.Waiting
 		status.Parked += s.Parked
+		status.NoteDue(s.NextDue)
 		if until := time.Until(s.NextDue); until > 0 {
 			wait = min(wait, until)
 		} else if n, claimErr := d.claim(ctx, s.Endpoint, to); claimErr != nil {

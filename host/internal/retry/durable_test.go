@@ -15,10 +15,11 @@ import (
 func TestRecordWaitsOnDiskUntilItIsDue(t *testing.T) {
 	withProcess(t, func(t *testing.T, p *process) {
 		const delay = 2500 * time.Millisecond // not a multiple of the poll interval
-		p.save(record("a", delay))
+		r := record("a", delay)
+		p.save(r)
 		time.Sleep(delay - 1)
 		p.expect(t, 1, 0)
-		if s := p.Status(); s != (Status{Waiting: 1}) || !p.Busy() || p.Bytes() != 0 {
+		if s := p.Status(); s != (Status{Waiting: 1, NextDue: r.Due}) || !p.Busy() || p.Bytes() != 0 {
 			t.Errorf("got %+v, busy %t, %d bytes in memory", s, p.Busy(), p.Bytes())
 		}
 		time.Sleep(time.Nanosecond)
@@ -130,7 +131,7 @@ func TestUnpublishableRecordIsParkedWithAGrowingDelay(t *testing.T) {
 					if r.failures != i+1 || got > want || got < want*3/4 { // jitter takes up to a quarter
 						t.Fatalf("got failure %d and %v, want %d and %v", r.failures, got, i+1, want)
 					}
-					if s := p.Status(); s != (Status{Parked: 1}) || p.Busy() {
+					if s := p.Status(); s != (Status{Parked: 1, NextDue: r.due}) || p.Busy() {
 						t.Fatalf("got %+v, busy %t", s, p.Busy())
 					}
 					time.Sleep(got)

@@ -2,7 +2,10 @@
 
 package retry
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Store keeps records across restarts. Writes do not block: each calls done exactly
 // once, on any goroutine, when it is durable or has failed.
@@ -36,9 +39,17 @@ type Store interface {
 type Status struct {
 	Waiting  int
 	Parked   int
-	Orphaned int   // for endpoints that are not configured
-	Writes   int   // outstanding
-	Err      error // why the journal does not work, or nil
+	Orphaned int       // for endpoints that are not configured
+	Writes   int       // outstanding
+	NextDue  time.Time // the earliest due time of an unclaimed record, or zero
+	Err      error     // why the journal does not work, or nil
+}
+
+// NoteDue lowers NextDue to t, unless t is zero.
+func (s *Status) NoteDue(t time.Time) {
+	if !t.IsZero() && (s.NextDue.IsZero() || t.Before(s.NextDue)) {
+		s.NextDue = t
+	}
 }
 
 // Loader is the scheduler as a Store sees it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/retry"
 )
 
@@ -111,13 +112,15 @@ func (s *Settlement) decide() {
 		}
 	}
 	e.history.countReturn(&s.Delivery, d)
+	var history []dlq.Attempt
 	if s.retriesLocally() {
 		s.notePast(firstFailure, s.noteFailure())
-	} else if d.Dead.Store {
-		s.noteFailure()
+	} else if d.Dead.Store || d.copyStep() != nil && e.o.Retries.Offloads() {
+		history = s.noteFailure()
 	}
 	if step := d.copyStep(); step != nil && !d.route().Store {
 		r.copy = newCopy(s, step, firstFailure)
+		r.copy.History = history
 	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		s.passSpan()

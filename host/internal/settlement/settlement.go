@@ -54,7 +54,9 @@ func (s *Settlement) Begin(item *stream.Item) {
 func (s *Settlement) Open() bool {
 	e, d, in := s.e, &s.Delivery, s.item.Delivery()
 	d.Message, d.Scope, d.Identity, d.Position = in.Message, in.Scope, in.Identity, in.Position
-	d.Received = s.item.Received
+	if d.Received = s.item.Received; s.replayed() {
+		d.MessageID = s.item.Local.MessageID // an edited dead letter keeps its ID
+	}
 	if e.o.Inbox {
 		if d.FirstIdentity, d.Carry = in.Identity, in.Carry; s.replayed() && s.item.Local.Identity != nil {
 			d.FirstIdentity = s.item.Local.Identity

@@ -14,12 +14,19 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
+// hasHistory is a flag in the purpose byte. It means that a history follows that byte.
+const hasHistory = 0x80
+
 // AppendCopy appends a value for the message column. The column holds the parts of a copy
 // that queries do not need: a purpose byte, seven fields, two fields for each header, and
 // a big-endian CRC-32 of all that. A field is a uvarint of its length plus one, then its
 // bytes. Zero stands for nil, which some transports distinguish from empty.
 func AppendCopy(buf []byte, c *host.Copy) []byte {
 	b := append(buf, byte(c.Purpose))
+	if len(c.History) > 0 {
+		b[len(buf)] |= hasHistory
+		b = appendHistory(b, c.History)
+	}
 	for _, s := range [...]string{c.To.Name, c.Message.Name, c.Endpoint, c.DedupID} {
 		b = appendField(b, s)
 	}
@@ -58,8 +65,11 @@ func DecodeCopy(b []byte) (host.Copy, error) {
 	if len(r.rest) == 0 {
 		return host.Copy{}, ErrDamaged
 	}
-	c := host.Copy{Purpose: pluginapi.Purpose(r.rest[0])}
-	r.rest = r.rest[1:]
+	first := r.rest[0]
+	c := host.Copy{Purpose: pluginapi.Purpose(first &^ hasHistory)}
+	if r.rest = r.rest[1:]; first&hasHistory != 0 {
+		c.History = r.history()
+	}
 	c.To.Name, c.Message.Name, c.Endpoint, c.DedupID = string(r.next()), string(r.next()), string(r.next()), string(r.next())
 	c.Carry, c.Options, c.Message.Payload = r.next(), r.next(), r.next()
 	c.Message.Headers = r.headers()

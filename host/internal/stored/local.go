@@ -16,13 +16,7 @@ import (
 // history and its attempts, three fields, two fields for each header, and a checksum.
 // Numbers are uvarints. Fields and the checksum are those of AppendCopy.
 func AppendLocal(buf []byte, e *localretry.Entry) []byte {
-	b := binary.AppendUvarint(binary.AppendUvarint(buf, e.Attempts), uint64(len(e.History)))
-	for _, a := range e.History {
-		for _, n := range [...]uint64{a.Number, uint64(a.Time.Unix()), uint64(a.Time.Nanosecond())} {
-			b = binary.AppendUvarint(b, n)
-		}
-		b = appendField(appendField(b, a.Error), a.Replay)
-	}
+	b := appendHistory(binary.AppendUvarint(buf, e.Attempts), e.History)
 	b = appendNullable(appendNullable(appendField(b, e.Message.Name), e.State), e.Message.Payload)
 	return appendChecksum(appendHeaders(b, e.Message.Headers), len(buf))
 }
@@ -30,18 +24,33 @@ func AppendLocal(buf []byte, e *localretry.Entry) []byte {
 // DecodeLocal reverses AppendLocal. The result shares memory with b.
 func DecodeLocal(b []byte) (localretry.Entry, error) {
 	r := verified(b)
-	e := localretry.Entry{Attempts: r.number()}
-	for n := r.number(); n > 0 && !r.failed; n-- {
-		e.History = append(e.History, dlq.Attempt{
-			Number: r.number(), Time: time.Unix(int64(r.number()), int64(r.number())).UTC(), Error: string(r.next()), Replay: string(r.next()),
-		})
-	}
+	e := localretry.Entry{Attempts: r.number(), History: r.history()}
 	name := string(r.next())
 	e.State, e.Message = r.next(), core.Message{Name: name, Payload: r.next(), Headers: r.headers()}
 	if r.failed {
 		return localretry.Entry{}, ErrDamagedLocal
 	}
 	return e, nil
+}
+
+func appendHistory(b []byte, history []dlq.Attempt) []byte {
+	b = binary.AppendUvarint(b, uint64(len(history)))
+	for _, a := range history {
+		for _, n := range [...]uint64{a.Number, uint64(a.Time.Unix()), uint64(a.Time.Nanosecond())} {
+			b = binary.AppendUvarint(b, n)
+		}
+		b = appendField(appendField(b, a.Error), a.Replay)
+	}
+	return b
+}
+
+func (r *fieldReader) history() (history []dlq.Attempt) {
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		history = append(history, dlq.Attempt{
+			Number: r.number(), Time: time.Unix(int64(r.number()), int64(r.number())).UTC(), Error: string(r.next()), Replay: string(r.next()),
+		})
+	}
+	return history
 }
 
 // ShowLocal decodes a body into the form in which a local retry is listed among copies. It sets

@@ -199,3 +199,36 @@ func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
 		t.Errorf("documented: %v\nexported: %v", got, want)
 	}
 }
+
+func TestAlertRulesUseExportedMetrics(t *testing.T) {
+	rules, err := os.ReadFile("../../../deploy/alerts.yml")
+	names := regexp.MustCompile(`longshore_\w+`).FindAllString(string(rules), -1)
+	if len(names) == 0 {
+		t.Fatal("found no metric names:", err)
+	}
+	page := busyService(t) + backlogs(t)
+	for _, name := range names {
+		if !strings.Contains(page, "# TYPE "+name+" ") {
+			t.Errorf("%s is not exported", name)
+		}
+	}
+}
+
+func TestStoredDeadLettersAndOverdueRetriesAreExported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		metrics := telemetry.NewMetrics()
+		orders := host.SubscriptionHealth{Name: "orders", DeadLetters: 30}
+		metrics.Bind(func() host.Health {
+			return host.Health{
+				DeadLetters: 36, OldestDeadLetter: time.Now().Add(-time.Hour), OverdueSince: time.Now().Add(-time.Minute),
+				Endpoints: []host.EndpointHealth{{Name: "shop", Subscriptions: []host.SubscriptionHealth{orders, orders}}},
+			}
+		})
+		expect(t, scrape(t, metrics), map[string]float64{
+			`longshore_dead_letters_stored{endpoint="shop",subscription="orders"}`: 30,
+			`longshore_dead_letters_stored{endpoint="",subscription=""}`:           6,
+			"longshore_dead_letters_oldest_age_seconds":                            3600,
+			"longshore_retry_overdue_seconds":                                      60,
+		})
+	})
+}

@@ -17,3 +17,10 @@ func TestPromtoolAcceptsTheMetrics(t *testing.T) {
 		t.Errorf("promtool (installed by tools/needs.sh): %v\n%s", err, out)
 	}
 }
+
+func TestAlertRulesPassTheirTests(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "promtool", "test", "rules", "../../../deploy/alerts_test.yml")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool (installed by tools/needs.sh): %v\n%s", err, out)
+	}
+}

@@ -202,6 +202,12 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 		}
 	}
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
+	if wait := time.Since(s.OverdueSince); !s.OverdueSince.IsZero() && wait >= time.Second {
+		fmt.Fprintf(text, "The oldest retry is overdue by %v.\n", wait.Round(time.Second))
+	}
+	if s.DeadLetters > 0 {
+		fmt.Fprintf(text, "Dead letters: %d stored, the oldest %v ago\n", s.DeadLetters, max(time.Since(s.OldestDeadLetter), 0).Round(time.Second))
+	}
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
 	}
@@ -220,7 +226,7 @@ func writeReplicas(text *strings.Builder, s admin.Status) {
 		}
 		fmt.Fprintf(text, "%s\t%s\t%s\n", name, r.Started.UTC().Format(time.RFC3339), r.Seen.UTC().Format(time.RFC3339))
 	}
-	text.WriteString("\nThe counters are this replica's. Stored retries and the outbox cover all replicas.\n")
+	text.WriteString("\nThe counters are this replica's. Stored retries, dead letters and the outbox cover all replicas.\n")
 }
 
 func escapeStatusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"go.opentelemetry.io/otel"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// orders returns a service that reads from b, and sends each of its hosts to the channel.
+func orders(t *testing.T, b *hosttest.Broker, handler host.Handler[int]) (Service, <-chan *host.Host) {
+	hosts := make(chan *host.Host, 10)
+	return Service{
+		Name: "orders", Journal: filepath.Join(t.TempDir(), "orders.db"), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Register: func(h *host.Host) {
+			host.Handle(h.Endpoint("shop", b.Plugin(hosttest.Session()), nil).Subscription("orders"), handler)
+			hosts <- h
+		},
+	}, hosts
+}
+
+func giveUp(context.Context, *host.Message[int]) error {
+	return host.DeadLetter(errors.New("no stock"))
+}
+
+// start runs a command until the returned function is called, and waits until its host is ready.
+func start(t *testing.T, s Service, hosts <-chan *host.Host, args ...string) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- s.execute(ctx, args, io.Discard); cancel() }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(stop)
+	select {
+	case h := <-hosts:
+		if err := h.WaitReady(ctx); err != nil {
+			t.Fatal(err)
+		}
+	case <-ctx.Done():
+		t.FailNow()
+	}
+	return stop
+}
+
+func TestRestartedServiceServesItsStoredDeadLetters(t *testing.T) {
+	const token = "read-only-token-of-the-team"
+	t.Setenv(serve.ReadTokenVariable, token)
+	b := hosttest.NewBroker()
+	s, hosts := orders(t, b, giveUp)
+	stop := start(t, s, hosts)
+	b.Handled(t, "orders", hosttest.JSON(1))
+	stop()
+
+	address := fmt.Sprint("127.0.0.1:", freeport.Hold(t))
+	start(t, s, hosts, "--admin", address)
+	for path, want := range map[string]string{
+		"/metrics":             `longshore_dead_letters_stored{endpoint="shop",subscription="orders"} 1`,
+		"/api/v1/status":       `"name":"orders","`,
+		"/api/v1/dead-letters": "no stock",
+	} {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+path, nil)
+		request.Header.Set("Authorization", "Bearer "+token)
+		request.Close = true
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(response.Body)
+		response.Body.Close()
+		if !strings.Contains(string(body), want) {
+			t.Errorf("%s lacks %s:\n%s", path, want, body)
+		}
+	}
+}
+
+func TestSpansOfTheHostAndTheHandlerReachTheCollector(t *testing.T) {
+	exports := make(chan string, 100)
+	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		body, _ := io.ReadAll(r.Body)
+		exports <- string(body)
+	}))
+	defer collector.Close()
+	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", collector.URL)
+	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60000")
+	b := hosttest.NewBroker()
+	s, hosts := orders(t, b, func(ctx context.Context, _ *host.Message[int]) error {
+		_, span := otel.Tracer("shop").Start(ctx, "reserve stock")
+		span.End()
+		return nil
+	})
+	s.Name = "warehouse"
+	stop := start(t, s, hosts)
+	b.Handled(t, "orders", hosttest.JSON(1))
+	stop()
+	var all string
+	for len(exports) > 0 {
+		all += <-exports
+	}
+	for _, want := range []string{"warehouse", "process orders", "reserve stock"} {
+		if !strings.Contains(all, want) {
+			t.Errorf("the collector did not receive %q", want)
+		}
+	}
+}
+
+func TestExplainShowsTheDefaultsAndCreatesNothing(t *testing.T) {
+	s, _ := orders(t, hosttest.NewBroker(), giveUp)
+	for args, want := range map[string]string{
+		"explain":               "store as a dead letter",
+		"explain --verbose":     "Fallback when a step fails",
+		"explain --output json": `"subscription": "orders"`,
+		"--help":                "-admin host:port",
+	} {
+		var out strings.Builder
+		if err := s.execute(t.Context(), strings.Fields(args), &out); err != nil && !errors.Is(err, flag.ErrHelp) || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: %v, want %q in:\n%s", args, err, want, &out)
+		}
+	}
+	if files, _ := filepath.Glob(s.Journal + "*"); len(files) > 0 {
+		t.Errorf("created %v", files)
+	}
+}
+
+func TestMistakesNameTheirFix(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Service)
+		args   string
+		status int
+		want   string
+	}{
+		"no name":           {func(s *Service) { s.Name = "" }, "", serve.ExitUsage, "set Service.Name"},
+		"no journal":        {func(s *Service) { s.Journal = "" }, "explain", serve.ExitUsage, "set Service.Journal"},
+		"no handlers":       {func(s *Service) { s.Register = nil }, "doctor", serve.ExitUsage, "set Service.Register"},
+		"other database":    {func(s *Service) { s.Journal = "mysql://u:hush@db/shop" }, "", serve.ExitUsage, "use postgres://"},
+		"ambiguous URL":     {func(s *Service) { s.Journal = "postgres://u:hush@x@db/shop" }, "", serve.ExitUsage, "write @ as %40"},
+		"missing directory": {func(s *Service) { s.Journal += "/missing/orders.db" }, "", serve.ExitStart, "directory"},
+		"bad rule":          {func(s *Service) { s.Options = []host.Option{host.WithDefaults(host.Workers(-1))} }, "", serve.ExitStart, "Workers"},
+		"unknown command":   {func(*Service) {}, "docter", serve.ExitUsage, "use run, explain or doctor"},
+		"unknown flag":      {func(*Service) {}, "--admn x", serve.ExitUsage, "see run --help"},
+		"late command":      {func(*Service) {}, "--admin 127.0.0.1:0 explain", serve.ExitUsage, `unexpected argument "explain"`},
+		"bad address":       {func(*Service) {}, "--admin 9090", serve.ExitUsage, "use a host and port"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _ := orders(t, hosttest.NewBroker(), giveUp)
+			tt.change(&s)
+			err := s.execute(t.Context(), strings.Fields(tt.args), io.Discard)
+			if serve.ExitStatus(err) != tt.status || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hush") {
+				t.Errorf("got status %d and %v, want %d and %q", serve.ExitStatus(err), err, tt.status, tt.want)
+			}
+		})
+	}
+}
