@@ -25,7 +25,7 @@ for platform in $platforms; do
 	version=$("$go" version -m "$work/build/longshore" | awk '$1 == "mod" { print $3 }' | tr -d '()')
 	name=longshore_${version}_${platform/\//_}
 	mv "$work/build" "$work/$name"
-	cp deploy/longshore.service "$work/$name"
+	cp deploy/longshore.service deploy/alerts.yml "$work/$name"
 	# COPYFILE_DISABLE keeps macOS metadata files out.
 	COPYFILE_DISABLE=1 tar -C "$work" "${owner[@]}" --numeric-owner -czf "$work/$name.tar.gz" "$name"
 done

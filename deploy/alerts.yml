@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+# Prometheus alert rules for longshore. They expect one job for each service. Replicas that share a
+# journal or a consumer group report the same totals, so those rules aggregate with max.
+groups:
+  - name: longshore
+    rules:
+      - alert: LongshoreMessagesLost
+        expr: increase(longshore_lost_messages_total[10m]) > 0 or increase(longshore_plugin_lost_messages_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} lost messages on {{ $labels.endpoint }}. Read its log, and run doctor."
+
+      - alert: LongshoreNotReady
+        expr: longshore_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} is not ready. /readyz gives the reason."
+
+      - alert: LongshorePluginRestarting
+        expr: increase(longshore_plugin_restarts_total[10m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "The plugin of {{ $labels.endpoint }} keeps crashing. The console shows its output."
+
+      - alert: LongshoreMessagesDiscarded
+        expr: sum by (job, endpoint, subscription) (increase(longshore_settlements_total{result="dropped"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subscription }} discards messages. Store dead letters, unless it drops them on purpose."
+
+      - alert: LongshoreDeadLettersStored
+        expr: max by (job, endpoint, subscription) (longshore_dead_letters_stored) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} dead letters. Replay or delete them."
+
+      - alert: LongshoreRetryOverdue
+        expr: max by (job) (longshore_retry_overdue_seconds) > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "A retry of {{ $labels.job }} is {{ $value | humanizeDuration }} late. Look for a paused or overloaded subscription."
+
+      - alert: LongshoreRetriesStuck
+        expr: max by (job) (longshore_journal_parked + longshore_journal_orphaned) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot deliver {{ $value }} stored messages. longshore retries list shows them."
+
+      - alert: LongshoreKeysHeld
+        expr: max by (job, endpoint, subscription) (longshore_held_keys and longshore_held_messages > 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Messages of {{ $labels.subscription }} wait behind {{ $value }} keys. The console shows what holds them."
+
+      - alert: LongshoreBacklogGrowing
+        expr: max by (job, endpoint, subscription) (longshore_backlog_messages > 1000 and deriv(longshore_backlog_messages[10m]) > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subscription }} is falling behind. Add workers or replicas."
+
+      - alert: LongshoreBacklogStalled
+        expr: >-
+          max by (job, endpoint, subscription) (longshore_backlog_messages) > 0
+          and sum by (job, endpoint, subscription) (increase(longshore_settlements_total[5m])) == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subscription }} has a backlog and finishes nothing. Look for a pause or a hung handler."

@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+# Run with: promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+tests:
+  - name: only new losses alert
+    interval: 1m
+    input_series:
+      - {series: 'longshore_lost_messages_total{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '3x20 4x20'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreMessagesLost}
+      - eval_time: 25m
+        alertname: LongshoreMessagesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders, instance: a}
+            exp_annotations: {summary: 'shop lost messages on kafka. Read its log, and run doctor.'}
+
+  - name: a plugin loses messages
+    interval: 1m
+    input_series:
+      - {series: 'longshore_plugin_lost_messages_total{job="shop",instance="a",endpoint="kafka"}', values: '0x20 4x20'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreMessagesLost}
+      - eval_time: 25m
+        alertname: LongshoreMessagesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, endpoint: kafka, instance: a}
+            exp_annotations: {summary: 'shop lost messages on kafka. Read its log, and run doctor.'}
+
+  - name: a short outage is ignored
+    interval: 1m
+    input_series:
+      - {series: 'longshore_ready{job="shop",instance="a"}', values: '1 0 0 0 1 0x10'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: LongshoreNotReady}
+      - eval_time: 11m
+        alertname: LongshoreNotReady
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: a}
+            exp_annotations: {summary: 'shop is not ready. /readyz gives the reason.'}
+
+  - name: one plugin restart is ignored
+    interval: 1m
+    input_series:
+      - {series: 'longshore_plugin_restarts_total{job="shop",instance="a",endpoint="kafka"}', values: '0 1x10 2+1x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LongshorePluginRestarting}
+      - eval_time: 20m
+        alertname: LongshorePluginRestarting
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, instance: a}
+            exp_annotations: {summary: 'The plugin of kafka keeps crashing. The console shows its output.'}
+
+  - name: acks are not discards
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0+5x20'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="dropped"}', values: '0x10 1x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LongshoreMessagesDiscarded}
+      - eval_time: 15m
+        alertname: LongshoreMessagesDiscarded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'orders discards messages. Store dead letters, unless it drops them on purpose.'}
+
+  - name: replicas do not multiply dead letters
+    interval: 1m
+    input_series:
+      - {series: 'longshore_dead_letters_stored{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0 36x10'}
+      - {series: 'longshore_dead_letters_stored{job="shop",endpoint="kafka",subscription="orders",instance="b"}', values: '0 36x10'}
+      - {series: 'longshore_dead_letters_stored{job="shop",endpoint="kafka",subscription="healthy",instance="a"}', values: '0x11'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: LongshoreDeadLettersStored}
+      - eval_time: 10m
+        alertname: LongshoreDeadLettersStored
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'shop has 36 dead letters. Replay or delete them.'}
+
+  - name: a retry may be a little late
+    interval: 1m
+    input_series:
+      - {series: 'longshore_retry_overdue_seconds{job="shop",instance="a"}', values: '0+60x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: LongshoreRetryOverdue}
+      - eval_time: 10m
+        alertname: LongshoreRetryOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations: {summary: 'A retry of shop is 10m 0s late. Look for a paused or overloaded subscription.'}
+
+  - name: parked and orphaned messages add up
+    interval: 1m
+    input_series:
+      - {series: 'longshore_journal_parked{job="shop",instance="a"}', values: '2x20'}
+      - {series: 'longshore_journal_orphaned{job="shop",instance="a"}', values: '3x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LongshoreRetriesStuck}
+      - eval_time: 20m
+        alertname: LongshoreRetriesStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations: {summary: 'shop cannot deliver 5 stored messages. longshore retries list shows them.'}
+
+  - name: a key alerts only if messages wait behind it
+    interval: 1m
+    input_series:
+      - {series: 'longshore_held_keys{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '2x80'}
+      - {series: 'longshore_held_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x40 9x40'}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: LongshoreKeysHeld}
+      - eval_time: 75m
+        alertname: LongshoreKeysHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'Messages of orders wait behind 2 keys. The console shows what holds them.'}
+
+  - name: a shrinking backlog is ignored
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '9000-100x30 6000+100x30'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: LongshoreBacklogGrowing}
+      - eval_time: 60m
+        alertname: LongshoreBacklogGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'orders is falling behind. Add workers or replicas.'}
+
+  - name: an idle replica is not a stall
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '5x50'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0+9x30 270x20'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="b",result="acked"}', values: '0x50'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: LongshoreBacklogStalled}
+      - eval_time: 50m
+        alertname: LongshoreBacklogStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'orders has a backlog and finishes nothing. Look for a pause or a hung handler.'}
