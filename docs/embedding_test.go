@@ -18,9 +18,7 @@ const snippetHeader = `package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,11 +33,10 @@ func TestEmbeddingGuide(t *testing.T) {
 	const (
 		orders  = `printf '[orders] {"ID":1,"Address":"Pier 4"}\n[orders] {"ID":2}\n'`
 		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
-		dead    = `| dead | 0] `
+		dead    = "order has no address"
 	)
 	page := readFile(t, "embedding.md")
-	code := codeBlocks(t, page, "go")
-	program, snippets := code[0], code[1:]
+	program, snippets := codeBlocks(t, readFile(t, "../README.md"), "go")[0], codeBlocks(t, page, "go")
 	blockUnder := func(t *testing.T, heading, language string) string {
 		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
 		return codeBlocks(t, rest, language)[0]
@@ -52,12 +49,12 @@ func TestEmbeddingGuide(t *testing.T) {
 	t.Run("built directory runs after a move", func(t *testing.T) {
 		t.Parallel()
 		build := blockUnder(t, "Service and plugins", "sh")
-		run(t, newModule(t, program), build+"mv dist moved\n"+orders+" | env -i moved/shop", shipped, dead)
+		run(t, newModule(t, program), build+"mv dist moved\n"+orders+" | env -i moved/shop 2>&1", shipped, dead)
 	})
 	t.Run("one binary needs no plugin", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
-		run(t, dir, "go build\n"+orders+" | env -i ./shop", shipped, dead)
+		run(t, dir, "go build\n"+orders+" | env -i ./shop 2>&1", shipped, dead)
 	})
 	t.Run("snippets compile and the sample test passes", func(t *testing.T) {
 		t.Parallel()
