@@ -17,8 +17,9 @@ func (e *explainer) describeCopyRisks() string {
 		return !strings.HasPrefix(result.name, "retry-after") && makesCopy(plan.successPath())
 	})
 	// Several services can receive the same copy only if the destination is a broker
-	// that stores or broadcasts messages.
-	shared := to.Drops || to.Caps.Retains == RetainTransport
+	// that stores or broadcasts messages. The source's own queue gives each to one consumer.
+	ownQueue := to.Own && to.To.Name == e.source.Address && e.source.Requeue != RequeueNone
+	shared := to.Drops || to.Caps.Retains == RetainTransport && !ownQueue
 	if !makesCopies || to.Local || !shared {
 		return ""
 	}

@@ -17,8 +17,20 @@ import (
 // broker and does not call the journal. It may be called before Run, and more than
 // once. An invalid configuration returns a [*StartError];
 // warnings are in each table's Findings.
-func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
+func (h *Host) Explain(ctx context.Context) (tables []core.Table, err error) {
 	h.mustExist("Explain")
+	err = h.whilePrepared(ctx, func(_ context.Context, r *run, warnings []Finding) error {
+		tables = make([]core.Table, 0, len(r.subs))
+		for _, s := range r.subs {
+			tables = append(tables, s.explain(warnings))
+		}
+		return nil
+	})
+	return tables, err
+}
+
+// whilePrepared starts the plugins, calls f if the configuration is valid, and stops them.
+func (h *Host) whilePrepared(ctx context.Context, f func(ctx context.Context, r *run, warnings []Finding) error) error {
 	r := newRun(h)
 	defer r.stopGoroutines()
 	defer r.discardInitial()
@@ -26,13 +38,9 @@ func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	defer cancel()
 	found := r.prepare(ctx)
 	if refused := errorsOnly(found); ctx.Err() != nil || len(refused) > 0 {
-		return nil, startError(ctx, refused)
+		return startError(ctx, refused)
 	}
-	tables := make([]core.Table, 0, len(r.subs))
-	for _, s := range r.subs {
-		tables = append(tables, s.explain(found))
-	}
-	return tables, nil
+	return f(ctx, r, found)
 }
 
 func (s *servedSubscription) explain(found []Finding) core.Table {

@@ -71,6 +71,9 @@ func (s *servedSubscription) resolvePolicy() bool {
 		Inbox:          rules.inbox != nil,
 		Batch:          s.config.handler.batchSize,
 	}
+	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {
+		s.declared.Undecodable = core.Reaction{} // only a drop that nobody chose is a risk
+	}
 	if !s.config.handler.nilHandler { // without a handler, nothing can snooze
 		s.declared.Snooze = core.Snooze{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
 	}
@@ -175,6 +178,7 @@ func (s *servedSubscription) policyFindings(profiles []core.Capabilities, retry 
 	for _, c := range core.Check(s.policy, profiles, retry, s.deadLetterRoute, s.declared) {
 		f := s.newFinding()
 		f.Option, f.Message, f.Fix, f.Warning = c.Option, c.Message, c.Fix, c.Warning
+		f.Risk = c.Warning && (c.Option == "MaxAttempts" || c.Option == "LocalRetries") // core.Risks reports these too
 		found = append(found, f)
 	}
 	return found

@@ -30,7 +30,7 @@ func (s *servedSubscription) memoryWaitFindings(profiles []core.Capabilities) []
 		cause += fmt.Sprintf(", or a shutdown that exceeds the drain limit of %v,", limit)
 	}
 	f := s.newFinding()
-	f.Option, f.Warning, f.Fix = option, true, addJournalHint
+	f.Option, f.Warning, f.Risk, f.Fix = option, true, true, addJournalHint
 	f.Message = fmt.Sprintf("retried messages are acked and then wait up to %v in memory instead of in the transport: %s loses them", longest, cause)
 	return []Finding{f}
 }
@@ -97,7 +97,7 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 	if len(failures) == 0 {
 		return nil
 	}
-	f.Option, f.Warning = "DeadLetterTo", true
+	f.Option, f.Warning, f.Risk = "DeadLetterTo", true, true
 	f.Message = "there is no dead-letter destination, so these failures discard a message: " + strings.Join(failures, ", ")
 	return []Finding{f}
 }

@@ -17,6 +17,7 @@ type Finding struct {
 	Places       []string // source locations, such as "dir/file.go:12"
 	Warning      bool     // true if the host can still start
 	Err          error    // the underlying error, if any
+	Risk         bool     // the warning is about losing messages or multiplying retries; see [Host.Check]
 }
 
 // String returns the finding on one line.

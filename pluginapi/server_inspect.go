@@ -141,6 +141,7 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 		Registrations: make([]*transportpb.RegistrationReport, len(call.request.GetRegistrations())),
 		Destinations:  make([]*transportpb.TargetReport, len(call.request.GetDestinations())),
 		Findings:      findingsToProto(inspection.Findings),
+		Risks:         risksToProto(inspection.Findings),
 	}
 	for i, fs := range call.invalidRegistrations {
 		m.Registrations[i] = &transportpb.RegistrationReport{Findings: findingsToProto(fs)}
@@ -159,6 +160,7 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 			Profiles: convert.FromProfiles(r.Profiles),
 			Shares:   call.toHostIDs(r.Shares),
 			Findings: findingsToProto(r.Findings),
+			Risks:    risksToProto(r.Findings),
 		}
 		next++
 	}
@@ -173,6 +175,7 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 			ReturnsTo:  call.toHostIDs(t.ReturnsTo),
 			Exactly:    call.toHostIDs(t.Exactly),
 			Findings:   findingsToProto(t.Findings),
+			Risks:      risksToProto(t.Findings),
 		}
 	}
 	return m, decl
@@ -187,12 +190,22 @@ func (call *inspectCall) toHostIDs(ids []uint32) []uint32 {
 }
 
 func findingsToProto(fs []Finding) []*transportpb.Finding {
-	var out []*transportpb.Finding
+	return selectFindings(fs, func(f Finding) bool { return f.Warning || !f.Risk })
+}
+
+// risksToProto returns the risks. They have fields of their own, which older hosts ignore.
+func risksToProto(fs []Finding) []*transportpb.Finding {
+	return selectFindings(fs, func(f Finding) bool { return f.Risk })
+}
+
+func selectFindings(fs []Finding, selected func(Finding) bool) (out []*transportpb.Finding) {
 	for _, f := range fs {
-		out = append(out, &transportpb.Finding{
-			Warning: f.Warning, Option: convert.ValidUTF8(truncate(f.Option, maxFieldText)),
-			Message: convert.ValidUTF8(truncate(f.Message, maxFaultText)), Fix: convert.ValidUTF8(truncate(f.Fix, maxFaultText)),
-		})
+		if selected(f) {
+			out = append(out, &transportpb.Finding{
+				Warning: f.Warning || f.Risk, Option: convert.ValidUTF8(truncate(f.Option, maxFieldText)),
+				Message: convert.ValidUTF8(truncate(f.Message, maxFaultText)), Fix: convert.ValidUTF8(truncate(f.Fix, maxFaultText)),
+			})
+		}
 	}
 	return out
 }
@@ -307,7 +320,7 @@ func (v *inspectionValidator) checkFindings(path string, fs []Finding) *core.Fau
 
 func hasError(fs []Finding) bool {
 	for _, f := range fs {
-		if !f.Warning {
+		if !f.Warning && !f.Risk {
 			return true
 		}
 	}

@@ -221,12 +221,17 @@ type TargetReport struct {
 	Findings   []Finding
 }
 
-// Finding is a configuration error or warning reported at startup.
+// Finding is a configuration error, warning or risk.
 type Finding struct {
-	Warning bool   // if false, startup fails
+	Warning bool   // log it at startup; if neither this nor Risk is set, startup fails
 	Option  string // field path of the option or setting
 	Message string
 	Fix     string
+	// Risk marks a way to lose messages or multiply retries, on which "longshore doctor --strict"
+	// fails. If a registration has one, the host does not add that its profiles lose unacked
+	// messages, so name that cause too. If its Option starts with "settings.", it is
+	// reported once for the endpoint.
+	Risk bool
 }
 
 // Purpose says why a message is published.

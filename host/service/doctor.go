@@ -4,18 +4,45 @@ package service
 
 import (
 	"context"
+	"errors"
 	"flag"
+	"fmt"
 	"io"
+	"log/slog"
+	"os"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/doctor"
+	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) error {
-	if err := parseFlags(flag.NewFlagSet("doctor", flag.ContinueOnError), args, stdout); err != nil {
-		return err
+	s.Logger = slog.New(slog.DiscardHandler) // logs would repeat the report
+	checked := doctor.Service{
+		NewHost: func(opts ...host.Option) (*host.Host, []host.Finding) { return s.NewHost(opts...), nil },
+		Format:  host.Finding.String, Log: s.Logger,
 	}
-	journal, err := s.check()
+	flags := flag.NewFlagSet("doctor", flag.ContinueOnError)
+	strict := flags.Bool("strict", false, doctor.StrictHelp)
+	flags.BoolVar(&checked.Offline, "offline", false, doctor.OfflineHelp)
+	flags.DurationVar(&checked.Timeout, "timeout", doctor.DefaultTimeout, doctor.TimeoutHelp)
+	isJSON := jsonFlag(flags)
+	err := parseFlags(flags, args, stdout)
 	if err != nil {
 		return err
 	}
-	_, err = s.NewHost(journal.Unopened()).Explain(ctx)
-	return err
+	if checked.Timeout <= 0 {
+		return &serve.UsageError{Err: fmt.Errorf("--timeout cannot be %v: use a positive duration such as 10s", checked.Timeout)}
+	}
+	if checked.Journal, err = s.check(); err != nil {
+		return err
+	}
+	var report doctor.Report
+	if report.CheckService(ctx, checked); *isJSON {
+		return errors.Join(report.Err(*strict), writeJSON(stdout, report))
+	}
+	file, _ := stdout.(*os.File)
+	_, err = io.WriteString(stdout, report.Text(term.StyleFor(file, os.LookupEnv)))
+	return errors.Join(report.Err(*strict), err)
 }

@@ -66,6 +66,9 @@ type Source struct {
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.
 	Matches func(name string) bool
+	// Risks are the ways in which the options lose messages. Each is reported as if its Risk
+	// field were set; see [pluginapi.Finding].
+	Risks []pluginapi.Finding
 }
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The

@@ -77,6 +77,10 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
+		for _, f := range sources[i].Risks {
+			f.Risk = true
+			report.Findings = append(report.Findings, f)
+		}
 		for j, other := range u.Registrations[:i] {
 			if other.Name == r.Name && sources[j].Group == sources[i].Group {
 				report.Shares = append(report.Shares, other.ID)

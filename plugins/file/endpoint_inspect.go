@@ -24,7 +24,25 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	for i := range u.Destinations {
 		in.Destinations = append(in.Destinations, e.inspectTarget(&u.Destinations[i], u.Registrations))
 	}
+	in.Findings = e.risks()
 	return in
+}
+
+// risks returns the ways in which the settings lose records.
+func (e *endpoint) risks() (found []pluginapi.Finding) {
+	if keep := e.settings.Rotate.Keep; keep > 0 {
+		found = append(found, pluginapi.Finding{
+			Risk: true, Option: "settings.rotate.keep", Message: fmt.Sprintf("rotated files beyond the newest %d are deleted, even if they are unread", keep),
+			Fix: "remove it, and delete old files once every reader has passed them",
+		})
+	}
+	if e.settings.EndWithEOS {
+		found = append(found, pluginapi.Finding{
+			Risk: true, Option: "settings.end_with_eos", Message: "each shutdown ends the file's live readers, which miss the records of the next run",
+			Fix: "remove it from a service that restarts",
+		})
+	}
+	return found
 }
 
 // inspectRegistration checks one subscription and reports its capabilities.
@@ -78,6 +96,13 @@ func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]boo
 			Message: "a failed message is appended as a copy, so the next replay reads both the original and the copy",
 			Fix:     "give it a group, or send the copies elsewhere with RetryTo",
 		})
+	}
+	if opts.Group == "" {
+		message := "no position is saved, so a restart skips or repeats records"
+		if opts.Replay {
+			message = "the replay stops at the end of the file, and " + message
+		}
+		report.Findings = append(report.Findings, pluginapi.Finding{Risk: true, Option: "group", Message: message, Fix: "set the option group"})
 	}
 	report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(capabilitiesOf(r.Name, &opts))}
 	return report

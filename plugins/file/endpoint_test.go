@@ -5,6 +5,7 @@ package file_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -116,7 +117,7 @@ func TestInspect(t *testing.T) {
 		if diff := cmp.Diff([]core.Capabilities{want}, got.Registrations[i].Profiles); diff != "" {
 			t.Error(diff)
 		}
-		if r := got.Registrations[i]; len(r.Findings)+len(r.Shares) > 0 {
+		if r := got.Registrations[i]; len(atStartup(r.Findings))+len(r.Shares) > 0 {
 			t.Errorf("registration %d: %+v", i, r)
 		}
 	}
@@ -168,7 +169,7 @@ func TestInspectRefusesBadNames(t *testing.T) {
 	} {
 		t.Run(tt.name+tt.o.Group, func(t *testing.T) {
 			got := inspect(t, settings.Settings{}, pluginapi.Usage{Registrations: []pluginapi.Registration{registration(t, 0, tt.name, tt.o)}})
-			checkFinding(t, got.Registrations[0].Findings, tt.want)
+			checkFinding(t, atStartup(got.Registrations[0].Findings), tt.want)
 		})
 	}
 	for _, name := range []string{"", " ", long, "a*", "dead/letters", "SEA_STREAMER_INTERNAL"} {
@@ -196,7 +197,7 @@ func TestInspectRefusesOnePositionTwice(t *testing.T) {
 		registration(t, 0, "k", in("g")), registration(t, 1, "k", in("h")), registration(t, 2, "*", in("g")), registration(t, 3, "k", in("g")),
 	}})
 	for i, r := range got.Registrations[:3] {
-		if len(r.Findings) > 0 {
+		if len(atStartup(r.Findings)) > 0 {
 			t.Errorf("registration %d: %+v", i, r.Findings)
 		}
 	}
@@ -260,9 +261,14 @@ func TestInspectWarnsOfAnEmptyReplay(t *testing.T) {
 		{settings.Subscription{Replay: true}, false},
 	} {
 		got := inspect(t, settings.Settings{}, pluginapi.Usage{Registrations: []pluginapi.Registration{registration(t, 0, "k", tt.o)}})
-		fs := got.Registrations[0].Findings
+		fs := atStartup(got.Registrations[0].Findings)
 		if warns := len(fs) == 1 && fs[0].Warning && fs[0].Option == "start" && fs[0].Fix != ""; warns != tt.warn || len(fs) > 1 {
 			t.Errorf("%+v: findings %+v", tt.o, fs)
 		}
 	}
+}
+
+// atStartup returns the findings that a host acts on at startup, which leaves out mere risks.
+func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
+	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

@@ -106,7 +106,7 @@ func TestReplaysThatGrowAreToldOf(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.r.Name, tt.r.Options = "k", registration(t, 0, "k", tt.o).Options
 			got := inspect(t, settings.Settings{}, pluginapi.Usage{Registrations: []pluginapi.Registration{tt.r}})
-			fs := got.Registrations[0].Findings
+			fs := atStartup(got.Registrations[0].Findings)
 			if grows := len(fs) == 1 && fs[0].Warning && fs[0].Option == "replay" && fs[0].Fix != ""; grows != tt.grows || len(fs) > 1 {
 				t.Errorf("findings %+v", fs)
 			}

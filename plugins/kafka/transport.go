@@ -102,6 +102,9 @@ func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.
 	if source.Group = o.Group; o.Temporary {
 		source.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
 		source.Capabilities = core.Capabilities{Order: core.OrderPerScope, FansOut: true}
+		source.Risks = []pluginapi.Finding{{
+			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
+		}}
 	}
 	return cmp.Or(checkTopicName(r.Name), err)
 }

@@ -56,7 +56,9 @@ func TestSubscriptionsAreCheckedWithoutABroker(t *testing.T) {
 		r := pluginapi.Registration{Name: tt.topic, Options: pluginapi.NewOptions([]byte(tt.options))}
 		var got string
 		for _, f := range e.Inspect(pluginapi.Usage{Registrations: []pluginapi.Registration{r}}).Registrations[0].Findings {
-			got += f.Option
+			if !f.Risk {
+				got += f.Option
+			}
 		}
 		if got != tt.field {
 			t.Errorf("%.20s %s: got findings for %q, want %q", tt.topic, tt.options, got, tt.field)

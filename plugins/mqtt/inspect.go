@@ -37,7 +37,7 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 		return pluginapi.RegistrationReport{Findings: found}
 	}
 	e.readers = append(e.readers, r)
-	return pluginapi.RegistrationReport{Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent())}
+	return pluginapi.RegistrationReport{Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), Findings: e.risks(&r)}
 }
 
 // readRegistration parses and validates one subscription.
@@ -147,6 +147,9 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	}
 	if lost > 0 && lost == len(report.ReturnsTo) && !o.Retain {
 		report.Publishing.Retains = core.RetainNothing
+	}
+	if t.Purpose == pluginapi.PurposeDeadLetter && len(report.ReturnsTo) == 0 && !o.Retain {
+		report.Findings = append(report.Findings, unreadDeadLetters())
 	}
 	if *o.QoS == 0 {
 		report.Publishing.Confirms = core.ConfirmHandedOver

@@ -4,6 +4,7 @@ package mqtt_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,7 +92,7 @@ func TestInspectProfiles(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := configure(t, tt.set).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations[0]
-			if diff := cmp.Diff(tt.want, got.Profiles); diff != "" || len(got.Findings)+len(got.Shares) > 0 {
+			if diff := cmp.Diff(tt.want, got.Profiles); diff != "" || len(atStartup(got.Findings))+len(got.Shares) > 0 {
 				t.Errorf("%s %+v", diff, got)
 			}
 			ceilings := mqtt.New().Describe().Ceilings
@@ -186,10 +187,10 @@ func TestInspectSameFilter(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := configure(t, nowhere()).Inspect(usage(tt.first, tt.second)).Registrations
-			if len(got[0].Findings) > 0 {
+			if len(atStartup(got[0].Findings)) > 0 {
 				t.Errorf("the first: %+v", got[0].Findings)
 			}
-			if wrong := finds(got[1].Findings, false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(got[1].Findings) > 0 {
+			if wrong := finds(atStartup(got[1].Findings), false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(atStartup(got[1].Findings)) > 0 {
 				t.Errorf("the second: %+v", got[1].Findings)
 			}
 		})
@@ -245,7 +246,7 @@ func TestInspectDestinations(t *testing.T) {
 	} {
 		u.Destinations = []pluginapi.Target{{Name: tt.name, Purpose: tt.purpose, For: tt.users}}
 		got := configure(t, nowhere()).Inspect(u).Destinations[0]
-		if diff := cmp.Diff(tt.to, got.ReturnsTo); diff != "" || len(got.Findings) > 0 {
+		if diff := cmp.Diff(tt.to, got.ReturnsTo); diff != "" || len(atStartup(got.Findings)) > 0 {
 			t.Errorf("%s for %v of %v: %s %+v", tt.name, tt.purpose, tt.users, diff, got.Findings)
 		}
 		if diff := cmp.Diff(tt.exactly, got.Exactly); diff != "" {
@@ -286,7 +287,7 @@ func TestInspectPublishing(t *testing.T) {
 			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, min(int(tt.want.MaxBytes+512)/64, mqtt.MaxHeaders)
 			tt.want.HeaderOrder = true
 			got := configure(t, tt.set).Inspect(u).Destinations[0]
-			if diff := cmp.Diff(tt.want, got.Publishing); diff != "" || len(got.Findings) > 0 {
+			if diff := cmp.Diff(tt.want, got.Publishing); diff != "" || len(atStartup(got.Findings)) > 0 {
 				t.Errorf("%s %+v", diff, got.Findings)
 			}
 		})
@@ -330,4 +331,9 @@ func TestInspectAgain(t *testing.T) {
 	if len(again.Registrations[0].Shares) > 0 || len(again.Destinations[1].ReturnsTo) > 0 {
 		t.Errorf("%+v", again)
 	}
+}
+
+// atStartup returns the findings that a host acts on at startup, which leaves out mere risks.
+func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
+	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

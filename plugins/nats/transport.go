@@ -113,6 +113,9 @@ func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.
 	source.Group = o.Stream + "." + o.Group
 	if o.Temporary {
 		source.Group, source.Capabilities.Durable = temporaryName("", r.ID), false
+		source.Risks = []pluginapi.Finding{{
+			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
+		}}
 	}
 	source.Capabilities.MaxHold = cmp.Or(time.Duration(o.AckWait), defaultAckWait)
 	if hasWildcard(r.Name) {

@@ -67,7 +67,9 @@ func TestBadSubscriptionsNameTheirOption(t *testing.T) {
 		r := pluginapi.Registration{Name: c.name, Options: pluginapi.NewOptions([]byte(c.options))}
 		var got string
 		for _, f := range inspect(t, pluginapi.Usage{Registrations: []pluginapi.Registration{r}}).Registrations[0].Findings {
-			got += f.Option
+			if !f.Risk {
+				got += f.Option
+			}
 		}
 		if got != c.want {
 			t.Errorf("%q %s: got a finding for %q, want %q", c.name, c.options, got, c.want)

@@ -45,7 +45,26 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	if !r.nonPersistent() {
 		profile = pluginapi.HeldCapabilities(profile)
 	}
-	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}}
+	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}, Findings: r.risks()}
+}
+
+// risks returns the ways in which the subscription's name and options lose messages.
+func (r *reader) risks() []pluginapi.Finding {
+	const lost = "a restart loses unacked messages, and those sent while the service is down"
+	var found findings
+	if r.nonPersistent() {
+		found.add("name", "the topic is not persistent, so "+lost, "use a persistent topic")
+	}
+	if r.options.Temporary {
+		found.add("temporary", lost, "remove it")
+	}
+	if r.options.TrustChunks {
+		found.add("trust_chunks", "a chunked message from a producer that omits its size is delivered truncated, and acked", "remove it")
+	}
+	for i := range found {
+		found[i].Risk = true
+	}
+	return found
 }
 
 // checkPolicy checks the retry policy. An attempt limit needs a dead letter and a
@@ -182,7 +201,7 @@ func (e *endpoint) inspectDead(n topic.Name, report *pluginapi.TargetReport) {
 		}
 	default:
 		report.Findings = append(report.Findings, pluginapi.Finding{
-			Warning: true, Option: "name",
+			Warning: true, Risk: true, Option: "name",
 			Message: fmt.Sprintf("the dead letter %s keeps nothing while it has no subscription, and dead_letter_subscription is empty", n),
 			Fix:     "set dead_letter_subscription, or create a subscription on the topic",
 		})

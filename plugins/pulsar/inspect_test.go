@@ -3,6 +3,7 @@
 package pulsar_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func TestInspectProfiles(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := configure(t, nowhere()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations[0]
-			if diff := cmp.Diff([]core.Capabilities{tt.want}, got.Profiles); diff != "" || len(got.Findings)+len(got.Shares) > 0 {
+			if diff := cmp.Diff([]core.Capabilities{tt.want}, got.Profiles); diff != "" || len(got.Shares) > 0 || slices.ContainsFunc(got.Findings, func(f pluginapi.Finding) bool { return !f.Risk }) {
 				t.Errorf("%s %+v", diff, got)
 			}
 			within := false

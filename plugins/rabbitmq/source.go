@@ -117,6 +117,9 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	if s.Temporary {
 		c.Unsettled, c.Durable = core.UnsettledLost, false
 		out.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
+		out.Risks = []pluginapi.Finding{{
+			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
+		}}
 	}
 	return nil
 }

@@ -2194,7 +2194,11 @@ type RegistrationReport struct {
 	// Ids of registrations that compete for the same messages.
 	Shares []uint32 `protobuf:"varint,2,rep,packed,name=shares,proto3" json:"shares,omitempty"`
 	// Errors and warnings.
-	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// Ways in which the options lose messages or multiply retries. Only "longshore doctor"
+	// reports them. If there is one, the host does not add that the profiles lose
+	// unacked messages, so name that cause too.
+	Risks         []*Finding `protobuf:"bytes,4,rep,name=risks,proto3" json:"risks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2250,6 +2254,13 @@ func (x *RegistrationReport) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *RegistrationReport) GetRisks() []*Finding {
+	if x != nil {
+		return x.Risks
+	}
+	return nil
+}
+
 // TargetReport says what one destination can do.
 type TargetReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2260,7 +2271,9 @@ type TargetReport struct {
 	// The subset of returns_to that subscribes by exact name, not by pattern.
 	Exactly []uint32 `protobuf:"varint,3,rep,packed,name=exactly,proto3" json:"exactly,omitempty"`
 	// Errors and warnings.
-	Findings      []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
+	// Ways in which the destination loses messages; see RegistrationReport.risks.
+	Risks         []*Finding `protobuf:"bytes,5,rep,name=risks,proto3" json:"risks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2323,6 +2336,13 @@ func (x *TargetReport) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *TargetReport) GetRisks() []*Finding {
+	if x != nil {
+		return x.Risks
+	}
+	return nil
+}
+
 // InspectResponse has reports in the same order as the request.
 type InspectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2331,7 +2351,9 @@ type InspectResponse struct {
 	// One for each destination.
 	Destinations []*TargetReport `protobuf:"bytes,2,rep,name=destinations,proto3" json:"destinations,omitempty"`
 	// About the endpoint as a whole.
-	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// Ways in which the settings lose messages; see RegistrationReport.risks.
+	Risks         []*Finding `protobuf:"bytes,4,rep,name=risks,proto3" json:"risks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2383,6 +2405,13 @@ func (x *InspectResponse) GetDestinations() []*TargetReport {
 func (x *InspectResponse) GetFindings() []*Finding {
 	if x != nil {
 		return x.Findings
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetRisks() []*Finding {
+	if x != nil {
+		return x.Risks
 	}
 	return nil
 }
@@ -4752,11 +4781,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xab\x01\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xe2\x01\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
-	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\"\xc8\x01\n" +
+	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
+	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
@@ -4764,11 +4794,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"returns_to\x18\x02 \x03(\rR\treturnsTo\x12\x18\n" +
 	"\aexactly\x18\x03 \x03(\rR\aexactly\x12;\n" +
-	"\bfindings\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\"\xea\x01\n" +
+	"\bfindings\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
+	"\x05risks\x18\x05 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"\xa1\x02\n" +
 	"\x0fInspectResponse\x12P\n" +
 	"\rregistrations\x18\x01 \x03(\v2*.longshore.transport.v1.RegistrationReportR\rregistrations\x12H\n" +
 	"\fdestinations\x18\x02 \x03(\v2$.longshore.transport.v1.TargetReportR\fdestinations\x12;\n" +
-	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\"(\n" +
+	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
+	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\"G\n" +
 	"\x0fConnectResponse\x12\x16\n" +
@@ -5110,71 +5142,74 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	28, // 18: longshore.transport.v1.InspectRequest.destinations:type_name -> longshore.transport.v1.Target
 	18, // 19: longshore.transport.v1.RegistrationReport.profiles:type_name -> longshore.transport.v1.Capabilities
 	26, // 20: longshore.transport.v1.RegistrationReport.findings:type_name -> longshore.transport.v1.Finding
-	19, // 21: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
-	26, // 22: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
-	30, // 23: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
-	31, // 24: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
-	26, // 25: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
-	36, // 26: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
-	37, // 27: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
-	39, // 28: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
-	40, // 29: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
-	41, // 30: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
-	27, // 31: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
-	12, // 32: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
-	38, // 33: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
-	13, // 34: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
-	43, // 35: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
-	45, // 36: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
-	47, // 37: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
-	48, // 38: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
-	49, // 39: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
-	50, // 40: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
-	51, // 41: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
-	52, // 42: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
-	18, // 43: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
-	16, // 44: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
-	21, // 45: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
-	44, // 46: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
-	14, // 47: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
-	21, // 48: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
-	46, // 49: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
-	21, // 50: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
-	21, // 51: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
-	21, // 52: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
-	16, // 53: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
-	11, // 54: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
-	53, // 55: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
-	15, // 56: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
-	21, // 57: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
-	55, // 58: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
-	53, // 59: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
-	17, // 60: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	62, // 61: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	64, // 62: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 63: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	24, // 64: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	29, // 65: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	33, // 66: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	35, // 67: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	54, // 68: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	57, // 69: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	59, // 70: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	61, // 71: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 72: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	25, // 73: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	32, // 74: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	34, // 75: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	42, // 76: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	56, // 77: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	58, // 78: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	60, // 79: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	63, // 80: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	72, // [72:81] is the sub-list for method output_type
-	63, // [63:72] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	26, // 21: longshore.transport.v1.RegistrationReport.risks:type_name -> longshore.transport.v1.Finding
+	19, // 22: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
+	26, // 23: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
+	26, // 24: longshore.transport.v1.TargetReport.risks:type_name -> longshore.transport.v1.Finding
+	30, // 25: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
+	31, // 26: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
+	26, // 27: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
+	26, // 28: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
+	36, // 29: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
+	37, // 30: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
+	39, // 31: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
+	40, // 32: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
+	41, // 33: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
+	27, // 34: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
+	12, // 35: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
+	38, // 36: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
+	13, // 37: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
+	43, // 38: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
+	45, // 39: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
+	47, // 40: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
+	48, // 41: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
+	49, // 42: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
+	50, // 43: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
+	51, // 44: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
+	52, // 45: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
+	18, // 46: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
+	16, // 47: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
+	21, // 48: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
+	44, // 49: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
+	14, // 50: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
+	21, // 51: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
+	46, // 52: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
+	21, // 53: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
+	21, // 54: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
+	21, // 55: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
+	16, // 56: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
+	11, // 57: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
+	53, // 58: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
+	15, // 59: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
+	21, // 60: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
+	55, // 61: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
+	53, // 62: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
+	17, // 63: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
+	62, // 64: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	64, // 65: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 66: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	24, // 67: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	29, // 68: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	33, // 69: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	35, // 70: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	54, // 71: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	57, // 72: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	59, // 73: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	61, // 74: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 75: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	25, // 76: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	32, // 77: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	34, // 78: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	42, // 79: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	56, // 80: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	58, // 81: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	60, // 82: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	63, // 83: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	75, // [75:84] is the sub-list for method output_type
+	66, // [66:75] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }

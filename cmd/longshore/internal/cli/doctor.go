@@ -7,20 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/doctor"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/doctor"
 )
 
 func (a *App) doctorCommand() *cobra.Command {
 	var (
 		output  string
-		timeout time.Duration
+		strict  bool
+		checked doctor.Service
 	)
 	cmd := &cobra.Command{
 		Use:   "doctor SERVICE_FILE",
@@ -28,12 +28,15 @@ func (a *App) doctorCommand() *cobra.Command {
 		Long: `Check a service file, its plugins and their lock file, its journal, directories
 and broker connections. Run it as the service's user, in its working directory.
 
+It also names each risk: a way in which the configuration can lose messages or
+multiply retries. In CI, use --strict --offline.
+
 It publishes and consumes nothing, so you can use it while the service is running.
-The exit status is 2 if the file is invalid, and 3 if another check fails.
-Warnings do not change the exit status.`,
+The exit status is 2 if the file is invalid, and 3 if another check fails or
+--strict finds a risk. Other warnings do not change the exit status.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkTimeout(timeout); err != nil {
+			if err := checkTimeout(checked.Timeout); err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}
 			log, err := a.logger(a.Err)
@@ -45,7 +48,8 @@ Warnings do not change the exit status.`,
 			}
 			ctx, caught, release := catchSignals(cmd.Context(), log)
 			defer release()
-			report, failure := a.diagnose(ctx, args[0], timeout, log)
+			checked.Log = log
+			report, failure := a.diagnose(ctx, args[0], checked, strict)
 			if ctx.Err() != nil {
 				return &interruptedError{caught.lastSignal}
 			}
@@ -56,27 +60,37 @@ Warnings do not change the exit status.`,
 			return errors.Join(failure, err)
 		},
 	}
-	durationFlag(cmd, &timeout, "timeout", 10*time.Second, "timeout for each connection")
+	cmd.Flags().BoolVar(&strict, "strict", false, doctor.StrictHelp)
+	cmd.Flags().BoolVar(&checked.Offline, "offline", false, doctor.OfflineHelp)
+	durationFlag(cmd, &checked.Timeout, "timeout", doctor.DefaultTimeout, doctor.TimeoutHelp)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
-func (a *App) diagnose(ctx context.Context, path string, timeout time.Duration, log *slog.Logger) (*doctor.Report, error) {
+// diagnose checks the service file at path. It completes s, which holds the flags.
+func (a *App) diagnose(ctx context.Context, path string, s doctor.Service, strict bool) (*doctor.Report, error) {
 	report := &doctor.Report{}
 	f, err := config.Load(path, a.Lookup)
 	if report.Add("service file", path, err); err != nil {
 		return report, &doctorError{err}
 	}
-	if err := a.verifyPlugins(ctx, f, log); errors.Is(err, errNoLock) {
+	if err := a.verifyPlugins(ctx, f, s.Log); errors.Is(err, errNoLock) {
 		report.Skip("lock file", err.Error())
 	} else {
 		report.Add("lock file", "the installed plugins match it", err)
 	}
-	o := service.Options{Logger: log, Host: []host.Option{f.Journal.Storage().Unopened()}, Environ: a.Environ, Resources: new(service.Resources)}
-	if report.CheckService(ctx, f, o, timeout); report.Failed > 0 {
-		return report, &doctorError{&host.StartError{}}
+	for _, text := range f.Warnings() {
+		report.Warn("service file", text)
 	}
-	return report, nil
+	s.Journal = f.Journal.Storage()
+	s.Format = func(fd host.Finding) string { return service.FormatFinding(f, fd) }
+	s.NewHost = func(opts ...host.Option) (*host.Host, []host.Finding) {
+		return service.Build(f, service.Options{Logger: s.Log, Host: opts, Environ: a.Environ, Resources: new(service.Resources)})
+	}
+	if report.CheckService(ctx, s); !s.Offline {
+		checkHTTPHandlers(ctx, report, f, s.Timeout)
+	}
+	return report, report.Err(strict)
 }
 
 // doctorError wraps the error type that longshore run would return, so that both

@@ -95,8 +95,12 @@ var yamlNames = map[string]string{
 	"StoreDeadLetters": "dead_letter.store",
 
 	"add StoreDeadLetters":   "set dead_letter: {store: true}",
+	"use StoreDeadLetters":   "set dead_letter: {store: true}",
 	"add ByKey or ByKeyFunc": "add by_key: HEADER, or set keep_order: false",
 	"add a journal, so":      "add journal: {path: FILE}, so",
+
+	"add a journal with WithJournal":       "add journal: {path: FILE}",
+	"add StoreDeadLetters or DeadLetterTo": "add dead_letter, such as {store: true}",
 
 	"keep one of them: order is kept": "remove retry_to, or set keep_order: false; order is kept",
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -16,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
@@ -25,36 +24,35 @@ import (
 // machine.
 const localTimeout = time.Minute
 
-// checkEndpoint checks an endpoint whose settings are valid.
-func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (string, error) {
-	e := t.File.Endpoints[t.Endpoint]
-	peers, _ := e.Settings["connect"].([]any)
-	switch {
-	case e.Stdio:
-		return "uses standard input and output", nil
-	case e.Transport == "file":
-		return checkStreamFile(ctx, t, e.Settings, log)
-	case e.Transport == "zmq" && len(peers) > 0:
-		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: t.Timeout}, peers)
-	case e.Transport == "zmq":
-		bind := fmt.Sprint(e.Settings["bind"])
-		return "can listen on " + bind, checkBind(ctx, bind)
-	}
-	client, err := shell.New(t, log)
+// checkEndpoint checks an endpoint whose settings are valid. The function isRead reports
+// whether the service subscribes on it.
+func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bool) (string, error) {
+	settings, err := e.anonymousSettings(s.Timeout)
 	if err != nil {
 		return "", err
 	}
-	err = client.Explain(client.Connect(ctx))
-	fault, ok := errors.AsType[*core.Fault](err)
-	switch {
-	case shell.InUse(err):
+	transport := e.transport()
+	switch peers, _ := settings["connect"].([]any); {
+	case e.plugin.Stdio != nil:
+		return "uses standard input and output", nil
+	case transport == "file":
+		return s.checkStreamFile(ctx, e, settings, isRead)
+	case transport == "zmq" && len(peers) > 0:
+		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: s.Timeout}, peers)
+	case transport == "zmq":
+		bind := fmt.Sprint(settings["bind"])
+		return "can listen on " + bind, checkBind(ctx, bind)
+	}
+	err = s.probe(ctx, e, settings, s.Timeout, nil)
+	switch fault, ok := errors.AsType[*core.Fault](err); {
+	case ok && fault.Code == core.FaultConflict:
 		return "", inUseWarning(err)
-	case e.Optional && ok && fault.Transient:
+	case ok && fault.Transient && e.plugin.Optional:
 		return "", warning{err}
-	case e.Transport == "mqtt": // its topics need not exist
+	case transport == "mqtt": // its topics need not exist
 		return "connected to mqtt", err
 	}
-	return "connected to " + e.Transport + "; topics and queues were not checked", err
+	return "connected to " + transport + "; topics and queues were not checked", err
 }
 
 func inUseWarning(err error) error {
@@ -121,26 +119,27 @@ func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
 
 // checkStreamFile checks that the file transport can read and write its file. It
 // neither creates the file nor takes its lock.
-func checkStreamFile(ctx context.Context, t shell.Target, settings map[string]any, log *slog.Logger) (string, error) {
+func (s Service) checkStreamFile(ctx context.Context, e endpoint, settings settingvalue.Object, isRead func() bool) (string, error) {
 	path := fmt.Sprint(settings["path"])
 	mustExist, _ := settingvalue.Bool(fmt.Sprint(settings["existing_only"]))
 	info, err := os.Stat(path)
 	if (errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0) && !mustExist {
 		return path + " will be created", checkDirectory(filepath.Dir(path))
 	}
-	t.Mode, t.Name, t.Timeout = shell.Watch, "*", localTimeout
-	t.Settings, t.Options = map[string]any{"existing_only": true}, map[string]any{"replay": true}
-	client, err := shell.New(t, log)
+	settings["existing_only"] = true
+	err = s.probe(ctx, e, settings, localTimeout, func(file *host.Endpoint) {
+		// Only a subscription opens the file. Without a group, it changes nothing.
+		all := file.Subscription("*", host.Options(map[string]any{"replay": true}))
+		all.Pause()
+		host.Handle(all, func(context.Context, *host.Message[[]byte]) error { return nil }, host.LocalRetries())
+	})
 	if err != nil {
 		return "", err
-	}
-	if err := client.Subscribe(ctx, 1, func() {}, func(core.Message) error { return nil }); err != nil {
-		return "", client.Explain(err)
 	}
 	if err = checkDirectory(filepath.Dir(path)); err == nil && unix.Access(path, unix.W_OK) != nil {
 		err = fmt.Errorf("%s is read-only for this user; make it writable", path)
 	}
-	if err != nil && t.ServiceReads() {
+	if err != nil && isRead() {
 		err = warning{fmt.Errorf("%w, unless the service saves no messages or group positions there", err)}
 	}
 	return path, err

@@ -9,19 +9,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
 // replicas. It neither migrates the schema nor registers as a replica.
-func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout time.Duration) {
+func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	j, err := postgres.Open(ctx, c.Storage().WithoutMigration())
-	if errors.Is(err, pgjournal.ErrNeedsMigration) && c.Migrates() {
-		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c.Storage()))
+	j, err := postgres.Open(ctx, c.WithoutMigration())
+	if errors.Is(err, pgjournal.ErrNeedsMigration) && c.Migrate {
+		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c))
 		return
 	}
 	if err != nil {
@@ -34,7 +34,7 @@ func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout t
 		return
 	}
 	for _, text := range warnings {
-		r.Add("journal", "", warning{errors.New(text)})
+		r.Warn("journal", text)
 	}
 	var names []string
 	for _, replica := range replicas {

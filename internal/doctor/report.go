@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package doctor checks whether a service can run on this machine.
+// Package doctor checks whether a service can run on this machine, and whether it can lose
+// messages.
 // [Report.CheckService] checks its configuration, journal and endpoints without
 // publishing or consuming messages, and records each result as a [Check].
 package doctor
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -17,6 +19,7 @@ import (
 type Report struct {
 	Checks []Check `json:"checks"`
 	Failed int     `json:"failed"`
+	Risks  int     `json:"risks"`
 }
 
 // Check is one result.
@@ -24,6 +27,7 @@ type Check struct {
 	Name   string `json:"name"`
 	Status string `json:"status"` // ok, warn, fail or skip
 	Detail string `json:"detail"` // ends with the fix if there is a problem
+	Risk   bool   `json:"risk"`   // the warning is a way to lose messages or multiply retries
 }
 
 // warning is a problem that does not prevent startup.
@@ -32,19 +36,36 @@ type warning struct{ error }
 // Add records the result of a check. It records err as a warning or failure, or detail
 // as a success if err is nil.
 func (r *Report) Add(name, detail string, err error) {
-	c := Check{name, "ok", detail}
+	c := Check{Name: name, Status: "ok", Detail: detail}
 	if errors.As(err, new(warning)) {
-		c = Check{name, "warn", err.Error()}
+		c.Status, c.Detail = "warn", err.Error()
 	} else if err != nil {
-		c = Check{name, "fail", err.Error()}
+		c.Status, c.Detail = "fail", err.Error()
 		r.Failed++
 	}
 	c.Detail = strings.TrimPrefix(c.Detail, name+": ")
 	r.Checks = append(r.Checks, c)
 }
 
+// Warn records a problem that does not prevent startup.
+func (r *Report) Warn(name, text string) { r.Add(name, "", warning{errors.New(text)}) }
+
 // Skip records a check that was not run.
-func (r *Report) Skip(name, reason string) { r.Checks = append(r.Checks, Check{name, "skip", reason}) }
+func (r *Report) Skip(name, reason string) {
+	r.Checks = append(r.Checks, Check{Name: name, Status: "skip", Detail: reason})
+}
+
+// Err returns an error if a check failed, or if strict is set and there is a risk. The error
+// wraps a *host.StartError, so that the exit status is that of a failed startup.
+func (r *Report) Err(strict bool) error {
+	switch {
+	case r.Failed > 0:
+		return &rewordedError{"the service cannot start; fix the failed checks", &host.StartError{}}
+	case strict && r.Risks > 0:
+		return &rewordedError{"the service can lose messages or multiply retries; fix the risks", &host.StartError{}}
+	}
+	return nil
+}
 
 // Text returns the report as a table.
 func (r *Report) Text(style term.Style) string {

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// reachableDeliveries is the highest delivery limit that restarts alone can use up.
+const reachableDeliveries = 10_000
+
+// Risks returns a warning for each way in which the plans that [Explain] describes lose
+// messages or multiply retries. The warning about the source itself has no Option.
+//
+// Risks assumes that brokers keep what they have confirmed, that an outcome of drop or ack is
+// deliberate, and that senders use a capability set with acks if the source has one.
+func Risks(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
+	c := checker{policy: p, retry: retry, dead: dead, declared: d}
+	hasAcks := slices.ContainsFunc(profiles, func(s Capabilities) bool { return s.Ack != AckNone })
+	for i := range profiles {
+		r := riskFinder{&c, &explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}}
+		guarantees := r.e.guarantees()
+		mayLose := func(stage Stage) bool {
+			return slices.ContainsFunc(guarantees, func(g Guarantee) bool { return g.Crash == PartyHost && g.Stage == stage && g.MayLose })
+		}
+		if mayLose(StageInFlight) && (!hasAcks || profiles[i].Ack != AckNone) {
+			c.addWarning("", "a crash loses the messages in flight, because this source does not redeliver them",
+				"use a source that redelivers unacked messages")
+		}
+		r.checkOutcomes(mayLose(StageRetryWaiting))
+		r.checkRoutes()
+		r.checkDeliveries()
+		c.checkAckTimeout(&profiles[i])
+	}
+	return slices.DeleteFunc(c.findings, func(f Finding) bool { return !f.Warning })
+}
+
+// riskFinder collects the risks of one capability set.
+type riskFinder struct {
+	*checker
+	e *explainer
+}
+
+// checkOutcomes follows the plan of every outcome and attempt. The argument losesWaiting says
+// whether a crash of the host can lose a waiting retry.
+func (r riskFinder) checkOutcomes(losesWaiting bool) {
+	var discarded []string
+	for _, result := range r.e.outcomes() {
+		for _, class := range r.e.attemptClasses() {
+			c, plan, _ := r.e.decide(result, class)
+			path := plan.successPath()
+			logs := func(code LogCode) bool {
+				return slices.ContainsFunc(path, func(d Done) bool { return d.Step.Code == code })
+			}
+			switch retries := c.Outcome.Kind == OutcomeRetry || c.Outcome.Kind == OutcomeRetryAfter; {
+			case logs(LogCapReject), logs(LogRefused):
+				if name := discardName(result, &plan); c.Source.Reject != RejectDeadLetters && !slices.Contains(discarded, name) {
+					discarded = append(discarded, name)
+				}
+			case retries && logs(LogUnsettled):
+				r.addWarning("LocalRetries", "failed messages are not retried, because this source cannot requeue them", "set LocalRetries")
+			case !r.declared.Journal && makesCopy(path) && c.Retry.Caps.Retains == RetainProcess,
+				losesWaiting && (plan.Notes&NoteWindow != 0 || path.has(ActRedeliver)):
+				r.addWarning("WithJournal", "retries wait only in memory, so a crash loses them", "add a journal with WithJournal")
+			}
+		}
+	}
+	if len(discarded) > 0 {
+		// Without a limit, a dead-letter destination would end all retries.
+		fix := "add StoreDeadLetters or DeadLetterTo"
+		if !r.policy.hasLimit() {
+			fix = "set MaxAttempts, and " + fix
+		}
+		r.addWarning("DeadLetterTo", "there is no dead-letter destination, so these discard a message: "+strings.Join(discarded, ", "), fix)
+	}
+	if r.declared.Undecodable == (Reaction{}) {
+		r.addWarning("OnUndecodable", "undecodable messages are discarded by default", "set it to AsDeadLetter, or to AsDrop to accept that")
+	}
+}
+
+// discardName names the failure for which a plan gives up on a message.
+func discardName(result namedOutcome, plan *Plan) string {
+	switch {
+	case result.name == "dead-letter":
+		return "a handler's request to dead-letter it"
+	case result.lastAttempt || plan.Notes&NoteCap == 0:
+		return result.name
+	default:
+		return "a failed last attempt"
+	}
+}
+
+// checkRoutes checks where copies, dead letters and the handler's outputs go.
+func (r riskFinder) checkRoutes() {
+	check := func(option, noun string, to *Route, journaled bool, fix string) {
+		kept := to.Caps.Retains == RetainTransport && to.Caps.Confirms >= ConfirmHandedOver || to.Caps.Retains == RetainProcess && journaled
+		// A session that is not kept also loses what is sent to it. That is the source's risk.
+		sameCause := to.Own && r.e.source.Ack != AckNone && r.e.source.Unsettled == UnsettledLost
+		if to.State == RouteOpen && !kept && !sameCause {
+			r.addWarning(option, fmt.Sprintf("%s go to %s, where nothing keeps them if the receiver is down or crashes",
+				noun, destinationLabel(to, "the sender")), fix)
+		}
+	}
+	const store = "use a destination that stores messages"
+	retryLocally := "set LocalRetries"
+	if r.policy.RetryTo {
+		retryLocally = "replace RetryTo with LocalRetries"
+	}
+	longest := r.e.longestRetryPlan()
+	switch {
+	case r.e.describeCopyRisks() != "":
+		message := "retries are republished as copies, which multiply if several services fail one message"
+		if r.retry.Drops {
+			message += ", and which a full broker queue can drop"
+		}
+		r.addWarning("RetryTo", message, retryLocally)
+	case !r.retry.Local && makesCopy(longest.successPath()):
+		check("RetryTo", "retry copies", &r.retry, true, retryLocally) // checkOutcomes reports a missing journal
+	}
+	check("DeadLetterTo", "dead letters", &r.dead, r.declared.Journal, "use StoreDeadLetters, or choose a destination that stores messages")
+	check("Forward", "forwarded messages", &r.declared.Forward, false, store)
+	check("ReplyTo", "replies", &r.declared.Reply, false, store)
+	for i := range r.declared.Publishes {
+		check("Publishes", "published messages", &r.declared.Publishes[i], false, store)
+	}
+}
+
+// checkDeliveries checks that the host removes a message before the source's delivery limit
+// does. [Check] covers failed attempts, but restarts use up deliveries too.
+func (r riskFinder) checkDeliveries() {
+	limit, attempts := r.e.source.MaxDeliveries, r.policy.MaxAttempts
+	removedFirst := r.policy.Local && r.retry.Store || attempts > 0 && attempts < limit
+	if limit > 0 && limit <= reachableDeliveries && r.e.source.Reject != RejectDeadLetters && !removedFirst {
+		r.addWarning("MaxAttempts", fmt.Sprintf("the broker discards a message after %d deliveries, and each restart uses one", limit),
+			fmt.Sprintf("set MaxAttempts below %d, or remove the broker's limit", limit))
+	}
+}

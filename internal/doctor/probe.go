@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// connectGrace lets a plugin's own connect timeout expire first, because its error names the
+// cause.
+const connectGrace = 10 * time.Second
+
+// endpoint holds the arguments of a call of Host.Endpoint.
+type endpoint struct {
+	name     string
+	plugin   host.Plugin
+	settings any
+}
+
+func (e endpoint) transport() string {
+	if e.plugin.InProcess != nil {
+		return e.plugin.InProcess.Describe().Name
+	}
+	return e.plugin.Name
+}
+
+// anonymousSettings returns a copy of the settings that is safe to use beside the service.
+func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object, error) {
+	encoded, err := pluginapi.EncodeSettings(e.settings)
+	if err != nil {
+		return nil, err
+	}
+	settings := settingvalue.Object{}
+	decoder := json.NewDecoder(bytes.NewReader(encoded))
+	decoder.UseNumber() // a float64 would round large integers
+	if err := decoder.Decode((*map[string]any)(&settings)); err != nil {
+		return nil, err
+	}
+	identity.Remove(e.transport(), settings, timeout)
+	return settings, nil
+}
+
+// probe connects to e in a host of its own, and disconnects. If subscribe is not nil, it may
+// add subscriptions first.
+func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Object, timeout time.Duration, subscribe func(*host.Endpoint)) error {
+	h := host.New(host.WithLogger(s.Log), host.WithConnectLimit(timeout+connectGrace))
+	e.plugin.Optional = false // an optional endpoint would hide the error
+	if attached := h.Endpoint(e.name, e.plugin, settings); subscribe != nil {
+		subscribe(attached)
+	}
+	if settings["connect_timeout"] != nil {
+		timeout += connectGrace
+	}
+	ctx, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	ran := make(chan error, 1)
+	go func() { ran <- h.Run(ctx) }()
+	connected := h.WaitReady(ctx) == nil
+	stop()
+	err := <-ran
+	if !connected && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("not connected after %v; check the address, or raise --timeout", timeout)
+	}
+	refused, ok := errors.AsType[*host.StartError](err)
+	if !ok || len(refused.Findings) == 0 {
+		return err
+	}
+	var lines []string
+	for _, f := range refused.Findings {
+		f.Subscription, f.Places = "", nil // these belong to the probe, not to the service
+		if errors.Is(f.Err, context.DeadlineExceeded) {
+			f.Fix = "check the address, or raise --timeout"
+		}
+		lines = append(lines, s.Format(f))
+	}
+	return &rewordedError{strings.Join(lines, "\n"), err}
+}
+
+// rewordedError replaces the text of an error.
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.err }

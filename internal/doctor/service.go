@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/storage"
+)
+
+// The help texts and defaults of the command's flags.
+const (
+	StrictHelp     = "also fail if the configuration can lose messages or multiply retries"
+	OfflineHelp    = "check only the configuration, and skip the journal and all connections"
+	TimeoutHelp    = "timeout for each connection"
+	DefaultTimeout = 10 * time.Second
+)
+
+// Service is a service to check, from a service file or a Go program.
+type Service struct {
+	// NewHost builds the service's host with additional options. It also returns the errors
+	// that the host cannot detect.
+	NewHost func(...host.Option) (*host.Host, []host.Finding)
+	Journal storage.Config
+	Format  func(host.Finding) string // words a finding in the user's terms
+	Log     *slog.Logger              // receives the logs of the connection checks
+	Offline bool
+	Timeout time.Duration
+}
+
+// CheckService checks a service's plugins, policies, journal and endpoints.
+func (r *Report) CheckService(ctx context.Context, s Service) {
+	var endpoints []endpoint
+	h, problems := s.NewHost(s.Journal.Unopened(), host.WithPlugins(func(name string, p host.Plugin, settings any) (host.Plugin, any) {
+		endpoints = append(endpoints, endpoint{name, p, settings})
+		return p, settings
+	}))
+	broken := r.checkConfiguration(ctx, h, problems, s.Format)
+	if s.Offline {
+		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
+		return
+	}
+	if s.Journal.Postgres != "" {
+		r.checkPostgres(ctx, s.Journal, s.Timeout)
+	} else if s.Journal.Path != "" {
+		detail, err := checkJournal(s.Journal.Path)
+		r.Add("journal", detail, err)
+	}
+	for _, e := range endpoints {
+		if broken[e.name] {
+			r.Skip("endpoint "+e.name, "fix its configuration first")
+			continue
+		}
+		detail, err := s.checkEndpoint(ctx, e, func() bool {
+			tables, _ := h.Explain(ctx) // an error is already reported
+			return slices.ContainsFunc(tables, func(t core.Table) bool { return t.Endpoint == e.name })
+		})
+		r.Add("endpoint "+e.name, detail, err)
+	}
+}
+
+// checkConfiguration reports the problems, and the host's own errors, warnings and risks. It
+// returns the endpoints whose plugin or settings are unusable.
+func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems []host.Finding, format func(host.Finding) string) map[string]bool {
+	const name = "configuration"
+	warnings, err := h.Check(ctx)
+	if refused, ok := errors.AsType[*host.StartError](err); ok {
+		problems = append(problems, refused.Findings...)
+	}
+	if len(problems) == 0 {
+		r.Add(name, "plugins start; settings, handlers and retry policies are valid", err)
+	}
+	broken := map[string]bool{}
+	for _, f := range problems {
+		r.Add(name, "", errors.New(format(f)))
+		broken[f.Endpoint] = broken[f.Endpoint] || f.Subscription == ""
+	}
+	for _, f := range warnings {
+		if !f.Risk {
+			r.Warn(name, format(f))
+			continue
+		}
+		r.Checks = append(r.Checks, Check{Name: "risk", Status: "warn", Detail: format(f), Risk: true})
+		r.Risks++
+	}
+	if err == nil && r.Risks == 0 {
+		r.Add("risk", "the configuration neither loses messages nor multiplies retries", nil)
+	}
+	return broken
+}
+
+// checkJournal checks that a SQLite journal can be opened or created. It neither
+// creates the file nor takes its lock.
+func checkJournal(path string) (string, error) {
+	admin, err := journal.OpenAdmin(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return path + " will be created", checkDirectory(filepath.Dir(path))
+	}
+	if err != nil {
+		return "", err
+	}
+	return path, admin.Close()
+}
+
+// checkDirectory checks that this user can create files in dir.
+func checkDirectory(dir string) error {
+	switch err := unix.Access(dir+"/.", unix.W_OK); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the directory %s does not exist; create it", dir)
+	case err != nil:
+		return fmt.Errorf("cannot write to %s: %w; use a directory that this user can write to", dir, err)
+	}
+	return nil
+}
