@@ -5,9 +5,12 @@
 package bench
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,29 +18,58 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-// BenchmarkDeadLetters measures the queries behind the first screen of an operator.
-func BenchmarkDeadLetters(b *testing.B) {
-	dirs := make(map[int]string) // the rounds share the stores, which take long to fill
-	browse := func(s *sample, n int) {
-		if dirs[n] == "" {
-			dirs[n] = b.TempDir()
-			s.storeDeadLetters(dirs[n], n)
-		}
-		s.browseDeadLetters(dirs[n], n)
-	}
-	compare(b, "list-and-group", 100_000,
-		variant{"default", func(s *sample) { browse(s, s.n) }},
-		variant{"10x-backlog", func(s *sample) { browse(s, 10*s.n) }})
+// letterJournal is a journal that is filled with dead letters.
+type letterJournal struct {
+	host.BatchJournal
+	admin journal.Inspector
+	log   string // the path of SQLite's write-ahead log
 }
 
-func (s *sample) storeDeadLetters(dir string, n int) {
-	j, kinds := s.journal(dir), []string{"order %d is out of stock", "timeout after %dms", "customer c-%d is unknown"}
+// BenchmarkDeadLetters measures an operator's queries, and what they cost the service.
+func BenchmarkDeadLetters(b *testing.B) {
+	pg := sync.OnceValue(func() pgServer { return newPGServer(b) })
+	open := map[string]func(s *sample) letterJournal{
+		"sqlite": func(s *sample) letterJournal {
+			dir := s.TempDir()
+			j := s.journal(dir)
+			admin, err := journal.OpenAdmin(filepath.Join(dir, "retries.db"))
+			s.check(err)
+			s.Cleanup(func() { s.check(admin.Close()) })
+			return letterJournal{j, admin, filepath.Join(dir, "retries.db-wal")}
+		},
+		"postgres": func(s *sample) letterJournal {
+			j := s.pgJournal(postgres.Pool(s, pg().Database(s)))
+			return letterJournal{j, j.Admin(), ""}
+		},
+	}
+	for _, name := range []string{"sqlite", "postgres"} {
+		stores := make(map[int]letterJournal) // the rounds share the stores, which take long to fill
+		with := func(variantName string, times int, measure func(*sample, letterJournal, int)) variant {
+			return variant{variantName, func(s *sample) {
+				n := times * s.n
+				if _, ok := stores[n]; !ok {
+					stores[n] = open[name](&sample{B: b, ctx: s.ctx})
+					s.storeDeadLetters(stores[n], n)
+				}
+				measure(s, stores[n], n)
+			}}
+		}
+		const n = 100_000
+		compare(b, name+"-list-and-group", n, with("default", 1, (*sample).browseDeadLetters), with("10x-backlog", 10, (*sample).browseDeadLetters))
+		compare(b, name+"-find-by-id", n, with("default", 1, (*sample).findDeadLetters), with("10x-backlog", 10, (*sample).findDeadLetters))
+		compare(b, name+"-write-during-search", n, with("default", 10, writeDuring("")), with("no-match", 10, writeDuring("absent")), with("many-match", 10, writeDuring("order")))
+	}
+}
+
+func (s *sample) storeDeadLetters(j letterJournal, n int) {
+	kinds := []string{"order %d is out of stock", "timeout after %dms", "customer c-%d is unknown"}
 	var batch []dlq.Letter
 	for i := range n {
 		batch = append(batch, dlq.Letter{
-			Endpoint: "bench", Subscription: "orders", Time: time.Now(), Error: fmt.Sprintf(kinds[i%len(kinds)], i), Message: core.Message{Payload: payload},
+			MessageID: benchMessageID(i), Endpoint: "bench", Subscription: "orders", Time: time.Now(), Error: fmt.Sprintf(kinds[i%len(kinds)], i), Message: core.Message{Payload: payload},
 		})
 		if len(batch) == 10*storeBatch || i == n-1 {
 			_, err := j.Write(s.ctx, host.JournalBatch{DeadLetters: batch})
@@ -45,16 +77,81 @@ func (s *sample) storeDeadLetters(dir string, n int) {
 			batch = batch[:0]
 		}
 	}
-	s.check(j.Close())
+}
+
+// benchMessageID returns a hash, as most message IDs are.
+func benchMessageID(i int) string { return core.Message{Payload: []byte(strconv.Itoa(i))}.ID() }
+
+// findDeadLetters lists and groups the letters of one message ID at a time.
+func (s *sample) findDeadLetters(j letterJournal, n int) {
+	delays := make([]time.Duration, min(n, 200))
+	for i := range delays {
+		f, start := journal.DeadLetterFilter{MessageID: benchMessageID(i * n / len(delays)), Subscription: "orders"}, time.Now()
+		page, err := j.admin.DeadLetters(s.ctx, f, journal.Page{Limit: 50})
+		s.check(err)
+		groups, err := j.admin.DeadLetterGroups(s.ctx, f)
+		s.check(err)
+		if delays[i] = time.Since(start); len(page) != 1 || len(groups) != 1 {
+			s.Fatalf("got %d letters in %d groups, want one", len(page), len(groups))
+		}
+	}
+	s.reportDelays(delays)
+}
+
+// writeDuring measures the delay of the service's writes, while an operator searches for text
+// again and again. An empty text means no search. The writes are large, to need checkpoints.
+func writeDuring(text string) func(*sample, letterJournal, int) {
+	return func(s *sample, j letterJournal, _ int) {
+		ctx, cancel := context.WithCancel(s.ctx)
+		var searching sync.WaitGroup
+		var took time.Duration
+		searching.Go(func() {
+			for text != "" && ctx.Err() == nil {
+				start := time.Now()
+				if _, err := j.admin.DeadLetterGroups(ctx, journal.DeadLetterFilter{Text: text}); err == nil {
+					took = time.Since(start)
+				} else if ctx.Err() == nil {
+					s.abort(err)
+				}
+			}
+		})
+		defer cancel()
+		var delays []time.Duration
+		var batch host.JournalBatch
+		var slowestLookup time.Duration
+		var logBytes int64
+		for end := time.Now().Add(shortened(12 * time.Second)); len(delays) == 0 || time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+			batch.Add = []host.JournalEntry{{Due: end, Copy: host.Copy{To: core.Destination{Endpoint: "bench"}, Message: core.Message{Payload: make([]byte, 128<<10)}}}}
+			start := time.Now()
+			ids, err := j.Write(s.ctx, batch)
+			s.check(err)
+			batch.Remove, delays, start = ids, append(delays, time.Since(start)), time.Now()
+			if len(delays)%50 == 0 {
+				_, err = j.admin.DeadLetter(s.ctx, "1")
+				s.check(err)
+				slowestLookup = max(slowestLookup, time.Since(start))
+			}
+			if info, err := os.Stat(j.log); err == nil {
+				logBytes = max(logBytes, info.Size())
+			}
+		}
+		start := time.Now()
+		cancel()
+		searching.Wait()
+		s.check(context.Cause(s.ctx))
+		s.ReportMetric(float64(time.Since(start)), "cancel-ns")
+		s.ReportMetric(float64(took), "search-ns")
+		s.ReportMetric(float64(slowestLookup), "lookup-ns")
+		s.ReportMetric(float64(logBytes), "log-B")
+		s.reportDelays(delays)
+	}
 }
 
 // browseDeadLetters reads the groups and three pages of 50, each time from another position:
 // one of all letters, one of a subscription and one of a group. It reports letters listed.
-func (s *sample) browseDeadLetters(dir string, n int) {
+func (s *sample) browseDeadLetters(j letterJournal, n int) {
 	const views = 100
-	admin, err := journal.OpenAdmin(filepath.Join(dir, "retries.db"))
-	s.check(err)
-	defer func() { s.check(admin.Close()) }()
+	admin := j.admin
 	start, listed := time.Now(), 0
 	for i := range views {
 		groups, err := admin.DeadLetterGroups(s.ctx, journal.DeadLetterFilter{})

@@ -67,7 +67,7 @@ func (d *database) insertLetters(letters []dlq.Letter, imported bool) (total int
 			return 0, err
 		}
 		if id := groups[k]; n > 0 {
-			last[id] = max(last[id], stored.Nanos(l.Time))
+			last[id] = max(last[id], saved)
 		}
 		added[groups[k]] += n
 		total += int(n)

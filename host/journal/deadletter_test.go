@@ -4,7 +4,9 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -84,4 +86,26 @@ func TestDamagedLetterCountsAsFailedInAReplay(t *testing.T) {
 	equal(t, []any{len(page), page[0].ID}, []any{1, "2"})
 	equal(t, must(a.DeadLetter(ctx, "1")).Err, stored.ErrDamagedLetter)
 	equal(t, progress(a, "1"), "running: 2 = 0 succeeded, 1 failed, 1 pending")
+	equal(t, errors.Is(a.EditDeadLetter(ctx, "1", nil, nil), fs.ErrInvalid), true)
+}
+
+func TestSearchByMessageIDUsesItsIndex(t *testing.T) {
+	j := openAt(t, tempPath(t))
+	f := DeadLetterFilter{MessageID: "m", Subscription: "s", Group: "1", Text: "t", Since: epoch}
+	for _, where := range []condition{f.indexCondition(schemaVersion), f.fullCondition(schemaVersion)} {
+		var plan string
+		var n int
+		check(t, j.db.queryRow("EXPLAIN QUERY PLAN SELECT *"+lettersInRange(where, true), append(where.args, 1, 9), &n, &n, &n, &plan))
+		equal(t, plan, "SEARCH letters USING INDEX letters_message_id (message_id=? AND rowid>? AND rowid<?)")
+	}
+}
+
+func TestNoLettersWaitInAStoppedHost(t *testing.T) {
+	ctx, j := t.Context(), openAt(t, tempPath(t))
+	storeLetters(j, dlq.Letter{})
+	a := adminAt(t, j.db.path)
+	must(a.RequestReplay(ctx, everything, dlq.ReplayOptions{}))
+	check(t, j.RecordReplay(ctx, "1", dlq.Progress{Checkpoint: &dlq.Checkpoint{}, Waiting: 1}))
+	check(t, j.Close())
+	equal(t, must(a.Replay(ctx, "1")).Waiting, 0)
 }

@@ -3,10 +3,13 @@
 package journal
 
 import (
+	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 )
 
 // version2 returns a copy of a journal that commit aa26e749 wrote. Never regenerate that file.
@@ -56,4 +59,28 @@ func TestAdminChangesOlderVersionsWithoutMigrating(t *testing.T) {
 		must(a.DeleteDeadLetters(ctx, everything))
 		equal(t, must(a.db.version()), version)
 	}
+}
+
+func TestOlderVersionIsSearchedButNotEdited(t *testing.T) {
+	ctx, path := t.Context(), version2(t)
+	a := adminAt(t, path)
+	l := must(a.DeadLetter(ctx, "5"))
+	equal(t, letterIDs(a, DeadLetterFilter{MessageID: l.MessageID, Text: l.Error, Since: l.Time}, Page{Limit: 1, NewestFirst: true}), "5")
+	for _, r := range must(a.Replays(ctx, 9)) {
+		check(t, a.CancelReplay(ctx, r.ID))
+	}
+	changes := func() []error {
+		edit := a.EditDeadLetter(ctx, "5", nil, nil)
+		_, add := a.AddDeadLetters(ctx, []dlq.Letter{{}})
+		_, replay := a.RequestReplay(ctx, everything, dlq.ReplayOptions{ToSubscription: "new"})
+		return []error{edit, add, replay}
+	}
+	for _, err := range changes() {
+		if err == nil || !strings.Contains(err.Error(), "in format 2: start the service") {
+			t.Errorf("got %v, want advice to upgrade the file", err)
+		}
+	}
+	equal(t, must(a.RequestReplay(ctx, DeadLetterFilter{IDs: []string{"2"}}, dlq.ReplayOptions{}))[0].Pending, 1)
+	openAt(t, path)
+	check(t, errors.Join(changes()...))
 }

@@ -33,12 +33,16 @@ func filledSQLite(t *testing.T) (*journal.Journal, string) {
 		r.DeadLetters = append(r.DeadLetters, localretry.DeadLetter{Letter: l})
 	}
 	r.DeadLetters[0].HoldKey = "y\x00\xff"
+	imported := r.DeadLetters[2].Letter
+	r.DeadLetters = r.DeadLetters[:2]
 	succeed(t, j.WriteLocal(ctx, r))
 
 	a := must(journal.OpenAdmin(path))
 	defer a.Close()
-	must(a.RequestReplay(ctx, anyLetter, dlq.ReplayOptions{Rate: 2.5, KeepGoing: true}))
-	succeed(t, j.RecordReplay(ctx, "1", dlq.Progress{Succeeded: []string{"3"}, Checkpoint: &dlq.Checkpoint{Starts: 1, FailedInARow: 2}}))
+	must(a.AddDeadLetters(ctx, []dlq.Letter{imported, imported}))
+	succeed(t, a.EditDeadLetter(ctx, "2", nil, []byte("edited")))
+	must(a.RequestReplay(ctx, anyLetter, dlq.ReplayOptions{Rate: 2.5, KeepGoing: true, ToSubscription: "new"}))
+	succeed(t, j.RecordReplay(ctx, "1", dlq.Progress{Succeeded: []string{"4"}, Checkpoint: &dlq.Checkpoint{Starts: 1, FailedInARow: 2}}))
 	return j, path
 }
 
@@ -58,7 +62,7 @@ func TestImportMovesEverythingOnce(t *testing.T) {
 	a := must(journal.OpenAdmin(path))
 	defer a.Close()
 
-	want := Imported{Copies: stored.PageEntries + 1, Local: 4, DeadLetters: 2, Replays: 1}
+	want := Imported{Copies: stored.PageEntries + 1, Local: 4, DeadLetters: 3, Replays: 1}
 	equal(t, must(j.Import(ctx, path)), want)
 	equal(t, everything(ctx, j.Admin()), everything(ctx, a)) // the IDs agree because the database was empty
 	equal(t, must(j.ClaimLocal(ctx, localClaim(9))), claimed)

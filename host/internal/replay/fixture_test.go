@@ -49,7 +49,7 @@ type fixture struct {
 }
 
 func newFixture(letters, size int, o dlq.ReplayOptions, handle func(letter, attempt int) outcome) *fixture {
-	f := &fixture{handle: handle, replay: dlq.Replay{ID: "r", Subscription: "orders", State: dlq.ReplayRunning, ReplayOptions: o}}
+	f := &fixture{handle: handle, replay: dlq.Replay{ID: "r", Endpoint: "in", Subscription: "orders", State: dlq.ReplayRunning, ReplayOptions: o}}
 	m := core.Message{Payload: make([]byte, size)}
 	for i := range letters {
 		id := strconv.Itoa(i + 1)
@@ -63,7 +63,7 @@ func (f *fixture) start(t *testing.T, retention time.Duration) (r *Replayer, sto
 	log := slog.New(slog.DiscardHandler)
 	source := stream.NewSource(stream.Options{Log: log, Lock: &f.mu})
 	injector := func() *stream.Injector { return source.NewInjector(f) }
-	r = Start(Options{Store: f, Log: log, Retention: retention, Targets: map[core.Destination]Target{{Name: "orders"}: {injector, 10}}})
+	r = Start(Options{Store: f, Log: log, Retention: retention, Targets: map[core.Destination]Target{{Endpoint: "in", Name: "orders"}: {injector, 10}}})
 	stop = sync.OnceFunc(func() { r.Close(context.Background()) })
 	t.Cleanup(stop)
 	return r, stop

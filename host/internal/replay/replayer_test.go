@@ -3,6 +3,8 @@
 package replay
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -122,10 +124,56 @@ func TestStartIsRecordedUntilACleanShutdown(t *testing.T) {
 	})
 }
 
+func TestStartIsNotCountedWhileLettersOnlyWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var starts []int // as stored when each attempt begins
+		var f *fixture
+		f = newFixture(1, 0, dlq.ReplayOptions{}, func(int, int) outcome {
+			starts = append(starts, f.replay.Starts)
+			return outcome{core.VerdictRequeue, time.Minute}
+		})
+		f.replay.Starts = 1
+		f.start(t, 0)
+		time.Sleep(61 * time.Second)
+		f.do(func() { starts = append(starts, f.replay.Starts) })
+		if want := []int{2, 2, 1}; !slices.Equal(starts, want) {
+			t.Errorf("got %v, want %v", starts, want)
+		}
+	})
+}
+
+func TestTrialIsNotRepeatedAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(10, 0, dlq.ReplayOptions{}, always(outcome{core.VerdictRequeue, time.Hour}))
+		f.replay.Succeeded = dlq.DefaultTrial
+		f.start(t, 0)
+		f.expect(t, counts{10, 10, 0, dlq.ReplayRunning})
+	})
+}
+
+func TestAnotherTargetGetsNoDataOfTheLettersTransport(t *testing.T) {
+	for want, p := range map[string]dlq.Replay{
+		"carry 1, identity i": {Subscription: "orders", ReplayOptions: dlq.ReplayOptions{ToSubscription: "orders"}},
+		"carry 1, identity ":  {Subscription: "old", ReplayOptions: dlq.ReplayOptions{ToSubscription: "orders"}},
+		"carry , identity ":   {Endpoint: "old", Subscription: "orders", ReplayOptions: dlq.ReplayOptions{ToEndpoint: "in"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(1, 0, p.ReplayOptions, always(outcome{}))
+			f.replay.Endpoint, f.replay.Subscription, f.pending[0].Identity = cmp.Or(p.Endpoint, "in"), p.Subscription, []byte("i")
+			f.start(t, 0)
+			f.expect(t, counts{1, 1, 0, dlq.ReplayRunning})
+			if l := f.queued[0].Local; fmt.Sprintf("carry %s, identity %s", l.Delivery.Carry, l.Identity) != want {
+				t.Errorf("got %q and %q, want %s", l.Delivery.Carry, l.Identity, want)
+			}
+		})
+	}
+}
+
 func TestReplayThatCannotRunStopsWithTheReason(t *testing.T) {
 	for reason, change := range map[string]func(*dlq.Replay){
 		"crashed 3 times": func(p *dlq.Replay) { p.Starts = 3 },
-		"no handler":      func(p *dlq.Replay) { p.Subscription = "renamed" },
+		"no handler for renamed@in: add one, or replay to another subscription": func(p *dlq.Replay) { p.Subscription = "renamed" },
+		"it has orders": func(p *dlq.Replay) { p.ToSubscription = "typo" },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(1, 0, dlq.ReplayOptions{}, always(succeeds))
