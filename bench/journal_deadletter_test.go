@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -104,12 +105,12 @@ func writeDuring(text string) func(*sample, letterJournal, int) {
 	return func(s *sample, j letterJournal, _ int) {
 		ctx, cancel := context.WithCancel(s.ctx)
 		var searching sync.WaitGroup
-		var took time.Duration
+		var took atomic.Int64
 		searching.Go(func() {
 			for text != "" && ctx.Err() == nil {
 				start := time.Now()
 				if _, err := j.admin.DeadLetterGroups(ctx, journal.DeadLetterFilter{Text: text}); err == nil {
-					took = time.Since(start)
+					took.Store(int64(time.Since(start)))
 				} else if ctx.Err() == nil {
 					s.abort(err)
 				}
@@ -120,7 +121,7 @@ func writeDuring(text string) func(*sample, letterJournal, int) {
 		var batch host.JournalBatch
 		var slowestLookup time.Duration
 		var logBytes int64
-		for end := time.Now().Add(shortened(12 * time.Second)); len(delays) == 0 || time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		for end := time.Now().Add(shortened(12 * time.Second)); len(delays) == 0 || time.Now().Before(end) || text != "" && took.Load() == 0; time.Sleep(5 * time.Millisecond) {
 			batch.Add = []host.JournalEntry{{Due: end, Copy: host.Copy{To: core.Destination{Endpoint: "bench"}, Message: core.Message{Payload: make([]byte, 128<<10)}}}}
 			start := time.Now()
 			ids, err := j.Write(s.ctx, batch)
@@ -140,7 +141,7 @@ func writeDuring(text string) func(*sample, letterJournal, int) {
 		searching.Wait()
 		s.check(context.Cause(s.ctx))
 		s.ReportMetric(float64(time.Since(start)), "cancel-ns")
-		s.ReportMetric(float64(took), "search-ns")
+		s.ReportMetric(float64(took.Load()), "search-ns")
 		s.ReportMetric(float64(slowestLookup), "lookup-ns")
 		s.ReportMetric(float64(logBytes), "log-B")
 		s.reportDelays(delays)

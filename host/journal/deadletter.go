@@ -38,13 +38,13 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 }
 
 func (d *database) addLetters(letters []dlq.Letter) error {
-	_, err := d.insertLetters(letters, false)
+	_, err := d.insertLetters(letters, time.Time{})
 	return err
 }
 
-// insertLetters returns how many of the letters were no duplicates. The retention of imported
-// letters counts from now.
-func (d *database) insertLetters(letters []dlq.Letter, imported bool) (total int, err error) {
+// insertLetters returns how many of the letters were no duplicates. If imported is not zero,
+// their retention counts from then.
+func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (total int, err error) {
 	groups, added, last := make(map[groupKey]int64), make(map[int64]int64), make(map[int64]int64)
 	for i := range letters {
 		l := &letters[i]
@@ -57,8 +57,8 @@ func (d *database) insertLetters(letters []dlq.Letter, imported bool) (total int
 			return 0, err
 		}
 		saved, firstStored := stored.Nanos(l.Time), any(nil)
-		if imported {
-			saved, firstStored = stored.Nanos(time.Now()), saved
+		if !imported.IsZero() {
+			saved, firstStored = stored.Nanos(imported), saved
 		}
 		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message, original, first_stored)
 			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?, ?, ?)`,

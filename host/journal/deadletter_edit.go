@@ -60,7 +60,7 @@ func (a *Admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added
 				[]any{numberList(stored.LetterIDs(letters))}, []any{&l.ID, &l.MessageID, &saved},
 				func() bool { l.Time = time.Unix(0, saved); present[l.ID] = l; return true })
 			if err == nil {
-				added, err = w.insertLetters(stored.Imports(letters, present, 0), true)
+				added, err = w.insertLetters(stored.Imports(letters, present, 0), time.Now())
 			}
 			return err
 		})
