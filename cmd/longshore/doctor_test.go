@@ -83,3 +83,16 @@ subscriptions:
 		t.Error("doctor created the stream file")
 	}
 }
+
+func TestDoctorNamesWhyAnEndpointCannotConnect(t *testing.T) {
+	t.Chdir(t.TempDir())
+	os.WriteFile("text.ss", []byte(strings.Repeat("text", 100)), 0o600)
+	out := expect(t, 3, "fail  endpoint f", "doctor", service(t, `
+endpoints: {f: {transport: file, settings: {path: text.ss}}}
+subscriptions:
+  - {from: f, name: a, options: {group: g}, exec: {command: [cat]}}
+`))
+	if _, failure, _ := strings.Cut(out, "fail  endpoint f"); !strings.Contains(failure, "text.ss") {
+		t.Errorf("the failure does not name the file:\n%s", out)
+	}
+}

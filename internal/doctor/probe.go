@@ -67,7 +67,9 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	ran := make(chan error, 1)
 	go func() { ran <- h.Run(ctx) }()
 	connected := h.WaitReady(ctx) == nil
-	stop()
+	if connected { // otherwise Run returns by itself, and stopping it would hide its error
+		stop()
+	}
 	err := <-ran
 	if !connected && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("not connected after %v; check the address, or raise --timeout", timeout)
@@ -79,6 +81,9 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	var lines []string
 	for _, f := range refused.Findings {
 		f.Subscription, f.Places = "", nil // these belong to the probe, not to the service
+		if f.Option == "Connect" {
+			f.Option = "" // the user did not write this name
+		}
 		if errors.Is(f.Err, context.DeadlineExceeded) {
 			f.Fix = "check the address, or raise --timeout"
 		}
