@@ -93,12 +93,12 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 		expect(t, 3, "longshore journal migrate", args...)
 	}
 	expect(t, 0, "Created the schema", "journal", "migrate", manual)
-	expect(t, 0, `"from": 1`, "journal", "migrate", manual, "-o", "json")
+	expect(t, 0, `"from": 2`, "journal", "migrate", url, "-o", "json")
 
 	expect(t, 3, "missing.db", "journal", "import", file, "missing.db")
 	expect(t, 0, "Imported 1 retry and 1 dead letter.", "journal", "import", file, "retries.db")
 	expect(t, 0, "0 dead letters.\nSkipped 2 already imported", "journal", "import", file, "retries.db")
-	expect(t, 0, `"skipped": 2`, "journal", "import", file, "retries.db", "-o", "json")
+	expect(t, 0, `"skipped": 2`, "journal", "import", url, "retries.db", "--service", "orders", "-o", "json")
 	expect(t, 0, "(orphaned)", "retries", "list", file)
 
 	// A URL stands in for the service file.

@@ -41,6 +41,7 @@ func sampleRetries() []host.JournalEntry {
 		Due: due, Attempt: 3, Failures: 2, Reason: "not\nauthorized",
 		Copy: host.Copy{
 			To: core.Destination{Endpoint: "old", Name: "dead\t"}, Purpose: pluginapi.PurposeDeadLetter, Endpoint: "in", Subscription: "refunds",
+			History: []dlq.Attempt{{Number: 3, Time: due, Error: "card\ndeclined"}},
 			Message: core.Message{Payload: []byte("\x1b[2J\xff\x00"), Headers: core.Headers{{Name: "note\a", Value: []byte("café\n")}}},
 		},
 	}}

@@ -76,7 +76,8 @@ func TestUsageErrors(t *testing.T) {
 		{"unknown state", []string{"retries", "list", "x.yaml", "--state=dead"}, "use waiting, held, running, parked or publishing"},
 		{"page size", []string{"retries", "list", "x.yaml", "--limit=0"}, "use 1 to 10000"},
 		{"page start", []string{"retries", "list", "x.yaml", "--after=x"}, `invalid ID "x"`},
-		{"no SQLite file", []string{"journal", "import", "x.yaml"}, "expected SERVICE_FILE and SQLITE_FILE"},
+		{"no SQLite file", []string{"journal", "import", "x.yaml"}, "expected JOURNAL and SQLITE_FILE"},
+		{"no service", []string{"journal", "import", "postgres://127.0.0.1:port/db", "x.db"}, "--service is missing"},
 		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: no such file or directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

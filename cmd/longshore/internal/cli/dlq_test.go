@@ -86,6 +86,7 @@ func TestJournalPathStandsInForTheServiceFile(t *testing.T) {
 		step{"dlq list store", 0, "orders@in"},
 		step{"retries list service.yaml -o json", 0, `"orphaned": true`},
 		step{"retries list store", 0, "Total for old: 0 waiting, 1 parked\n"},
+		step{"journal migrate store", 2, "the first argument is a SQLite file"},
 		step{"dlq list store --service orders", 2, "applies only to a PostgreSQL URL"},
 	)
 }
@@ -173,6 +174,7 @@ func TestEditChangesTheMessageAndKeepsTheOriginal(t *testing.T) {
 		step{"dlq edit store 1 --payload x --payload-file payload", 2, "cannot be combined"},
 		step{"dlq edit store 1 --payload-file nothing", 2, "--payload-file is empty"},
 		step{"dlq edit store 1 --remove-header tennant", 2, `no header "tennant"`},
+		step{"dlq edit store 1 --set-header \xff:1", 2, "invalid header"},
 		step{"dlq edit store 9 --payload x", 2, "no such entry"},
 		step{"dlq edit store 1 --payload bob --set-header tenant:south", 0, "Edited dead letter 1."},
 		step{"dlq edit store 1 --remove-header trace", 0, "Edited dead letter 1."},
@@ -205,6 +207,7 @@ func TestImportRestoresAnExportOnce(t *testing.T) {
 	writeFile(t, "good", exported)
 	writeFile(t, "bad", exported+"oops\n")
 	runSteps(t,
+		step{"dlq import good new", 2, "is an export"},
 		step{"dlq import new bad", 2, "import bad: line 3: "},
 		step{"dlq import new good", 0, "Imported 2 dead letters.\n"},
 		step{"dlq import new good", 0, "Imported 0 dead letters.\nSkipped 2 already stored."},

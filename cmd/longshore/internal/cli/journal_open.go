@@ -45,40 +45,55 @@ func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) f
 }
 
 func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, error) {
-	c, err := storage.Parse(location, flagValue(cmd, "service"))
-	var f *config.File
-	switch {
-	case err != nil:
-		return nil, &usageError{cmd.Parent().CommandPath(), err}
-	case c.Postgres != "":
+	c, f, err := a.locateJournal(cmd, location)
+	if err == nil && f == nil && c.Postgres != "" {
 		c.Service, err = a.chooseService(cmd, c)
-	case flagValue(cmd, "service") != "":
-		err = &usageError{cmd.Parent().CommandPath(), errors.New("--service applies only to a PostgreSQL URL: remove it")}
-	default:
-		if f, err = config.LoadUnlessJournal(location, a.Lookup); f != nil {
-			c = f.Journal.Storage()
-		} else if err != nil {
-			err = &statusError{ExitUsage, err}
-		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	s, err := retries.Open(cmd.Context(), c, f)
-	switch {
-	case err == nil:
-		return s, nil
-	case f != nil:
-		return nil, &journalError{f, err}
+	if err != nil {
+		return nil, openError(f, err)
 	}
-	return nil, &statusError{ExitStart, err}
+	return s, nil
+}
+
+// locateJournal returns the journal that an argument names, and its service file if it has one.
+func (a *App) locateJournal(cmd *cobra.Command, location string) (c storage.Config, f *config.File, err error) {
+	service := flagValue(cmd, "service")
+	c, err = storage.Parse(location, service)
+	switch {
+	case err != nil:
+	case postgres.MayHoldPassword(service):
+		err = errors.New("--service is not a name: give the service's name, and the URL as the first argument")
+	case c.Postgres != "":
+	case service != "":
+		err = errors.New("--service applies only to a PostgreSQL URL: remove it")
+	default:
+		if f, err = config.LoadUnlessJournal(location, a.Lookup); f != nil {
+			c = f.Journal.Storage()
+		}
+	}
+	if err != nil {
+		err = &statusError{ExitUsage, err}
+	}
+	return c, f, err
+}
+
+// openError reports that a journal cannot be opened. f is its service file, or nil.
+func openError(f *config.File, err error) error {
+	if f != nil {
+		return &journalError{f, err}
+	}
+	return &statusError{ExitStart, err}
 }
 
 // chooseService checks --service against the database, or finds the only service in it.
 func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error) {
 	known, err := postgres.Services(cmd.Context(), c)
 	if err != nil {
-		return "", &statusError{ExitStart, err}
+		return "", openError(nil, err)
 	}
 	list := strings.Join(known, ", ")
 	switch {
@@ -88,8 +103,6 @@ func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error
 		err = errors.New("no service is running on this database or has stored anything in it: check the URL, or add --service NAME")
 	case c.Service == "":
 		err = errors.New("the database holds several services: add --service with one of " + list)
-	case postgres.MayHoldPassword(c.Service):
-		err = errors.New("--service is not a name: give the service's name, and the URL as the first argument")
 	case len(known) == 0 || slices.Contains(known, c.Service):
 	case cmd.Name() == "import": // the database does not know a stopped service that has stored nothing
 		a.note(fmt.Sprintf("The service %q is new to this database. Known services: %s.\n", c.Service, list))

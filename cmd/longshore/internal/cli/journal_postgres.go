@@ -13,16 +13,18 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 func (a *App) journalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "journal",
 		Short: "Migrate a PostgreSQL journal, or import a SQLite journal",
-		Long: `Set up the journal of a service file with journal: {postgres: URL, service: NAME}.
+		Long: `Set up a PostgreSQL journal. JOURNAL is its URL, with the password in PGPASSWORD, or
+a service file with journal: {postgres: URL, service: NAME}.
 To see what a journal holds, use longshore retries and longshore dlq.`,
 		Example: `  longshore journal migrate service.yaml
-  longshore journal import service.yaml retries.db`,
+  longshore journal import postgres://app@db/shop retries.db --service orders`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -33,21 +35,21 @@ To see what a journal holds, use longshore retries and longshore dlq.`,
 func (a *App) journalMigrateCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "migrate SERVICE_FILE",
+		Use:   "migrate JOURNAL",
 		Short: "Create or update the PostgreSQL schema",
 		Long: `Create or update the PostgreSQL schema named longshore, which all services in the
 database share. It is safe to repeat, and safe while services are running.
 
 longshore run does this at startup, unless the journal has migrate: false.`,
-		Args: exactlyOne("SERVICE_FILE"),
+		Args: exactlyOne("JOURNAL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := config.LoadForPostgres(args[0], a.Lookup, "a SQLite journal needs no migration, because longshore run updates it")
+			c, f, err := a.locatePostgres(cmd, args[0], "a SQLite journal needs no migration, because longshore run updates it")
 			if err != nil {
 				return err
 			}
-			from, to, err := postgres.Migrate(cmd.Context(), f.Journal.Storage())
+			from, to, err := postgres.Migrate(cmd.Context(), c)
 			if err != nil {
-				return &journalError{f, err}
+				return openError(f, err)
 			}
 			text := fmt.Sprintf("Migrated the schema from version %d to %d.\n", from, to)
 			switch from {
@@ -66,10 +68,10 @@ longshore run does this at startup, unless the journal has migrate: false.`,
 func (a *App) journalImportCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "import SERVICE_FILE SQLITE_FILE",
+		Use:   "import JOURNAL SQLITE_FILE",
 		Short: "Copy a SQLite journal into PostgreSQL",
 		Long: `Copy the retries, dead letters and running replays of a SQLite journal into the
-PostgreSQL journal of a service file. They get new IDs.
+PostgreSQL journal. They get new IDs. With a URL, --service is required.
 
 Stop the service that uses SQLITE_FILE first. The import does not change the
 file, so a service that used it again would repeat the imported retries.
@@ -77,19 +79,22 @@ file, so a service that used it again would repeat the imported retries.
 The import is all or nothing, and a second run adds nothing. Like longshore run,
 it first updates the schema, unless the journal has migrate: false.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return errors.New("expected SERVICE_FILE and SQLITE_FILE")
+			if len(args) != 2 || storage.IsPostgres(args[1]) {
+				return errors.New("expected JOURNAL and SQLITE_FILE")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := config.LoadForPostgres(args[0], a.Lookup, "replace path with postgres: URL and service: NAME, which say where to import to")
+			c, f, err := a.locatePostgres(cmd, args[0], "replace path with postgres: URL and service: NAME, which say where to import to")
 			if err != nil {
 				return err
 			}
-			j, err := postgres.Open(cmd.Context(), f.Journal.Storage())
+			if c.Service == "" {
+				return &usageError{cmd.CommandPath(), errors.New("--service is missing: name the service that will use the journal")}
+			}
+			j, err := postgres.Open(cmd.Context(), c)
 			if err != nil {
-				return &journalError{f, err}
+				return openError(f, err)
 			}
 			imported, err := interruptible(cmd.Context(), func(ctx context.Context) (pgjournal.Imported, error) { return j.Import(ctx, args[1]) })
 			if err == nil {
@@ -100,8 +105,23 @@ it first updates the schema, unless the journal has migrate: false.`,
 			return errors.Join(err, j.Close())
 		},
 	}
+	addServiceFlag(cmd)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
+}
+
+// locatePostgres returns the PostgreSQL journal that an argument names, and its service file if it
+// has one. fix is the advice for a service file with a SQLite journal.
+func (a *App) locatePostgres(cmd *cobra.Command, location, fix string) (storage.Config, *config.File, error) {
+	c, f, err := a.locateJournal(cmd, location)
+	switch {
+	case err != nil || c.Postgres != "":
+	case f != nil:
+		err = &config.Error{File: location, Problems: []config.Problem{{Position: f.At("journal.path"), Message: "this command needs a PostgreSQL journal", Fix: fix}}}
+	default:
+		err = &usageError{cmd.CommandPath(), errors.New("the first argument is a SQLite file: give a PostgreSQL URL or a service file first")}
+	}
+	return c, f, err
 }
 
 func importedText(n pgjournal.Imported) string {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -150,7 +151,7 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 func parseHeaders(cmd *cobra.Command, flags []string) (headers core.Headers, err error) {
 	for _, header := range flags {
 		name, value, ok := strings.Cut(header, ":")
-		if name = strings.TrimSpace(name); !ok || name == "" {
+		if name = strings.TrimSpace(name); !ok || name == "" || !utf8.ValidString(name) {
 			return nil, &usageError{cmd.CommandPath(), fmt.Errorf("invalid header %q: use key:value", header)}
 		}
 		headers = append(headers, core.Header{Name: name, Value: []byte(strings.TrimSpace(value))})

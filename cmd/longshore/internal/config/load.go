@@ -48,18 +48,6 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 	return f, err
 }
 
-// LoadForPostgres is like [LoadForJournal], but returns an error for a SQLite journal.
-// fix is the advice in that error.
-func LoadForPostgres(path string, lookup func(string) (string, bool), fix string) (*File, error) {
-	f, err := LoadForJournal(path, lookup)
-	if err == nil && f.Journal.Postgres == "" {
-		return nil, &Error{File: path, Problems: []Problem{{
-			Position: f.At("journal.path"), Message: "this command needs a PostgreSQL journal", Fix: fix,
-		}}}
-	}
-	return f, err
-}
-
 // read reads a file of at most maxFileBytes bytes. kind describes it in errors, as in
 // "service file".
 func read(path, kind string) ([]byte, error) {

@@ -38,6 +38,8 @@ func LoadUnlessJournal(path string, lookup func(string) (string, bool)) (*File, 
 	switch {
 	case err != nil || string(head) == sqliteMagic:
 		return nil, err
+	case bytes.HasPrefix(head, []byte(`{"id":`)):
+		return nil, fmt.Errorf("the file %q is an export, and the journal comes first: %s", path, fix)
 	case bytes.Contains(head, []byte{0, 0}): // no text has this, even in UTF-16
 		return nil, fmt.Errorf("the file %q is damaged or is not a journal: %s", path, fix)
 	}

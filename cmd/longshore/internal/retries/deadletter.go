@@ -44,8 +44,14 @@ type Replays struct {
 
 // Letters yields the matching dead letters, oldest first.
 func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter) iter.Seq2[journal.DeadLetter, error] {
-	return paged("", func(l journal.DeadLetter) string { return l.ID }, func(afterID string) ([]journal.DeadLetter, error) {
-		return s.DeadLetters(ctx, f, journal.Page{After: afterID, Limit: batchSize})
+	return s.letters(ctx, f, "", batchSize)
+}
+
+func (s *Store) letters(ctx context.Context, f journal.DeadLetterFilter, after string, n int) iter.Seq2[journal.DeadLetter, error] {
+	return paged(after, n, func(l journal.DeadLetter) (string, bool) {
+		return l.ID, l.Err == nil && l.Original == nil && l.Message.Size() <= smallMessage
+	}, func(after string) ([]journal.DeadLetter, error) {
+		return s.DeadLetters(ctx, f, journal.Page{After: after, Limit: n})
 	})
 }
 
@@ -53,20 +59,16 @@ func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter) iter.Se
 func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afterID string, limit int) (p LetterPage, err error) {
 	p.Letters, p.Groups = []LetterSummary{}, []journal.DeadLetterGroup{}
 	var ids []string
-	for after, more := afterID, true; more && p.NextAfter == ""; {
-		page, err := s.DeadLetters(ctx, f, journal.Page{After: after, Limit: limit + 1 - len(ids)})
+	for l, err := range s.letters(ctx, f, afterID, min(limit+1, batchSize)) {
 		if err != nil {
 			return p, err
 		}
-		more = mayBeCut(page)
-		for _, l := range page {
-			if len(ids) == limit {
-				p.NextAfter = after
-				break
-			}
-			after, ids = l.ID, append(ids, l.ID)
-			p.Letters = append(p.Letters, LetterSummary{letterfile.NewSummary(l), term.Escape(string(l.Message.Payload), cellLimit)})
+		if len(ids) == limit {
+			p.NextAfter = ids[limit-1]
+			break
 		}
+		ids = append(ids, l.ID)
+		p.Letters = append(p.Letters, LetterSummary{letterfile.NewSummary(l), term.Escape(string(l.Message.Payload), cellLimit)})
 	}
 	// If the page has all the matches, count them without another search.
 	if afterID == "" && p.NextAfter == "" {
@@ -77,19 +79,6 @@ func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afte
 	}
 	p.Matches, err = s.Matches(ctx, f)
 	return p, err
-}
-
-// mayBeCut reports whether a journal may have ended a page early because of its size. Asking
-// for the next page would settle that too, but repeats the end of a search.
-func mayBeCut(page []journal.DeadLetter) bool {
-	const small = 1 << 20 // far below the journals' 16 MiB
-	size := 0
-	for _, l := range page {
-		if size += l.Message.Size(); size > small || l.Err != nil || l.Original != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // Matches counts the matching dead letters.

@@ -170,28 +170,8 @@ func (s *Store) lacksSubscription(endpoint, name string) bool {
 
 // entries yields the matching entries, and holds at most n in memory.
 func (s *Store) entries(ctx context.Context, f journal.Filter, after string, n int) iter.Seq2[journal.Entry, error] {
-	return paged(after, func(e journal.Entry) string { return e.ID },
+	return paged(after, n, func(e journal.Entry) (string, bool) {
+		return e.ID, e.Err == nil && e.Copy.Message.Size() <= smallMessage
+	},
 		func(after string) ([]journal.Entry, error) { return s.List(ctx, f, after, n) })
-}
-
-// paged yields the items of one page after another, until a page is empty.
-func paged[T any](after string, id func(T) string, read func(after string) ([]T, error)) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		for {
-			page, err := read(after)
-			if err != nil {
-				var none T
-				yield(none, err)
-			}
-			if err != nil || len(page) == 0 {
-				return
-			}
-			for _, item := range page {
-				if !yield(item, nil) {
-					return
-				}
-				after = id(item)
-			}
-		}
-	}
 }
