@@ -52,8 +52,24 @@ func (s *ruleSet) dropDefaultAttempts() {
 	}
 }
 
-// retriesNatively reports whether a source counts attempts and delays retries by itself. One
-// that limits the delay usually keeps the message unacked meanwhile, which slows down the others.
-func retriesNatively(c core.Capabilities) bool {
-	return c.Counts == core.CountNative && c.Requeue == core.RequeueDelayed && c.MaxDelay == 0
+// localByRule reports whether the rules make all retries local. The service defaults do so
+// until the source is known to count attempts and delay retries by itself. A source that limits
+// the delay usually keeps the message unacked meanwhile, which would slow down the others.
+func (s *servedSubscription) localByRule() bool {
+	rules := s.rules()
+	native := len(s.profiles) > 0 && !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
+		return c.Counts != core.CountNative || c.Requeue != core.RequeueDelayed || c.MaxDelay > 0
+	})
+	return rules.local || rules.prefersLocal && !rules.redirectsRetries() && !native
+}
+
+// addNativePolicies gives the plugins the retry policies that the service defaults have
+// left to them, once the sources are known. It reports whether there are any.
+func (r *run) addNativePolicies() (added bool) {
+	for _, s := range r.subs {
+		if s.rules().prefersLocal && len(s.profiles) > 0 && !s.localByRule() {
+			s.endpoint.usage.request.Registrations[s.id], added = s.registration(), true
+		}
+	}
+	return added
 }

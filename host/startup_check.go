@@ -48,7 +48,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 		RetryTo:     rules.redirectsRetries(),
 		Backoff:     rules.backoff.isSet(),
 		Elapsed:     rules.maxElapsed > 0,
-		Local:       rules.local,
+		Local:       s.localByRule(),
 	}
 	_, batched := s.endpoint.run.opts.journal.(BatchJournal)
 	s.declared = core.Declared{
@@ -92,7 +92,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 			Caps:  convert.ToPublishing(s.endpoint.spec.GetPublishing()),
 			State: core.RouteOpen, Restarts: s.endpoint.restarts(), Own: true,
 		}
-	case !own.IsZero() && !rules.local:
+	case !own.IsZero() && !s.localByRule():
 		s.retryRoute = to(own, transportpb.Purpose_PURPOSE_RETRY)
 	}
 	for _, d := range rules.publishes {

@@ -128,7 +128,7 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
 		// A transport that counts deliveries itself starts again at 1. The exception is
 		// the file transport, which continues from the count header.
-		if n == 0 || limit <= 1 || limit > n || native && (s.endpoint.plugin() != "file" || s.rules().local) {
+		if n == 0 || limit <= 1 || limit > n || native && (s.endpoint.plugin() != "file" || s.localByRule()) {
 			continue
 		}
 		f := s.newFinding()

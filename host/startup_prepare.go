@@ -36,13 +36,13 @@ func (r *run) prepare(ctx context.Context) []Finding {
 }
 
 // inspectAll has every plugin validate its subscriptions and destinations. The first
-// pass reveals the subscriptions' own addresses, and a second pass validates them as
-// retry destinations. The errors of the first pass are kept, because the second may not
+// pass reveals the subscriptions' capabilities, and a second pass validates the retry
+// policies and destinations that depend on them. The errors of the first pass are kept, because the second may not
 // report them again.
 func (r *run) inspectAll(ctx context.Context) []Finding {
 	examine := func(a *attachedEndpoint) []Finding { return a.inspectInitial(ctx) }
 	first := r.eachEndpoint(examine)
-	if !r.addOwnAddresses() {
+	if policies, addresses := r.addNativePolicies(), r.addOwnAddresses(); !policies && !addresses {
 		return first
 	}
 	errs := errorsOnly(first)
@@ -329,7 +329,7 @@ func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *tr
 func (r *run) addOwnAddresses() bool {
 	added := false
 	for _, s := range r.subs {
-		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.rules().local {
+		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.localByRule() {
 			r.addDestination(destinationUser{s, "RetryTo", s.config.location}, own, transportpb.Purpose_PURPOSE_RETRY)
 			added = true
 		}
