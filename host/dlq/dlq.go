@@ -2,7 +2,7 @@
 
 // Package dlq defines the contents of the dead-letter store, and what a journal must
 // implement to be one. Package journal implements it on SQLite, and its Admin type lists,
-// replays and deletes dead letters.
+// edits, replays and deletes dead letters.
 package dlq
 
 import (
@@ -16,7 +16,7 @@ import (
 type Letter struct {
 	ID        string // assigned by the store
 	MessageID string // the ID of the message in logs and spans
-	// Endpoint and Subscription identify where the message failed. Replays go there.
+	// Endpoint and Subscription identify where the message failed. Replays go there by default.
 	Endpoint     string
 	Subscription string
 	Message      core.Message // the message, without its retry count headers

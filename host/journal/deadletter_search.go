@@ -48,14 +48,14 @@ func direction(descending bool) string {
 	return "ASC"
 }
 
-// step runs one statement of a search, and then keeps the connection idle for as long as a slow
-// one took. SQLite can restart its write-ahead log only at a moment when nobody reads.
+// step runs one statement of a search, and then keeps the connection idle for half as long as a
+// slow one took. SQLite can restart its write-ahead log only at a moment when nobody reads.
 func (a *Admin) step(ctx context.Context, f func() error) error {
 	return a.db.read(ctx, func() error {
 		start := time.Now()
 		err := f()
 		if took := time.Since(start); took > minPause {
-			time.Sleep(min(took, maxPause))
+			time.Sleep(min(took/2, maxPause))
 		}
 		return err
 	})

@@ -4,6 +4,7 @@ package pgjournal
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
@@ -57,5 +58,13 @@ func (a admin) search(ctx context.Context, f journal.DeadLetterFilter, descendin
 		query, c := a.matchQuery(f, low, high, descending)
 		return a.eachRow(ctx, query, c, []any{&h.ID, &h.Group, a.d.scanTime(&h.Time), scanText(&h.Error), &h.Message}, func() { visit(&h) })
 	}
-	return s, a.eachRow(ctx, "SELECT coalesce(max(id), 0) FROM longshore.letters", new(condition), []any{&s.High}, func() {})
+	if len(f.IDs) > 0 {
+		s.High = slices.Max(stored.ParseIDs(f.IDs))
+		return s, nil
+	}
+	// The groups give the range of IDs, which spares a scan of other services' letters outside it.
+	const end = "((SELECT id FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
+	c := a.d.newCondition()
+	return s, a.eachRow(ctx, "SELECT coalesce(min"+end+"LIMIT 1)), 1), coalesce(max"+end+"DESC LIMIT 1)), 0) FROM longshore.letter_groups g WHERE "+
+		queueCondition(c, f.Endpoint, f.Subscription), c, []any{&s.Low, &s.High}, func() {})
 }

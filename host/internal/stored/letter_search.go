@@ -84,16 +84,21 @@ func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
 		}); err != nil {
 			return err
 		}
-		if s.Descending {
-			s.High = low - 1
-		} else {
-			s.Low = high + 1
-		}
+		s.pass(low, high)
 		if size <= stepBytes/2 {
 			n = min(2*n, stepLetters)
 		}
 	}
 	return nil
+}
+
+// pass makes the search continue behind a range of IDs.
+func (s *LetterSearch) pass(low, high int64) {
+	if s.Descending {
+		s.High = low - 1
+	} else {
+		s.Low = high + 1
+	}
 }
 
 // ReadPage returns up to limit matches, or [PageBytes] of them. read returns the letters that
@@ -112,7 +117,8 @@ func ReadPage[T any](s *LetterSearch, limit int, letter func(*T) *dlq.Letter, re
 			size -= LetterSize(letter(&more[i]))
 		}
 		if page = append(page, more...); len(more) > 0 && len(more) < len(ids) {
-			s.After(letter(&more[len(more)-1]).ID)
+			id := ParseID(letter(&more[len(more)-1]).ID)
+			s.pass(id, id) // read may have stopped early, at a damaged letter whose size is unknown here
 		}
 	}
 	return page, nil
@@ -151,9 +157,9 @@ func (s *LetterSearch) Recount(groups []Group) ([]Group, error) {
 // After makes the search start behind the last ID of a page, unless that is empty.
 func (s *LetterSearch) After(id string) *LetterSearch {
 	if !s.Descending {
-		s.Low = min(ParseID(id), s.High) + 1
+		s.Low = max(s.Low, min(ParseID(id), s.High)+1)
 	} else if id != "" {
-		s.High = ParseID(id) - 1
+		s.High = min(s.High, ParseID(id)-1)
 	}
 	return s
 }

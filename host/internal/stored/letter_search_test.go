@@ -60,17 +60,17 @@ func TestSearchFindsEachMatchOnceInBoundedSteps(t *testing.T) {
 	}
 }
 
-func TestPageIsFilledWhenMatchesAreDeleted(t *testing.T) {
-	page, err := ReadPage(evenLetters(t, false), 2, func(l *dlq.Letter) *dlq.Letter { return l }, func(ids []int64, _ int) (left []dlq.Letter, _ error) {
+func TestPageIsFilledAfterDeletionsAndShortReads(t *testing.T) {
+	page, err := ReadPage(evenLetters(t, false), 3, func(l *dlq.Letter) *dlq.Letter { return l }, func(ids []int64, _ int) (left []dlq.Letter, _ error) {
 		for _, id := range ids {
-			if id%3 == 0 {
+			if id%3 != 1 && len(left) == 0 {
 				left = append(left, dlq.Letter{ID: FormatID(id)})
 			}
 		}
 		return left, nil
 	})
-	if got := LetterIDs(page); err != nil || !slices.Equal(got, []int64{6, 12}) {
-		t.Errorf("got %v and error %v, want 6 and 12", got, err)
+	if got := LetterIDs(page); err != nil || !slices.Equal(got, []int64{2, 6, 8}) {
+		t.Errorf("got %v and error %v, want 2, 6 and 8", got, err)
 	}
 }
 
