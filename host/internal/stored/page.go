@@ -63,7 +63,7 @@ func ShowWaiting(r *dlq.Replay, live bool) {
 	if r.Waiting == 0 || !live || r.State != dlq.ReplayRunning {
 		r.Waiting, r.Due, r.Error = 0, time.Time{}, ""
 	} else if left := r.Trial - r.Succeeded - r.Failed; !r.KeepGoing && left > 0 && r.Pending > left {
-		r.Reason = fmt.Sprintf("%d more start once the first %d have finished: to start them now, cancel this replay and request one that keeps going", r.Pending-left, r.Trial)
+		r.Reason = fmt.Sprintf("the rest waits for the trial of %d: to start it now, cancel this replay and request one that keeps going", r.Trial)
 	}
 }
 
