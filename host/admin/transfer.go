@@ -38,7 +38,7 @@ func (a repairAPI) importLetters(w http.ResponseWriter, r *http.Request) {
 	added, skipped, err := letterfile.Import(r.Context(), http.MaxBytesReader(w, r.Body, maxImportBytes), a.editor)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		err = errorf(http.StatusRequestEntityTooLarge, "import exceeds %d MiB: split it, or use longshore dlq import", maxImportBytes>>20)
-	} else if errors.Is(err, fs.ErrInvalid) {
+	} else if errors.Is(err, fs.ErrInvalid) && added == 0 {
 		err = statusError{err, http.StatusBadRequest}
 	}
 	a.audit.record(r, "import", []any{"added", added, "skipped", skipped}, err)

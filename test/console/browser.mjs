@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Usage: node browser.mjs CONSOLE-LINK CHROMIUM. console_test.go prepares the service.
+// Usage: node browser.mjs CONSOLE-LINK CHROMIUM READ-TOKEN LOG-LINE. console_test.go prepares the service.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
@@ -9,7 +9,7 @@ import { after, afterEach, test } from "node:test";
 /** Unlike import, require searches NODE_PATH. @type {typeof import("playwright-core")} */
 const { chromium } = createRequire(import.meta.url)("playwright-core");
 
-const [link, executablePath] = process.argv.slice(2);
+const [link, executablePath, readToken, logLine] = process.argv.slice(2);
 const [base, token] = link.split("#token=");
 const markup = "<img src=x onerror=alert()>";
 
@@ -29,8 +29,11 @@ page.on("console", (message) => {
 });
 afterEach(() => assert.deepEqual(errors.splice(0), []));
 
-/** @param {string} route */
-const open = (route) => page.goto(`${base}#/${route}`);
+/** Returns once the console has cleared the previous page. @param {string} route */
+const open = async (route) => {
+  await page.goto(`${base}#/${route}`);
+  await page.evaluate(() => dispatchEvent(new HashChangeEvent("hashchange")));
+};
 /** @param {string | RegExp} text */
 const see = (text) => page.getByText(text, { exact: true }).first().waitFor();
 /** @param {string} name */
@@ -40,6 +43,11 @@ const click = (name, within = page.locator("body")) => within.getByRole("button"
 /** @param {string} hasText */
 const row = (hasText) => page.locator("tr", { hasText });
 const dialog = page.getByRole("dialog");
+/** @param {string} text */
+const search = async (text) => {
+  await page.getByRole("searchbox").fill(text);
+  await page.keyboard.press("Enter");
+};
 const groupCounts = () => page.locator("td strong").allTextContents();
 
 test("asks for the token until it is right", async () => {
@@ -81,6 +89,71 @@ test("explains a subscription and describes its plugin", async () => {
   await page.locator("dl div", { hasText: "Lacks" }).getByText("acks", { exact: true }).waitFor();
 });
 
+test("finds a dead letter by the ID in the log, edits it and replays it", async () => {
+  const id = logLine.match(/message_id=(\w+)/)?.[1];
+  for (const text of [logLine, `{"message_id":"${id}","a":1}`, `"${id}"`, ` ${id} `]) {
+    await open("plugins");
+    await see("up");
+    await search(text);
+    await see(`Messages with the ID ${id}`);
+    await row('"invoice":7').waitFor();
+  }
+  await follow("#10002");
+  for (const currency of ["USD", "EUR"]) {
+    await click("Edit");
+    await dialog.getByLabel("Payload").fill(`{"invoice":7,"currency":"${currency}"}`);
+    await click("Save and replay", dialog);
+    if (currency === "USD") {
+      await see("Failed replays");
+      await page.locator("section", { hasText: "Original message" }).getByText("???").waitFor();
+    }
+  }
+  await see("This dead letter is no longer stored");
+});
+
+test("fits every page on a phone", async () => {
+  await page.setViewportSize({ width: 360, height: 740 });
+  const pages = ["subscriptions", "subscriptions/show?endpoint=in&subscription=orders", "plugins", "retries"];
+  pages.push("retries/show?id=4", "dead-letters", "dead-letters/group?group=1", "dead-letters/show?id=2");
+  for (const route of pages) {
+    await open(route);
+    await page.locator("main section").first().waitFor();
+    const outside = await page.evaluate(() =>
+      [...document.querySelectorAll("body *:not(path)")]
+        .filter((e) => e.getBoundingClientRect().right > document.documentElement.clientWidth)
+        .map((e) => e.outerHTML.slice(0, 80)),
+    );
+    assert.deepEqual(outside, [], route);
+  }
+  await page.setViewportSize({ width: 1280, height: 720 });
+});
+
+test("offers no actions to the read-only token", async () => {
+  await page.goto(`${base}#token=${readToken}`);
+  await see("read-only");
+  for (const route of [
+    "subscriptions",
+    "retries",
+    "dead-letters",
+    "dead-letters/group?group=1",
+    "dead-letters/show?id=1",
+  ]) {
+    await open(route);
+    await page.locator("main section").first().waitFor();
+    assert.equal(await page.locator("main :is(button, input):visible").count(), 0, route);
+  }
+  await page.goto(link);
+  await see("Pause");
+});
+
+test("finds a waiting retry by its message ID, and shows its history", async () => {
+  await open("retries/show?id=4");
+  await row("bank is busy").getByText("1", { exact: true }).waitFor();
+  await page.locator("dd a").click();
+  await see("Waiting retries");
+  await see("#4");
+});
+
 test("shows held keys as text, and releases them", async () => {
   await follow("Retries");
   await see("bank is busy");
@@ -101,8 +174,11 @@ test("shows held keys as text, and releases them", async () => {
   await see("This dead letter is no longer stored");
 });
 
-test("runs a waiting retry now", async () => {
+test("cancels one waiting retry and runs another now", async () => {
   await follow("Retries");
+  await click("Cancel", row('{"unwanted":true}'));
+  await click("Discard message", dialog);
+  await see("The retry was cancelled.");
   await click("Run now", row('{"waiting":true}'));
   await see("No retries in the journal");
 });
@@ -132,6 +208,68 @@ test("shows the start of a large binary payload, and JSON without rounding", asy
   await see('{"id":9007199254740993}');
 });
 
+test("sends only what was edited, with its line endings, and keeps the input after an error", async () => {
+  await page.route(/\/edit$/, (route) => route.fulfill({ status: 400, json: { error: markup } }));
+  /** @param {number} id @param {string} label @param {(old: string) => string} change */
+  const edit = async (id, label, change) => {
+    await open(`dead-letters/show?id=${id}`);
+    await see(`Dead letter #${id}`);
+    await click("Edit");
+    await click("Add header", dialog);
+    const field = dialog.getByLabel(label);
+    await field.fill(change(await field.inputValue()));
+    const sent = page.waitForRequest(/\/edit$/);
+    await click("Save and replay", dialog);
+    await dialog.getByRole("alert").getByText(markup).waitFor();
+    await page.keyboard.press("Escape");
+    await dialog.waitFor({ state: "hidden" });
+    return (await sent).postDataJSON();
+  };
+  const value = (/** @type {string} */ data, encoding = "text") => ({ encoding, data });
+  assert.deepEqual(await edit(1, "Value of note", () => "new"), { headers: { note: value("new") } });
+  assert.deepEqual(await edit(2, "Value of token", () => "new"), { headers: { token: value("new") } });
+  assert.deepEqual(await edit(11, "Payload", (old) => `${old}c`), { payload: value("a\r\nbc"), headers: {} });
+  assert.deepEqual(await edit(12, "Payload", (old) => `${old}ff`), {
+    payload: value("610d0a620aff", "hex"),
+    headers: {},
+  });
+  await page.unrouteAll({ behavior: "wait" });
+});
+
+test("scans once for a search, however often the page refreshes, and can cancel it", async () => {
+  let scans = 0;
+  page.on("request", (request) => request.url().includes("text=") && scans++);
+  await page.route(/text=/, () => {}, { times: 1 }); // the first scan never ends
+  await Promise.all([page.waitForRequest(/text=/), search(markup)]);
+  await Promise.all([page.waitForEvent("requestfailed"), click("Cancel search")]);
+  await see("The search was cancelled.");
+  await search(markup);
+  await see("#9993");
+  await page.waitForResponse(/ids=/);
+  await page.waitForResponse(/ids=/);
+  assert.equal(scans, 2);
+  assert.equal(await page.locator("main img").count(), 0);
+  await follow("Next page");
+  await see("First page");
+});
+
+test("exports, deletes and imports the selected dead letters", async () => {
+  await search("in order 999");
+  await page.getByLabel("Select all").check();
+  await see("3 selected");
+  await page.getByLabel("Select #9991").uncheck();
+  const [file] = await Promise.all([page.waitForEvent("download"), click("Export")]);
+  await click("Delete");
+  await click("Delete", dialog);
+  await see("Deleted 2 dead letters.");
+  await see("#9991");
+  await open("dead-letters");
+  await click("Import");
+  await dialog.getByLabel("Export file").setInputFiles(await file.path());
+  await click("Import", dialog);
+  await see("Imported 2 dead letters and skipped 0.");
+});
+
 test("replays one group", async () => {
   await open("dead-letters");
   await click("Replay", row("warehouse timed out"));
@@ -149,6 +287,16 @@ test("deletes a group only after confirmation", async () => {
   await click("Delete", dialog);
   await see("5,000 dead letters");
   assert.deepEqual(await groupCounts(), ["5,000"]);
+});
+
+test("replays to another subscription", async () => {
+  await open("dead-letters/show?id=6");
+  await click("Replay");
+  await dialog.getByLabel("Replay to").selectOption({ label: "invoices on in" });
+  await click("Replay", dialog);
+  await see("Failed replays"); // the handler of orders would have accepted it
+  await open("dead-letters");
+  await see("to invoices on in");
 });
 
 test("lists replicas as text, and says what a pause applies to", async () => {
@@ -183,16 +331,24 @@ test("reports a lost connection and recovers", async () => {
   await see("ready");
 });
 
-test("computes rates from counters, also across a restart", async () => {
+test("starts the charts with the service's samples, and computes rates also across a restart", async () => {
   const blank = await browser.newPage();
+  const sample = (/** @type {string} */ time, acked = 0) => ({
+    time: `2026-01-01T${time}Z`,
+    subscriptions: [{ acked }],
+  });
+  const items = [sample("09:00:00"), sample("09:59:50", 50), sample("10:00:00", 100), sample("10:00:00.003", 101)];
+  await blank.route(/counters/, (route) => route.fulfill({ json: { items } }));
   await blank.goto(`${base}livez`); // the same origin, without a console that records samples
   const labels = await blank.evaluate(async (url) => {
-    const { record, sparkline } = await import(url);
-    return [100, 150, 0].map((acked, i) => {
-      performance.now = () => i * 2000;
-      record({ endpoints: [{ subscriptions: [{ counters: { acked, retried: 0, dead_lettered: 0 } }] }] });
-      return sparkline().textContent;
-    });
+    const { record, sparkline, chart } = await import(url);
+    const labels = [];
+    for (const [i, acked] of [100, 150, 0].entries()) {
+      Date.now = () => i * 2000;
+      await record({ endpoints: [{ subscriptions: [{ counters: { acked, retried: 0, dead_lettered: 0 } }] }] });
+      labels.push(sparkline().textContent);
+    }
+    return [...labels, chart().lastChild.textContent];
   }, `${base}rates.js`);
-  assert.deepEqual(labels, ["–", "25/s", "0/s"]);
+  assert.deepEqual(labels, ["5/s", "25/s", "0/s", "60m ago30m agonow"]);
 });

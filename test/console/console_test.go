@@ -44,7 +44,15 @@ subscriptions:
     keep_order: {hold_on_dead_letter: true}
     dead_letter: {store: true}
     max_attempts: 3
+  - from: in
+    name: invoices
+    exec: {command: [grep, EUR], trim_newline: true}
+    forward: {to: in, name: shipped}
+    dead_letter: {store: true}
+    max_attempts: 1
 `
+
+const readToken = "read-only-0123456"
 
 const markup = "<img src=x onerror=alert()>"
 
@@ -61,15 +69,16 @@ func TestConsoleInABrowser(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
-	link, stop := startService(ctx, t, dir)
+	link, logLine, stop := startService(ctx, t, dir)
 	defer stop()
 	_, err = os.Stat("browser.mjs") // so that an edit invalidates the test cache
 	must(t, err)
-	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t))
+	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t), readToken, logLine)
 	browser.Env = append(os.Environ(), "NODE_PATH="+strings.TrimSpace(string(modules)))
 	browser.Stdout, browser.Stderr = t.Output(), t.Output()
 	must(t, browser.Run())
 
+	want = append(want, `{"invoice":7,"currency":"EUR"}`)
 	got := regexp.MustCompile(`\{.*\}`).FindAllString(stop(), -1)
 	slices.Sort(got)
 	slices.Sort(want)
@@ -78,7 +87,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	}
 }
 
-// seed stores 10,000 dead letters of three kinds and one retry. It returns the payloads that
+// seed stores 10,000 dead letters of three kinds and two retries. It returns the payloads that
 // the script releases.
 func seed(t *testing.T, path string) (released []string) {
 	letters := make([]dlq.Letter, 10_000)
@@ -100,16 +109,21 @@ func seed(t *testing.T, path string) (released []string) {
 	letters[0].Message.Payload = []byte(markup + "\u202e")
 	letters[0].Message.Headers = core.Headers{{Name: "note", Value: []byte(markup)}, {Name: "Authorization", Value: []byte("hunter2")}}
 	letters[1].Message.Payload = bytes.Repeat([]byte{0xff, 'A'}, 1<<20)
+	letters[1].Message.Headers = core.Headers{{Name: "lines", Value: []byte("a\r\nb")}, {Name: "token", Value: []byte("hunter2")}}
+	letters[10].Message.Payload = []byte("a\r\nb")
+	letters[11].Message.Payload = []byte("a\r\nb\n")
 	letters[2].Message.Payload = []byte(`{"id":9007199254740993}`)
 
 	const waiting = `{"waiting":true}`
 	retry := host.JournalEntry{Due: time.Now().Add(time.Hour), Copy: host.Copy{
 		To: core.Destination{Endpoint: "in", Name: "shipped"}, Message: core.Message{Name: "shipped", Payload: []byte(waiting)},
 	}}
+	unwanted := retry
+	unwanted.Copy.Message.Payload = []byte(`{"unwanted":true}`)
 	j, err := journal.Open(path)
 	must(t, err)
 	defer j.Close()
-	_, err = j.Write(t.Context(), host.JournalBatch{DeadLetters: letters, Add: []host.JournalEntry{retry}})
+	_, err = j.Write(t.Context(), host.JournalBatch{DeadLetters: letters, Add: []host.JournalEntry{retry, unwanted}})
 	must(t, err)
 	return append(append(released, waiting), seedHeldKeys(t, j)...)
 }
@@ -131,12 +145,14 @@ func seedHeldKeys(t *testing.T, j *journal.Journal) (payloads []string) {
 	return payloads
 }
 
-// startService returns the console link. stop shuts the service down and returns its output.
-func startService(ctx context.Context, t *testing.T, dir string) (link string, stop func() string) {
+// startService returns the console link and the log line of a message that has failed.
+// stop shuts the service down and returns its output.
+func startService(ctx context.Context, t *testing.T, dir string) (link, logLine string, stop func() string) {
 	var out strings.Builder
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, "longshore"), "run", "service.yaml", "--admin", "127.0.0.1:0")
 	cmd.Dir, cmd.Stdout, cmd.Env = dir, &out, append(os.Environ(), "LONGSHORE_ADMIN_TOKEN=", "LONGSHORE_PLUGIN_DIR=")
-	_, err := cmd.StdinPipe() // keeps the subscription open
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_READ_TOKEN="+readToken)
+	stdin, err := cmd.StdinPipe() // keeps the subscription open
 	must(t, err)
 	stderr, err := cmd.StderrPipe()
 	must(t, err)
@@ -147,9 +163,15 @@ func startService(ctx context.Context, t *testing.T, dir string) (link string, s
 		must(t, err)
 		link, found = strings.CutPrefix(strings.TrimSpace(line), "Console: ")
 	}
+	_, err = fmt.Fprintln(stdin, `[invoices] {"invoice":7,"currency":"???"}`)
+	must(t, err)
+	for !strings.Contains(logLine, "L-CAP-DL") {
+		logLine, err = log.ReadString('\n')
+		must(t, err)
+	}
 	var logging sync.WaitGroup
 	logging.Go(func() { io.Copy(io.Discard, log) })
-	return link, sync.OnceValue(func() string {
+	return link, logLine, sync.OnceValue(func() string {
 		cmd.Process.Signal(os.Interrupt)
 		logging.Wait()
 		if err := cmd.Wait(); err != nil {

@@ -69,7 +69,9 @@ export function ask(title, content, submit, action) {
   document.body.append(dialog);
   dialog.showModal();
   return new Promise((resolve) => {
-    dialog.oncancel = (event) => actions.hasAttribute("disabled") && event.preventDefault();
+    dialog.oncancel = (event) => {
+      if (actions.hasAttribute("disabled")) event.preventDefault(); // the action's result is still to come
+    };
     dialog.onclose = () => {
       resolve(dialog.returnValue || undefined);
       dialog.remove();

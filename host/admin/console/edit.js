@@ -4,6 +4,7 @@
 import { ask, button } from "./actions.js";
 import { post } from "./api.js";
 import { h } from "./dom.js";
+import { errorText } from "./format.js";
 import { targetField } from "./replays.js";
 
 /** @param {Letter} letter */
@@ -14,13 +15,23 @@ export function editButton(letter) {
     const target = await targetField([letter]);
     const note = h("p.muted", {}, "The dead letter keeps its original message.");
     const content = [payload.element, headers.element, target.element, note];
-    return ask(`Edit dead letter #${letter.id}`, content, h("button.primary", {}, "Save and replay"), async () => {
-      // Only changes are sent, because this page may not have the exact values.
-      const patch = { payload: payload.change(), headers: headers.changes() };
-      if (patch.payload || Object.keys(patch.headers).length) await post(`dead-letters/${letter.id}/edit`, patch);
-      await post("replays", { ids: [letter.id], ...target.options() });
-      return "Replay requested.";
+    const saved = await ask(
+      `Edit dead letter #${letter.id}`,
+      content,
+      h("button.primary", {}, "Save and replay"),
+      async () => {
+        // Only changes are sent, because this page may not have the exact values.
+        const patch = { payload: payload.change(), headers: headers.changes() };
+        if (!patch.payload && !Object.keys(patch.headers).length) return "Nothing was changed.";
+        await post(`dead-letters/${letter.id}/edit`, patch);
+        return "The edit was saved.";
+      },
+    );
+    if (!saved) return undefined;
+    await post("replays", { ids: [letter.id], ...target.options() }).catch((error) => {
+      throw new Error(`${saved} The replay failed: ${errorText(error)}`);
     });
+    return `${saved} Replay requested.`;
   });
 }
 

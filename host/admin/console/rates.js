@@ -11,7 +11,7 @@ import { number } from "./format.js";
 /** A chart covers the shortest of these spans that holds its samples. */
 const spanMinutes = [1, 2, 4, 10, 20, 30, 60];
 const maxPoints = 180;
-/** A refresh after a click comes early, and such a short interval would make the rate jump. */
+/** A short interval, as after a click, would make the rate jump. */
 const minIntervalSeconds = 0.9;
 const series = /** @type {const} */ ([
   { counter: "acked", label: "Acked", tone: "good" },
@@ -26,11 +26,13 @@ let samples = [];
 export async function record(status) {
   const at = Date.now() / 1000;
   const last = samples.at(-1);
-  // A sleeping tab misses samples.
-  if (!last || at - last.at > 30) {
+  // A sleeping tab misses samples, and the clock can be set back.
+  if (!last || Math.abs(at - last.at) > 30) {
     const { items } = await get("counters");
     const now = Date.parse(items[items.length - 1].time);
-    samples = items.map((s) => ({ ...s, at: at + (Date.parse(s.time) - now) / 1000 }));
+    samples = items.map((s) => ({ ...s, at: (Date.now() + Date.parse(s.time) - now) / 1000 }));
+    const [previous, latest] = samples.slice(-2);
+    if (latest && latest.at - previous.at < minIntervalSeconds) samples.pop();
   } else if (at - last.at >= minIntervalSeconds) {
     samples.push({ at, subscriptions: subscriptionsOf(status).map((s) => ({ ...s.counters, ...s })) });
     const step = spanSeconds() / maxPoints;

@@ -29,7 +29,7 @@ export function endSearch() {
 }
 
 /** Takes a message ID out of a text or JSON log line, and removes quotes. @param {string} query */
-export function parseQuery(query) {
+function parseQuery(query) {
   const id = query.match(/\bmessage_id"?\s*[=:]\s*("(?:[^"\\]|\\.)*"|\S+)/)?.[1];
   const term = id ?? query.trim();
   const unquoted = term.match(/^(["'`])(.+)\1,?$/)?.[2] ?? term;
