@@ -76,14 +76,15 @@ func (d *database) insertCopies(b *pgx.Batch, copies []entryRow) (dedups [][]byt
 	for i := range copies {
 		e := &copies[i]
 		dedups = append(dedups, d.dedupValue("copy", e.Key))
+		body, history := e.splitHistory()
 		rows[i] = []any{
 			queues.id(false, e.endpoint, ""), d.toDBNanos(e.Due), e.size, int64(e.Attempt), e.Failures,
-			[]byte(e.subscription), dedups[i], []byte(e.Key), []byte(e.Reason), e.body,
+			[]byte(e.subscription), dedups[i], []byte(e.Key), []byte(e.Reason), body, history,
 		}
 	}
 	queues.create(b)
-	queueRows(b, `INSERT INTO longshore.entries (service, local, queue, due, size, attempt, failures, subscription, dedup, key, reason, body)
-		SELECT $1, false, * FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bytea[], $8::bytea[], $9::bytea[], $10::bytea[], $11::bytea[])
+	queueRows(b, `INSERT INTO longshore.entries (service, local, queue, due, size, attempt, failures, subscription, dedup, key, reason, body, history)
+		SELECT $1, false, * FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bytea[], $8::bytea[], $9::bytea[], $10::bytea[], $11::bytea[], $12::bytea[])
 		ON CONFLICT (dedup) WHERE dedup IS NOT NULL DO NOTHING`, rows, d.service)
 	return dedups
 }

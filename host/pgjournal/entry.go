@@ -90,20 +90,31 @@ type entryRow struct {
 	id, attempt                      int64
 	local, recovered                 bool
 	endpoint, subscription, orderKey string
-	body                             []byte
+	body, history                    []byte
 	size                             int              // the message's size; set only for inserts
 	retry                            localretry.Entry // set by decode for a local retry
 }
 
 // entryColumns lists the columns that entryRow.dest scans, from an entries row with the
 // alias e.
-const entryColumns = "id, local, recovered, (SELECT endpoint FROM longshore.queues WHERE id = e.queue), subscription, order_key, key, due, attempt, failures, reason, body"
+const entryColumns = "id, local, recovered, (SELECT endpoint FROM longshore.queues WHERE id = e.queue), subscription, order_key, key, due, attempt, failures, reason, body, history"
 
 func (r *entryRow) dest(d *database) []any {
 	return []any{
 		&r.id, &r.local, &r.recovered, scanText(&r.endpoint), scanText(&r.subscription), scanText(&r.orderKey), scanText(&r.Key),
-		d.scanTime(&r.Due), &r.attempt, &r.Failures, scanText(&r.Reason), &r.body,
+		d.scanTime(&r.Due), &r.attempt, &r.Failures, scanText(&r.Reason), &r.body, &r.history,
 	}
+}
+
+// splitHistory returns a copy's body and history columns. The history is kept apart, because
+// a replica of schema version 1 would take a body with one for damaged.
+func (r *entryRow) splitHistory() (body, history []byte) {
+	c := r.Copy
+	if len(c.History) == 0 {
+		return r.body, nil
+	}
+	c.History = nil
+	return stored.AppendCopy(nil, &c), stored.AppendCopy(nil, &host.Copy{History: r.Copy.History})
 }
 
 // decode decodes the body of a scanned row into Copy or retry.
@@ -112,6 +123,9 @@ func (r *entryRow) decode() (err error) {
 	if !r.local {
 		r.Copy, err = stored.DecodeCopy(r.body)
 		r.Copy.To.Endpoint, r.Copy.Subscription = r.endpoint, r.subscription
+		if c, damage := stored.DecodeCopy(r.history); damage == nil {
+			r.Copy.History = c.History
+		}
 		return err
 	}
 	e := &r.retry

@@ -5,6 +5,7 @@
 package pgjournal
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -14,7 +15,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
@@ -61,6 +65,21 @@ func TestNewerSchemaIsUsedWhileItIsCompatible(t *testing.T) {
 	n.awaitPublished("events", "x")
 	execute(t, pool, fmt.Sprintf("INSERT INTO longshore.migrations VALUES (%d, %d)", current+2, current+1))
 	wantRefusal(t, pool, "upgrade longshore")
+}
+
+func TestCopyWithAHistoryStaysReadableForSchema1(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	plain := host.Copy{To: core.Destination{Endpoint: "a", Name: "orders"}, Message: core.Message{Payload: []byte("x")}}
+	failed := plain
+	failed.History = []dlq.Attempt{{Number: 1, Time: time.Now(), Error: "timeout"}}
+	_, err := open(t, pool, "shop").Write(t.Context(), host.JournalBatch{Add: []host.JournalEntry{{Copy: failed, Due: time.Now()}}})
+	succeed(t, err)
+	var body []byte
+	succeed(t, pool.QueryRow(t.Context(), "SELECT body FROM longshore.entries").Scan(&body))
+	if want := stored.AppendCopy(nil, &plain); !bytes.Equal(body, want) {
+		t.Errorf("got the body %q, want %q", body, want)
+	}
 }
 
 func TestStartupNamesWhatIsWrong(t *testing.T) {

@@ -1,17 +1,19 @@
 -- SPDX-License-Identifier: Apache-2.0
 
--- Running replicas lock these two tables in either order, so waiting for the second could deadlock.
+-- Running replicas lock these tables in any order, so waiting for any but the first could deadlock.
 DO $$ BEGIN
 	LOOP
 		BEGIN
-			LOCK longshore.letters;
-			LOCK longshore.replays NOWAIT;
+			LOCK longshore.entries;
+			LOCK longshore.letters, longshore.replays NOWAIT;
 			EXIT;
 		EXCEPTION WHEN lock_not_available THEN
 			PERFORM pg_sleep(0.01);
 		END;
 	END LOOP;
 END $$;
+
+ALTER TABLE longshore.entries ADD history bytea; -- the failed attempts of a copy
 
 ALTER TABLE longshore.letters
 	ADD original     bytea,  -- NULL unless the letter was edited; size includes it
