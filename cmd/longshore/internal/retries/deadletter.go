@@ -48,9 +48,7 @@ func (s *Store) Letters(ctx context.Context, f journal.DeadLetterFilter) iter.Se
 }
 
 func (s *Store) letters(ctx context.Context, f journal.DeadLetterFilter, after string, n int) iter.Seq2[journal.DeadLetter, error] {
-	return paged(after, n, func(l journal.DeadLetter) (string, bool) {
-		return l.ID, l.Err == nil && l.Original == nil && l.Message.Size() <= smallMessage
-	}, func(after string) ([]journal.DeadLetter, error) {
+	return paged(after, func(l journal.DeadLetter) string { return l.ID }, func(after string) ([]journal.DeadLetter, error) {
 		return s.DeadLetters(ctx, f, journal.Page{After: after, Limit: n})
 	})
 }

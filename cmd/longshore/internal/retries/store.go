@@ -170,8 +170,6 @@ func (s *Store) lacksSubscription(endpoint, name string) bool {
 
 // entries yields the matching entries, and holds at most n in memory.
 func (s *Store) entries(ctx context.Context, f journal.Filter, after string, n int) iter.Seq2[journal.Entry, error] {
-	return paged(after, n, func(e journal.Entry) (string, bool) {
-		return e.ID, e.Err == nil && e.Copy.Message.Size() <= smallMessage
-	},
+	return paged(after, func(e journal.Entry) string { return e.ID },
 		func(after string) ([]journal.Entry, error) { return s.List(ctx, f, after, n) })
 }
