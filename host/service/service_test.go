@@ -154,17 +154,19 @@ func TestMistakesNameTheirFix(t *testing.T) {
 		status int
 		want   string
 	}{
-		"no name":           {func(s *Service) { s.Name = "" }, "", serve.ExitUsage, "set Service.Name"},
-		"no journal":        {func(s *Service) { s.Journal = "" }, "explain", serve.ExitUsage, "set Service.Journal"},
-		"no handlers":       {func(s *Service) { s.Register = nil }, "doctor", serve.ExitUsage, "set Service.Register"},
-		"other database":    {func(s *Service) { s.Journal = "mysql://u:hush@db/shop" }, "", serve.ExitUsage, "use postgres://"},
-		"ambiguous URL":     {func(s *Service) { s.Journal = "postgres://u:hush@x@db/shop" }, "", serve.ExitUsage, "write @ as %40"},
-		"missing directory": {func(s *Service) { s.Journal += "/missing/orders.db" }, "", serve.ExitStart, "directory"},
-		"bad rule":          {func(s *Service) { s.Options = []host.Option{host.WithDefaults(host.Workers(-1))} }, "", serve.ExitStart, "Workers"},
-		"unknown command":   {func(*Service) {}, "docter", serve.ExitUsage, "use run, explain or doctor"},
-		"unknown flag":      {func(*Service) {}, "--admn x", serve.ExitUsage, "see run --help"},
-		"late command":      {func(*Service) {}, "--admin 127.0.0.1:0 explain", serve.ExitUsage, `unexpected argument "explain"`},
-		"bad address":       {func(*Service) {}, "--admin 9090", serve.ExitUsage, "use a host and port"},
+		"no name":              {func(s *Service) { s.Name = "" }, "", serve.ExitUsage, "set Service.Name"},
+		"no journal":           {func(s *Service) { s.Journal = "" }, "explain", serve.ExitUsage, "set Service.Journal"},
+		"no handlers":          {func(s *Service) { s.Register = nil }, "doctor", serve.ExitUsage, "set Service.Register"},
+		"other database":       {func(s *Service) { s.Journal = "mysql://u:hush@db/shop" }, "", serve.ExitUsage, "use postgres://"},
+		"quoted URL":           {func(s *Service) { s.Journal = `"postgres://u:hush@db/shop"` }, "", serve.ExitUsage, "use postgres://"},
+		"URL without a scheme": {func(s *Service) { s.Journal = "u:hush@db:5432" }, "", serve.ExitUsage, "use postgres://"},
+		"ambiguous URL":        {func(s *Service) { s.Journal = "postgres://u:hush@x@db/shop" }, "", serve.ExitUsage, "write @ as %40"},
+		"missing directory":    {func(s *Service) { s.Journal += "/missing/orders.db" }, "", serve.ExitStart, "directory"},
+		"bad rule":             {func(s *Service) { s.Options = []host.Option{host.WithDefaults(host.Workers(-1))} }, "", serve.ExitStart, "Workers"},
+		"unknown command":      {func(*Service) {}, "docter", serve.ExitUsage, "use run, explain or doctor"},
+		"unknown flag":         {func(*Service) {}, "--admn x", serve.ExitUsage, "see run --help"},
+		"late command":         {func(*Service) {}, "--admin 127.0.0.1:0 explain", serve.ExitUsage, `unexpected argument "explain"`},
+		"bad address":          {func(*Service) {}, "--admin 9090", serve.ExitUsage, "use a host and port"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := orders(t, hosttest.NewBroker(), giveUp)

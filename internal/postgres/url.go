@@ -8,24 +8,17 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 const quotingAdvice = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
-
-var passwordSetting = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
-
-// MayHoldPassword reports whether s could be a part of a connection string with a password,
-// however malformed. Errors must not quote such an argument.
-func MayHoldPassword(s string) bool {
-	return strings.Contains(s, "@") && strings.Contains(s, ":") || passwordSetting.MatchString(s)
-}
 
 // newPool returns a pool that has not connected yet.
 func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
@@ -48,7 +41,7 @@ func parse(url string) (*pgxpool.Config, error) {
 	for _, f := range conn.Fallbacks {
 		shown = append(shown, f.Host)
 	}
-	if slices.ContainsFunc(shown, passwordSetting.MatchString) {
+	if slices.ContainsFunc(shown, storage.SetsPassword) {
 		return nil, errors.New("invalid connection string: the password is part of another setting; " +
 			"separate settings with ? and & in a URL, or else with spaces, and leave none empty")
 	}
@@ -84,7 +77,7 @@ func parseError(err error) error {
 func connectError(url string, err error) error {
 	const undefinedObject, invalidName = "42704", "42602"
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	if ok && (e.Code == undefinedObject || e.Code == invalidName) && errors.As(err, new(*pgconn.ConnectError)) && passwordSetting.MatchString(url) {
+	if ok && (e.Code == undefinedObject || e.Code == invalidName) && errors.As(err, new(*pgconn.ConnectError)) && storage.SetsPassword(url) {
 		return errors.New("invalid connection string: the server does not know one of its settings; check their names, " + quotingAdvice)
 	}
 	return err

@@ -6,6 +6,7 @@ package storage
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 
@@ -23,6 +24,7 @@ var (
 	// read as the host or database name and appear in errors.
 	unambiguousURL   = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
 	keywordValue     = regexp.MustCompile(`^\s*\w+\s*=`)
+	passwordSetting  = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
 	hasServerKeyword = regexp.MustCompile(`(^|\s)(host|dbname)\s*=`)
 )
 
@@ -37,7 +39,8 @@ type Config struct {
 // Parse returns the journal at location, which is a path or a PostgreSQL connection string.
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
-	if !anyURL.MatchString(location) && !IsPostgres(location) && !hasServerKeyword.MatchString(location) {
+	_, missing := os.Stat(location)
+	if missing == nil || !anyURL.MatchString(location) && !hasServerKeyword.MatchString(location) && !MayHoldPassword(location) {
 		return Config{Path: location}, nil
 	}
 	if problem, fix := CheckPostgres(location); problem != "" {
@@ -45,6 +48,15 @@ func Parse(location, service string) (Config, error) {
 	}
 	return Config{Postgres: location, Service: service, Migrate: true}, nil
 }
+
+// MayHoldPassword reports whether s could be a part of a connection string with a password,
+// however malformed. Errors must not quote such a string.
+func MayHoldPassword(s string) bool {
+	return strings.Contains(s, "@") && strings.Contains(s, ":") || SetsPassword(s)
+}
+
+// SetsPassword reports whether s contains a setting such as password=.
+func SetsPassword(s string) bool { return passwordSetting.MatchString(s) }
 
 // IsPostgres reports whether s is certainly a PostgreSQL connection string, and not a path.
 func IsPostgres(s string) bool {

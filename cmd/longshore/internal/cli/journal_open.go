@@ -65,7 +65,7 @@ func (a *App) locateJournal(cmd *cobra.Command, location string) (c storage.Conf
 	c, err = storage.Parse(location, service)
 	switch {
 	case err != nil:
-	case postgres.MayHoldPassword(service):
+	case storage.MayHoldPassword(service):
 		err = errors.New("--service is not a name: give the service's name, and the URL as the first argument")
 	case c.Postgres != "":
 	case service != "":

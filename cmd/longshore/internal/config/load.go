@@ -15,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/longshore-go/longshore/internal/storage"
 )
 
 // maxFileBytes is the file size limit in bytes. It is far larger than any real service file.
@@ -52,6 +54,9 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 // "service file".
 func read(path, kind string) ([]byte, error) {
 	f, err := os.Open(path)
+	if e, ok := errors.AsType[*fs.PathError](err); ok && storage.MayHoldPassword(path) {
+		e.Path = "a database address instead of a file"
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}

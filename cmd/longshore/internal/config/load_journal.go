@@ -9,8 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-
-	"github.com/longshore-go/longshore/internal/postgres"
 )
 
 const sqliteMagic = "SQLite format 3\x00"
@@ -20,8 +18,6 @@ func LoadUnlessJournal(path string, lookup func(string) (string, bool)) (*File, 
 	const fix = "give a service file, a SQLite journal or a postgres:// URL"
 	info, err := os.Stat(path)
 	switch {
-	case err != nil && postgres.MayHoldPassword(path):
-		return nil, errors.New("the first argument is neither a file nor a URL: " + fix)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("there is no file %q: %s", path, fix)
 	case err != nil || !info.Mode().IsRegular(): // a pipe can be read only once
