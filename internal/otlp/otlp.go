@@ -18,10 +18,12 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
 	"go.opentelemetry.io/otel/sdk/trace"
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
+	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"golang.org/x/time/rate"
 
 	"github.com/longshore-go/longshore/host/telemetry"
@@ -45,6 +47,8 @@ type Exporter struct {
 	resource func() *resource.Resource
 	// redirectLogs changes the SDK's global state, so it runs only if something is exported.
 	redirectLogs func()
+	// unsetGlobals keep a later Start from taking the closed providers for the program's own.
+	unsetGlobals []func()
 	shutdown     []func(context.Context) error
 }
 
@@ -93,6 +97,7 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 	if _, own := otel.GetTracerProvider().(*trace.TracerProvider); e.global && !own {
 		otel.SetTracerProvider(provider)
 		otel.SetTextMapPropagator(format)
+		e.unsetGlobals = append(e.unsetGlobals, func() { otel.SetTracerProvider(tracenoop.NewTracerProvider()) })
 	}
 	e.Tracer = telemetry.NewTracer(provider, telemetry.ContinueTraces(), telemetry.WithPropagator(format))
 	e.shutdown = append(e.shutdown, provider.Shutdown)
@@ -124,6 +129,7 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	provider := metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(e.resource()))
 	if _, own := otel.GetMeterProvider().(*metric.MeterProvider); e.global && !own {
 		otel.SetMeterProvider(provider)
+		e.unsetGlobals = append(e.unsetGlobals, func() { otel.SetMeterProvider(metricnoop.NewMeterProvider()) })
 	}
 	e.shutdown = append(e.shutdown, provider.Shutdown)
 	e.log.Info("exporting metrics over OTLP")
@@ -134,6 +140,9 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 func (e *Exporter) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout())
 	defer cancel()
+	for _, unset := range e.unsetGlobals {
+		unset()
+	}
 	var all sync.WaitGroup
 	for _, shutdown := range e.shutdown {
 		all.Go(func() {
