@@ -131,16 +131,16 @@ func (r *Replayer) poll() {
 		active      bool
 		jobs, bytes int64
 	}
-	all := make(map[core.Destination]ahead)
+	all, ending := make(map[core.Destination]ahead), make(map[core.Destination]bool)
 	for _, j := range r.jobs {
 		if !slices.ContainsFunc(replays, func(p dlq.Replay) bool { return p.ID == j.ID }) {
 			j.cancel()
-			all[targetOf(&j.Replay)] = ahead{active: true} // its letters may be in a new replay already
+			ending[sourceOf(&j.Replay)] = true // its letters may be in a new replay already
 		}
 	}
 	for _, p := range replays {
 		j, a := r.jobs[p.ID], all[targetOf(&p)]
-		turn := !a.active && a.jobs < maxStalled && a.bytes < maxStalledBytes
+		turn := !a.active && !ending[sourceOf(&p)] && a.jobs < maxStalled && a.bytes < maxStalledBytes
 		switch {
 		case j != nil:
 			j.turn.Store(turn)
@@ -156,6 +156,11 @@ func (r *Replayer) poll() {
 		}
 		all[targetOf(&p)] = ahead{a.active || !j.stalled.Load(), a.jobs + 1, a.bytes + j.bytes.Load()}
 	}
+}
+
+// sourceOf returns the subscription in which a replay's letters failed.
+func sourceOf(p *dlq.Replay) core.Destination {
+	return core.Destination{Endpoint: p.Endpoint, Name: p.Subscription}
 }
 
 // targetOf returns the subscription that receives a replay's letters.
