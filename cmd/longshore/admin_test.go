@@ -21,7 +21,7 @@ const adminService = `endpoints:
 subscriptions:
   - from: in
     name: orders
-    exec: {command: [sh, -c, 'printf "token=[$LONGSHORE_ADMIN_TOKEN]"']}
+    exec: {command: [sh, -c, 'printf "token=[$LONGSHORE_ADMIN_TOKEN$LONGSHORE_ADMIN_READ_TOKEN]"']}
     forward: {to: in, name: shipped}
 `
 
@@ -83,10 +83,13 @@ func TestStatusOfARunningService(t *testing.T) {
 func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
 	const token = "a-token-from-the-environment"
 	t.Setenv("LONGSHORE_ADMIN_TOKEN", token)
+	t.Setenv("LONGSHORE_ADMIN_READ_TOKEN", token+"-to-read")
 	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", "json")
 	cmd.Stdin = strings.NewReader("[orders] 1\n")
 	url, _, output := startAdmin(t, cmd)
 	output.waitFor(t, "token=[]")
+	expect(t, 0, "SUBSCRIPTION", "status", url)
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
 	expect(t, 0, "SUBSCRIPTION", "status", url)
 	if first, _, _ := strings.Cut(output.String(), "\n"); !json.Valid([]byte(first)) || strings.Contains(output.String(), token) {
 		t.Error("want a JSON log without the token")

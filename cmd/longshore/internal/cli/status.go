@@ -43,7 +43,7 @@ func (a *App) statusCommand() *cobra.Command {
 ADDRESS is the service's host:port, or the console link that it printed. With the
 admin token, the output also lists endpoints, subscriptions, their counters, and
 the replicas that share a PostgreSQL journal. The token is read from the link or
-from ` + serve.TokenVariable + `.
+from ` + serve.TokenVariable + ` or ` + serve.ReadTokenVariable + `.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that
@@ -58,9 +58,9 @@ for a health check that restarts the service.`,
 			if err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}
-			if token == "" {
-				token, _ = a.Lookup(serve.TokenVariable)
-			}
+			full, _ := a.Lookup(serve.TokenVariable)
+			readOnly, _ := a.Lookup(serve.ReadTokenVariable)
+			token = cmp.Or(token, full, readOnly)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			route := "api/v1/status"
