@@ -40,8 +40,9 @@ func (e *Endpoint) Defaults(rules ...Rule) {
 	e.defaults = append(e.defaults, rules...)
 }
 
-// NoDefaults makes a handler ignore [WithDefaults] and [Endpoint.Defaults]. Passed
-// to Endpoint.Defaults, it makes the endpoint ignore WithDefaults.
+// NoDefaults makes a handler ignore [WithDefaults], [Endpoint.Defaults] and the rules of
+// [WithServiceDefaults], including its stored dead letters. Passed to Endpoint.Defaults, it
+// makes the endpoint ignore those of the host.
 func NoDefaults() Rule {
 	return Rule{"NoDefaults", caller(), func(*ruleSet) *problem { return nil }}
 }

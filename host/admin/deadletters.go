@@ -139,11 +139,9 @@ func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLe
 	letters, err := a.journal.DeadLetters(ctx, f, journal.Page{After: q.Get("after"), Limit: q.limit + 1, NewestFirst: true})
 	p, size := page[deadLetter]{Items: mapSlice(letters[:min(len(letters), q.limit)], summarize)}, 0
 	for _, l := range letters {
-		if size += l.Message.Size(); l.Original != nil {
-			size += l.Original.Size()
-		}
+		size += stored.LetterSize(&l.Letter)
 	}
-	// Large messages end a page early. They take more space in the store than Size counts.
+	// Large messages end a page early. The margin allows for PostgreSQL, which counts their stored size.
 	if len(letters) > q.limit || size >= stored.PageBytes/2 {
 		p.NextAfter = p.Items[len(p.Items)-1].ID
 	}
