@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/internal/storage"
@@ -16,7 +17,7 @@ import (
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
 // replicas. It neither migrates the schema nor registers as a replica.
-func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration) {
+func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration, tables func() []core.Table) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	j, err := postgres.Open(ctx, c.WithoutMigration())
@@ -29,6 +30,9 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 		return
 	}
 	replicas, warnings, err := j.Check(ctx)
+	if err == nil {
+		err = r.checkOrphans(ctx, j.Admin(), tables)
+	}
 	err = errors.Join(err, j.Close())
 	if r.Add("journal", "service "+c.Service+" in PostgreSQL", err); err != nil {
 		return

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -52,11 +53,14 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
 	}
+	tables := sync.OnceValue(func() []core.Table {
+		all, _ := h.Explain(ctx) // an error is already reported
+		return all
+	})
 	if s.Journal.Postgres != "" {
-		r.checkPostgres(ctx, s.Journal, s.Timeout)
+		r.checkPostgres(ctx, s.Journal, s.Timeout, tables)
 	} else if s.Journal.Path != "" {
-		detail, err := checkJournal(s.Journal.Path)
-		r.Add("journal", detail, err)
+		r.checkJournal(ctx, s.Journal.Path, tables)
 	}
 	for _, e := range endpoints {
 		if broken[e.name] {
@@ -64,8 +68,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 			continue
 		}
 		detail, err := s.checkEndpoint(ctx, e, func() bool {
-			tables, _ := h.Explain(ctx) // an error is already reported
-			return slices.ContainsFunc(tables, func(t core.Table) bool { return t.Endpoint == e.name })
+			return slices.ContainsFunc(tables(), func(t core.Table) bool { return t.Endpoint == e.name })
 		})
 		r.Add("endpoint "+e.name, detail, err)
 	}
@@ -103,15 +106,29 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 
 // checkJournal checks that a SQLite journal can be opened or created. It neither
 // creates the file nor takes its lock.
-func checkJournal(path string) (string, error) {
+func (r *Report) checkJournal(ctx context.Context, path string, tables func() []core.Table) {
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return path + " will be created", checkDirectory(filepath.Dir(path))
+		r.Add("journal", path+" will be created", checkDirectory(filepath.Dir(path)))
+		return
 	}
-	if err != nil {
-		return "", err
+	if err == nil {
+		err = errors.Join(r.checkOrphans(ctx, admin, tables), admin.Close())
 	}
-	return path, admin.Close()
+	r.Add("journal", path, err)
+}
+
+// checkOrphans warns of waiting retries whose subscription is gone, as after a rename.
+func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, tables func() []core.Table) error {
+	stats, err := j.LocalStats(ctx)
+	for _, s := range stats {
+		isOwner := func(t core.Table) bool { return t.Endpoint == s.Endpoint && t.Subscription == s.Subscription }
+		if s.Waiting > 0 && len(tables()) > 0 && !slices.ContainsFunc(tables(), isOwner) {
+			r.Warn("journal", fmt.Sprintf("this service lacks the subscription %q on the endpoint %q, so it cannot run its waiting retries (%d); "+
+				"keep that subscription until they have finished, or cancel them", s.Subscription, s.Endpoint, s.Waiting))
+		}
+	}
+	return err
 }
 
 // checkDirectory checks that this user can create files in dir.
