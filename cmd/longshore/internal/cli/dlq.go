@@ -50,6 +50,9 @@ func (a *App) dlqListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(page.Letters) == 0 && sel.filter.MessageID != "" {
+				a.note("If the message is still being retried, longshore retries list --message-id finds it.\n")
+			}
 			return a.print(output, page, page.Text())
 		}),
 	}

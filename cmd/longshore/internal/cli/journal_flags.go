@@ -78,7 +78,8 @@ func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]st
 
 func checkID(cmd *cobra.Command, id string) error {
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil || id[0] == '0' {
-		return fmt.Errorf("invalid ID %s: use a number from %s %s", quoteArg(id), cmd.Parent().CommandPath(), cmp.Or(cmd.Annotations["listed-by"], "list"))
+		return fmt.Errorf("invalid ID %s: use a number from %s %s", quoteArg(id), cmd.Parent().CommandPath(),
+			cmp.Or(cmd.Annotations["listed-by"], "list, which finds a log's ID with --message-id"))
 	}
 	return nil
 }
