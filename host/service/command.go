@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -65,6 +66,8 @@ func (s Service) execute(ctx context.Context, args []string, stdout io.Writer) e
 			return err
 		}
 		return s.Run(ctx)
+	case "help":
+		return s.execute(ctx, []string{"--help"}, stdout)
 	case "explain":
 		return s.explain(ctx, args, stdout)
 	case "doctor":
@@ -121,6 +124,7 @@ func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) e
 	if err != nil {
 		return err
 	}
+	s.Logger = slog.New(slog.DiscardHandler) // the tables have the warnings, and the error has the rest
 	tables, err := s.NewHost(journal.Unopened()).Explain(ctx)
 	if err != nil {
 		return err

@@ -135,6 +135,7 @@ func TestExplainShowsTheDefaultsAndCreatesNothing(t *testing.T) {
 		"explain":               "store as a dead letter",
 		"explain --verbose":     "Fallback when a step fails",
 		"explain --output json": `"subscription": "orders"`,
+		"help":                  "Commands:",
 		"--help":                "-admin host:port",
 	} {
 		var out strings.Builder
