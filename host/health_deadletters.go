@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/clock"
 )
 
 // countInterval is how often the stored dead letters are counted. The host cannot keep the
@@ -50,9 +51,7 @@ func (r *run) addDeadLetters(now *Health) {
 	}
 	for _, stats := range *all {
 		now.DeadLetters += stats.Count
-		if now.OldestDeadLetter.IsZero() || stats.Oldest.Before(now.OldestDeadLetter) {
-			now.OldestDeadLetter = stats.Oldest
-		}
+		now.OldestDeadLetter = clock.Earliest(now.OldestDeadLetter, stats.Oldest)
 		for _, e := range now.Endpoints {
 			for i, s := range e.Subscriptions {
 				if e.Name == stats.Endpoint && s.Name == stats.Subscription {

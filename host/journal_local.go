@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -27,7 +28,7 @@ func (r *run) retryStatus() retry.Status {
 	status, local := r.retries.Status(), r.localRetries.Status()
 	status.Waiting += local.Waiting
 	status.Orphaned += local.Orphaned
-	status.NoteDue(local.NextDue)
+	status.NextDue = clock.Earliest(status.NextDue, local.NextDue)
 	status.Err = cmp.Or(r.relay.Err(), status.Err, local.Err)
 	for _, s := range r.subs {
 		status.Waiting += s.consumer.Retrying()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/shared"
@@ -118,9 +119,7 @@ func (f *Feeder) Status() (s Status) {
 	for _, q := range f.queues {
 		s.Waiting += q.stats.Waiting
 		s.Busy = s.Busy || len(q.claimed) > 0 || !q.stats.NextDue.IsZero()
-		if due := q.stats.NextDue; !due.IsZero() && (s.NextDue.IsZero() || due.Before(s.NextDue)) {
-			s.NextDue = due
-		}
+		s.NextDue = clock.Earliest(s.NextDue, q.stats.NextDue)
 	}
 	return s
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/outbox"
@@ -247,7 +248,7 @@ func (d *Durable) claimDue(ctx context.Context, to Loader) (wait time.Duration, 
 		}
 		status.Waiting += s.Waiting
 		status.Parked += s.Parked
-		status.NoteDue(s.NextDue)
+		status.NextDue = clock.Earliest(status.NextDue, s.NextDue)
 		if until := time.Until(s.NextDue); until > 0 {
 			wait = min(wait, until)
 		} else if n, claimErr := d.claim(ctx, s.Endpoint, to); claimErr != nil {

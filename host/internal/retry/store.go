@@ -45,13 +45,6 @@ type Status struct {
 	Err      error     // why the journal does not work, or nil
 }
 
-// NoteDue lowers NextDue to t, unless t is zero.
-func (s *Status) NoteDue(t time.Time) {
-	if !t.IsZero() && (s.NextDue.IsZero() || t.Before(s.NextDue)) {
-		s.NextDue = t
-	}
-}
-
 // Loader is the scheduler as a Store sees it.
 type Loader interface {
 	// Room waits until records fit in memory and returns how many.
