@@ -5,7 +5,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const usage = `Commands:
@@ -106,13 +106,6 @@ func jsonFlag(flags *flag.FlagSet) *bool {
 	return isJSON
 }
 
-func writeJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
-}
-
 func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("explain", flag.ContinueOnError)
 	verbose := flags.Bool("verbose", false, "show every step, and what happens if it fails or the service crashes")
@@ -130,7 +123,7 @@ func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) e
 		return err
 	}
 	if *isJSON {
-		return writeJSON(stdout, tables)
+		return term.WriteJSON(stdout, tables)
 	}
 	render := core.Table.Summary
 	if *verbose {

@@ -40,7 +40,7 @@ func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) er
 	}
 	var report doctor.Report
 	if report.CheckService(ctx, checked); *isJSON {
-		return errors.Join(report.Err(*strict), writeJSON(stdout, report))
+		return errors.Join(report.Err(*strict), term.WriteJSON(stdout, report))
 	}
 	file, _ := stdout.(*os.File)
 	_, err = io.WriteString(stdout, report.Text(term.StyleFor(file, os.LookupEnv)))

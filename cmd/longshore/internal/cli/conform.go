@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const conformStatuses = `Exit status:
@@ -180,7 +181,7 @@ func (a *App) writeReports(report *conform.Report, run *suiteRun, printer *progr
 	var err error
 	switch run.output {
 	case "json":
-		err = writeJSON(a.Out, c)
+		err = term.WriteJSON(a.Out, c)
 	case "markdown":
 		_, err = a.Out.Write(c.Markdown())
 	default:

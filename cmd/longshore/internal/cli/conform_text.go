@@ -92,7 +92,7 @@ func (a *App) listCases(only func(id string) bool, output string) error {
 	}
 	switch output {
 	case "json":
-		return writeJSON(a.Out, all)
+		return term.WriteJSON(a.Out, all)
 	case "markdown":
 		return &usageError{"longshore conform", errors.New("--list supports only --output text or json")}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/doctor"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 func (a *App) doctorCommand() *cobra.Command {
@@ -54,7 +55,7 @@ The exit status is 2 if the file is invalid, and 3 if another check fails or
 				return &interruptedError{caught.lastSignal}
 			}
 			if output == "json" {
-				return errors.Join(failure, writeJSON(a.Out, report))
+				return errors.Join(failure, term.WriteJSON(a.Out, report))
 			}
 			_, err = fmt.Fprint(a.Out, report.Text(a.Style))
 			return errors.Join(failure, err)

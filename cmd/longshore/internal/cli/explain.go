@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 func (a *App) explainCommand() *cobra.Command {
@@ -94,7 +95,7 @@ func (a *App) printTables(tables []core.Table, path, output string, render func(
 	var text strings.Builder
 	switch output {
 	case "json":
-		return writeJSON(a.Out, tables)
+		return term.WriteJSON(a.Out, tables)
 	case "markdown":
 		fmt.Fprintf(&text, markdownHeader, path, path)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/describe"
 	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 func (a *App) pluginCommand() *cobra.Command {
@@ -83,7 +84,7 @@ is $LONGSHORE_PLUGIN_DIR, this program's directory, $XDG_DATA_HOME/longshore/plu
 
 func (a *App) printPlugins(found []listedPlugin, output string) error {
 	if output == "json" {
-		return writeJSON(a.Out, found)
+		return term.WriteJSON(a.Out, found)
 	}
 	if len(found) == 0 {
 		_, err := fmt.Fprintln(a.Err, "no transport is installed; see longshore plugin install --help")
@@ -130,7 +131,7 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	}
 	d := describe.From(description)
 	if output == "json" {
-		return writeJSON(a.Out, d)
+		return term.WriteJSON(a.Out, d)
 	}
 	if err := d.Write(a.Out, a.Style); err != nil {
 		return fmt.Errorf("write output: %w", err)

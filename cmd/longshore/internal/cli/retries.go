@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 func (a *App) retriesCommand() *cobra.Command {
@@ -84,7 +85,7 @@ func (a *App) note(text string) { _, _ = io.WriteString(a.Err, text) }
 
 func (a *App) print(output string, result any, text string) error {
 	if output == "json" {
-		return writeJSON(a.Out, result)
+		return term.WriteJSON(a.Out, result)
 	}
 	if _, err := io.WriteString(a.Out, text); err != nil {
 		return fmt.Errorf("write output: %w", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/term"
 )
 
 const targetHelp = `NAME is a topic, key or queue. Without a service file, use --transport and --set
@@ -49,7 +50,7 @@ func (a *App) pubCommand() *cobra.Command {
 
 func (a *App) printSent(sent shell.Sent, output string) error {
 	if output == "json" {
-		return writeJSON(a.Out, sent)
+		return term.WriteJSON(a.Out, sent)
 	}
 	text := "Published 1 message"
 	if sent.Published > 1 {

@@ -75,7 +75,7 @@ for a health check that restarts the service.`,
 			}
 			switch {
 			case output == "json":
-				err = writeJSON(a.Out, body)
+				err = term.WriteJSON(a.Out, body)
 			case live:
 				_, err = fmt.Fprintf(a.Out, "The host is %s\n", escapeStatusText(s.State))
 			default:

@@ -3,14 +3,13 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
+	"github.com/longshore-go/longshore/internal/term"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -33,7 +32,7 @@ func (a *App) versionCommand() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			b := currentVersion()
 			if output == "json" {
-				return writeJSON(a.Out, b)
+				return term.WriteJSON(a.Out, b)
 			}
 			if _, err := fmt.Fprintln(a.Out, b); err != nil {
 				return fmt.Errorf("write output: %w", err)
@@ -84,14 +83,4 @@ func (b buildVersion) String() string {
 		s += ")"
 	}
 	return fmt.Sprintf("%s, plugin protocol %d, %s, %s", s, b.Protocol, b.Go, b.Platform)
-}
-
-func writeJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
-	enc.SetEscapeHTML(false)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(v); err != nil {
-		return fmt.Errorf("write output: %w", err)
-	}
-	return nil
 }
