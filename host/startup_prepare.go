@@ -37,8 +37,8 @@ func (r *run) prepare(ctx context.Context) []Finding {
 
 // inspectAll has every plugin validate its subscriptions and destinations. The first
 // pass reveals the subscriptions' capabilities, and a second pass validates the retry
-// policies and destinations that depend on them. The errors of the first pass are kept, because the second may not
-// report them again.
+// policies and destinations that depend on them. The errors of the first pass are kept,
+// because the second may not report them again.
 func (r *run) inspectAll(ctx context.Context) []Finding {
 	examine := func(a *attachedEndpoint) []Finding { return a.inspectInitial(ctx) }
 	first := r.eachEndpoint(examine)

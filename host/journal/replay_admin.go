@@ -14,8 +14,8 @@ import (
 )
 
 // RequestReplay asks the host to hand the matching dead letters to their subscriptions
-// again, or to the one that o names. A running host begins within a second. A stopped host begins when it next
-// starts.
+// again, or to the one that o names. A running host begins within a second.
+// A stopped host begins when it next starts.
 //
 // It returns one replay for each subscription, and skips letters that are already in a
 // running replay. After an error, the letters queued so far are still replayed. Invalid

@@ -39,8 +39,8 @@ type Config struct {
 // Parse returns the journal at location, which is a path or a PostgreSQL connection string.
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
-	_, missing := os.Stat(location)
-	if missing == nil || !anyURL.MatchString(location) && !hasServerKeyword.MatchString(location) && !MayHoldPassword(location) {
+	likeAddress := anyURL.MatchString(location) || hasServerKeyword.MatchString(location) || MayHoldPassword(location)
+	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file may have any name
 		return Config{Path: location}, nil
 	}
 	if problem, fix := CheckPostgres(location); problem != "" {
