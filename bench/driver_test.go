@@ -19,6 +19,7 @@ var (
 
 const (
 	payloadSize = 512
+	minMessages = 10 // at any scale
 	// sampleTimeout turns a lost message or a stall into a failure.
 	sampleTimeout = 5 * time.Minute
 )
@@ -62,7 +63,7 @@ func compare(b *testing.B, name string, n int, variants ...variant) {
 func newSample(b *testing.B, n int) *sample {
 	ctx, cancel := context.WithTimeout(b.Context(), sampleTimeout)
 	b.Cleanup(cancel)
-	s := &sample{B: b, n: max(int(float64(n)**scale), 10)}
+	s := &sample{B: b, n: max(int(float64(n)**scale), minMessages)}
 	s.ctx, s.abort = context.WithCancelCause(ctx)
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -90,9 +91,18 @@ func BenchmarkDriver(b *testing.B) {
 	compare(b, "publish", 300_000, both(func(s *service) { s.publish("orders") })...)
 }
 
-// watermill runs the program in the directory of that name.
+// watermillProgram builds the program in the directory watermill.
+func (s *sample) watermillProgram() string {
+	path, err := filepath.Abs("../bin/bench-watermill")
+	s.check(err)
+	if out, err := exec.CommandContext(s.ctx, "go", "build", "-C", "watermill", "-o", path).CombinedOutput(); err != nil {
+		s.Fatalf("build watermill's program: %v\n%s", err, out)
+	}
+	return path
+}
+
 func (s *sample) watermill(args ...string) {
-	cmd := exec.CommandContext(s.ctx, "go", "run", "-C", "watermill", ".", "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))
+	cmd := exec.CommandContext(s.ctx, s.watermillProgram(), "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

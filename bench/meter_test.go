@@ -55,12 +55,14 @@ func (m *meter) add(payload []byte) {
 }
 
 // read returns the time, and the CPU time of this process and its plugins.
-func (m *meter) read() reading {
+func (m *meter) read() reading { return m.s.read(m.pids()) }
+
+func (s *sample) read(pids []int) reading {
 	r := reading{at: time.Now()}
-	for _, pid := range m.pids() {
+	for _, pid := range pids {
 		cpu, err := cpuTime(pid)
 		if err != nil {
-			m.s.abort(fmt.Errorf("read CPU time of process %d: %w", pid, err))
+			s.abort(fmt.Errorf("read CPU time of process %d: %w", pid, err))
 		}
 		r.cpu += cpu
 	}
@@ -84,10 +86,14 @@ func (m *meter) report() {
 	if err := context.Cause(m.s.ctx); err != nil {
 		m.s.Fatalf("after %d of %d messages: %v", m.count.Load(), m.s.n, err)
 	}
-	start, n := <-m.start, float64(m.s.n-m.warmUp())
-	m.s.ReportMetric(n/end.at.Sub(start.at).Seconds(), "msg/s")
+	m.s.reportRate(m.s.n-m.warmUp(), <-m.start, end)
+}
+
+// reportRate reports the rate and the CPU time of n messages between two readings.
+func (s *sample) reportRate(n int, start, end reading) {
+	s.ReportMetric(float64(n)/end.at.Sub(start.at).Seconds(), "msg/s")
 	if end.cpu > 0 {
-		m.s.ReportMetric(float64(end.cpu-start.cpu)/n, "cpu-ns/msg")
+		s.ReportMetric(float64(end.cpu-start.cpu)/float64(n), "cpu-ns/msg")
 	}
 }
 
@@ -97,20 +103,22 @@ func (s *sample) reportDelays(delays []time.Duration) {
 	s.ReportMetric(float64(delays[len(delays)*99/100]), "p99-ns")
 }
 
-// measuredPIDs returns this process, then its plugins. Brokers and peers are
+func measuredPIDs() []int { return withPlugins(os.Getpid()) }
+
+// withPlugins returns a process, then its plugins. Brokers and peers are
 // excluded. It returns nil on systems other than Linux.
-func measuredPIDs() []int {
+func withPlugins(host int) []int {
 	if runtime.GOOS != "linux" {
 		return nil
 	}
-	pids := []int{os.Getpid()}
+	pids := []int{host}
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range files {
 		stat, _ := os.ReadFile(file) // empty if the process has exited
 		var pid, parent int
 		var state string
 		// The kernel truncates program names to 15 bytes.
-		if _, err := fmt.Sscanf(string(stat), "%d (longshore-trans) %s %d", &pid, &state, &parent); err == nil && parent == pids[0] {
+		if _, err := fmt.Sscanf(string(stat), "%d (longshore-trans) %s %d", &pid, &state, &parent); err == nil && parent == host {
 			pids = append(pids, pid)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -36,6 +37,8 @@ type peer struct {
 	Name      string
 	Publish   int            // messages to publish; a peer with 0 consumes instead
 	Options   map[string]any // for publishing
+	Orders    bool           // publish the messages of package workload
+	Every     time.Duration  // the time between those; 0 is full speed
 }
 
 func TestMain(m *testing.M) {
@@ -95,7 +98,16 @@ func servePeer(spec string) error {
 	for !h.Ready() {
 		time.Sleep(time.Millisecond)
 	}
-	if err := publishAll(ctx, publisher, p.Publish, func([]byte) {}, opts...); err != nil {
+	start := time.Now()
+	send := func(i int) (*host.Pending, error) {
+		if !p.Orders {
+			return publisher.PublishAsync(ctx, payload, opts...)
+		}
+		time.Sleep(time.Until(start.Add(time.Duration(i) * p.Every)))
+		order, key := workload.Message(i)
+		return publisher.PublishAsync(ctx, order, host.WithHeader("partition-key", key))
+	}
+	if err := publishAll(ctx, p.Publish, send, func([]byte) {}); err != nil {
 		return err
 	}
 	fmt.Println("done")

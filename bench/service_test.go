@@ -93,12 +93,12 @@ func (s *service) consumeSlowly(name string, opts ...host.SubscriptionOption) (r
 func (s *service) publish(name string) {
 	p, m := host.To[[]byte](s.host, s.endpoint.To(name)), s.meter(payloadSize)
 	s.start()
-	s.check(publishAll(s.ctx, p, s.n, m.add))
+	s.check(publishAll(s.ctx, s.n, func(int) (*host.Pending, error) { return p.PublishAsync(s.ctx, payload) }, m.add))
 	m.report()
 }
 
 // publishAll publishes n messages and calls confirmed for each receipt.
-func publishAll(ctx context.Context, p *host.Publisher[[]byte], n int, confirmed func([]byte), opts ...host.SendOption) (err error) {
+func publishAll(ctx context.Context, n int, send func(i int) (*host.Pending, error), confirmed func([]byte)) (err error) {
 	var pending [inFlight]*host.Pending
 	for i := range n + inFlight {
 		slot := &pending[i%inFlight]
@@ -109,7 +109,7 @@ func publishAll(ctx context.Context, p *host.Publisher[[]byte], n int, confirmed
 			confirmed(payload)
 		}
 		if i < n {
-			if *slot, err = p.PublishAsync(ctx, payload, opts...); err != nil {
+			if *slot, err = send(i); err != nil {
 				return err
 			}
 		}

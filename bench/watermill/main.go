@@ -34,7 +34,13 @@ func main() {
 	url := flag.String("url", "", "the broker's address")
 	topic := flag.String("topic", "orders", "an existing topic, subject or queue")
 	publish := flag.Bool("publish", false, "publish to the broker instead of consuming its backlog")
+	orders := flag.Bool("orders", false, "run package workload instead, which prints its own lines")
+	keepOrder := flag.Bool("keep-order", false, "with -orders on Kafka, keep each key in order through retries")
 	flag.Parse()
+	if *orders {
+		runOrders(*name, *url, *topic, int(*n), *keepOrder)
+		return
+	}
 
 	m := &meter{total: *n, warmUp: max(*n/10, 1), readings: make(chan reading, 2)}
 	payload := make([]byte, *size)

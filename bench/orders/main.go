@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command orders is longshore's side of the realistic benchmark: a service with the defaults of
+// package service, which logs to standard error.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"log"
+	"os"
+	"time"
+
+	"github.com/longshore-go/longshore/bench/workload"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/service"
+)
+
+func main() {
+	n := flag.Int("n", 100_000, "messages")
+	transport := flag.String("broker", "", "the transport's name")
+	plugin := flag.String("plugin", "", "the transport's program")
+	settings := flag.String("settings", "{}", "the endpoint's settings, as JSON")
+	options := flag.String("options", "{}", "the subscription's options, as JSON")
+	topic := flag.String("topic", "orders", "the subscription's name")
+	journal := flag.String("journal", "orders.db", "the journal's file")
+	keepOrder := flag.Bool("keep-order", false, "keep each key in order through retries")
+	flag.Parse()
+
+	orders := workload.NewHandler(*n, os.Stdout)
+	rules := []host.Rule{host.Workers(workload.Workers), host.Backoff(host.Constant(workload.Backoff).Jitter(0))}
+	if *keepOrder {
+		rules = append(rules, host.ByKey(), host.KeepOrder())
+	}
+	check(service.Service{Name: "orders", Journal: *journal, Register: func(h *host.Host) {
+		broker := h.Endpoint("broker", host.Plugin{Name: *transport, Path: *plugin}, object(*settings))
+		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
+			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)
+		go func() {
+			for !h.Ready() {
+				time.Sleep(10 * time.Millisecond)
+			}
+			orders.Ready()
+		}()
+	}}.Run(context.Background()))
+}
+
+func object(text string) (m map[string]any) {
+	check(json.Unmarshal([]byte(text), &m))
+	return m
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/bench/workload"
+	"github.com/longshore-go/longshore/internal/childproc"
+)
+
+// A consumerProgram runs package workload in a child process, so that its CPU time and memory
+// are its own.
+type consumerProgram struct {
+	s     *sample
+	pid   int
+	lines *bufio.Scanner
+	log   string // the file with its standard error
+}
+
+// startConsumer runs a program until the sample ends.
+func (s *sample) startConsumer(path string, args ...string) *consumerProgram {
+	cmd := exec.CommandContext(s.ctx, path, args...)
+	cmd.Dir, cmd.WaitDelay = s.TempDir(), time.Minute
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	log, err := os.Create(filepath.Join(cmd.Dir, "log"))
+	s.check(err)
+	defer log.Close()
+	cmd.Stderr = log
+	out, err := cmd.StdoutPipe()
+	s.check(err)
+	cmd.SysProcAttr = childproc.Attributes()
+	s.Cleanup(childproc.Pin())
+	s.check(cmd.Start())
+	s.Cleanup(func() { _ = cmd.Wait() }) // stopped through s.ctx
+	return &consumerProgram{s: s, pid: cmd.Process.Pid, lines: bufio.NewScanner(out), log: log.Name()}
+}
+
+// await waits for a line that starts with a word, and returns the rest of it.
+func (p *consumerProgram) await(word string) string {
+	for p.lines.Scan() {
+		if rest, ok := strings.CutPrefix(p.lines.Text(), word); ok {
+			return rest
+		}
+	}
+	log, _ := os.ReadFile(p.log)
+	p.s.Fatalf("the consumer ended before %q: %v; its log ends with:\n%s", word, context.Cause(p.s.ctx), log[max(len(log)-2000, 0):])
+	return ""
+}
+
+// read waits for a line, and returns the time and the CPU time at that point.
+func (p *consumerProgram) read(word string) reading {
+	p.await(word)
+	return p.s.read(withPlugins(p.pid))
+}
+
+// finish waits for the last message, and returns the 99th percentile wait of the healthy ones.
+func (p *consumerProgram) finish(ordered bool) (wait time.Duration) {
+	var overtakes int
+	_, err := fmt.Sscan(p.await(workload.Done), &wait, &overtakes)
+	if p.s.check(err); ordered && overtakes > 0 {
+		p.s.Fatalf("%d messages succeeded after a later one with their key", overtakes)
+	}
+	return wait
+}
+
+// reportMemory reports the peak resident sizes of the program and its plugin, added up.
+func (p *consumerProgram) reportMemory() {
+	var total float64
+	for _, pid := range withPlugins(p.pid) {
+		total += p.s.peakResident(pid)
+	}
+	if total > 0 {
+		p.s.ReportMetric(total, "rss-B")
+	}
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/bench/workload"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
+)
+
+const (
+	realisticBacklog = 150_000
+	// The paced case publishes 1,000 messages a second, which every variant can keep up with.
+	pacedMessages = 5000
+	pacedInterval = time.Millisecond
+	brokerDelay   = 10 * time.Millisecond // for a round trip
+)
+
+// BenchmarkRealistic runs package workload on each broker.
+func BenchmarkRealistic(b *testing.B) {
+	b.Run("broker=Kafka", func(b *testing.B) {
+		url := daemon.Start(b, kafkabroker.Config{Load: true, Partitions: workload.Workers}.Setup).URL
+		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url}
+		c.run(b, "kafka")
+		compare(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
+		c.keepOrder = true
+		c.run(b, "kafka-keep-order")
+		compare(b, "kafka-keep-order-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
+	})
+	b.Run("broker=NATS", func(b *testing.B) {
+		url := daemon.Start(b, natsbroker.Config{}.Setup).URL
+		c := realisticCase{transport: "nats", addressKey: "url", url: url}
+		c.run(b, "nats")
+		c.consumerURL = "nats://" + delayingProxy(b, strings.TrimPrefix(url, "nats://"), brokerDelay/2)
+		c.run(b, "nats-10ms")
+	})
+	b.Run("broker=RabbitMQ", func(b *testing.B) {
+		realisticCase{transport: "rabbitmq", addressKey: "url", url: daemon.Start(b, rabbitmqbroker.Config{}.Setup).URL}.run(b, "rabbitmq")
+	})
+	b.Run("broker=MQTT", func(b *testing.B) {
+		broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
+		realisticCase{transport: "mqtt", addressKey: "url", url: broker.URL()}.run(b, "mqtt")
+	})
+}
+
+type realisticCase struct {
+	transport   string
+	addressKey  string // the name of the setting that takes url
+	url         string
+	consumerURL string // empty if the consumers use url too
+	keepOrder   bool
+}
+
+// A starter starts a program that consumes a topic.
+type starter func(s *sample, topic string) *consumerProgram
+
+func (c realisticCase) run(b *testing.B, name string) {
+	backlog := []variant{{"default", c.backlog(c.longshore)}, {"ceiling", onlySleep}}
+	paced := []variant{{"default", c.paced(c.longshore)}}
+	if c.transport != "mqtt" { // watermill has no Pub/Sub for it
+		backlog = append(backlog, variant{"watermill", func(s *sample) {
+			if c.keepOrder { // it would take minutes
+				s.n = max(s.n/10, minMessages)
+			}
+			c.backlog(c.watermill)(s)
+		}})
+		paced = append(paced, variant{"watermill", c.paced(c.watermill)})
+	}
+	compare(b, name, realisticBacklog, backlog...)
+	compare(b, name+"-paced", pacedMessages, paced...)
+}
+
+// backlog measures the rate, CPU time and memory of a program that starts behind.
+func (c realisticCase) backlog(start starter) func(*sample) {
+	return func(s *sample) {
+		topic := c.newTopic(s)
+		c.publish(s, topic, 0)
+		p := start(s, topic)
+		from, to := p.read(workload.Warm), p.read(workload.Measured)
+		s.reportRate(s.n-2*(s.n/5), from, to)
+		p.finish(c.keepOrder)
+		p.reportMemory()
+	}
+}
+
+// paced measures how long healthy messages wait for a program that keeps up.
+func (c realisticCase) paced(start starter) func(*sample) {
+	return func(s *sample) {
+		topic := c.newTopic(s)
+		p := start(s, topic)
+		p.await(workload.Ready)
+		c.publish(s, topic, pacedInterval)
+		s.ReportMetric(float64(p.finish(c.keepOrder)), "p99-ns")
+	}
+}
+
+// onlySleep measures the most handler calls that the workers could make.
+func onlySleep(s *sample) {
+	var calls atomic.Int64
+	var workers sync.WaitGroup
+	start, n := time.Now(), s.n/2
+	for range workload.Workers {
+		workers.Go(func() {
+			for calls.Add(1) <= int64(n) {
+				time.Sleep(workload.Work)
+			}
+		})
+	}
+	workers.Wait()
+	s.ReportMetric(float64(n)/time.Since(start).Seconds(), "msg/s")
+}
+
+func (c realisticCase) publish(s *sample, topic string, every time.Duration) {
+	settings := map[string]any{c.addressKey: c.url}
+	s.runPeer(peer{Transport: c.transport, Settings: settings, Name: topic, Publish: s.n, Orders: true, Every: every})
+}
+
+// subscription returns the settings and options with which the broker keeps a topic's messages.
+func (c realisticCase) subscription(url, topic string) (settings, options map[string]any) {
+	settings, options = map[string]any{c.addressKey: url, "auto_create": true}, map[string]any{}
+	switch c.transport {
+	case "mqtt":
+		settings = map[string]any{c.addressKey: url, "client_id": topic, "clean_start": false, "session_expiry": "1h"}
+	case "kafka", "nats":
+		options["group"] = topic
+	}
+	return settings, options
+}
+
+// newTopic creates a topic and its subscription, by running a host until it is ready.
+func (c realisticCase) newTopic(s *sample) string {
+	topic, h := rand.Text(), newHost()
+	settings, options := c.subscription(c.url, topic)
+	host.Handle(h.Endpoint("broker", s.plugin(c.transport), settings).Subscription(topic, host.Options(options)),
+		func(context.Context, *host.Message[[]byte]) error { return nil })
+	ctx, stop := context.WithCancel(s.ctx)
+	defer stop()
+	done := make(chan error, 1)
+	go func() { done <- h.Run(ctx) }()
+	s.await("the topic", func() bool { return h.Ready() || len(done) > 0 })
+	stop()
+	s.check(<-done)
+	return topic
+}
+
+func (c realisticCase) longshore(s *sample, topic string) *consumerProgram {
+	settings, options := c.subscription(c.consumerAddress(), topic)
+	asJSON := func(v any) string {
+		text, err := json.Marshal(v)
+		s.check(err)
+		return string(text)
+	}
+	return s.startConsumer(programtest.Path(s, "./bench/orders"), append(c.flags(s, topic),
+		"-plugin", s.plugin(c.transport).Path, "-settings", asJSON(settings), "-options", asJSON(options))...)
+}
+
+func (c realisticCase) watermill(s *sample, topic string) *consumerProgram {
+	return s.startConsumer(s.watermillProgram(), append(c.flags(s, topic), "-orders", "-url", c.consumerAddress())...)
+}
+
+func (c realisticCase) flags(s *sample, topic string) []string {
+	return []string{"-n", fmt.Sprint(s.n), "-broker", c.transport, "-topic", topic, fmt.Sprint("-keep-order=", c.keepOrder)}
+}
+
+func (c realisticCase) consumerAddress() string { return cmp.Or(c.consumerURL, c.url) }

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/ThreeDotsLabs/watermill"
+	"github.com/ThreeDotsLabs/watermill-amqp/v3/pkg/amqp"
+	"github.com/ThreeDotsLabs/watermill-kafka/v3/pkg/kafka"
+	"github.com/ThreeDotsLabs/watermill-nats/v2/pkg/nats"
+	"github.com/ThreeDotsLabs/watermill/message"
+	"github.com/ThreeDotsLabs/watermill/message/router/middleware"
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/bench/workload"
+)
+
+// orders is watermill's side of the realistic benchmark. Each broker gets the fastest way to retry
+// that survives a crash. The Retry middleware occupies a worker while it waits, so it is used
+// only to keep order.
+type orders struct {
+	url, topic string
+	keepOrder  bool
+	handler    *workload.Handler
+	router     *message.Router
+}
+
+func runOrders(broker, url, topic string, n int, keepOrder bool) {
+	router, err := message.NewRouter(message.RouterConfig{}, watermill.NewStdLogger(false, false))
+	check(err)
+	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: workload.NewHandler(n, os.Stdout), router: router}
+	switch broker {
+	case "kafka":
+		o.onKafka()
+	case "nats":
+		o.onNATS()
+	case "rabbitmq":
+		o.onRabbitMQ()
+	default:
+		log.Fatalf("unknown broker %q", broker)
+	}
+	go func() {
+		<-router.Running()
+		o.handler.Ready()
+	}()
+	check(router.Run(context.Background()))
+}
+
+func (o *orders) handle(m *message.Message) error {
+	var order workload.Order
+	if err := json.Unmarshal(m.Payload, &order); err != nil {
+		return err
+	}
+	return o.handler.Handle(&order)
+}
+
+// onKafka has a worker for each partition. Unless order is kept, failed messages go to a retry
+// topic, whose own workers wait until each is due.
+func (o *orders) onKafka() {
+	s, err := kafkaSubscriber(o.url)
+	check(err)
+	h := o.router.AddConsumerHandler("orders", o.topic, s, o.handle)
+	if o.keepOrder {
+		h.AddMiddleware(middleware.Retry{MaxRetries: 9, InitialInterval: workload.Backoff, MaxInterval: workload.Backoff, Multiplier: 1}.Middleware)
+		return
+	}
+	retryTopic := o.topic + "-retry"
+	admin, err := sarama.NewClusterAdmin([]string{o.url}, nil)
+	check(err)
+	check(admin.CreateTopic(retryTopic, &sarama.TopicDetail{NumPartitions: workload.Workers, ReplicationFactor: 1}, false))
+	check(admin.Close())
+	p, err := kafkaPublisher(o.url)
+	check(err)
+	moveFailures(h, p, retryTopic)
+	s, err = kafkaSubscriber(o.url)
+	check(err)
+	o.router.AddConsumerHandler("retries", retryTopic, s, func(m *message.Message) error {
+		failed, _ := kafka.MessageTimestampFromCtx(m.Context())
+		time.Sleep(time.Until(failed.Add(workload.Backoff)))
+		return o.handle(m)
+	})
+}
+
+// onNATS has the server delay retries, which count against MaxAckPending.
+func (o *orders) onNATS() {
+	group := rand.Text()
+	s, err := nats.NewSubscriber(nats.SubscriberConfig{
+		URL: o.url, QueueGroupPrefix: group, SubscribersCount: workload.Workers, NakDelay: nats.NewStaticDelay(workload.Backoff),
+		JetStream: nats.JetStreamConfig{DurablePrefix: group, AckAsync: true, SubscribeOptions: []natsgo.SubOpt{
+			natsgo.DeliverAll(), natsgo.AckExplicit(), natsgo.ManualAck(), natsgo.MaxAckPending(4 * window),
+		}},
+	}, logger)
+	check(err)
+	o.router.AddConsumerHandler("orders", o.topic, s, o.handle)
+}
+
+// onRabbitMQ has a consumer for each worker. Failed messages go to a queue that returns them when
+// they expire.
+func (o *orders) onRabbitMQ() {
+	retryQueue := o.topic + "-retry"
+	conn, err := amqp091.Dial(o.url)
+	check(err)
+	channel, err := conn.Channel()
+	check(err)
+	_, err = channel.QueueDeclare(retryQueue, true, false, false, false, amqp091.Table{
+		"x-queue-type": "quorum", "x-message-ttl": workload.Backoff.Milliseconds(), "x-overflow": "reject-publish",
+		"x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": o.topic,
+	})
+	check(err)
+	check(conn.Close())
+	c := rabbitMQConfig(o.url)
+	c.Marshaler = withoutDeaths{}
+	c.Consume.Qos.PrefetchCount, c.Publish.ChannelPoolSize = window/workload.Workers, workload.Workers
+	s, err := amqp.NewSubscriber(c, logger)
+	check(err)
+	p, err := amqp.NewPublisher(c, logger)
+	check(err)
+	for i := range workload.Workers {
+		moveFailures(o.router.AddConsumerHandler(fmt.Sprint("orders-", i), o.topic, s, o.handle), p, retryQueue)
+	}
+}
+
+// withoutDeaths removes the headers that RabbitMQ adds to an expired message, because watermill
+// refuses values other than strings.
+type withoutDeaths struct{ amqp.DefaultMarshaler }
+
+func (w withoutDeaths) Unmarshal(d amqp091.Delivery) (*message.Message, error) {
+	maps.DeleteFunc(d.Headers, func(_ string, v any) bool { _, ok := v.(string); return !ok })
+	return w.DefaultMarshaler.Unmarshal(d)
+}
+
+func moveFailures(h *message.Handler, p message.Publisher, topic string) {
+	move, err := middleware.PoisonQueue(p, topic)
+	check(err)
+	h.AddMiddleware(move)
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package workload is the handler of the realistic benchmark. The programs under test share
+// it, and report their progress to the benchmark as lines on standard output.
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The shape of the work.
+const (
+	Size    = 512 // bytes of JSON
+	Keys    = 1000
+	Workers = 64
+	Work    = 2 * time.Millisecond // stands for a database call, whether that fails or not
+	Backoff = time.Second
+	// One message in failEvery fails its first attempt.
+	failEvery = 20
+)
+
+// The lines of a program's output. The rate is measured between Warm and Measured.
+const (
+	Ready    = "ready"
+	Warm     = "warm"     // a fifth of the messages have succeeded
+	Measured = "measured" // four fifths; after that the last retries leave the workers idle
+	Done     = "done"     // all of them; followed by the 99th percentile wait and the overtakes
+)
+
+var errBusy = errors.New("the database is busy")
+
+// Order is the content of a message.
+type Order struct {
+	Number   int     `json:"number"`
+	Customer int     `json:"customer"` // the ordering key
+	Amount   float64 `json:"amount"`
+	Sent     int64   `json:"sent"` // Unix nanoseconds
+	Note     string  `json:"note"` // padding
+}
+
+// Message returns the payload and the key of the message with a number, from 0.
+func Message(number int) (payload []byte, key string) {
+	customer := mix(number) / failEvery % Keys
+	payload = fmt.Appendf(make([]byte, 0, Size), `{"number":%d,"customer":%d,"amount":1499.95,"sent":%d,"note":"`, number, customer, time.Now().UnixNano())
+	return append(payload, strings.Repeat("x", Size-len(payload)-len(`"}`))+`"}`...), fmt.Sprint("customer-", customer)
+}
+
+// mix is the SplitMix64 finalizer. It spreads keys and failures at random, but alike in every run.
+func mix(number int) uint64 {
+	x := uint64(number+1) * 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// Handler handles a fixed number of orders. It is safe for concurrent use.
+type Handler struct {
+	out io.Writer
+
+	mu        sync.Mutex
+	states    []state // by number
+	customers [Keys]customer
+	succeeded int
+	overtakes int // orders that succeeded after a later one of their customer
+	waits     []time.Duration
+}
+
+type state uint8
+
+const (
+	unseen state = iota
+	failed
+	succeeded
+)
+
+type customer struct {
+	latest    int   // the highest number that has succeeded
+	recovered int64 // when its latest retry succeeded
+}
+
+// maxWaits keeps the recorded waits from adding much to the memory that is measured.
+const maxWaits = 100_000
+
+// NewHandler returns a handler for the orders from 0 to n-1 that reports to out.
+func NewHandler(n int, out io.Writer) *Handler { return &Handler{out: out, states: make([]state, n)} }
+
+// Handle takes [Work], and fails the first attempt of one order in twenty.
+func (h *Handler) Handle(o *Order) error {
+	start := time.Now().UnixNano()
+	time.Sleep(Work)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s, c, n := &h.states[o.Number], &h.customers[o.Customer], len(h.states)
+	switch {
+	case *s == succeeded: // a duplicate
+		return nil
+	case *s == failed:
+		c.recovered = time.Now().UnixNano()
+	case mix(o.Number)%failEvery == 0:
+		*s = failed
+		return errBusy
+	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // no retry of its own key held it up
+		h.waits = append(h.waits, time.Duration(start-o.Sent))
+	}
+	if o.Number < c.latest {
+		h.overtakes++
+	}
+	*s, c.latest = succeeded, max(c.latest, o.Number)
+	switch h.succeeded++; h.succeeded {
+	case n / 5:
+		h.report(Warm)
+	case n - n/5:
+		h.report(Measured)
+	case n:
+		h.report(Done, h.longWait().Nanoseconds(), h.overtakes)
+	}
+	return nil
+}
+
+// Ready reports that the program is subscribed.
+func (h *Handler) Ready() { h.report(Ready) }
+
+func (h *Handler) longWait() time.Duration {
+	if len(h.waits) == 0 {
+		return 0
+	}
+	slices.Sort(h.waits)
+	return h.waits[len(h.waits)*99/100]
+}
+
+func (h *Handler) report(line ...any) {
+	_, _ = fmt.Fprintln(h.out, line...) // a missing line fails the benchmark
+}
