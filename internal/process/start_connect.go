@@ -54,14 +54,14 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 const minConnectTimeout = 24 * time.Hour
 
 func dialOptions() []grpc.DialOption {
-	return []grpc.DialOption{
+	return append(link.DialOptions(),
 		// Never close an idle connection. The socket file is removed after startup, so
 		// gRPC could not reconnect.
 		grpc.WithIdleTimeout(0),
 		// gRPC needs no connect timeout, because the startup timeout kills the plugin.
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: minConnectTimeout}),
 		grpc.WithChainStreamInterceptor(tolerateStdioFailure),
-	}
+	)
 }
 
 // tolerateStdioFailure reports any failure to open go-plugin's stdio stream as

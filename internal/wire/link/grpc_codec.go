@@ -11,10 +11,21 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
+// flowWindow is the HTTP/2 window of a connection and of each stream. It is fixed, because gRPC
+// would otherwise probe the bandwidth with a ping after most frames.
+const flowWindow = 4 << 20
+
+// DialOptions returns the client's equivalent of the windows in ServerOptions.
+func DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow)}
+}
+
 // ServerOptions returns the options that a plugin's gRPC server needs. They set the
-// codec and raise gRPC's 4 MiB message limit to the protocol's.
+// codec and the windows, and raise gRPC's 4 MiB message limit to the protocol's.
 func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
+		grpc.StaticStreamWindowSize(flowWindow),
+		grpc.StaticConnWindowSize(flowWindow),
 		grpc.ForceServerCodecV2(newCodec()),
 		grpc.MaxRecvMsgSize(frame.MaxWireSize),
 		grpc.MaxSendMsgSize(frame.MaxWireSize),
