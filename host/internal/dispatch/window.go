@@ -4,9 +4,16 @@ package dispatch
 
 import "time"
 
-// ReadAhead is how much work an automatic window keeps queued. It covers a round trip to
+// ReadAhead is the least work that an automatic window keeps queued. It covers a round trip to
 // the plugin many times over.
 const ReadAhead = 5 * time.Millisecond
+
+// With a distant broker the window covers more. Credit takes four round trips to come back as a
+// delivery: an ack and a fetch may each wait for the one before.
+const (
+	roundTripsAhead = 4
+	maxReadAhead    = 200 * time.Millisecond
+)
 
 // stalled is the age at which waiting deliveries stop a window from reading ahead.
 const stalled = 20 * ReadAhead
@@ -22,7 +29,7 @@ type AutoWindow struct {
 	MaxWaiting int
 }
 
-// pace estimates how many deliveries the handlers finish in ReadAhead.
+// pace estimates how many deliveries the handlers finish in the time that the window reads ahead.
 type pace struct {
 	ahead   int
 	running int // deliveries that are in a handler
@@ -95,10 +102,11 @@ func (w *worker) reportPace() {
 	if s.handled > 0 {
 		p.handled, p.busy, s.handled = p.handled+s.handled, p.busy+time.Since(s.since), 0
 	}
-	if budget := ReadAhead * time.Duration(d.c.Workers); p.handled > p.ahead || p.busy >= budget {
+	readAhead := min(max(roundTripsAhead*d.executor.Source.RoundTrip(), ReadAhead), maxReadAhead)
+	if budget := readAhead * time.Duration(d.c.Workers); p.handled > p.ahead || p.busy >= budget {
 		fit := float64(p.handled) * float64(budget) / float64(max(p.busy, 1))
 		if d.c.Rate > 0 {
-			fit = min(fit, d.c.Rate*ReadAhead.Seconds())
+			fit = min(fit, d.c.Rate*readAhead.Seconds())
 		}
 		// Round up, unless handlers are so slow that a round trip to the plugin is negligible.
 		target := int(min(fit+0.9, float64(d.auto.Max)))

@@ -32,6 +32,7 @@ type plugin struct {
 	deaf    chan struct{}                                              // requests are not read until it is closed
 	caps    []core.Capabilities                                        // profiles; where they count an attempt of 0 is sent as 1
 	paced   bool                                                       // the window is automatic, so deliver waits for credit
+	lag     func() time.Duration                                       // delays the answers to each request
 
 	mu        sync.Mutex
 	backlog   []frame.Delivery // waiting for credit
@@ -142,8 +143,12 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 				}
 			}
 		}
-		if len(out) > 0 && !p.mute {
-			p.down <- frame.SubscribeResponse{Settled: out}
+		switch answers := (frame.SubscribeResponse{Settled: out}); {
+		case len(out) == 0 || p.mute:
+		case p.lag != nil:
+			time.AfterFunc(p.lag(), func() { p.say(answers) })
+		default:
+			p.say(answers)
 		}
 	}
 }

@@ -77,6 +77,38 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 	}
 }
 
+func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		source     core.Capabilities
+		roundTrips []time.Duration // in turn
+		want       uint64
+	}{
+		"near":         {kindA, []time.Duration{ms}, 6},
+		"distant":      {kindA, []time.Duration{10 * ms}, 41},
+		"very distant": {kindA, []time.Duration{150 * ms}, 201},
+		"with pauses":  {kindA, []time.Duration{ms, 50 * ms, 50 * ms}, 6},
+		"without acks": {core.Capabilities{}, []time.Duration{10 * ms}, 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				probes := 0
+				b := newFixture(t, tt.source, sleeps, func(s *setup) {
+					s.plugin = func(p *plugin) {
+						p.lag = func() time.Duration { probes++; return tt.roundTrips[probes%len(tt.roundTrips)] }
+					}
+				})
+				b.flood(1500, ms, "1ms")
+				time.Sleep(time.Hour)
+				synctest.Wait()
+				if got := creditOf(b.p).Messages; got != tt.want {
+					t.Errorf("window %d, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func TestShutdownUnderARateLimitWaitsForOneMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := rate.NewLimiter(0.2, 1)

@@ -28,6 +28,8 @@ type conn struct {
 	requeues requeues
 	seek     *seek // nil unless one is unanswered
 
+	roundTrip roundTrip
+
 	// Used by the reader alone.
 	preparing *frame.Deliveries
 	admitted  []*Item

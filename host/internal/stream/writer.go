@@ -20,6 +20,7 @@ type requests struct {
 	credit   bool
 	runs     []frame.VerdictRun
 	verdicts uint64 // in runs, without lease extensions
+	acks     bool   // some of those are acks
 	seek     *transportpb.Seek
 	stop     bool
 }
@@ -31,6 +32,7 @@ func (q *requests) add(r frame.VerdictRun) {
 	if r.Kind != core.VerdictExtend {
 		q.verdicts += r.Count
 	}
+	q.acks = q.acks || r.Kind == core.VerdictAck
 	if n := len(q.runs); n > 0 {
 		last := &q.runs[n-1]
 		if last.First+last.Count == r.First && last.First != 0 && last.Kind == r.Kind && last.Delay == r.Delay &&
@@ -93,6 +95,7 @@ func (c *conn) write() {
 	for {
 		c.mu.Lock()
 		c.fenceRequeues()
+		c.probe()
 		q, c.out = c.out, requests{runs: q.runs[:0]}
 		q.stop = q.stop && !c.ended()
 		state, credit := c.state, c.window.credit()

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"slices"
+	"time"
+)
+
+// probeInterval is the least time between two measurements of the round trip.
+const probeInterval = 100 * time.Millisecond
+
+// roundTrip measures how long a plugin takes to apply acks, which is when their credit returns.
+// That includes the way to the broker, if the plugin waits for it.
+type roundTrip struct {
+	samples [3]time.Duration
+	taken   int
+	sent    time.Time // of the latest probe
+	pending bool
+}
+
+// RoundTrip returns the shortest of the latest measurements, so that a pause of the plugin
+// does not count. It is 0 until there are enough of them.
+func (s *Source) RoundTrip() time.Duration {
+	if s.conn == nil {
+		return 0
+	}
+	return slices.Min(s.conn.roundTrip.samples[:])
+}
+
+// probe times a fence behind the queued acks, if the window is automatic and one is due.
+func (c *conn) probe() {
+	r := &c.roundTrip
+	if !c.out.acks || c.window.workers == 0 || r.pending || c.state != connOpen {
+		return
+	}
+	now := time.Now()
+	if r.sent.IsZero() {
+		r.sent = now // a short run needs none
+	}
+	if now.Sub(r.sent) < probeInterval {
+		return
+	}
+	r.sent, r.pending = now, true
+	c.fence(func() {
+		r.samples[r.taken%len(r.samples)] = time.Since(r.sent)
+		r.taken++
+		r.pending = false
+	})
+}
