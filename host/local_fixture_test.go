@@ -5,6 +5,7 @@ package host_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,6 +26,7 @@ type localRig struct {
 	source core.Capabilities
 	store  *letterStore // nil without a journal
 	wrap   host.Journal // replaces the store's journal, if set
+	opts   []host.Option
 	window []host.SubscriptionOption
 	sub    *host.Subscription
 	began  time.Time
@@ -60,7 +62,7 @@ func withAndWithoutJournal(t *testing.T, source core.Capabilities, test func(*te
 
 // declare makes the next host without starting it.
 func (r *localRig) declare() *host.Subscription {
-	var opts []host.Option
+	opts := slices.Clone(r.opts)
 	if r.wrap != nil {
 		opts = append(opts, host.WithJournal(r.wrap))
 	} else if r.store != nil {

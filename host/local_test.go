@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -57,6 +58,41 @@ func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
 		r.broker.Deliver("orders", m)
 		if r.after(time.Second); len(seen) != 2 || seen[0] != seen[1] || !strings.HasPrefix(seen[0], "orders/eu ") {
 			t.Errorf("attempts saw %q", seen)
+		}
+	})
+}
+
+type countingLocalStore struct {
+	*journal.Journal
+	commits atomic.Int32 // that add entries
+}
+
+func (j *countingLocalStore) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	if len(b.Add) > 0 {
+		j.commits.Add(1)
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
+
+func TestFailuresShareCommitsOnlyBehindABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		store := &countingLocalStore{Journal: r.store.j}
+		r.wrap, r.opts = store, []host.Option{windowtest.Automatic(r.broker)}
+		r.start(func(ctx context.Context, m *rawMessage) error {
+			time.Sleep(100 * time.Microsecond)
+			return failsAsNamed(ctx, m)
+		}, host.LocalRetries(), every(time.Hour))
+		r.send("a!1")
+		r.after(time.Millisecond)
+		r.expect("1", r.acked())
+
+		const failures = 50
+		r.send(slices.Repeat(append(slices.Repeat([]string{"b"}, 19), "c!1"), failures)...)
+		r.after(time.Second)
+		r.expect("1001", r.acked())
+		if n := store.commits.Load(); n > failures/2 {
+			t.Errorf("%d commits for %d failures", n, failures)
 		}
 	})
 }

@@ -24,6 +24,7 @@ type write struct {
 	// looks free only once the journal has nothing left of it.
 	holds, frees string
 	done         func(error) // nil unless a delivery waits for it
+	canWait      bool        // that delivery holds up no others meanwhile
 }
 
 type op uint8
@@ -44,7 +45,7 @@ func (f *Feeder) enqueue(w write) {
 	}
 	f.writes = append(f.writes, w)
 	f.unseen++
-	if w.done != nil {
+	if w.done != nil && !w.canWait {
 		monitor.Signal(f.now)
 	} else {
 		monitor.Signal(f.soon)

@@ -47,11 +47,12 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
 }
 
 // Add stores an entry. It calls done once, on any goroutine, when the entry is durable or
-// shutdown has given up on it. Entries are stored in the order of the calls.
-func (q *Queue) Add(e localretry.Entry, done func(error)) {
+// shutdown has given up on it. Entries are stored in the order of the calls. If canWait is set,
+// the entry waits a moment for others to share its commit.
+func (q *Queue) Add(e localretry.Entry, canWait bool, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
-	q.add(write{op: opAdd, entry: e, holds: e.OrderKey, done: done})
+	q.add(write{op: opAdd, entry: e, holds: e.OrderKey, done: done, canWait: canWait})
 }
 
 // AddDeadLetter is like Add for a dead letter that holds an ordering key.

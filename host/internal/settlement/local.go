@@ -111,7 +111,10 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 		if !r.effects.has(held) {
 			entry.Key = journalKey(s, s.decision.Retry.To, entry.Message.Payload)
 		}
-		add = func(done func(error)) { e.o.Local.Add(entry, done) }
+		e.Lock.Lock()
+		canWait := s.item.Backlogged()
+		e.Lock.Unlock()
+		add = func(done func(error)) { e.o.Local.Add(entry, canWait, done) }
 	default:
 		return false, false
 	}
