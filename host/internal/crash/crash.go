@@ -71,7 +71,7 @@ func (g *Guard) Load(ctx context.Context) (err error) {
 	}
 	g.loaded, g.crashed = true, g.count(running) > 0
 	if g.crashed {
-		lograte.Log(g.log, slog.LevelInfo, core.LogCrash, "the previous run did not shut down; the first messages run one at a time")
+		lograte.Log(g.log, slog.LevelInfo, core.LogCrash, "an earlier run or replica did not shut down; the first messages run one at a time")
 	}
 	g.mark(ctx, running, 1)
 	return nil
