@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,7 +74,7 @@ type realisticCase struct {
 type starter func(s *sample, topic string) *consumerProgram
 
 func (c realisticCase) run(b *testing.B, name string) {
-	backlog := []variant{{"default", c.backlog(c.longshore)}, {"ceiling", onlySleep}}
+	backlog := []variant{{"default", c.backlog(c.longshore)}, {"ceiling", onlySleep}, {"no-broker", withoutBroker}}
 	paced := []variant{{"default", c.paced(c.longshore)}}
 	if c.transport != "mqtt" { // watermill has no Pub/Sub for it
 		backlog = append(backlog, variant{"watermill", func(s *sample) {
@@ -125,6 +126,39 @@ func onlySleep(s *sample) {
 		})
 	}
 	workers.Wait()
+	s.ReportMetric(float64(n)/time.Since(start).Seconds(), "msg/s")
+}
+
+// withoutBroker measures plain goroutines that decode and handle the messages from memory. Go
+// rounds an idle process's timers up to a millisecond, which any work between sleeps exposes.
+func withoutBroker(s *sample) {
+	n := s.n / 2
+	queue := make(chan []byte, n) // a failed message goes to the back at once
+	for i := range n {
+		order, _ := workload.Message(i)
+		queue <- order
+	}
+	var left atomic.Int64
+	var workers sync.WaitGroup
+	left.Store(int64(n))
+	handler, start := workload.NewHandler(n, io.Discard), time.Now()
+	for range workload.Workers {
+		workers.Go(func() {
+			for payload := range queue {
+				var order workload.Order
+				if err := json.Unmarshal(payload, &order); err != nil {
+					s.abort(err)
+				}
+				if handler.Handle(&order) != nil {
+					queue <- payload
+				} else if left.Add(-1) == 0 {
+					close(queue)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	s.check(context.Cause(s.ctx))
 	s.ReportMetric(float64(n)/time.Since(start).Seconds(), "msg/s")
 }
 
