@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
+	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 
+	"github.com/longshore-go/longshore/plugins/internal/coalesce"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -23,6 +26,8 @@ const (
 	maxUnsent = 80 << 20
 	// smallRead is less than a full TCP segment on any network.
 	smallRead = 1200
+	// readPause is the time between the reads of a busy connection.
+	readPause = time.Millisecond
 )
 
 // reader passes packets to Paho after checking them.
@@ -42,7 +47,8 @@ type reader struct {
 
 func newReader(l *Link) *reader {
 	limit := valueOr(l.request.Properties.MaximumPacketSize, packet.MaxSize)
-	return &reader{link: l, limit: int(limit), buffer: bufio.NewReaderSize(&source{link: l}, readBuffer)}
+	from := &source{link: l, pacer: coalesce.Pacer{Pause: readPause}}
+	return &reader{link: l, limit: int(limit), buffer: bufio.NewReaderSize(from, readBuffer)}
 }
 
 func (r *reader) Read(b []byte) (int, error) {
@@ -189,8 +195,9 @@ func disconnectError(f packet.Frame) error {
 
 // source fills the read buffer, and does the work that is due once per batch.
 type source struct {
-	link *Link
-	last int // size of the previous read
+	link  *Link
+	pacer coalesce.Pacer
+	last  int // size of the previous read
 }
 
 func (s *source) Read(b []byte) (n int, err error) {
@@ -201,9 +208,23 @@ func (s *source) Read(b []byte) (n int, err error) {
 	if s.last < smallRead && l.socket.raw != nil && l.Waiting() == 0 {
 		quickAck(l.socket.raw)
 	}
+	s.yield()
+	s.pacer.Wait()
 	if s.last, err = l.socket.stream.Read(b); s.last > 0 {
+		s.pacer.Record(s.last, time.Now())
 		// Any data shows that the broker is alive. PINGRESP may be behind a backlog.
 		l.pinger.PingResp()
 	}
 	return s.last, err
+}
+
+// yield lets the messages of a large read reach the host before the next read. On one core, Paho's
+// goroutines would otherwise run by turns until the QoS 0 queue overflows.
+func (s *source) yield() {
+	if s.last < readBuffer/2 || runtime.GOMAXPROCS(0) > 1 {
+		return
+	}
+	s.link.in.routing.Wait()
+	runtime.Gosched()
+	time.Sleep(100 * time.Microsecond) // only an idle scheduler polls for the host's credit at once
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/coalesce"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -25,6 +26,7 @@ type feed struct {
 	next       *feed
 	peer       *peering.Peer
 	reader     *zmtp.Reader
+	pacer      coalesce.Pacer
 
 	replyTo core.Header // the reply-to header for this peer's requests; set if Source.ReplyTo is true
 	isREQ   bool        // the peer is a REQ socket, whose messages always have an envelope
@@ -39,12 +41,18 @@ type feed struct {
 // headerReplyTo is the header with the reply address.
 const headerReplyTo = "reply-to"
 
+// readPause is the time between the reads of a busy peer. A longer one fills the buffer of a
+// Unix socket.
+const readPause = 250 * time.Microsecond
+
 func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 	f := &feed{in: in, peer: p, reader: p.Conn.Reader(), turnDone: make(chan struct{}, 1)}
 	if in.opts.Source.ReplyTo {
 		address := hex.AppendEncode([]byte(message.ReplyScheme), identity)
 		f.replyTo = core.Header{Name: headerReplyTo, Value: address[:len(address):len(address)]}
 		f.isREQ = p.Conn.PeerType() == zmq4.Req
+	} else {
+		f.pacer.Pause = readPause // not for requests, whose senders wait
 	}
 	f.useBudget(in.stopping)
 	return f
@@ -91,9 +99,12 @@ func (f *feed) fill() error {
 	} else {
 		f.reader.SetMaxRead(maxRead)
 	}
+	f.pacer.Wait()
+	before := f.reader.Buffered()
 	if err := f.reader.Fill(); err != nil {
 		return err
 	}
+	f.pacer.Record(f.reader.Buffered()-before, time.Now())
 	f.peer.MarkRead()
 	return nil
 }

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package coalesce spaces out the reads of a busy connection. Each read wakes a chain of
+// goroutines in the plugin and the host, which costs more than several messages do.
+package coalesce
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// sampleTime is how long a connection is observed before each decision.
+	sampleTime = 10 * time.Millisecond
+	// busyReads is how many reads one pause must replace to be worth its delay.
+	busyReads = 3
+	// largeRead is the size in bytes from which a read is a batch already.
+	largeRead = 48 << 10
+	// pausingTime is how long pauses last before the rate without them is measured again.
+	pausingTime = 250 * time.Millisecond
+	// A peer that waits for answers sends less during pauses. They end below this share of
+	// the earlier rate, and are tried again after a rest that doubles each time.
+	keptRate = 0.8
+	maxRest  = 2 * time.Second
+)
+
+// Pacer decides when a connection is read next. It is not safe for concurrent use.
+type Pacer struct {
+	// Pause is the time between the reads of a busy connection, and so the most that a
+	// message is delayed.
+	Pause time.Duration
+
+	since        time.Time // the start of the current sample
+	reads, bytes int       // in the sample
+	unpaused     float64   // bytes per second before the pauses; 0 while there are none
+	rest         time.Duration
+	restUntil    time.Time
+	next         time.Time // the earliest time of the next read
+}
+
+// Wait blocks until the next read is due.
+func (p *Pacer) Wait() {
+	if p.unpaused == 0 {
+		return
+	}
+	for d := time.Until(p.next); d > 0; d = time.Until(p.next) {
+		// time.Sleep would round up to a millisecond, in which a socket's buffer can fill.
+		timeout := unix.NsecToTimeval(int64(d))
+		_, _ = unix.Select(0, nil, nil, nil, &timeout) // fails only if a signal interrupts it
+	}
+}
+
+// Record notes that a read returned n bytes at the given time.
+func (p *Pacer) Record(n int, now time.Time) {
+	p.reads, p.bytes = p.reads+1, p.bytes+n
+	if elapsed := now.Sub(p.since); elapsed >= sampleTime {
+		p.decide(now, elapsed)
+	}
+	if p.next = now; p.unpaused > 0 && n < largeRead {
+		p.next = now.Add(p.Pause)
+	}
+}
+
+func (p *Pacer) decide(now time.Time, elapsed time.Duration) {
+	switch rate := float64(p.bytes) / elapsed.Seconds(); {
+	case p.unpaused == 0:
+		if time.Duration(p.reads)*p.Pause >= busyReads*elapsed && now.After(p.restUntil) {
+			p.unpaused = rate
+		}
+	case rate < keptRate*p.unpaused:
+		p.rest = min(max(2*p.rest, sampleTime), maxRest)
+		p.unpaused, p.restUntil = 0, now.Add(p.rest)
+	case elapsed >= pausingTime:
+		p.unpaused, p.rest = 0, 0
+	default:
+		return // the sample goes on
+	}
+	p.since, p.reads, p.bytes = now, 0, 0
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package coalesce
+
+import (
+	"testing"
+	"time"
+)
+
+// pausedShare simulates ten seconds of reads, and returns the share of that time with pauses.
+// Without a pause, a read of size bytes follows each gap.
+func pausedShare(gap time.Duration, size int, peerWaits bool) float64 {
+	const total = 10 * time.Second
+	p, now := Pacer{Pause: time.Millisecond}, time.Unix(0, 0)
+	var paused time.Duration
+	for end := now.Add(total); now.Before(end); {
+		wait, n := max(p.next.Sub(now), gap), size
+		if wait > gap {
+			if paused += wait; !peerWaits {
+				n = int(time.Duration(size) * wait / gap)
+			}
+		}
+		now = now.Add(wait)
+		p.Record(n, now)
+	}
+	return float64(paused) / float64(total)
+}
+
+func TestPausesOnlyWhereTheySaveReads(t *testing.T) {
+	for name, tt := range map[string]struct {
+		gap         time.Duration
+		size        int
+		peerWaits   bool
+		least, most float64
+	}{
+		"busy":              {gap: 50 * time.Microsecond, size: 500, least: 0.9, most: 0.99},
+		"quiet":             {gap: 500 * time.Microsecond, size: 500},
+		"large reads":       {gap: 50 * time.Microsecond, size: largeRead},
+		"a peer that waits": {gap: 50 * time.Microsecond, size: 500, peerWaits: true, most: 0.02},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := pausedShare(tt.gap, tt.size, tt.peerWaits); got < tt.least || got > tt.most {
+				t.Errorf("paused for %.3f of the time, want %v to %v", got, tt.least, tt.most)
+			}
+		})
+	}
+}
+
+func TestWaitLastsUntilTheNextRead(t *testing.T) {
+	p := Pacer{Pause: time.Millisecond, unpaused: 1, since: time.Now()}
+	p.Record(1, p.since)
+	if p.Wait(); time.Now().Before(p.next) {
+		t.Error("Wait returned early")
+	}
+}
