@@ -168,7 +168,7 @@ bench: ## run the benchmarks that match BENCH (see docs/performance.md)
 	$(PURE) $(GO) test -vet=off -tags integration -timeout 0 -bench '$(BENCH)' -benchtime 1x ./bench -rounds $(ROUNDS) -scale $(SCALE) | tee $(BIN)/bench.txt
 	@grep -q '^ok' $(BIN)/bench.txt
 	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/performance.md" >&2; exit 1; }
-	$(call tool,benchstat) -table .name -row /case -col /variant -ignore /round $(BIN)/bench.txt
+	$(call tool,benchstat) -table .name -row /case -col /variant -ignore /round,/broker $(BIN)/bench.txt
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME

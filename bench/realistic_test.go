@@ -29,7 +29,7 @@ import (
 
 const (
 	realisticBacklog = 150_000
-	// The paced case publishes 1,000 messages a second, which every variant can keep up with.
+	// The paced case publishes 1,000 messages a second.
 	pacedMessages = 5000
 	pacedInterval = time.Millisecond
 	brokerDelay   = 10 * time.Millisecond // for a round trip
@@ -37,6 +37,7 @@ const (
 
 // BenchmarkRealistic runs package workload on each broker.
 func BenchmarkRealistic(b *testing.B) {
+	compare(b, "no-broker", realisticBacklog/2, variant{"ceiling", onlySleep}, variant{"goroutines", withoutBroker})
 	b.Run("broker=Kafka", func(b *testing.B) {
 		url := daemon.Start(b, kafkabroker.Config{Load: true, Partitions: workload.Workers}.Setup).URL
 		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url}
@@ -44,7 +45,6 @@ func BenchmarkRealistic(b *testing.B) {
 		compare(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
 		c.keepOrder = true
 		c.run(b, "kafka-keep-order")
-		compare(b, "kafka-keep-order-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
 	})
 	b.Run("broker=NATS", func(b *testing.B) {
 		url := daemon.Start(b, natsbroker.Config{}.Setup).URL
@@ -74,7 +74,7 @@ type realisticCase struct {
 type starter func(s *sample, topic string) *consumerProgram
 
 func (c realisticCase) run(b *testing.B, name string) {
-	backlog := []variant{{"default", c.backlog(c.longshore)}, {"ceiling", onlySleep}, {"no-broker", withoutBroker}}
+	backlog := []variant{{"default", c.backlog(c.longshore)}}
 	paced := []variant{{"default", c.paced(c.longshore)}}
 	if c.transport != "mqtt" { // watermill has no Pub/Sub for it
 		backlog = append(backlog, variant{"watermill", func(s *sample) {
@@ -102,7 +102,7 @@ func (c realisticCase) backlog(start starter) func(*sample) {
 	}
 }
 
-// paced measures how long healthy messages wait for a program that keeps up.
+// paced measures how long healthy messages wait under a light load.
 func (c realisticCase) paced(start starter) func(*sample) {
 	return func(s *sample) {
 		topic := c.newTopic(s)
@@ -117,7 +117,7 @@ func (c realisticCase) paced(start starter) func(*sample) {
 func onlySleep(s *sample) {
 	var calls atomic.Int64
 	var workers sync.WaitGroup
-	start, n := time.Now(), s.n/2
+	start, n := time.Now(), s.n
 	for range workload.Workers {
 		workers.Go(func() {
 			for calls.Add(1) <= int64(n) {
@@ -132,7 +132,7 @@ func onlySleep(s *sample) {
 // withoutBroker measures plain goroutines that decode and handle the messages from memory. Go
 // rounds an idle process's timers up to a millisecond, which any work between sleeps exposes.
 func withoutBroker(s *sample) {
-	n := s.n / 2
+	n := s.n
 	queue := make(chan []byte, n) // a failed message goes to the back at once
 	for i := range n {
 		order, _ := workload.Message(i)
