@@ -53,6 +53,9 @@ func (p *Pacer) Wait() {
 
 // Record notes that a read returned n bytes at the given time.
 func (p *Pacer) Record(n int, now time.Time) {
+	if p.since.IsZero() {
+		p.since = now
+	}
 	p.reads, p.bytes = p.reads+1, p.bytes+n
 	if elapsed := now.Sub(p.since); elapsed >= sampleTime {
 		p.decide(now, elapsed)
@@ -61,6 +64,9 @@ func (p *Pacer) Record(n int, now time.Time) {
 		p.next = now.Add(p.Pause)
 	}
 }
+
+// Suspend ends the pauses for the next two seconds.
+func (p *Pacer) Suspend(now time.Time) { p.unpaused, p.restUntil = 0, now.Add(maxRest) }
 
 func (p *Pacer) decide(now time.Time, elapsed time.Duration) {
 	switch rate := float64(p.bytes) / elapsed.Seconds(); {

@@ -46,6 +46,21 @@ func TestPausesOnlyWhereTheySaveReads(t *testing.T) {
 	}
 }
 
+func TestSuspendEndsPausesForAWhile(t *testing.T) {
+	p, now := Pacer{Pause: time.Millisecond}, time.Unix(0, 0)
+	pausesAfter := func(d time.Duration) bool {
+		for end := now.Add(d); now.Before(end); now = now.Add(50 * time.Microsecond) {
+			p.Record(500, now)
+		}
+		return p.next.After(now)
+	}
+	before := pausesAfter(2 * sampleTime)
+	p.Suspend(now)
+	if during, after := pausesAfter(maxRest/2), pausesAfter(maxRest/2+2*sampleTime); !before || during || !after {
+		t.Errorf("pauses before, during and after: %v, %v, %v; want true, false, true", before, during, after)
+	}
+}
+
 func TestWaitLastsUntilTheNextRead(t *testing.T) {
 	p := Pacer{Pause: time.Millisecond, unpaused: 1, since: time.Now()}
 	p.Record(1, p.since)

@@ -28,6 +28,8 @@ const (
 	smallRead = 1200
 	// readPause is the time between the reads of a busy connection.
 	readPause = time.Millisecond
+	// yieldEvery is a quarter of the host's largest default window, in messages.
+	yieldEvery = 256
 )
 
 // reader passes packets to Paho after checking them.
@@ -40,6 +42,7 @@ type reader struct {
 
 	// routing counts the QoS 0 messages that are queued in Paho's router.
 	routing sync.WaitGroup
+	qos0    uint64 // messages so far
 	// identifiers is set if the current PUBLISH has subscription identifiers that
 	// Paho drops. It changes only while the router is idle.
 	identifiers []uint32
@@ -118,9 +121,20 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 		}
 	}
 	if f.QoS() == 0 {
+		if r.qos0++; r.qos0%yieldEvery == 0 && runtime.GOMAXPROCS(0) == 1 {
+			r.yield()
+		}
 		r.routing.Add(1)
 	}
 	return checked, nil
+}
+
+// yield lets the queued messages reach the host. On one core, Paho's goroutines would otherwise
+// run by turns until the QoS 0 queue overflows.
+func (r *reader) yield() {
+	r.routing.Wait()
+	runtime.Gosched()
+	time.Sleep(100 * time.Microsecond) // only an idle scheduler polls for the host's credit at once
 }
 
 // identifiersOf returns all subscription identifiers of the message being dispatched.
@@ -197,7 +211,8 @@ func disconnectError(f packet.Frame) error {
 type source struct {
 	link  *Link
 	pacer coalesce.Pacer
-	last  int // size of the previous read
+	last  int    // size of the previous read
+	other uint64 // changes with each publish and each QoS 0 message
 }
 
 func (s *source) Read(b []byte) (n int, err error) {
@@ -208,8 +223,7 @@ func (s *source) Read(b []byte) (n int, err error) {
 	if s.last < smallRead && l.socket.raw != nil && l.Waiting() == 0 {
 		quickAck(l.socket.raw)
 	}
-	s.yield()
-	s.pacer.Wait()
+	s.pace()
 	if s.last, err = l.socket.stream.Read(b); s.last > 0 {
 		s.pacer.Record(s.last, time.Now())
 		// Any data shows that the broker is alive. PINGRESP may be behind a backlog.
@@ -218,13 +232,14 @@ func (s *source) Read(b []byte) (n int, err error) {
 	return s.last, err
 }
 
-// yield lets the messages of a large read reach the host before the next read. On one core, Paho's
-// goroutines would otherwise run by turns until the QoS 0 queue overflows.
-func (s *source) yield() {
-	if s.last < readBuffer/2 || runtime.GOMAXPROCS(0) > 1 {
-		return
+// pace spaces out the reads of a connection that only consumes with acks. A pause would delay
+// the answers to publishes and requests, and the pacer could not see that beside other traffic.
+// TLS and WebSocket return one record a read, however many are buffered.
+func (s *source) pace() {
+	l := s.link
+	if other := l.in.qos0 + l.out.publishEnd.Load(); other != s.other || l.socket.stream != l.socket.tcp {
+		s.other = other
+		s.pacer.Suspend(time.Now())
 	}
-	s.link.in.routing.Wait()
-	runtime.Gosched()
-	time.Sleep(100 * time.Microsecond) // only an idle scheduler polls for the host's credit at once
+	s.pacer.Wait()
 }
