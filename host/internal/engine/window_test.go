@@ -109,6 +109,18 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 	}
 }
 
+func TestAnswerMergedWithAProbeIsNotLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t, kindA, acks)
+		b.p.deliver(message("1"))
+		synctest.Wait()
+		b.p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 0, Count: 2, Status: frame.SettleStale}}})
+		if synctest.Wait(); b.consumer.Counters().Failed != 1 {
+			t.Errorf("counters %+v, want the stale ack of delivery 1 as failed", b.consumer.Counters())
+		}
+	})
+}
+
 func TestShutdownUnderARateLimitWaitsForOneMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := rate.NewLimiter(0.2, 1)

@@ -28,21 +28,30 @@ func (a *answers) forget(i *Item) {
 	i.awaited, i.extensions = false, 0
 }
 
+func (a *answers) passFence() {
+	if len(a.fences) > 0 {
+		passed := a.fences[0]
+		a.fences = a.fences[1:]
+		passed()
+	}
+}
+
 // onAnswers handles verdict results. A plugin sends those that were asked for, and
 // every failure.
 func (c *conn) onAnswers(results []frame.SettleResult) error {
 	for k := range results {
 		r := &results[k]
-		switch n := max(r.Count, 1); {
-		case n > c.lastID+1 || r.First > c.lastID+1-n:
+		n := max(r.Count, 1)
+		if n > c.lastID+1 || r.First > c.lastID+1-n {
 			return c.violation("answered verdicts for deliveries %d to %d of %d", r.First, r.First+n-1, c.lastID)
-		case r.First > 0:
+		}
+		if r.First == 0 {
+			c.answers.passFence()
+			r.First, n = 1, n-1 // the plugin may have merged it with the results that follow
+		}
+		if n > 0 {
 			c.requeues.accepted(r.First, n)
 			c.countUnasked(r, n-c.answerRun(r, n))
-		case len(c.answers.fences) > 0:
-			passed := c.answers.fences[0]
-			c.answers.fences = c.answers.fences[1:]
-			passed()
 		}
 	}
 	return nil
