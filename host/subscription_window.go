@@ -16,9 +16,9 @@ import (
 //
 // If messages is zero, the default, the window sizes itself. It holds one message or
 // batch for each of the [Workers], plus the messages that the handler gets through in 5
-// ms, or in four round trips to a distant broker. It grows while messages are snoozed, or
-// wait for their key or for a publish. Its maximum is 1024 messages, or twice the number
-// that the workers handle at once if that is more.
+// ms, or in four round trips if the transport waits for its acks to reach a distant broker.
+// It grows while messages are snoozed, or wait for their key or for a publish. Its maximum
+// is 1024 messages, or twice the number that the workers handle at once if that is more.
 func Window(messages int, bytes int64) SubscriptionOption {
 	return func(s *Subscription) { s.window = window{messages, bytes} }
 }

@@ -24,7 +24,7 @@ type write struct {
 	// looks free only once the journal has nothing left of it.
 	holds, frees string
 	done         func(error) // nil unless a delivery waits for it
-	canWait      bool        // that delivery holds up no others meanwhile
+	canWait      bool        // the write may wait for linger to share a commit
 }
 
 type op uint8

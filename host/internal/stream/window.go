@@ -60,7 +60,7 @@ func (s *Source) OldestAge() time.Duration {
 }
 
 // Backlogged reports whether so many deliveries have arrived after this one that its
-// ack or forward can wait for theirs without starving the workers.
+// ack, forward or journal write can wait for theirs without starving the workers.
 func (i *Item) Backlogged() bool { return i.conn.backlogged(i.ID) }
 
 func (c *conn) backlogged(id uint64) bool {
