@@ -44,8 +44,17 @@ type sample struct {
 // "go test -count" it interleaves the variants and rotates their order, so that
 // machine noise and broker warm-up affect all of them alike.
 func compare(b *testing.B, name string, n int, variants ...variant) {
+	runRounds(b, *rounds, name, n, variants)
+}
+
+// compareOnce is compare with one round, for samples that take minutes.
+func compareOnce(b *testing.B, name string, n int, variants ...variant) {
+	runRounds(b, 1, name, n, variants)
+}
+
+func runRounds(b *testing.B, rounds int, name string, n int, variants []variant) {
 	b.Run("case="+name, func(b *testing.B) {
-		for round := range *rounds {
+		for round := range rounds {
 			for i := range variants {
 				v := variants[(round+i)%len(variants)]
 				b.Run(fmt.Sprintf("variant=%s/round=%d", v.name, round+1), func(b *testing.B) {

@@ -37,8 +37,8 @@ func BenchmarkJournal(b *testing.B) {
 		e.Due, e.Key = time.Now().Add(rand.N(time.Hour)), fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
 	})...)
 
-	compare(b, "backlog", 100_000, backlogVariants(0)...)
-	compare(b, "backlog-jitter", 100_000, backlogVariants(time.Hour)...)
+	compareOnce(b, "backlog", 100_000, backlogVariants(0)...)
+	compareOnce(b, "backlog-jitter", 100_000, backlogVariants(time.Hour)...)
 }
 
 func (s *sample) journal(dir string) *journal.Journal {

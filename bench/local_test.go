@@ -40,7 +40,7 @@ func BenchmarkLocalRetries(b *testing.B) {
 	compare(b, "keep-order", 400_000, variant{"default", keyed(host.KeepOrder())}, variant{"by-key-alone", keyed()})
 
 	var next atomic.Int64
-	compare(b, "waiting", 1_000_000,
+	compareOnce(b, "waiting", 1_000_000,
 		variant{"default", func(s *sample) { waitingLocally(s, host.LocalRetries()) }},
 		variant{"one-key", func(s *sample) {
 			waitingLocally(s, host.KeepOrder(), host.ByKeyFunc(func(core.Message) string { return "hot" }))

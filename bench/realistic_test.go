@@ -42,7 +42,7 @@ func BenchmarkRealistic(b *testing.B) {
 		url := daemon.Start(b, kafkabroker.Config{Load: true, Partitions: workload.Workers}.Setup).URL
 		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url}
 		c.run(b, "kafka")
-		compare(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
+		compareOnce(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
 		c.keepOrder = true
 		c.run(b, "kafka-keep-order")
 	})
