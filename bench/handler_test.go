@@ -91,7 +91,9 @@ subscriptions:
 
 // spawn runs cmd until the sample ends and returns its output.
 func (s *sample) spawn(cmd *exec.Cmd) io.Reader {
-	cmd.Stderr = os.Stderr
+	if cmd.Stderr == nil {
+		cmd.Stderr = os.Stderr
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	out, err := cmd.StdoutPipe()
 	s.check(err)

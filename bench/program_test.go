@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/bench/workload"
@@ -32,17 +31,12 @@ type consumerProgram struct {
 func (s *sample) startConsumer(path string, args ...string) *consumerProgram {
 	cmd := exec.CommandContext(s.ctx, path, args...)
 	cmd.Dir, cmd.WaitDelay = s.TempDir(), time.Minute
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	log, err := os.Create(filepath.Join(cmd.Dir, "log"))
 	s.check(err)
 	defer log.Close()
-	cmd.Stderr = log
-	out, err := cmd.StdoutPipe()
-	s.check(err)
-	cmd.SysProcAttr = childproc.Attributes()
+	cmd.Stderr, cmd.SysProcAttr = log, childproc.Attributes()
 	s.Cleanup(childproc.Pin())
-	s.check(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Wait() }) // stopped through s.ctx
+	out := s.spawn(cmd)
 	return &consumerProgram{s: s, pid: cmd.Process.Pid, lines: bufio.NewScanner(out), log: log.Name()}
 }
 

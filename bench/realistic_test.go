@@ -117,31 +117,30 @@ func (c realisticCase) paced(start starter) func(*sample) {
 func onlySleep(s *sample) {
 	var calls atomic.Int64
 	var workers sync.WaitGroup
-	start, n := time.Now(), s.n
+	start := time.Now()
 	for range workload.Workers {
 		workers.Go(func() {
-			for calls.Add(1) <= int64(n) {
+			for calls.Add(1) <= int64(s.n) {
 				time.Sleep(workload.Work)
 			}
 		})
 	}
 	workers.Wait()
-	s.ReportMetric(float64(n)/time.Since(start).Seconds(), "msg/s")
+	s.ReportMetric(float64(s.n)/time.Since(start).Seconds(), "msg/s")
 }
 
 // withoutBroker measures plain goroutines that decode and handle the messages from memory. Go
 // rounds an idle process's timers up to a millisecond, which any work between sleeps exposes.
 func withoutBroker(s *sample) {
-	n := s.n
-	queue := make(chan []byte, n) // a failed message goes to the back at once
-	for i := range n {
+	queue := make(chan []byte, s.n) // a failed message goes to the back at once
+	for i := range s.n {
 		order, _ := workload.Message(i)
 		queue <- order
 	}
 	var left atomic.Int64
 	var workers sync.WaitGroup
-	left.Store(int64(n))
-	handler, start := workload.NewHandler(n, io.Discard), time.Now()
+	left.Store(int64(s.n))
+	handler, start := workload.NewHandler(s.n, io.Discard), time.Now()
 	for range workload.Workers {
 		workers.Go(func() {
 			for payload := range queue {
@@ -159,7 +158,7 @@ func withoutBroker(s *sample) {
 	}
 	workers.Wait()
 	s.check(context.Cause(s.ctx))
-	s.ReportMetric(float64(n)/time.Since(start).Seconds(), "msg/s")
+	s.ReportMetric(float64(s.n)/time.Since(start).Seconds(), "msg/s")
 }
 
 func (c realisticCase) publish(s *sample, topic string, every time.Duration) {

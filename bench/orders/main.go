@@ -24,7 +24,6 @@ func main() {
 	settings := flag.String("settings", "{}", "the endpoint's settings, as JSON")
 	options := flag.String("options", "{}", "the subscription's options, as JSON")
 	topic := flag.String("topic", "orders", "the subscription's name")
-	journal := flag.String("journal", "orders.db", "the journal's file")
 	keepOrder := flag.Bool("keep-order", false, "keep each key in order through retries")
 	flag.Parse()
 
@@ -33,7 +32,7 @@ func main() {
 	if *keepOrder {
 		rules = append(rules, host.ByKey(), host.KeepOrder())
 	}
-	check(service.Service{Name: "orders", Journal: *journal, Register: func(h *host.Host) {
+	check(service.Service{Name: "orders", Journal: "orders.db", Register: func(h *host.Host) {
 		broker := h.Endpoint("broker", host.Plugin{Name: *transport, Path: *plugin}, object(*settings))
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
 			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)
