@@ -3,6 +3,7 @@
 package hosttest
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +31,8 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	default:
 	}
 	g.Kill()
-	w := b.wait(tb, "the plugin of endpoint "+endpoint+" to die")
+	// The crash may stop the host before the broker notices, so this wait outlasts the host.
+	w := b.waitWhile(context.Background(), tb, "the plugin of endpoint "+endpoint+" to die")
 	select {
 	case <-g.Done():
 	case <-w.ctx.Done():

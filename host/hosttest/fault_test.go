@@ -307,6 +307,23 @@ func TestCrashLoopEndsTheHost(t *testing.T) {
 	})
 }
 
+// The broker can notice a crash after a host has ended. That happens by chance when the
+// crash ends its own host, so this test ends another host beforehand.
+func TestCrashWaitsForTheBrokerAfterAHostHasEnded(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := begin(t, hosttest.Queue(), nil)
+		other := host.New(b.Replace(), hosttest.Logger(t))
+		host.Handle(other.Endpoint("other", host.Plugin{Name: "x"}, nil).Subscription("returns"), acks)
+		if err := hosttest.Start(t, other).Stop(); err != nil {
+			t.Fatal(err)
+		}
+		b.Crash(t, "in")
+		b.texts("one")
+		b.service.Wait()
+		b.saw(t, "one")
+	})
+}
+
 // What is taken back is delivered again, and the first verdict comes to nothing.
 func TestTakeBackMakesVerdictsStale(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -53,15 +53,21 @@ type wait struct {
 // wait starts a wait that ends on timeout, when the test ends, or when the broker's
 // last host stops.
 func (b *Broker) wait(tb testing.TB, what string) *wait {
+	running := context.Background()
+	b.mu.Lock()
+	if n := len(b.services); n > 0 { // only the newest host counts; a test may have stopped earlier ones
+		running = b.services[n-1].running
+	}
+	b.mu.Unlock()
+	return b.waitWhile(running, tb, what)
+}
+
+// waitWhile starts a wait that ends on timeout, when the test ends, or when running is
+// done.
+func (b *Broker) waitWhile(running context.Context, tb testing.TB, what string) *wait {
 	ctx, cancel := context.WithCancelCause(tb.Context())
 	ctx, timeout := context.WithTimeout(ctx, b.waitLimit())
-	b.mu.Lock()
-	services := append([]*Service(nil), b.services...)
-	b.mu.Unlock()
-	stop := func() bool { return true }
-	if len(services) > 0 { // only the newest host counts; a test may have stopped earlier ones
-		stop = context.AfterFunc(services[len(services)-1].running, func() { cancel(errHostEnded) })
-	}
+	stop := context.AfterFunc(running, func() { cancel(errHostEnded) })
 	return &wait{broker: b, description: what, began: time.Now(), ctx: ctx, end: func() {
 		stop()
 		timeout()
