@@ -27,7 +27,9 @@ type quickStream struct {
 func (s *quickStream) Send(r *frame.SubscribeRequest) error {
 	var n uint64
 	for _, run := range r.Settle {
-		n += run.Count
+		if run.First != 0 { // a verdict for delivery 0 is a fence
+			n += run.Count
+		}
 	}
 	if n > 0 {
 		s.acked <- n
