@@ -5,10 +5,13 @@ package client
 import (
 	"crypto/tls"
 	"net"
+	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/plugins/internal/coalesce"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
@@ -30,4 +33,26 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 			}
 		})
 	}
+}
+
+// On one core, the plugin reads the host's credit only while its goroutines are idle. That is
+// also the only time when a bubble's clock advances.
+func TestQoS0BurstLeavesASingleCoreIdleWithinEachWindow(t *testing.T) {
+	const window = 1024
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		r := new(reader)
+		for n := range 3 {
+			start := time.Now()
+			for range window {
+				if _, err := r.scan(packet.Frame(publish)); err != nil {
+					t.Fatal(err)
+				}
+				r.routing.Done()
+			}
+			if time.Since(start) == 0 {
+				t.Errorf("the reader was never idle during window %d", n)
+			}
+		}
+	})
 }
