@@ -95,8 +95,8 @@ func servePeer(spec string) error {
 		opts = append(opts, host.WithOptions(p.Options))
 	}
 	go func() { log.Fatal("peer: the host stopped: ", h.Run(ctx)) }()
-	for !h.Ready() {
-		time.Sleep(time.Millisecond)
+	if err := h.WaitReady(ctx); err != nil {
+		return err
 	}
 	start := time.Now()
 	send := func(i int) (*host.Pending, error) {

@@ -188,7 +188,7 @@ func (c realisticCase) newTopic(s *sample) string {
 	defer stop()
 	done := make(chan error, 1)
 	go func() { done <- h.Run(ctx) }()
-	s.await("the topic", func() bool { return h.Ready() || len(done) > 0 })
+	s.check(h.WaitReady(ctx))
 	stop()
 	s.check(<-done)
 	return topic

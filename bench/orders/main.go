@@ -10,7 +10,6 @@ import (
 	"flag"
 	"log"
 	"os"
-	"time"
 
 	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/host"
@@ -37,10 +36,9 @@ func main() {
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
 			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)
 		go func() {
-			for !h.Ready() {
-				time.Sleep(10 * time.Millisecond)
+			if h.WaitReady(context.Background()) == nil { // Run reports a failure
+				orders.Ready()
 			}
-			orders.Ready()
 		}()
 	}}.Run(context.Background()))
 }
