@@ -31,7 +31,7 @@ func (s *Source) RoundTrip() time.Duration {
 // probe times a fence behind the queued acks, if the window is automatic and one is due.
 func (c *conn) probe() {
 	r := &c.roundTrip
-	if !c.out.acks || c.window.workers == 0 || r.pending || c.state != connOpen {
+	if c.window.workers == 0 || r.pending || c.state != connOpen || !c.out.holdsAck() {
 		return
 	}
 	now := time.Now()

@@ -20,7 +20,6 @@ type requests struct {
 	credit   bool
 	runs     []frame.VerdictRun
 	verdicts uint64 // in runs, without lease extensions
-	acks     bool   // some of those are acks
 	seek     *transportpb.Seek
 	stop     bool
 }
@@ -32,7 +31,6 @@ func (q *requests) add(r frame.VerdictRun) {
 	if r.Kind != core.VerdictExtend {
 		q.verdicts += r.Count
 	}
-	q.acks = q.acks || r.Kind == core.VerdictAck
 	if n := len(q.runs); n > 0 {
 		last := &q.runs[n-1]
 		if last.First+last.Count == r.First && last.First != 0 && last.Kind == r.Kind && last.Delay == r.Delay &&
@@ -42,6 +40,10 @@ func (q *requests) add(r frame.VerdictRun) {
 		}
 	}
 	q.runs = append(q.runs, r)
+}
+
+func (q *requests) holdsAck() bool {
+	return slices.ContainsFunc(q.runs, func(r frame.VerdictRun) bool { return r.Kind == core.VerdictAck })
 }
 
 func (q *requests) holdsVerdict(id uint64) bool {
