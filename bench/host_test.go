@@ -121,7 +121,8 @@ func BenchmarkLatency(b *testing.B) {
 		done := make(chan struct{})
 		sub := s.generate(source.Options{Size: payloadSize, Every: core.Duration(time.Millisecond)})
 		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
-			if delays = append(delays, time.Since(m.Published())); len(delays) == s.n {
+			delays = append(delays, time.Since(m.Published()))
+			if len(delays) == s.n {
 				close(done)
 			}
 			return nil

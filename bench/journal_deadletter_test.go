@@ -92,7 +92,8 @@ func (s *sample) findDeadLetters(j letterJournal, n int) {
 		s.check(err)
 		groups, err := j.admin.DeadLetterGroups(s.ctx, f)
 		s.check(err)
-		if delays[i] = time.Since(start); len(page) != 1 || len(groups) != 1 {
+		delays[i] = time.Since(start)
+		if len(page) != 1 || len(groups) != 1 {
 			s.Fatalf("got %d letters in %d groups, want one", len(page), len(groups))
 		}
 	}

@@ -65,7 +65,8 @@ func natsPublish(s *sample, address, subject string) {
 				s.Fatal(s.ctx.Err())
 			}
 		}
-		if *slot = nil; i < s.n {
+		*slot = nil
+		if i < s.n {
 			var err error
 			*slot, err = js.PublishAsync(subject, payload)
 			s.check(err)

@@ -62,7 +62,8 @@ func (p *consumerProgram) read(word string) reading {
 func (p *consumerProgram) finish(ordered bool) (wait time.Duration) {
 	var overtakes int
 	_, err := fmt.Sscan(p.await(workload.Done), &wait, &overtakes)
-	if p.s.check(err); ordered && overtakes > 0 {
+	p.s.check(err)
+	if ordered && overtakes > 0 {
 		p.s.Fatalf("%d messages succeeded after a later one with their key", overtakes)
 	}
 	return wait

@@ -56,7 +56,8 @@ func amqpPublish(s *sample, address, queue string) {
 			}
 			m.add(payload)
 		}
-		if *slot = nil; i < s.n {
+		*slot = nil
+		if i < s.n {
 			var err error
 			*slot, err = channel.PublishWithDeferredConfirm("", queue, true, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: payload})
 			s.check(err)

@@ -107,7 +107,8 @@ func (c *Cursor) skipToCleanup(s *Step) (Step, bool) {
 	c.willRedeliver = true
 	from := c.current
 	if s.Do.isVerdict() {
-		if from = s.Else; from == 0 {
+		from = s.Else
+		if from == 0 {
 			return c.end()
 		}
 	}

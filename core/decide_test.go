@@ -265,7 +265,8 @@ func TestCursorSendsAgain(t *testing.T) {
 		if s.Do != core.ActPublish {
 			return core.ResultDone
 		}
-		if n++; n < 4 {
+		n++
+		if n < 4 {
 			return core.ResultUnknown
 		}
 		return core.ResultTransient

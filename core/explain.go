@@ -280,7 +280,8 @@ func (e *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
 		}
 		n := -1
 		failedPath := plan.Path(func(Step) Result {
-			if n++; n == i {
+			n++
+			if n == i {
 				return r
 			}
 			return ResultDone

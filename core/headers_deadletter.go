@@ -57,7 +57,8 @@ type DeadLetter struct {
 
 func (d *DeadLetter) appendHeaders(dst Headers) Headers {
 	addText := func(name, value string, limit int) {
-		if value = oneLine(value, limit); value != "" {
+		value = oneLine(value, limit)
+		if value != "" {
 			dst = append(dst, Header{Name: name, Value: []byte(value)})
 		}
 	}

@@ -29,7 +29,8 @@ func spentActsLikeAttemptLimit(s *decision) string {
 		}
 	}
 	var plan core.Plan
-	if core.Decide(&p, &c, &plan); plan != s.plan {
+	core.Decide(&p, &c, &plan)
+	if plan != s.plan {
 		return "at the cap it is " + plan.String()
 	}
 	return ""
@@ -50,7 +51,8 @@ func timeLimitActsLikeAttemptLimit(s *decision) string {
 		}
 	}
 	var plan core.Plan
-	if core.Decide(&p, &c, &plan); plan != s.plan {
+	core.Decide(&p, &c, &plan)
+	if plan != s.plan {
 		return "under a cap it is " + plan.String()
 	}
 	return ""

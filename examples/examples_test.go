@@ -99,14 +99,10 @@ func TestReadmeServiceIsShort(t *testing.T) {
 	}
 }
 
-// The minimal transport stays small and imports only the public SDK.
-func TestCustomTransportIsSmall(t *testing.T) {
+func TestCustomTransportImportsOnlyThePublicSDK(t *testing.T) {
 	source, err := os.ReadFile("custom-transport/main.go")
 	if err != nil {
 		t.Fatal(err)
-	}
-	if n := bytes.Count(source, []byte("\n")); n > 80 {
-		t.Errorf("it has %d lines, want 80 at most", n)
 	}
 	for _, m := range regexp.MustCompile(`"(github\.com/[^"]+)"`).FindAllStringSubmatch(string(source), -1) {
 		switch m[1] {

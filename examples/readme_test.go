@@ -24,7 +24,8 @@ func pageScript(t *testing.T, page string) (script, want string) {
 	t.Helper()
 	var commands, output strings.Builder
 	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, page), -1) {
-		switch kind, body := m[1], m[2]; kind {
+		kind, body := m[1], m[2]
+		switch kind {
 		case "sh":
 			// The test targets would run this test again, so only check that they exist.
 			body = regexp.MustCompile(`(?m)^make (test\S*)`).ReplaceAllString(body, "grep -q '^$1:' Makefile")

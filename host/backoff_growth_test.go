@@ -43,7 +43,8 @@ func TestBackoffGrows(t *testing.T) {
 						rules = append(rules, host.MaxAttempts(9))
 					}
 					host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
-						if runs = append(runs, time.Since(begun).Round(time.Millisecond)); len(runs) < 5 {
+						runs = append(runs, time.Since(begun).Round(time.Millisecond))
+						if len(runs) < 5 {
 							return errors.New("not yet")
 						}
 						return nil

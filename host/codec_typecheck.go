@@ -81,7 +81,8 @@ func (seen jsonTypeWalker) findUnsupported(t reflect.Type, path string) (field s
 			if path != "" {
 				fieldPath = path + "." + fieldPath
 			}
-			if field, unsupported = seen.findUnsupported(f.typ, fieldPath); unsupported != nil {
+			field, unsupported = seen.findUnsupported(f.typ, fieldPath)
+			if unsupported != nil {
 				return field, unsupported
 			}
 		}

@@ -137,7 +137,8 @@ func TestOptionalEndpointThatIsDownAtStart(t *testing.T) {
 		q := newQueues()
 		tries := 0
 		q.connected = func(context.Context, []byte) error {
-			if tries++; tries < 3 {
+			tries++
+			if tries < 3 {
 				return unavailable("no broker")
 			}
 			return nil
@@ -170,7 +171,8 @@ func TestEndpointThatNeverRestarts(t *testing.T) {
 		s := newService(host.WithDrainLimit(time.Second))
 		n := 0
 		host.Handle(attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
-			if n++; n == 2 {
+			n++
+			if n == 2 {
 				<-ctx.Done()
 			}
 			return nil
@@ -287,7 +289,8 @@ func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
 		crashed := make(chan struct{})
 		runs := 0
 		host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
-			if runs++; runs == 1 {
+			runs++
+			if runs == 1 {
 				<-crashed
 			}
 			return nil

@@ -73,7 +73,8 @@ func (s *hostStorm) begin(keyed bool, ms ...*host.Message[[]byte]) func() {
 		keys[stormKey(m.Value)] = true
 	}
 	for k := range keys {
-		if s.busy[k]++; s.busy[k] > 1 && keyed {
+		s.busy[k]++
+		if s.busy[k] > 1 && keyed {
 			s.wrong = append(s.wrong, "key "+k+" is handled twice at once")
 		}
 	}
@@ -91,7 +92,8 @@ func (s *hostStorm) judge(m *host.Message[[]byte]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := string(m.Value)
-	if s.tries[p]++; s.tries[p] > 4 {
+	s.tries[p]++
+	if s.tries[p] > 4 {
 		s.done[p] = true
 		return nil
 	}

@@ -98,7 +98,8 @@ func (a *attachedEndpoint) reconfigure(ctx context.Context, p process.Generation
 			found = append(found, pluginFinding(a.subs[i].newFinding(), f, nil))
 		}
 	}
-	if found = errorsOnly(found); len(found) > 0 {
+	found = errorsOnly(found)
+	if len(found) > 0 {
 		return &refusedError{found}
 	}
 	return nil
@@ -128,7 +129,8 @@ func (a *attachedEndpoint) setAddresses(g *generation, all []string) {
 		a.log.Warn("ignoring plugin addresses that are unprintable or exceed the protocol's limits",
 			"generation", g.Generation.Generation(), "addresses", ignored)
 	}
-	if g.addresses = kept; len(kept) > 0 {
+	g.addresses = kept
+	if len(kept) > 0 {
 		a.log.Info("endpoint is listening", "generation", g.Generation.Generation(), "addresses", kept)
 	}
 }
@@ -236,7 +238,8 @@ func (s *servedSubscription) startStream(ctx context.Context, g *generation) (*s
 		profiles = s.profiles
 	}
 	found := s.checkWithinDeclared(profiles)
-	if found = append(found, errorsOnly(s.checkPolicy(profiles, nil))...); len(found) > 0 {
+	found = append(found, errorsOnly(s.checkPolicy(profiles, nil))...)
+	if len(found) > 0 {
 		return nil, &refusedError{found}
 	}
 	return &stream.Attachment{

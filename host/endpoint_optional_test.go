@@ -47,7 +47,8 @@ func TestOptionalEndpointNeverComesUp(t *testing.T) {
 		var there atomic.Bool
 		side := newQueues()
 		side.connected = func(context.Context, []byte) error {
-			if tries.Add(1); there.Load() {
+			tries.Add(1)
+			if there.Load() {
 				return nil
 			}
 			return unavailable("no broker")

@@ -21,7 +21,8 @@ func ExampleBackoff() {
 	shop := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil)
 	tries := 0
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
-		if tries++; tries < 5 {
+		tries++
+		if tries < 5 {
 			return errors.New("the till is busy")
 		}
 		return nil

@@ -93,7 +93,8 @@ func TestBatchesThatThrow(t *testing.T) {
 				calls := 0
 				host.HandleBatch(attach(s.Host, "in", in).Subscription("orders"), 2, time.Second,
 					func(ctx context.Context, ms []*host.Message[[]byte]) []error {
-						if calls++; calls > 1 {
+						calls++
+						if calls > 1 {
 							return nil
 						}
 						return c.handle(ctx)

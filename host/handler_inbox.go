@@ -93,7 +93,8 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 		}
 		return err
 	}
-	if om.fillAck(e, result); result.Outcome.Kind != core.OutcomeAck {
+	om.fillAck(e, result)
+	if result.Outcome.Kind != core.OutcomeAck {
 		return nil
 	}
 	messages := make([]shared.Outgoing, len(result.Publishes))

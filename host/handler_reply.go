@@ -73,7 +73,8 @@ func ReplyTo(d core.Destination) Rule {
 // waiting there.
 func ReplyOn(e *Endpoint) Rule {
 	return Rule{"ReplyOn", caller(), func(s *ruleSet) *problem {
-		if s.replyOn = e; e == nil {
+		s.replyOn = e
+		if e == nil {
 			return &problem{"names no endpoint", "pass the endpoint that the requests arrive on"}
 		}
 		return nil

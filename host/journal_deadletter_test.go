@@ -41,13 +41,15 @@ func newLetterStore(t *testing.T, n int) *letterStore {
 }
 
 func (s *letterStore) check(err error) {
-	if s.t.Helper(); err != nil {
+	s.t.Helper()
+	if err != nil {
 		s.t.Fatal(err)
 	}
 }
 
 func (s *letterStore) expect(want string, got ...any) {
-	if s.t.Helper(); fmt.Sprintln(got...) != want+"\n" {
+	s.t.Helper()
+	if fmt.Sprintln(got...) != want+"\n" {
 		s.t.Fatalf("\ngot  %swant %s", fmt.Sprintln(got...), want)
 	}
 }

@@ -93,10 +93,12 @@ func TestStoredRetriesAreNotBoundByTheWaitingLimits(t *testing.T) {
 		}
 		stopAtOnce(t, s)
 		serveOrders(t, q, acks, opts...)
-		if time.Sleep(58 * time.Second); len(q.took("orders")) != n {
+		time.Sleep(58 * time.Second)
+		if len(q.took("orders")) != n {
 			t.Error("copies were published before they were due")
 		}
-		if time.Sleep(3 * time.Second); len(q.took("orders")) != 2*n || storedRows(t, j) != 0 {
+		time.Sleep(3 * time.Second)
+		if len(q.took("orders")) != 2*n || storedRows(t, j) != 0 {
 			t.Errorf("%d copies and %d rows, want %d and 0", len(q.took("orders"))-n, storedRows(t, j), n)
 		}
 	})
@@ -113,7 +115,8 @@ func TestFullWaitingLimitsAreReported(t *testing.T) {
 		if got := s.log.lines("level=WARN", "code=L-FULL", "journal"); len(got) != 1 {
 			t.Errorf("got %q, want one warning", got)
 		}
-		if time.Sleep(2 * time.Hour); s.Health().Reason != "" {
+		time.Sleep(2 * time.Hour)
+		if s.Health().Reason != "" {
 			t.Errorf("reason = %q with room again", s.Health().Reason)
 		}
 	})
@@ -133,7 +136,8 @@ func TestFailingPlainJournalMakesTheHostUnready(t *testing.T) {
 		}
 		d.broken = false
 		q.put("orders", "two")
-		if synctest.Wait(); !s.Health().Ready {
+		synctest.Wait()
+		if !s.Health().Ready {
 			t.Error("not ready after a successful write")
 		}
 	})
@@ -181,7 +185,8 @@ func TestRestoredRetryKeepsItsDedupIDAndPublishLimit(t *testing.T) {
 		q.put("orders", "one")
 		stopAtOnce(t, serveOrders(t, q, retryOnceAfter(time.Second), host.WithJournal(j)))
 		s := serveOrders(t, q, acks, host.WithJournal(j), host.WithPublishLimit(3*time.Second))
-		if time.Sleep(5 * time.Second); s.Health().Parked != 1 {
+		time.Sleep(5 * time.Second)
+		if s.Health().Parked != 1 {
 			t.Errorf("not parked at the publish limit: %+v", s.Health())
 		}
 		if _, empty := ids.Load(""); empty {
@@ -221,7 +226,8 @@ func TestFailedPublishesAreKeptAndTriedAgain(t *testing.T) {
 					return nil
 				}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 				s.run(t)
-				if time.Sleep(10 * time.Second); s.Health().Parked != 1 || len(q.left("orders")) != 0 {
+				time.Sleep(10 * time.Second)
+				if s.Health().Parked != 1 || len(q.left("orders")) != 0 {
 					t.Errorf("want the original acked and the copy parked: %+v", s.Health())
 				}
 				time.Sleep(time.Minute)
@@ -273,11 +279,13 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 			}
 			return nil
 		}, host.WithJournal(j))
-		if time.Sleep(3 * time.Minute); copies.Load() != 0 || storedRows(t, j) != 1 {
+		time.Sleep(3 * time.Minute)
+		if copies.Load() != 0 || storedRows(t, j) != 1 {
 			t.Errorf("after the lease: %d copies and %d rows, want 0 and 1", copies.Load(), storedRows(t, j))
 		}
 		crashLoopback(s, q)
-		if time.Sleep(30 * time.Second); copies.Load() != 2 || storedRows(t, j) != 0 {
+		time.Sleep(30 * time.Second)
+		if copies.Load() != 2 || storedRows(t, j) != 0 {
 			t.Errorf("after the crash: %d copies and %d rows, want 2 and 0", copies.Load(), storedRows(t, j))
 		}
 	})
@@ -325,7 +333,8 @@ func TestRedeliveriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
 			s.Crash("in")
 			time.Sleep(10 * time.Second)
 		}
-		if time.Sleep(15 * time.Second); j.added.Load() != 1 || len(q.left("orders")) != 0 {
+		time.Sleep(15 * time.Second)
+		if j.added.Load() != 1 || len(q.left("orders")) != 0 {
 			t.Errorf("%d entries written with %v unacked, want 1 and none", j.added.Load(), q.left("orders"))
 		}
 	})
@@ -363,7 +372,8 @@ func TestPluginRestartDoesNotResendLoopbackCopiesThatTheHostHolds(t *testing.T) 
 		}, host.WithJournal(j))
 		time.Sleep(2 * time.Second)
 		crashLoopback(s, q)
-		if time.Sleep(time.Minute); len(q.took("orders")) != 4 || storedRows(t, j) != 0 {
+		time.Sleep(time.Minute)
+		if len(q.took("orders")) != 4 || storedRows(t, j) != 0 {
 			t.Errorf("%d copies and %d rows, want 2 and 0", len(q.took("orders"))-2, storedRows(t, j))
 		}
 	})
@@ -391,7 +401,8 @@ func TestInconclusiveForwardIsRetriedWithAJournal(t *testing.T) {
 		s := newService(host.WithJournal(openSQLite(t)))
 		host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks, host.Forward(attach(s.Host, "out", far).To("done")), host.MaxAttempts(3))
 		s.run(t)
-		if time.Sleep(time.Second); len(far.took("done")) != 1 {
+		time.Sleep(time.Second)
+		if len(far.took("done")) != 1 {
 			t.Errorf("forwarded %v, want the message once", far.took("done"))
 		}
 	})

@@ -57,7 +57,8 @@ func (j *markedJournal) setCrashed(crashed bool) (was bool) {
 // crashOn returns a handler that takes a second, or ends the host halfway for the payload "boom".
 func (j *markedJournal) crashOn(r *localRig) host.Handler[[]byte] {
 	return func(ctx context.Context, m *rawMessage) error {
-		if time.Sleep(time.Second / 2); string(m.Value) == "boom" {
+		time.Sleep(time.Second / 2)
+		if string(m.Value) == "boom" {
 			j.setCrashed(true)
 			r.Abort()
 		}
@@ -74,7 +75,8 @@ func (j *markedJournal) restartUntilStable(r *localRig, declare func()) (crashes
 	for ; crashes < 10; crashes++ {
 		declare()
 		r.run(r.t)
-		if r.after(2 * time.Minute); !j.setCrashed(false) {
+		r.after(2 * time.Minute)
+		if !j.setCrashed(false) {
 			break
 		}
 	}

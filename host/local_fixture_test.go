@@ -105,7 +105,8 @@ func (r *localRig) after(d time.Duration) []string {
 }
 
 func (r *localRig) expect(want string, got ...any) {
-	if r.t.Helper(); fmt.Sprintln(got...) != want+"\n" {
+	r.t.Helper()
+	if fmt.Sprintln(got...) != want+"\n" {
 		r.t.Fatalf("\ngot  %swant %s\n%s", fmt.Sprintln(got...), want, r.log.text())
 	}
 }

@@ -168,7 +168,8 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 				}
 				handler := func(_ context.Context, m *rawMessage) error {
 					time.Sleep(time.Duration(draw(3)) * time.Millisecond)
-					switch delay := time.Duration(draw(300)) * time.Millisecond; draw(40) {
+					delay := time.Duration(draw(300)) * time.Millisecond
+					switch draw(40) {
 					case 0, 1:
 						return host.RetryAfter(delay, nil)
 					case 2:
@@ -212,7 +213,8 @@ func TestVoidedFailFastDoesNotStopTheSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, calls := newLocalRig(t, acksOnly(), false), 0
 		r.start(func(context.Context, *rawMessage) error {
-			if calls++; calls > 1 {
+			calls++
+			if calls > 1 {
 				return nil
 			}
 			time.Sleep(time.Second)

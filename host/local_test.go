@@ -56,7 +56,8 @@ func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
 		m := hosttest.Text("a!1").With("x", "1").With("x", "\x00")
 		m.Name = "orders/eu"
 		r.broker.Deliver("orders", m)
-		if r.after(time.Second); len(seen) != 2 || seen[0] != seen[1] || !strings.HasPrefix(seen[0], "orders/eu ") {
+		r.after(time.Second)
+		if len(seen) != 2 || seen[0] != seen[1] || !strings.HasPrefix(seen[0], "orders/eu ") {
 			t.Errorf("attempts saw %q", seen)
 		}
 	})

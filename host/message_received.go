@@ -35,7 +35,8 @@ type receivedMessage struct {
 // borrowFrom fills r from d without copying the bytes.
 func (r *receivedMessage) borrowFrom(d *settlement.Delivery) {
 	r.message, r.position, r.attempt, r.snoozes, r.last = d.Message, d.Position, d.Number, uint32(d.Snoozes), d.Last
-	if r.published = 0; !d.Published.IsZero() {
+	r.published = 0
+	if !d.Published.IsZero() {
 		r.published = d.Published.UnixNano()
 	}
 }
@@ -52,7 +53,8 @@ func (r *receivedMessage) copyBytes() {
 	}
 	block := make([]byte, 0, size)
 	move := func(b *[]byte) {
-		if at := len(block); *b != nil {
+		at := len(block)
+		if *b != nil {
 			block = append(block, *b...)
 			*b = slices.Clip(block[at:])
 		}

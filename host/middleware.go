@@ -63,7 +63,8 @@ func buildChain(ms []middlewareEntry, handler Next) (next Next, found []Finding)
 			continue // already reported by the rule
 		}
 		var c *problem
-		if next, c = m.apply(next); c != nil {
+		next, c = m.apply(next)
+		if c != nil {
 			return nil, []Finding{{Option: "Middleware", Message: c.message, Fix: c.fix, Places: locationStrings(m.location)}}
 		}
 	}
@@ -81,7 +82,8 @@ func (m *middlewareEntry) apply(inner Next) (next Next, c *problem) {
 			}
 		}
 	}()
-	if next = m.wrap(inner); next == nil {
+	next = m.wrap(inner)
+	if next == nil {
 		return nil, &problem{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
 	}
 	return next, nil

@@ -47,7 +47,8 @@ func (g *nextGuard) begin() error {
 func (g *nextGuard) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.running--; g.running > 0 {
+	g.running--
+	if g.running > 0 {
 		return
 	}
 	g.cancels = nil

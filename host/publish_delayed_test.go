@@ -180,7 +180,8 @@ func TestShutdownFailsUnstoredDelayedPublishes(t *testing.T) {
 			j.broken.Store(true)
 			pending := async(t, p, "one", host.WithDelay(time.Hour))
 			synctest.Wait()
-			if s.stop(); abort {
+			s.stop()
+			if abort {
 				s.Abort()
 			}
 			_ = s.result(t)

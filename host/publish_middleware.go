@@ -88,7 +88,8 @@ func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *prob
 		if ms[i] == nil {
 			return nil, &problem{"has nil middleware", "remove it"}
 		}
-		if next = ms[i](next); next == nil {
+		next = ms[i](next)
+		if next == nil {
 			return nil, &problem{"has middleware that returns no function", "return next if there is nothing to do"}
 		}
 	}

@@ -172,7 +172,8 @@ func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, outboxD
 	}
 	for q.first != nil && q.first.decided {
 		n := q.first
-		if q.first = n.next; q.first == nil {
+		q.first = n.next
+		if q.first == nil {
 			q.last = nil
 		}
 		n.dequeued, n.next = true, nil

@@ -90,7 +90,8 @@ func (p *publisher) apply(opts []PublisherOption) {
 		}
 	}
 	var c *problem
-	if _, c = publishChain(p.middleware); c != nil {
+	_, c = publishChain(p.middleware)
+	if c != nil {
 		report("PublishMiddleware", c, given["PublishMiddleware"])
 		return
 	}

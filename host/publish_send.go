@@ -190,7 +190,8 @@ func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *fra
 // return to the pool.
 func (p *publisher) publishSync(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, limit time.Duration) (_ Receipt, err error, reusable bool) {
 	var expired <-chan time.Time
-	if op.timeout = limit; limit > 0 {
+	op.timeout = limit
+	if limit > 0 {
 		t := time.NewTimer(limit)
 		defer t.Stop()
 		expired = t.C
@@ -206,7 +207,8 @@ func (p *publisher) publishAsync(ctx context.Context, dest *boundDestination, ou
 	op := &pending.op
 	var expired <-chan time.Time
 	var began time.Time
-	if op.timeout = limit; limit > 0 {
+	op.timeout = limit
+	if limit > 0 {
 		began = time.Now()
 		t := time.NewTimer(limit)
 		defer t.Stop()

@@ -72,7 +72,8 @@ func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts
 			opt(&s)
 		}
 	}
-	switch to = s.destination(to); {
+	to = s.destination(to)
+	switch {
 	case s.err != nil:
 		return notSentError(to, s.err)
 	case to.Endpoint == "" || to.Name == "":

@@ -20,7 +20,8 @@ func blockedWaitReady(t *testing.T, s *service) <-chan error {
 	t.Helper()
 	result := make(chan error, 1)
 	go func() { result <- s.WaitReady(t.Context()) }()
-	if synctest.Wait(); len(result) > 0 {
+	synctest.Wait()
+	if len(result) > 0 {
 		t.Fatalf("WaitReady returned %v before the host was ready", <-result)
 	}
 	return result

@@ -135,7 +135,8 @@ func (req *request) bind(ctx context.Context) (err error) {
 	case !a.spec.GetRequests():
 		return ErrNoRequests
 	}
-	if req.bound, err = a.lookUpDestination(ctx, req.to); ctx.Err() != nil {
+	req.bound, err = a.lookUpDestination(ctx, req.to)
+	if ctx.Err() != nil {
 		return contextError(ctx)
 	}
 	return err

@@ -108,7 +108,8 @@ func (r *scenario) wanted(cell string) map[string]string {
 			want[strings.TrimPrefix(label, "e")+"#1"] = steps
 		}
 	}
-	if first := r.payloads[0][:1] + "#1"; all != "" {
+	first := r.payloads[0][:1] + "#1"
+	if all != "" {
 		want[first] = all + want[first]
 	}
 	return want

@@ -78,7 +78,8 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 		if r != AsDeadLetter && r != NeverRetry {
 			return
 		}
-		if failures = append(failures, failure); !slices.Contains(f.Places, string(at)) {
+		failures = append(failures, failure)
+		if !slices.Contains(f.Places, string(at)) {
 			f.Places = append(f.Places, locationStrings(at)...)
 		}
 	}

@@ -100,7 +100,8 @@ func (s *servedSubscription) registration() *transportpb.Registration {
 		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
 		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig()).Messages, math.MaxUint32)),
 	}
-	if rules := s.rules(); !s.localByRule() {
+	if !s.localByRule() {
+		rules := s.rules()
 		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.formatDestination(rules.retryTo)
 		r.Backoff, r.Elapsed = int64(rules.backoff.longest), int64(rules.maxElapsed)
 	}

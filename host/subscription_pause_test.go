@@ -75,7 +75,8 @@ func TestTrippedHostDoesNotEnd(t *testing.T) {
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		handled := 0
 		host.Handle(in.Subscription("shipped"), func(_ context.Context, m *host.Message[[]byte]) error {
-			if handled++; handled == 1 {
+			handled++
+			if handled == 1 {
 				return errors.New("no")
 			}
 			return nil

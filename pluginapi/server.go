@@ -230,7 +230,8 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		return nil, f
 	}
 	s.mu.Lock()
-	if closed = s.closed; !closed {
+	closed = s.closed
+	if !closed {
 		s.conn = conn
 	}
 	s.mu.Unlock()

@@ -191,7 +191,8 @@ func (s *server) tryRegister(id uint32, sub *subscription) (old *subscription, e
 	if s.closed {
 		return nil, closedFault("subscribe")
 	}
-	if old = s.subs[id]; old == nil {
+	old = s.subs[id]
+	if old == nil {
 		s.subs[id] = sub
 	}
 	return old, nil

@@ -60,7 +60,8 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 				if uint64(len(held)) >= window.Messages || bytes >= window.Bytes {
 					rt.Fatalf("delivery %d came with %d messages and %d bytes outstanding, window %+v", d.ID, len(held), bytes, window)
 				}
-				if last++; d.ID != last {
+				last++
+				if d.ID != last {
 					rt.Fatalf("delivery has id %d, want %d", d.ID, last)
 				}
 				held = append(held, d)

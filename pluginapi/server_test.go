@@ -323,10 +323,12 @@ func TestWrongSettings(t *testing.T) {
 	if d := cmp.Diff(want, f.GetDiagnostics(), protocmp.Transform()); d != "" {
 		t.Errorf("diagnostics (-want +got):\n%s", d)
 	}
-	if f = configure(`{"url":"refused"}`); f.GetCode() != transportpb.FaultCode_FAULT_CODE_INVALID {
+	f = configure(`{"url":"refused"}`)
+	if f.GetCode() != transportpb.FaultCode_FAULT_CODE_INVALID {
 		t.Errorf("error of the transport: %v", f)
 	}
-	if f = configure(`{"url":"u","token":"t"}`); f != nil || got.Token.Reveal() != "t" {
+	f = configure(`{"url":"u","token":"t"}`)
+	if f != nil || got.Token.Reveal() != "t" {
 		t.Errorf("right settings: %v, bound %q", f, got.URL)
 	}
 }
@@ -350,7 +352,8 @@ func TestConnectFails(t *testing.T) {
 	var resumes []string
 	tr.connect = func(resume []byte) error {
 		resumes = append(resumes, string(resume))
-		switch tries++; tries {
+		tries++
+		switch tries {
 		case 1:
 			return &core.Fault{Code: core.FaultUnavailable, Message: "not yet", Transient: true}
 		case 2:

@@ -85,7 +85,8 @@ func (c *cumulative) track(deliveries []Delivery) {
 	for i := range deliveries {
 		d, n := &deliveries[i], &nodes[i]
 		if list == nil || list.scope != d.Scope {
-			if list = c.scopes[d.Scope]; list == nil {
+			list = c.scopes[d.Scope]
+			if list == nil {
 				list = &ackList{scope: d.Scope}
 				c.scopes[d.Scope] = list
 			}

@@ -70,7 +70,8 @@ func TestHeldPassesOn(t *testing.T) {
 		if d := cmp.Diff([][]any{{"b"}, {"z"}}, [][]any{src.released, src.late}); d != "" {
 			t.Errorf("passed on (-want +got):\n%s", d)
 		}
-		if p.stopper.StopIntake(); src.stops != 1 {
+		p.stopper.StopIntake()
+		if src.stops != 1 {
 			t.Errorf("told %d times that intake has stopped", src.stops)
 		}
 		if err := sub.Close(t.Context()); err != nil {
@@ -97,10 +98,12 @@ func TestCumulativePassesOn(t *testing.T) {
 	if _, err := sub.Receive(t.Context(), Room{Messages: 9, Bytes: 9}); err != nil {
 		t.Fatal(err)
 	}
-	if p.stopper.StopIntake(); src.stops != 1 {
+	p.stopper.StopIntake()
+	if src.stops != 1 {
 		t.Errorf("told %d times that intake has stopped", src.stops)
 	}
-	if p.finisher.Finish(t.Context(), []any{3}); len(src.ended) != 1 {
+	p.finisher.Finish(t.Context(), []any{3})
+	if len(src.ended) != 1 {
 		t.Errorf("told at the end of %v", src.ended)
 	}
 	p.releaser.Release([]any{1})

@@ -101,7 +101,8 @@ func (b *bench) NextRetry(*rivertype.JobRow) time.Time { return time.Now().Add(b
 func (b *bench) failOnce(ctx context.Context) []time.Duration {
 	first, failed := sync.OnceFunc(begin), errors.New("failed")
 	client := b.client(func(_ context.Context, job *river.Job[order]) error {
-		if first(); job.Attempt == 1 {
+		first()
+		if job.Attempt == 1 {
 			return failed
 		}
 		return nil

@@ -112,7 +112,8 @@ func (h *Handler) Handle(o *Order) error {
 		h.overtakes++
 	}
 	*s, c.latest = succeeded, max(c.latest, o.Number)
-	switch h.succeeded++; h.succeeded {
+	h.succeeded++
+	switch h.succeeded {
 	case n / 5:
 		h.report(Warm)
 	case n - n/5:

@@ -52,7 +52,8 @@ func dlqJSON[T any](t *testing.T, args ...string) (result T) {
 
 func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -102,8 +103,9 @@ func TestReplayShowsWhyItWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	errs.waitFor(t, "Press Ctrl-C")
-	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); cmd.ProcessState.ExitCode() != 130 {
-		t.Errorf("got %v, want status 130", err)
+	ended := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())
+	if cmd.ProcessState.ExitCode() != 130 {
+		t.Errorf("got %v, want status 130", ended)
 	}
 	if want := `1 waiting for a retry; the first is due at \S+ \(in \d+m\d+s\) and failed with: .*status 1`; !regexp.MustCompile(want).MatchString(errs.String()) {
 		t.Errorf("got %q, want %s", errs, want)

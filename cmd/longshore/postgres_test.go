@@ -49,7 +49,8 @@ func (r replica) post(t *testing.T, route string, want int) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); response.StatusCode != want {
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode != want {
 		t.Fatalf("%s: got %d %s, want %d", route, response.StatusCode, text, want)
 	}
 }

@@ -95,7 +95,8 @@ type jammed struct {
 }
 
 func (j *jammed) Write(p []byte) (int, error) {
-	if j.times--; j.times >= 0 {
+	j.times--
+	if j.times >= 0 {
 		return 0, errors.New("out of paper")
 	}
 	return j.Builder.Write(p)

@@ -72,8 +72,11 @@ func (q *queue) Settle(_ context.Context, vs []api.Verdict) []api.Result {
 	for _, v := range vs {
 		if v.Kind == core.VerdictRequeue {
 			q.waiting <- v.Handle.(int)
-		} else if q.open--; q.open == 0 {
-			close(q.waiting)
+		} else {
+			q.open--
+			if q.open == 0 {
+				close(q.waiting)
+			}
 		}
 	}
 	return slices.Repeat([]api.Result{{Status: api.ResultDone}}, len(vs))

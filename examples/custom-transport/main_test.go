@@ -24,7 +24,8 @@ func TestServiceOnTheTransport(t *testing.T) {
 		out := h.Endpoint("out", b.Plugin(), nil)
 		began, took := time.Now(), time.Duration(0)
 		host.Handle(numbers.Subscription("numbers"), func(_ context.Context, m *host.Message[int]) error {
-			if took = time.Since(began); m.Value == 3 && took < time.Minute {
+			took = time.Since(began)
+			if m.Value == 3 && took < time.Minute {
 				return host.RetryAfter(time.Hour, errors.New("three is late"))
 			}
 			m.Replace(fmt.Append(nil, m.Value*m.Value))

@@ -143,7 +143,8 @@ func TestConsumersLeave(t *testing.T) {
 	publish(dead, text("s", "x"), text("s", "y"))
 	x, y := r.next(), r.next()
 	r.settle(y, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
-	if y = r.next(); y.Attempt != 2 {
+	y = r.next()
+	if y.Attempt != 2 {
 		t.Fatalf("attempt %d, want 2", y.Attempt)
 	}
 	r.expire(x)

@@ -96,7 +96,8 @@ func entriesOf(reply any) ([]entry, error) {
 		}
 		e := &entries[i]
 		e.id, _ = parts[0].(string)
-		if e.count = 1; len(parts) > 2 {
+		e.count = 1
+		if len(parts) > 2 {
 			e.count, _ = parts[2].(int64)
 		}
 		if e.fields, err = listOf[string](parts[1]); err != nil || e.id == "" || e.count == 0 {

@@ -44,7 +44,8 @@ func (f *fixture) pages(route, field string) (pages [][]any) {
 		var p page[map[string]any]
 		f.decode("GET /api/v1/"+route+separator+"limit=2&after="+after, &p)
 		pages = append(pages, mapSlice(p.Items, func(item map[string]any) any { return item[field] }))
-		if after = p.NextAfter; after == "" {
+		after = p.NextAfter
+		if after == "" {
 			return pages
 		}
 	}

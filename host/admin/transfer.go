@@ -59,7 +59,8 @@ func (a deadLetterAPI) export(w http.ResponseWriter, r *http.Request) {
 	n := 0
 	for p := (journal.Page{Limit: maxPageSize}); err == nil; {
 		var letters []journal.DeadLetter
-		if letters, err = a.journal.DeadLetters(r.Context(), filter, p); len(letters) == 0 {
+		letters, err = a.journal.DeadLetters(r.Context(), filter, p)
+		if len(letters) == 0 {
 			break
 		}
 		for i := 0; err == nil && i < len(letters); i++ {

@@ -129,7 +129,8 @@ func TestHostEndsByItself(t *testing.T) {
 				in := h.Endpoint("in", b.Plugin(hosttest.DelayQueue()), nil)
 				tries := 0
 				host.Handle(in.Subscription("a"), func(context.Context, *host.Message[[]byte]) error {
-					if tries++; tries < 3 {
+					tries++
+					if tries < 3 {
 						return host.RetryAfter(time.Hour, nil)
 					}
 					return nil
@@ -301,7 +302,8 @@ func TestHostThatHasCaughtUpWaitsForItsCopies(t *testing.T) {
 		out := h.Endpoint("out", host.Plugin{Name: "x"}, nil)
 		var attempts []uint64
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-			if attempts = append(attempts, m.Attempt()); len(attempts) < 3 {
+			attempts = append(attempts, m.Attempt())
+			if len(attempts) < 3 {
 				return host.RetryAfter(time.Millisecond, nil)
 			}
 			return nil

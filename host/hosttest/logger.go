@@ -59,7 +59,8 @@ func (l *multilineHandler) WithGroup(name string) slog.Handler {
 func (l *multilineHandler) Handle(ctx context.Context, r slog.Record) error {
 	var as, long []slog.Attr
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Value = a.Value.Resolve(); strings.Contains(a.Value.String(), "\n") {
+		a.Value = a.Value.Resolve()
+		if strings.Contains(a.Value.String(), "\n") {
 			long = append(long, a)
 		} else {
 			as = append(as, a)

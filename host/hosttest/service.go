@@ -147,7 +147,8 @@ func (s *Service) Wait() {
 	s.tb.Helper()
 	pending := ""
 	ok, inTime := s.poll(s.waitTimeout(), func() bool {
-		if pending = s.pendingWork(); pending == "" {
+		pending = s.pendingWork()
+		if pending == "" {
 			pending = s.pendingWork() // check twice, because a message may have moved from the host to a broker meanwhile
 		}
 		return pending == "" || s.brokerAtLimit() != nil

@@ -107,7 +107,8 @@ func (a *Admin) searchMessageID(ctx context.Context, f Filter) stored.Search[Ent
 func pageLength(entries []Entry, limit int) int {
 	size := 0
 	for i := range entries {
-		if size += entries[i].Copy.Message.Size(); i+1 == limit || size >= stored.PageBytes {
+		size += entries[i].Copy.Message.Size()
+		if i+1 == limit || size >= stored.PageBytes {
 			return i + 1
 		}
 	}

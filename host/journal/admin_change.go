@@ -87,7 +87,8 @@ func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Resu
 					return err
 				}
 				total.Changed, total.Publishing = total.Changed+r.Changed, total.Publishing+r.Publishing
-				if end := ids[len(ids)-1]; e.newestFirst {
+				end := ids[len(ids)-1]
+				if e.newestFirst {
 					last = end - 1
 				} else {
 					after = end

@@ -66,7 +66,8 @@ func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (tota
 		if err != nil {
 			return 0, err
 		}
-		if id := groups[k]; n > 0 {
+		if n > 0 {
+			id := groups[k]
 			last[id] = max(last[id], saved)
 		}
 		added[groups[k]] += n

@@ -99,7 +99,8 @@ func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Sta
 		return nil, err
 	}
 	for i, q := range queues {
-		if q.claimed = claimed[q.id]; !isHost {
+		q.claimed = claimed[q.id]
+		if !isHost {
 			q.cursor = math.MinInt64
 		}
 		ids, due, err := d.findUnclaimed(q, neverDue, 1)

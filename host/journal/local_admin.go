@@ -67,7 +67,8 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 			ORDER BY l.held DESC, l.id`, append(lines.args, limit),
 			[]any{&k.Endpoint, &k.Subscription, &k.Key, &k.Held, &k.First, &due, &k.DeadLetter},
 			func() bool {
-				if k.Due = (time.Time{}); k.First != "" {
+				k.Due = (time.Time{})
+				if k.First != "" {
 					k.Due = time.Unix(0, due)
 				}
 				keys = append(keys, k)

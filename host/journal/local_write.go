@@ -195,7 +195,8 @@ func (d *database) addLocalLetters(letters []localretry.DeadLetter) error {
 	var pending []dlq.Letter
 	for i := range letters {
 		l := &letters[i]
-		if pending = append(pending, l.Letter); l.HoldKey == "" {
+		pending = append(pending, l.Letter)
+		if l.HoldKey == "" {
 			continue
 		}
 		if err := d.addLetters(pending); err != nil {

@@ -23,7 +23,8 @@ func difference[T any](got, want T) string {
 
 func differenceAt(path string, got, want reflect.Value) string {
 	var same bool
-	switch g, w := got.Interface(), want.Interface(); {
+	g, w := got.Interface(), want.Interface()
+	switch {
 	case got.Type() == reflect.TypeFor[time.Time]():
 		same = g.(time.Time).Sub(w.(time.Time)).Abs() < time.Second
 	case got.Type() == reflect.TypeFor[[]byte]():

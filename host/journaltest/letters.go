@@ -64,7 +64,8 @@ func (s *suite) expire(t time.Time) (total int) {
 	s.Helper()
 	for {
 		n := must(s.letters.ExpireDeadLetters(s.ctx, t))
-		if total += n; n == 0 {
+		total += n
+		if n == 0 {
 			return total
 		}
 		equal(s, "ExpireDeadLetters counts more letters than were stored", total > 2*moreThanAPage, false)

@@ -196,7 +196,10 @@ func (w *randomWalk) runNowOrCancel() {
 	for _, e := range matches {
 		if e.claimed {
 			want.Publishing++
-		} else if want.Changed++; cancel {
+			continue
+		}
+		want.Changed++
+		if cancel {
 			w.model.remove(e)
 		} else if e.Due.After(time.Now()) {
 			e.Due = must(w.admin.Get(w.ctx, e.ID)).Due

@@ -81,7 +81,8 @@ func (a admin) changeLetters(ctx context.Context, f journal.DeadLetterFilter, ch
 		ids := make(map[core.Destination][]int64)
 		c := new(condition).andIf(true, "id = ANY(?)", page)
 		if err := a.eachRow(ctx, "SELECT id, "+queueNamesSQL("l")+" FROM longshore.letters l WHERE "+c.String()+" ORDER BY id", c, []any{&id, scanText(&at.Endpoint), scanText(&at.Name)}, func() {
-			if ids[at] = append(ids[at], id); len(ids[at]) == 1 {
+			ids[at] = append(ids[at], id)
+			if len(ids[at]) == 1 {
 				sources = append(sources, at)
 			}
 		}); err != nil {

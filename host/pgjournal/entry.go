@@ -46,7 +46,8 @@ func (s *queueSet) id(local bool, endpoint, subscription string) int64 {
 	at := core.Destination{Endpoint: endpoint, Name: subscription}
 	id, ok := s.ids[at]
 	if !ok {
-		if id = s.d.copyQueueID(endpoint); local {
+		id = s.d.copyQueueID(endpoint)
+		if local {
 			id = s.d.localQueueID(endpoint, subscription)
 		}
 		s.ids[at], s.rows = id, append(s.rows, []any{id, local, []byte(endpoint), []byte(subscription)})

@@ -132,7 +132,8 @@ func (im *importer) insertLetters(b *pgx.Batch, page []sourceLetter) {
 		letters[i] = page[i].letterRow
 		letters[i].dedup = im.d.dedupValue("letter", letters[i].Key)
 		if r := im.replays[page[i].replay]; r != nil {
-			if pending[r] = append(pending[r], letters[i].dedup); len(pending[r]) == 1 {
+			pending[r] = append(pending[r], letters[i].dedup)
+			if len(pending[r]) == 1 {
 				replays = append(replays, r)
 			}
 		}

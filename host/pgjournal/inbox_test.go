@@ -55,7 +55,8 @@ func TestInboxCommitsWorkAndMessagesOnce(t *testing.T) {
 	n.start(func(ctx context.Context, m *rawMessage) error {
 		defer InboxTx(ctx).Rollback(ctx) // a habit that must do no harm
 		succeed(t, book(ctx, m), events.PublishWith(m, m.Value))
-		switch m.ReplaceAll(m.Value, m.Value); m.Attempt() {
+		m.ReplaceAll(m.Value, m.Value)
+		switch m.Attempt() {
 		case 1:
 			return InboxTx(ctx).Commit(ctx)
 		case 2:

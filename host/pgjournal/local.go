@@ -27,7 +27,8 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		if letters[i], err = d.letterRow(&l.Letter); err != nil {
 			return d.wrapError(err)
 		}
-		if letters[i].replaces = l.Replaces; l.Replaces != "" {
+		letters[i].replaces = l.Replaces
+		if l.Replaces != "" {
 			removed = append(removed, l.Replaces)
 		}
 		if l.HoldKey != "" {

@@ -113,7 +113,8 @@ func TestStartupNamesWhatIsWrong(t *testing.T) {
 func TestDueTimesFollowTheDatabasesClock(t *testing.T) {
 	var d database
 	now := time.Now()
-	if d.updateSkew(now.Add(skewTolerance/2), now); d.toDBNanos(now) != now.UnixNano() {
+	d.updateSkew(now.Add(skewTolerance/2), now)
+	if d.toDBNanos(now) != now.UnixNano() {
 		t.Error("a small difference changed the time")
 	}
 	d.updateSkew(time.Now().Add(time.Hour), now)

@@ -63,7 +63,8 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 				lanes = append(lanes, nil)
 			}
 			o := decodeOutgoing(message)
-			if o.ID, o.Lane, o.Endpoint = id, lane, endpoint; due != nil && o.Reason == "" {
+			o.ID, o.Lane, o.Endpoint = id, lane, endpoint
+			if due != nil && o.Reason == "" {
 				o.Due = d.fromDBNanos(*due)
 			}
 			lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)

@@ -119,7 +119,8 @@ func TestLocalRetriesReplaceCopiesButNotNativeRequeues(t *testing.T) {
 		n.broker.Source("orders", *source)
 		var seen calls
 		n.start(func(_ context.Context, m *rawMessage) error {
-			if seen.add("%d", m.Attempt()); m.Attempt() == 1 {
+			seen.add("%d", m.Attempt())
+			if m.Attempt() == 1 {
 				return errRefused
 			}
 			return nil
@@ -154,7 +155,8 @@ func TestKeyStaysHeldWhenItMovesToAnotherReplica(t *testing.T) {
 	pool := newPool(t)
 	var seen calls
 	handler := func(_ context.Context, m *rawMessage) error {
-		if seen.add("%s#%d", m.Value, m.Attempt()); string(m.Value) == "a1" && m.Attempt() == 1 {
+		seen.add("%s#%d", m.Value, m.Attempt())
+		if string(m.Value) == "a1" && m.Attempt() == 1 {
 			return errRefused
 		}
 		return nil
@@ -277,7 +279,8 @@ func TestReplicasAreListedAndPausedTogether(t *testing.T) {
 	orders := d.bus.Subscription("orders")
 	orders.Pause()
 	host.Handle(orders, ack)
-	if d.start(nil); !orders.Paused() {
+	d.start(nil)
+	if !orders.Paused() {
 		t.Error("an earlier ResumeAll undid the pause that a replica starts with")
 	}
 }
@@ -291,7 +294,8 @@ func TestOutageAcksNothingUnstoredAndEndsByItself(t *testing.T) {
 	n.broker.Source("payments", hosttest.Session())
 	host.Handle(n.bus.Subscription("payments"), func(context.Context, *rawMessage) error { return nil }, host.Inbox(), host.MaxAttempts(1), host.StoreDeadLetters())
 	n.start(func(_ context.Context, m *rawMessage) error {
-		if seen.add("%d", m.Attempt()); m.Attempt() == 1 {
+		seen.add("%d", m.Attempt())
+		if m.Attempt() == 1 {
 			return errRefused
 		}
 		return nil

@@ -78,7 +78,8 @@ func (c *lossyConn) Read(p []byte) (int, error) {
 }
 
 func (c *lossyConn) Close() error {
-	if c.closed.Store(true); c.dropped.Load() {
+	c.closed.Store(true)
+	if c.dropped.Load() {
 		return c.SetReadDeadline(time.Now())
 	}
 	return c.Conn.Close()

@@ -148,7 +148,8 @@ type timeScanner struct {
 }
 
 func (s *timeScanner) ScanInt64(v pgtype.Int8) error {
-	if *s.t = (time.Time{}); v.Valid {
+	*s.t = (time.Time{})
+	if v.Valid {
 		*s.t = s.d.fromDBNanos(v.Int64)
 	}
 	return nil

@@ -98,7 +98,8 @@ func parseFlags(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 func jsonFlag(flags *flag.FlagSet) *bool {
 	isJSON := new(bool)
 	flags.Func("output", "output `format`: text (the default) or json", func(format string) error {
-		if *isJSON = format == "json"; !*isJSON && format != "text" {
+		*isJSON = format == "json"
+		if !*isJSON && format != "text" {
 			return errors.New("use text or json")
 		}
 		return nil

@@ -39,7 +39,8 @@ func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) er
 		return err
 	}
 	var report doctor.Report
-	if report.CheckService(ctx, checked); *isJSON {
+	report.CheckService(ctx, checked)
+	if *isJSON {
 		return errors.Join(report.Err(*strict), term.WriteJSON(stdout, report))
 	}
 	file, _ := stdout.(*os.File)

@@ -73,7 +73,8 @@ func caseInspectReportOrder(t *Trial) {
 	}
 	for i, r := range first.GetRegistrations() {
 		m := proto.CloneOf(mirrored.GetRegistrations()[int(last)-i])
-		if m.Shares = reversedIDs(m.GetShares(), last); !eitherRejected(r, m) && !sameRegistrationReport(r, m) {
+		m.Shares = reversedIDs(m.GetShares(), last)
+		if !eitherRejected(r, m) && !sameRegistrationReport(r, m) {
 			t.Errorf("Inspect's report for subscription %s depends on its position in the request, in these fields: %s",
 				registrations[i].GetName(), differingFields(r, m))
 		}
@@ -189,7 +190,8 @@ func normalizeAddress(address string) string {
 func fieldWiderThanAll(c core.Capabilities, others []core.Capabilities) string {
 	field := "none was declared"
 	for _, o := range others {
-		if field = c.Wider(o); field == "" {
+		field = c.Wider(o)
+		if field == "" {
 			return ""
 		}
 	}

@@ -228,7 +228,8 @@ func caseNoIOBeforeConnect(t *Trial) {
 			t.Errorf("%s took at least %v; it must return immediately without I/O", call, fastest[call].Round(time.Millisecond))
 		}
 	}
-	if peak.sockets = max(peak.sockets, after.sockets); peak.sockets > before.sockets {
+	peak.sockets = max(peak.sockets, after.sockets)
+	if peak.sockets > before.sockets {
 		t.Errorf("the plugin had %d sockets before Describe, Configure and Inspect, and up to %d during them; they must not do I/O", before.sockets, peak.sockets)
 	}
 	if files := addedFiles(before.files, after.files); len(files) > 0 {
@@ -268,7 +269,8 @@ func addedFiles(before, now []string) []string {
 	}
 	var more []string
 	for _, f := range now {
-		if had[f]--; had[f] < 0 {
+		had[f]--
+		if had[f] < 0 {
 			more = append(more, f)
 		}
 	}

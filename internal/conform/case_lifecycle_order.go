@@ -148,7 +148,8 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 	case "Subscribe":
 		var s link.SubscribeStream
 		if s, err = l.Subscribe(ctx); err == nil {
-			if err = s.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r}}); sent() {
+			err = s.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r}})
+			if sent() {
 				if err = s.Recv(&frame.SubscribeResponse{}); err == nil {
 					return closeAndDrain(s.CloseSend, func() error { return s.Recv(&frame.SubscribeResponse{}) },
 						func() error { return s.Send(&frame.SubscribeRequest{Stop: true}) })
@@ -160,7 +161,8 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 		if s, err = l.Publish(ctx); err == nil {
 			f := frame.NewPublishes()
 			f.Items = append(f.Items, o)
-			if err = s.Send(f); sent() {
+			err = s.Send(f)
+			if sent() {
 				if _, err = s.Recv(nil); err == nil {
 					return closeAndDrain(s.CloseSend, func() error { _, err := s.Recv(nil); return err })
 				}
@@ -169,7 +171,8 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 	case "Supervise":
 		var s link.SuperviseStream
 		if s, err = l.Supervise(ctx); err == nil {
-			if err = s.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_Beat{Beat: 1}}); sent() {
+			err = s.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_Beat{Beat: 1}})
+			if sent() {
 				if _, err = s.Recv(); err == nil {
 					return closeAndDrain(s.CloseSend, func() error { _, err := s.Recv(); return err })
 				}

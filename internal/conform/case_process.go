@@ -204,7 +204,8 @@ func caseIgnoresSignals(t *Trial) {
 		if err := p.signal(s); err != nil {
 			t.abortf(fixCrash, "the suite cannot send %v to the process: %v", s, err)
 		}
-		if keys = append(keys, tr.send(messages)...); tr.sub == nil && !p.Ping() {
+		keys = append(keys, tr.send(messages)...)
+		if tr.sub == nil && !p.Ping() {
 			t.Errorf("heartbeats stopped after %v", s)
 		}
 		tr.receive(keys)
@@ -245,7 +246,8 @@ func caseAnswersHeartbeats(t *Trial) {
 		err = p.connect(ctx)
 	})
 	ping("during Connect")
-	if calls.Wait(); err != nil {
+	calls.Wait()
+	if err != nil {
 		t.abortf(fixCall, "Connect failed with settings that connected earlier: %v", err)
 	}
 	var opened *Sub

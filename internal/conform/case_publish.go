@@ -248,7 +248,8 @@ func caseInvalidDestinationName(t *Trial) {
 	p := t.StartConnected()
 	tr := t.startTraffic(p)
 	var held []*Delivery
-	if keys := tr.send(2); tr.sub != nil {
+	keys := tr.send(2)
+	if tr.sub != nil {
 		held = tr.sub.awaitKeys(keys)
 	}
 	drops := p.connectionDrops()

@@ -360,7 +360,8 @@ func stringAt(object map[string]any, path []string) (string, bool) {
 func setStringAt(object map[string]any, path []string, text string) {
 	for _, name := range path[:len(path)-1] {
 		inner, _ := object[name].(map[string]any)
-		if inner = maps.Clone(inner); inner == nil {
+		inner = maps.Clone(inner)
+		if inner == nil {
 			inner = map[string]any{}
 		}
 		object[name] = inner

@@ -96,7 +96,8 @@ func (s *Sub) feedCumulativeScope() (all, largest []*Delivery) {
 	sortByID(all)
 	scopes := map[string][]*Delivery{}
 	for _, d := range all {
-		if scopes[d.Scope] = append(scopes[d.Scope], d); len(scopes[d.Scope]) > len(largest) {
+		scopes[d.Scope] = append(scopes[d.Scope], d)
+		if len(scopes[d.Scope]) > len(largest) {
 			largest = scopes[d.Scope]
 		}
 	}

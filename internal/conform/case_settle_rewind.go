@@ -92,7 +92,8 @@ func (t *Trial) largestRewindScope(ds []*Delivery) (scope, others []*Delivery) {
 	n, largest := map[string]int{}, ""
 	for _, d := range ds {
 		if d.Caps.Rewinds {
-			if n[d.Scope]++; n[d.Scope] > n[largest] {
+			n[d.Scope]++
+			if n[d.Scope] > n[largest] {
 				largest = d.Scope
 			}
 		}
@@ -164,7 +165,8 @@ func (s *Sub) ackInOrder(requeued *Delivery, index map[string]int, settled []*De
 			continue
 		}
 		delete(missing, d.Key)
-		if byKey[d.Key] = d; d.Scope == requeued.Scope {
+		byKey[d.Key] = d
+		if d.Scope == requeued.Scope {
 			if last != nil && index[last.Key] > index[d.Key] {
 				s.t.Errorf("message %d arrived after message %d of its scope once message %d was requeued; redeliveries must keep their order",
 					index[d.Key]+1, index[last.Key]+1, index[requeued.Key]+1)

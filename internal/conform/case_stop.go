@@ -172,7 +172,8 @@ func (t *Trial) checkLedger(l *ledger) {
 	note := func(d *Delivery) {
 		s.Finish(d) // settle immediately, because the lease may be short
 		delete(missing, d.Key)
-		if seen[d.Key]++; seen[d.Key] > 1 {
+		seen[d.Key]++
+		if seen[d.Key] > 1 {
 			l.duplicates++
 		}
 	}

@@ -45,7 +45,8 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 	second, other := t.startSecondConsumer()
 	watchTime, rebalanceTime := t.Subject.Quiet, t.Subject.Late
 	for _, d := range ds {
-		if left := d.Caps.MaxHold/2 - time.Since(start); hasLease(d.Caps) {
+		left := d.Caps.MaxHold/2 - time.Since(start)
+		if hasLease(d.Caps) {
 			watchTime, rebalanceTime = min(watchTime, left), min(rebalanceTime, left-t.Subject.Quiet)
 		}
 	}

@@ -163,7 +163,8 @@ func caseVoidFreesCredit(t *Trial) {
 	timeout := t.longestLease(ds) + t.Subject.Late
 	if t.Subject.Disconnect != nil {
 		t.disconnect(p)
-		if timeout = t.Subject.Wait; t.Info.All(survivesReconnect) {
+		timeout = t.Subject.Wait
+		if t.Info.All(survivesReconnect) {
 			timeout = t.Subject.Quiet // these deliveries may stay valid, so wait only briefly for a void
 		}
 	}

@@ -174,7 +174,8 @@ func caseUnsupportedExtend(t *Trial) {
 	s.Credit(1, defaultWindowBytes)
 	var d *Delivery
 	for range tries {
-		if d = s.awaitKeys(t.Feed(p, 1))[0]; !canExtend(d.Caps) {
+		d = s.awaitKeys(t.Feed(p, 1))[0]
+		if !canExtend(d.Caps) {
 			break
 		}
 		s.Finish(d)

@@ -98,7 +98,8 @@ func (p *Process) handleSupervise(r *transportpb.SuperviseResponse) {
 		if hb.badReply == "" && (n > hb.sent || n < hb.answered || n == 0) {
 			hb.badReply = fmt.Sprintf("got a reply to heartbeat %d, want a number from %d to %d", n, max(hb.answered, 1), hb.sent)
 		}
-		if n = min(n, hb.sent); n > hb.answered {
+		n = min(n, hb.sent)
+		if n > hb.answered {
 			hb.answered, hb.waitingSince = n, time.Now()
 		}
 		close(hb.changed)

@@ -147,7 +147,8 @@ func (pub *Publisher) nextFrameLen(out []frame.Outgoing) int {
 	defer pub.mu.Unlock()
 	n, bytes := 0, 0
 	for n < min(len(out), frame.MaxItems, publishWindow-pub.pending) {
-		if bytes += frame.Weight(&out[n].Message); n > 0 && (bytes > frame.MaxBytes || pub.pendingBytes+bytes > publishWindowBytes) {
+		bytes += frame.Weight(&out[n].Message)
+		if n > 0 && (bytes > frame.MaxBytes || pub.pendingBytes+bytes > publishWindowBytes) {
 			break
 		}
 		n++

@@ -143,7 +143,8 @@ func (s *Sub) Settle(runs ...frame.VerdictRun) []*verdict {
 			d := s.received[id-1]
 			v.voided = d.void
 			if r.Kind != core.VerdictExtend && !d.hasVerdict {
-				if d.hasVerdict = true; !d.void {
+				d.hasVerdict = true
+				if !d.void {
 					s.unsettled--
 					s.unsettledBytes -= d.size
 				}

@@ -91,7 +91,8 @@ func (s *Sub) handleEnd(err error) {
 			s.t.failf(fixHalfClose, "the Subscribe stream ended with %d requested verdict results missing", n)
 		}
 	default:
-		if s.err = err; s.started {
+		s.err = err
+		if s.started {
 			s.t.failf(s.t.withCaseFix(fixIfManyFail), "the Subscribe stream failed while it should have stayed open: %v", err)
 		}
 	}
@@ -219,7 +220,8 @@ func (s *Sub) handleResult(r frame.SettleResult) {
 			v.resolved = true
 		}
 		v := s.verdicts[s.firstPending+at]
-		if v.resolved, v.result = true, r; r.Status == frame.SettleDone && !v.wantResult && !v.voided {
+		v.resolved, v.result = true, r
+		if r.Status == frame.SettleDone && !v.wantResult && !v.voided {
 			s.t.failf(fixResults, "got the result DONE for delivery %d, although its verdict did not set want_result", id)
 		}
 		for s.firstPending < len(s.verdicts) && s.verdicts[s.firstPending].resolved {

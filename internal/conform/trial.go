@@ -262,7 +262,8 @@ func (t *Trial) result(c *Case, took time.Duration) Result {
 	case len(t.failures) > 0:
 		r.Status, r.Faults, r.Log = Failed, t.failures, t.log.tail()
 	case t.skipReason != "":
-		if r.Status, r.Reason = NotRun, t.skipReason; t.notApplicable {
+		r.Status, r.Reason = NotRun, t.skipReason
+		if t.notApplicable {
 			r.Status = NotApplicable
 		}
 	}

@@ -32,7 +32,8 @@ func TestBindCheckLeavesAddressesAsTheyAre(t *testing.T) {
 		"ipc://text": "fail", "ipc://missing/q": "fail",
 	} {
 		var r Report
-		if r.Add(bind, "", checkBind(t.Context(), bind)); r.Checks[0].Status != want {
+		r.Add(bind, "", checkBind(t.Context(), bind))
+		if r.Checks[0].Status != want {
 			t.Errorf("got %v, want %s", r.Checks[0], want)
 		}
 	}

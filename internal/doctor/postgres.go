@@ -34,7 +34,8 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 		err = r.checkOrphans(ctx, j.Admin(), tables)
 	}
 	err = errors.Join(err, j.Close())
-	if r.Add("journal", "service "+c.Service+" in PostgreSQL", err); err != nil {
+	r.Add("journal", "service "+c.Service+" in PostgreSQL", err)
+	if err != nil {
 		return
 	}
 	for _, text := range warnings {

@@ -56,7 +56,8 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Object, timeout time.Duration, subscribe func(*host.Endpoint)) error {
 	h := host.New(host.WithLogger(s.Log), host.WithConnectLimit(timeout+connectGrace))
 	e.plugin.Optional = false // an optional endpoint would hide the error
-	if attached := h.Endpoint(e.name, e.plugin, settings); subscribe != nil {
+	attached := h.Endpoint(e.name, e.plugin, settings)
+	if subscribe != nil {
 		subscribe(attached)
 	}
 	if settings["connect_timeout"] != nil {

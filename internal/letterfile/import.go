@@ -138,7 +138,8 @@ func (r *recordReader) next() (record []byte, first int, err error) {
 
 func parse(record []byte) (dlq.Letter, error) {
 	var l Letter
-	switch record = bytes.TrimSpace(record); {
+	record = bytes.TrimSpace(record)
+	switch {
 	case !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0:
 		return dlq.Letter{}, errors.New("the text is not UTF-8: save the file as UTF-8, without compression")
 	case record[0] == '[':

@@ -242,7 +242,8 @@ func (b *Broker) appendMessage(q *queue, m Message) *record {
 	q.add(r)
 	count, _ := m.Header(countHeader)
 	fingerprint := string(m.Payload) + "\x00" + count
-	if q.fingerprintCounts[fingerprint]++; q.fingerprintCounts[fingerprint] > 1 {
+	q.fingerprintCounts[fingerprint]++
+	if q.fingerprintCounts[fingerprint] > 1 {
 		q.totals.Duplicates++
 	}
 	if m.DeliverAfter > 0 {

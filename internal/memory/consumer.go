@@ -93,7 +93,8 @@ func (b *Broker) consumer(p *peer, sub uint32) *consumer {
 // queuesOf returns the queues that a subscription reads, in order of creation.
 func (b *Broker) queuesOf(c *consumer) []*queue {
 	if !strings.HasSuffix(c.name, "*") {
-		if own := b.queue(c.name); b.match == nil {
+		own := b.queue(c.name)
+		if b.match == nil {
 			return []*queue{own}
 		}
 	}

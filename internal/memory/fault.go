@@ -108,7 +108,8 @@ func (f *faults) takeSettleFault(kind core.VerdictKind, m Message) *SettleFault 
 			continue
 		}
 		if s.Times > 0 {
-			if s.Times--; s.Times == 0 {
+			s.Times--
+			if s.Times == 0 {
 				f.settles = without(f.settles, s)
 			}
 		}
@@ -125,7 +126,8 @@ func (f *faults) takePublishFault(m Message) *PublishFault {
 			continue
 		}
 		if s.Times > 0 {
-			if s.Times--; s.Times == 0 {
+			s.Times--
+			if s.Times == 0 {
 				f.publishes = without(f.publishes, s)
 			}
 		}

@@ -55,7 +55,8 @@ func (f *faults) takeDelay() time.Duration {
 		return 0
 	}
 	d := f.delays[0].delay
-	if f.delays[0].times--; f.delays[0].times <= 0 {
+	f.delays[0].times--
+	if f.delays[0].times <= 0 {
 		f.delays = f.delays[1:]
 	}
 	return d

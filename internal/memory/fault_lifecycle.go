@@ -131,7 +131,8 @@ func (b *Broker) takeDenial(p *peer, at Point) *core.Fault {
 			continue
 		}
 		if d.times > 0 {
-			if d.times--; d.times == 0 {
+			d.times--
+			if d.times == 0 {
 				b.denials = without(b.denials, d)
 			}
 		}

@@ -31,7 +31,8 @@ func (b *Broker) sendOrDeferReceipts(p *peer, f *wire.Frame, stored []*record) {
 		}
 		immediate = append(immediate, f.Items[i])
 	}
-	if f.Items = immediate; len(immediate) > 0 {
+	f.Items = immediate
+	if len(immediate) > 0 {
 		p.send(f)
 	}
 }

@@ -101,7 +101,8 @@ func (p *peer) send(f *wire.Frame) {
 	if p.disconnected {
 		return
 	}
-	if p.unsent = append(p.unsent, f); len(p.unsent) > maxUnsent {
+	p.unsent = append(p.unsent, f)
+	if len(p.unsent) > maxUnsent {
 		_ = p.conn.Close()
 	}
 	select {

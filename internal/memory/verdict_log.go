@@ -143,7 +143,8 @@ func (b *Broker) handleReleased(p *peer, f *wire.Frame) {
 	for i := range f.Items {
 		r := c.unsettled[f.Items[i].ID]
 		if r == nil {
-			if r = c.unreleased[f.Items[i].ID]; r == nil {
+			r = c.unreleased[f.Items[i].ID]
+			if r == nil {
 				continue
 			}
 			delete(c.unreleased, f.Items[i].ID)

@@ -26,7 +26,8 @@ func TestTexts(t *testing.T) {
 	}
 	for i := range 10 * maxEntries {
 		text := fmt.Appendf(nil, "%d", i)
-		if texts.Add(text); !texts.Has(text) {
+		texts.Add(text)
+		if !texts.Has(text) {
 			t.Fatalf("%s is not remembered", text)
 		}
 		if len(texts.valid) > maxEntries {

@@ -64,7 +64,8 @@ func isHTTP(endpoint string) bool {
 func propagator() (_ propagation.TextMapPropagator, unknown []string) {
 	var all []propagation.TextMapPropagator
 	for name := range strings.SplitSeq(cmp.Or(lowerEnv("OTEL_PROPAGATORS"), "tracecontext,baggage"), ",") {
-		switch name = strings.TrimSpace(name); name {
+		name = strings.TrimSpace(name)
+		switch name {
 		case "tracecontext":
 			all = append(all, propagation.TraceContext{})
 		case "baggage":

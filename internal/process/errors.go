@@ -117,7 +117,8 @@ type CrashError struct {
 // Error includes the crash count, the last cause and the last line of stderr.
 func (e *CrashError) Error() string {
 	var b strings.Builder
-	switch since := e.Since.Format(time.RFC3339); {
+	since := e.Since.Format(time.RFC3339)
+	switch {
 	case e.Never:
 		b.WriteString("plugin crashed and restarts are disabled")
 	case e.Crashes == 1:

@@ -102,7 +102,8 @@ const hclogTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
 // parseRecord reads a line of hclog's JSON; ok is false for any other line.
 func parseRecord(line []byte) (r record, ok bool) {
-	if line = bytes.TrimSpace(line); len(line) == 0 || line[0] != '{' {
+	line = bytes.TrimSpace(line)
+	if len(line) == 0 || line[0] != '{' {
 		return r, false
 	}
 	d := json.NewDecoder(bytes.NewReader(line))

@@ -93,7 +93,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		case fail == nil:
 			return nil
 		case fail.outage:
-			if outages++; !backoff.Sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
+			outages++
+			if !backoff.Sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
 				return nil
 			}
 			continue

@@ -66,7 +66,8 @@ func TestCrashLoop(t *testing.T) {
 		starts := 0
 		up := make(chan uint64, 16)
 		err := run(t, RestartPolicy{First: time.Millisecond, Crashes: 2, Retry: 10 * time.Millisecond, Optional: true}, func() Options {
-			if starts++; starts == 4 {
+			starts++
+			if starts == 4 {
 				t.Setenv(control.EnvMode, "") // the good one is installed
 			}
 			return bad

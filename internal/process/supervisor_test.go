@@ -300,7 +300,8 @@ func TestRestartDuringAnOutageKeepsTrying(t *testing.T) {
 				if f.n == 1 {
 					return diesAfter(time.Second)(ctx, f)
 				}
-				if back = time.Since(s.began) > time.Hour; !back {
+				back = time.Since(s.began) > time.Hour
+				if !back {
 					return fmt.Errorf("connect: %w", fault)
 				}
 				return nil

@@ -53,7 +53,8 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 		parts.Tracer = export.Tracer
 	}
 	// Metrics have a cost for each message, so they are recorded only if something reads them.
-	if c.Admin.Metrics = export.Metrics; export.Metrics == nil && c.Admin.Address != "" {
+	c.Admin.Metrics = export.Metrics
+	if export.Metrics == nil && c.Admin.Address != "" {
 		c.Admin.Metrics = telemetry.NewMetrics()
 	}
 	if c.Admin.Metrics != nil {

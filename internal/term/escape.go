@@ -11,7 +11,8 @@ import (
 // and invalid UTF-8 become Go escapes. Text beyond limit characters becomes "...".
 func Escape(text string, limit int) string {
 	for i := range text {
-		if limit--; limit < 0 {
+		limit--
+		if limit < 0 {
 			text = text[:i] + "..."
 			break
 		}

@@ -27,7 +27,8 @@ const maxFileSize = 16 << 20
 // setting as invalid.
 func ReadFile(setting, path string) ([]byte, error) {
 	data, err := readRegular(path)
-	if data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n"); err == nil && len(data) == 0 {
+	data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n")
+	if err == nil && len(data) == 0 {
 		err = fmt.Errorf("%s is empty", path)
 	}
 	if err != nil {

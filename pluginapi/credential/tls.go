@@ -31,7 +31,8 @@ func (t TLS) Load() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, invalid("tls_ca", t.CA+" contains no certificate", "use a PEM file, which has a BEGIN CERTIFICATE line")
 		}
 	}

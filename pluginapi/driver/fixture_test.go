@@ -277,7 +277,8 @@ func (b *broker) publish(msgs ...core.Message) func() []string {
 	}
 	receipts := make([]string, len(msgs))
 	b.conn.Publish(b.t.Context(), out, func(i int, r pluginapi.Receipt) {
-		if receipts[i] += r.Status.String(); r.Fault != nil {
+		receipts[i] += r.Status.String()
+		if r.Fault != nil {
 			receipts[i] += fmt.Sprintf(" %v, transient %v", r.Fault.Code, r.Fault.Transient)
 		}
 	})

@@ -82,7 +82,8 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 	for i := range deliveries {
 		d := &deliveries[i]
 		if s == nil || s.name != d.Scope {
-			if s = l.scopes[d.Scope]; s == nil {
+			s = l.scopes[d.Scope]
+			if s == nil {
 				s = &scope{name: d.Scope}
 				l.scopes[d.Scope] = s
 			}
@@ -155,7 +156,8 @@ func (l *ledger) finish(e *entry) {
 // none is left.
 func (l *ledger) advance(s *scope, n int) {
 	l.unsettled -= n
-	if s.finished += n; s.finished == s.total && l.scopes[s.name] == s {
+	s.finished += n
+	if s.finished == s.total && l.scopes[s.name] == s {
 		delete(l.scopes, s.name)
 	}
 }
@@ -170,7 +172,8 @@ func (l *ledger) revoke(name string) {
 }
 
 func (l *ledger) revokeAll(returns bool) {
-	if l.revokes++; len(l.scopes) > 0 {
+	l.revokes++
+	if len(l.scopes) > 0 {
 		l.voids = append(l.voids, pluginapi.Void{All: true, Returns: returns})
 	}
 	for _, s := range l.scopes {
@@ -209,7 +212,8 @@ func (l *ledger) join(e *entry, lease *lease) {
 }
 
 func (l *ledger) leave(e *entry) {
-	if e.lease.unsettled--; e.lease.unsettled == 0 {
+	e.lease.unsettled--
+	if e.lease.unsettled == 0 {
 		e.lease.timer.Stop()
 		delete(l.leases, e.lease)
 	}

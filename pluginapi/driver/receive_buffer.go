@@ -98,12 +98,14 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	clear(buf.taken)
 	buf.taken = append(buf.taken[:0], all[:n]...)
 	clear(all[:n])
-	if b.Deliveries, buf.next.Deliveries = buf.taken, all[n:]; n == len(all) {
+	b.Deliveries, buf.next.Deliveries = buf.taken, all[n:]
+	if n == len(all) {
 		buf.next.Deliveries = buf.memory
 		b.CaughtUp, buf.next.CaughtUp, err = buf.next.CaughtUp, false, buf.err
 	}
 	ok = len(b.Voids)+len(b.Reports)+n > 0 || b.CaughtUp || err != nil
-	if buf.demand = (pluginapi.Room{}); waiting && !ok {
+	buf.demand = (pluginapi.Room{})
+	if waiting && !ok {
 		buf.demand = room
 	}
 	return b, ok, err
@@ -155,7 +157,8 @@ func (buf *receiveBuffer) room() pluginapi.Room {
 func (buf *receiveBuffer) endFetch() bool {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
-	if buf.fetching = false; buf.fetchCtx.Err() != nil {
+	buf.fetching = false
+	if buf.fetchCtx.Err() != nil {
 		signal(buf.toReceive) // wakes awaitIdle
 	}
 	return buf.found
@@ -166,7 +169,8 @@ func (buf *receiveBuffer) endFetch() bool {
 func (buf *receiveBuffer) interruptFetch() bool {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
-	if buf.demand = (pluginapi.Room{}); buf.fetching {
+	buf.demand = (pluginapi.Room{})
+	if buf.fetching {
 		buf.cancelFetch()
 	}
 	return buf.fetching
@@ -198,7 +202,8 @@ func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
 	}
 	buf.update(func() {
 		first := len(buf.next.Deliveries)
-		if buf.next.Deliveries = append(buf.next.Deliveries, deliveries...); cap(buf.next.Deliveries) > cap(buf.memory) {
+		buf.next.Deliveries = append(buf.next.Deliveries, deliveries...)
+		if cap(buf.next.Deliveries) > cap(buf.memory) {
 			buf.memory = buf.next.Deliveries[:0]
 		}
 		buf.ledger.add(buf.next.Deliveries[first:])

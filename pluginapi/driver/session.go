@@ -74,10 +74,12 @@ func (s *session) answer(call *sendCall, i int, r pluginapi.Receipt) {
 	}
 	call.answered[i] = true
 	call.done(i, r)
-	if call.missing--; call.missing > 0 {
+	call.missing--
+	if call.missing > 0 {
 		return
 	}
-	if delete(s.sends, call); len(s.sends) == 0 {
+	delete(s.sends, call)
+	if len(s.sends) == 0 {
 		signal(s.flushed)
 	}
 }

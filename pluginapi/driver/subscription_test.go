@@ -31,7 +31,8 @@ func TestFetchesOnlyForRoomAndBuffersTheExcess(t *testing.T) {
 		}
 		b.wantReceive(pluginapi.Room{Messages: 1, Bytes: 100}, "a1")
 		b.wantReceive(pluginapi.Room{Messages: 100, Bytes: 3}, "a2", "a3")
-		if synctest.Wait(); len(b.fetches) != 1 {
+		synctest.Wait()
+		if len(b.fetches) != 1 {
 			t.Fatal("fetched although a message is buffered")
 		}
 		b.wantReceive(wide, "a4")
@@ -46,7 +47,8 @@ func TestFetchThatDoesNotBlockIsThrottled(t *testing.T) {
 		empty = func(*driver.Subscription) error { fetches++; b.fetches <- empty; return nil }
 		b.fetches <- empty
 		b.wantReceive(wide)
-		if synctest.Wait(); fetches < 100 || fetches > 201 {
+		synctest.Wait()
+		if fetches < 100 || fetches > 201 {
 			t.Errorf("got %d fetches in a second, want about 200", fetches)
 		}
 	})

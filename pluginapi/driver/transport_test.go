@@ -27,7 +27,8 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 		if prefix, ok := strings.CutSuffix(r.Name, "*"); ok {
 			s.Capabilities.Address, s.Matches = "", func(name string) bool { return strings.HasPrefix(name, prefix) }
 		}
-		if s.Group = r.Options.String(); r.Name == "bad" {
+		s.Group = r.Options.String()
+		if r.Name == "bad" {
 			return &core.Fault{Diagnostics: []core.Diagnostic{{Path: "name", Message: "is bad", Fix: "rename it"}}}
 		}
 		return nil
@@ -99,11 +100,13 @@ func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
 		}
 		b.fetches <- put("a1", "a2", "a3")
 		time.Sleep(30 * time.Second)
-		if b.wantCalls("read"); uncommitted() != 3 {
+		b.wantCalls("read")
+		if uncommitted() != 3 {
 			t.Errorf("got %d uncommitted messages during the retry delay, want 3", uncommitted())
 		}
 		time.Sleep(time.Minute)
-		if b.wantCalls("ack a3"); uncommitted() != 0 {
+		b.wantCalls("ack a3")
+		if uncommitted() != 0 {
 			t.Errorf("got %d uncommitted messages after the retry, want 0", uncommitted())
 		}
 	})

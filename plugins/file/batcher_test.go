@@ -28,7 +28,8 @@ func TestDeliveriesStayUntilReleased(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("k"))
 	out := make([]pluginapi.Outgoing, n)
 	for i := range out {
-		if out[i] = servicetest.Message("k", text(i)); i%3 > 0 { // with headers: enveloped
+		out[i] = servicetest.Message("k", text(i))
+		if i%3 > 0 { // with headers: enveloped
 			out[i] = servicetest.Message("k", text(i), "number", fmt.Sprint(i), "same", "yes")
 		}
 	}
@@ -64,7 +65,8 @@ func TestDeliveriesStayUntilReleased(t *testing.T) {
 					kept = append(kept, l)
 					continue
 				}
-				if held = append(held, l); len(held) > k%4 {
+				held = append(held, l)
+				if len(held) > k%4 {
 					check(held[0])
 					held[0].memory.Release()
 					held = held[1:]

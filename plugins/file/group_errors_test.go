@@ -237,7 +237,8 @@ func TestGroupOverRotations(t *testing.T) {
 	}
 	b.closeSub(s)
 	s = b.subscribe("orders", billing)
-	if ds, rs = b.take(s, 1); len(rs) > 0 || ds[0].Attempt != 4 {
+	ds, rs = b.take(s, 1)
+	if len(rs) > 0 || ds[0].Attempt != 4 {
 		t.Errorf("the next time: attempt %d, reports %+v", ds[0].Attempt, rs)
 	}
 	b.closeSub(s)

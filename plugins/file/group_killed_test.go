@@ -121,7 +121,8 @@ func (w *childLog) read(line string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	switch p := f[1]; f[0] {
+	p := f[1]
+	switch f[0] {
 	case "got":
 		if w.acked[p] {
 			w.t.Errorf("record %s comes again, attempt %d, and was acked at %d", p, n, w.last[p])

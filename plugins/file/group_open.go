@@ -62,7 +62,8 @@ func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 		// The start time can be in the future. Saving the current position would then
 		// make a restarted group read records from before that time, so wait for the
 		// first matching record.
-		if g.awaitingStartTime = g.settings.Start.Kind() == settings.StartTime; g.awaitingStartTime {
+		g.awaitingStartTime = g.settings.Start.Kind() == settings.StartTime
+		if g.awaitingStartTime {
 			return nil
 		}
 		if err := g.tracker.Reset(position.Place(g.cursor.Place())); err != nil {

@@ -35,7 +35,8 @@ func checkPattern(name string) (message, fix string) {
 	prefix, pattern := strings.CutSuffix(name, "*")
 	switch {
 	case !pattern:
-		if message, fix = checkKey(name); fix == keyFix {
+		message, fix = checkKey(name)
+		if fix == keyFix {
 			fix = patternFix
 		}
 		return message, fix

@@ -92,7 +92,8 @@ func TestDamageIsReported(t *testing.T) {
 	f.Prime()
 	bad := int64(0)
 	for i := range 5 {
-		if p := f.Add("k", fmt.Sprintf("payload %d", i+1)); i == 2 {
+		p := f.Add("k", fmt.Sprintf("payload %d", i+1))
+		if i == 2 {
 			bad = p.At
 			f.Bytes[p.End-5] ^= 1
 		}

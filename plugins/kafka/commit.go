@@ -42,15 +42,19 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 			return
 		case <-wake:
 		case <-pause.C:
-			if wake = m.progress; failingSince.IsZero() {
+			wake = m.progress
+			if failingSince.IsZero() {
 				continue
 			}
 		}
 		var problem error
 		if err := commit(); err == nil {
 			failingSince = time.Time{}
-		} else if failingSince = cmp.Or(failingSince, time.Now()); time.Since(failingSince) > commitGrace {
-			problem = fault("commit for group "+m.options.Group, err)
+		} else {
+			failingSince = cmp.Or(failingSince, time.Now())
+			if time.Since(failingSince) > commitGrace {
+				problem = fault("commit for group "+m.options.Group, err)
+			}
 		}
 		m.mu.Lock()
 		m.commitErr = problem
@@ -74,7 +78,8 @@ func (m *member) commit(ctx context.Context, client *kgo.Client) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, next := range moved {
-		if m.partitions[id].committed = next.Offset; err != nil {
+		m.partitions[id].committed = next.Offset
+		if err != nil {
 			m.partitions[id].committed = unknown // a failed request may have been applied
 		}
 	}
@@ -115,7 +120,8 @@ func (m *member) commits(ctx context.Context) (offsets, error) {
 	}
 	found := make(offsets)
 	for id, o := range fetched[m.sub.Name] {
-		if err = cmp.Or(err, o.Err); o.At >= 0 {
+		err = cmp.Or(err, o.Err)
+		if o.At >= 0 {
 			found[id] = o.At
 		}
 	}

@@ -174,7 +174,8 @@ func (c *consumer) watchTopic(ctx context.Context) {
 		case errors.Is(err, kerr.UnknownTopicOrPartition), err == nil && t.id != c.topic.id:
 			missing++
 		case err == nil:
-			if missing = 0; c.options.Temporary {
+			missing = 0
+			if c.options.Temporary {
 				c.addPartitions(t.partitions, nil)
 			}
 		}

@@ -183,7 +183,8 @@ func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.
 			continue // it has no commit, or a seek has moved it
 		}
 		p.moveTo(offset)
-		if p.committed = offset; offset < oldest[id] {
+		p.committed = offset
+		if offset < oldest[id] {
 			m.logExpired(p, offset, oldest[id])
 			p.moveTo(oldest[id])
 			p.finish(p.read)

@@ -47,7 +47,8 @@ func (p *partition) idle() bool { return p.finished.Offset >= p.delivered }
 // finishes the transaction markers and aborted records that follow. They would otherwise
 // count as backlog until the next record arrives.
 func (p *partition) finish(next kgo.EpochOffset) {
-	if p.finished = next; p.idle() {
+	p.finished = next
+	if p.idle() {
 		p.finished = p.read
 	}
 	select {
@@ -75,7 +76,8 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 	}
 	records, headerCount := fetched.Records, 0
 	for _, r := range records {
-		if headerCount += len(r.Headers); r.Key != nil {
+		headerCount += len(r.Headers)
+		if r.Key != nil {
 			headerCount++
 		}
 	}
@@ -83,7 +85,8 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, r := range records {
-		if p.read = (kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}); r.Attrs.IsControl() {
+		p.read = (kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1})
+		if r.Attrs.IsControl() {
 			continue
 		}
 		p.delivered, handles[i] = p.read.Offset, handle{p, p.read}

@@ -75,7 +75,8 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 			o = &outbox{name: records[i].Topic}
 			s.outboxes[o.name] = o
 		}
-		if o.queue = append(o.queue, publish{&records[i], i, done}); !o.sending {
+		o.queue = append(o.queue, publish{&records[i], i, done})
+		if !o.sending {
 			o.sending = true
 			s.senders.Go(func() { s.drain(o) })
 		}

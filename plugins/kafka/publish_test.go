@@ -129,7 +129,8 @@ func TestMissingTopicsAreCreatedOnlyWithAutoCreate(t *testing.T) {
 	_, err := e.trySubscribe(f.name, settings.SubscribeOptions{})
 	f.expectFault(err, core.FaultNotFound, "auto_create")
 	receipt := e.send(servicetest.Message(f.name, "a"))[0]
-	if f.expectFault(receipt.Fault, core.FaultNotFound, "auto_create"); receipt.Status != pluginapi.ReceiptRefused {
+	f.expectFault(receipt.Fault, core.FaultNotFound, "auto_create")
+	if receipt.Status != pluginapi.ReceiptRefused {
 		t.Errorf("got the receipt %v", receipt.Status)
 	}
 

@@ -33,7 +33,8 @@ func TestLogins(t *testing.T) {
 	for _, mechanism := range []string{"plain", "scram-sha-256", "scram-sha-512", "certificate"} {
 		t.Run(mechanism, func(t *testing.T) {
 			f := setup(t, 1)
-			if f.settings = login(kafkabroker.Admin, mechanism); mechanism == "certificate" {
+			f.settings = login(kafkabroker.Admin, mechanism)
+			if mechanism == "certificate" {
 				f.settings = settings.Settings{Brokers: security.TLSURL, TLS: credential.TLS{CA: security.CA, Cert: security.Cert, Key: security.Key}}
 			}
 			r := f.connect().subscribe()
@@ -98,7 +99,8 @@ func TestDeniedPermissionsAreNamed(t *testing.T) {
 	var sent pluginapi.Receipt
 	waittest.Until(t, "Write is revoked", func() bool { sent = send(); return sent.Status != pluginapi.ReceiptConfirmed })
 	unsent := send()
-	if f.expectFault(unsent.Fault, core.FaultDenied, "Write"); sent.Status != pluginapi.ReceiptUnknown || unsent.Status != pluginapi.ReceiptRefused {
+	f.expectFault(unsent.Fault, core.FaultDenied, "Write")
+	if sent.Status != pluginapi.ReceiptUnknown || unsent.Status != pluginapi.ReceiptRefused {
 		t.Errorf("got %v and then %v; only a record that was never sent is certainly refused", sent.Status, unsent.Status)
 	}
 }

@@ -99,7 +99,8 @@ func parseBrokers(list string) ([]string, error) {
 
 func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
 	o, _, err := parseOptions(r)
-	if source.Group = o.Group; o.Temporary {
+	source.Group = o.Group
+	if o.Temporary {
 		source.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
 		source.Capabilities = core.Capabilities{Order: core.OrderPerScope, FansOut: true}
 		source.Risks = []pluginapi.Finding{{

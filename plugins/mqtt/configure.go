@@ -25,7 +25,8 @@ func (e *endpoint) check() []core.Diagnostic {
 	var problems diagnostics
 	s := &e.settings
 	var bad *core.Diagnostic
-	if e.addresses, e.user, bad = client.ParseURLs(string(s.URL)); bad != nil {
+	e.addresses, e.user, bad = client.ParseURLs(string(s.URL))
+	if bad != nil {
 		problems.add("url", bad.Message, bad.Fix)
 	} else {
 		problems.user(&e.user, s)

@@ -137,7 +137,8 @@ func (c *conn) enter(o *connection, r *reader) (*route, *core.Fault) {
 func (c *conn) leave(rt *route) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if rt.members--; rt.members == 0 && !c.closed {
+	rt.members--
+	if rt.members == 0 && !c.closed {
 		rt.Leave()
 	}
 }

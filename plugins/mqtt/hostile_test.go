@@ -129,7 +129,8 @@ func sizeOf(n int) []byte {
 	var b []byte
 	for {
 		x := byte(n & 0x7F)
-		if n >>= 7; n == 0 {
+		n >>= 7
+		if n == 0 {
 			return append(b, x)
 		}
 		b = append(b, x|0x80)

@@ -225,7 +225,8 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 	// The handler can finish before the cuts take effect.
 	waittest.Until(t, "the plugin has reconnected twice", func() bool { return p.Accepted() >= 3 })
 	s.Stop()
-	if slices.Sort(runs); len(slices.Compact(runs)) != n {
+	slices.Sort(runs)
+	if len(slices.Compact(runs)) != n {
 		t.Errorf("%d connections, runs %q", p.Accepted(), runs)
 	}
 }

@@ -88,7 +88,8 @@ func tempFile(t *testing.T, content string) string {
 // createStream creates the stream for f.name and, by default, all subjects below it.
 func (f *fixture) createStream(config jetstream.StreamConfig) {
 	f.Helper()
-	if config.Name = f.name; config.Subjects == nil {
+	config.Name = f.name
+	if config.Subjects == nil {
 		config.Subjects = []string{f.name, f.name + ".>"}
 	}
 	_, err := f.js.CreateStream(f.Context(), config)

@@ -89,7 +89,8 @@ func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	if !waits && p.hasStream(m.Subject) {
 		return true
 	}
-	if p.queued[first] = append(queue, m); !waits {
+	p.queued[first] = append(queue, m)
+	if !waits {
 		p.lookups.Go(func() { p.publishQueued(first) })
 	}
 	return false
@@ -106,7 +107,8 @@ func (p *publisher) publishQueued(first string) {
 	for {
 		p.mu.Lock()
 		queue := p.queued[first]
-		if p.queued[first] = nil; len(queue) == 0 {
+		p.queued[first] = nil
+		if len(queue) == 0 {
 			delete(p.queued, first)
 			p.mu.Unlock()
 			return
@@ -163,7 +165,8 @@ func (p *publisher) fail(m *nats.Msg, err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if delete(p.known, firstToken(m.Subject)); p.closed {
+	delete(p.known, firstToken(m.Subject))
+	if p.closed {
 		return
 	}
 	// A stream that is electing a leader does not answer either, and then a retry helps.

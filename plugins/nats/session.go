@@ -86,7 +86,8 @@ func (s *session) connect(ctx context.Context) error {
 	keepSocket := func() bool { return false }
 	dialer := dialerFunc(func(network, address string) (net.Conn, error) {
 		socket, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
-		if dialErr = err; err == nil {
+		dialErr = err
+		if err == nil {
 			s.socket, keepSocket = socket, context.AfterFunc(ctx, func() { _ = socket.Close() })
 		}
 		return socket, err
@@ -122,7 +123,8 @@ func loginOptions(s *settings.Settings) (options []nats.Option, err error) {
 		options = append(options, nats.UserInfo(s.Username, secret(s.Password, "password_file", s.PasswordFile)))
 	case s.CredentialsFile != "":
 		login := nats.UserCredentialBytes([]byte(secret(core.Secret{}, "credentials_file", s.CredentialsFile)))
-		if options = append(options, login); err == nil && !canSign(login) {
+		options = append(options, login)
+		if err == nil && !canSign(login) {
 			err = invalid("credentials_file", s.CredentialsFile+" has no user seed", "use a .creds file, as nsc generate creds writes it")
 		}
 	default:

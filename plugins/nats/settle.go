@@ -57,7 +57,8 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		if _, ok := checked[h.origin]; !ok && h.origin.closed.Load() {
 			_, checked[h.origin] = s.lookUp(ctx, h.origin)
 		}
-		if errs[i] = checked[h.origin]; errs[i] == nil {
+		errs[i] = checked[h.origin]
+		if errs[i] == nil {
 			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // Sub selects this session's connection
 			errs[i] = settle(&m, &verdicts[i])
 		}

@@ -304,7 +304,8 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 	got := 0
 	for ctx := b.ctx; ; {
 		batch, err := fast.Receive(ctx, servicetest.AmpleRoom)
-		if got += len(batch.Deliveries); err != nil {
+		got += len(batch.Deliveries)
+		if err != nil {
 			break
 		}
 		if got > 0 && ctx == b.ctx { // the rest comes at once, or not at all

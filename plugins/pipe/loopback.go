@@ -103,7 +103,8 @@ func (s *subscription) delayReceipt(r *delayedReceipt, due *dueReceipts) {
 // endDelay records that one subscription has stopped delaying r. After the last one, it
 // adds r to the receipts to confirm.
 func (r *delayedReceipt) endDelay(due *dueReceipts) {
-	if r.waitingSubs--; r.waitingSubs == 0 {
+	r.waitingSubs--
+	if r.waitingSubs == 0 {
 		*due = append(*due, r)
 	}
 }
@@ -156,7 +157,8 @@ func (s *subscription) stopAndUnlock() {
 		o := orphan{message: l.message, purpose: l.purpose, done: i.countLossIfFailed}
 		if s.delayedReceipt == l.receipt {
 			s.delayedReceipt = nil
-			if l.receipt.waitingSubs--; l.receipt.waitingSubs == 0 {
+			l.receipt.waitingSubs--
+			if l.receipt.waitingSubs == 0 {
 				o.done = l.receipt.done
 			}
 		}

@@ -132,7 +132,8 @@ func failsWithin(t *testing.T, window int) {
 				}
 			}
 			payload := string(d.Message.Payload)
-			if runs[payload]++; runs[payload] == attempts {
+			runs[payload]++
+			if runs[payload] == attempts {
 				done()
 				continue
 			}

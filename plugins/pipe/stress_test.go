@@ -47,7 +47,8 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 	got := 0
 	var want []byte
 	for got < lines && scan.Scan() {
-		if want = numberedLine(want[:0], got); !bytes.Equal(scan.Bytes(), want) {
+		want = numberedLine(want[:0], got)
+		if !bytes.Equal(scan.Bytes(), want) {
 			t.Fatalf("line %d is %q", got, scan.Text())
 		}
 		got++

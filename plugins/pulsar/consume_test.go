@@ -43,7 +43,8 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	payload := bytes.Repeat([]byte("abc"), 2<<20)
 	var runs atomic.Int32
 	host.Handle(s.reads("t", settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[[]byte]) error {
-		if runs.Add(1); len(m.Value) < 5<<20 || !bytes.HasPrefix(payload, m.Value) {
+		runs.Add(1)
+		if len(m.Value) < 5<<20 || !bytes.HasPrefix(payload, m.Value) {
 			t.Errorf("got %d wrong bytes", len(m.Value))
 		}
 		if m.Attempt() == 1 {

@@ -104,7 +104,8 @@ func (e *endpoint) checkConflicts(r *reader) []pluginapi.Finding {
 		if o.subscription != r.subscription || !o.meets(r) {
 			continue
 		}
-		switch both := fmt.Sprintf("%s and %s have topics in common, and both read them as the subscription %s", shown(o.name), shown(r.name), shown(r.subscription)); {
+		both := fmt.Sprintf("%s and %s have topics in common, and both read them as the subscription %s", shown(o.name), shown(r.name), shown(r.subscription))
+		switch {
 		case o.options.Type != r.options.Type:
 			found.add("type", fmt.Sprintf("%s, one %s, one %s", both, o.options.Type, r.options.Type),
 				"give both the same type, or one of them another subscription")
@@ -169,7 +170,8 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	if len(found) > 0 {
 		return report
 	}
-	if p := &report.Publishing; n.NonPersistent {
+	p := &report.Publishing
+	if n.NonPersistent {
 		p.Confirms, p.Retains, p.MaxDelay = core.ConfirmHandedOver, core.RetainNothing, 0
 	}
 	for i := range e.readers {

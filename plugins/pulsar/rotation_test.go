@@ -135,7 +135,8 @@ func startRotation(t *testing.T, change func(*settings.Settings)) *rotation {
 }
 
 func (r *rotation) must(err error) {
-	if r.Helper(); err != nil {
+	r.Helper()
+	if err != nil {
 		r.Fatal(err)
 	}
 }

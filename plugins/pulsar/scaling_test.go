@@ -371,7 +371,8 @@ func TestKeySharedWhileScaling(t *testing.T) {
 	seen, next, at := map[string]int{}, map[string]int{}, map[int]bool{}
 	for i, r := range runs {
 		at[r.host] = true
-		if seen[r.payload]++; seen[r.payload] > 1 {
+		seen[r.payload]++
+		if seen[r.payload] > 1 {
 			if r.payload != late {
 				t.Errorf("run %d: %s is handled again, by host %d, attempt %d", i, r.payload, r.host, r.attempt)
 			}

@@ -98,7 +98,8 @@ func startService(t *testing.T, o settings.SubscribeOptions, handle func(*host.M
 func until(n int, says error) func(*host.Message[[]byte]) error {
 	seen := map[string]int{}
 	return func(m *host.Message[[]byte]) error {
-		if seen[string(m.Value)]++; seen[string(m.Value)] > n {
+		seen[string(m.Value)]++
+		if seen[string(m.Value)] > n {
 			return nil
 		}
 		return says

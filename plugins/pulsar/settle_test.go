@@ -68,7 +68,8 @@ func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
 		const delay = 400 * time.Millisecond
 		var runs []time.Time
 		s := startService(t, o, func(*host.Message[[]byte]) error {
-			if runs = append(runs, time.Now()); len(runs) == 1 {
+			runs = append(runs, time.Now())
+			if len(runs) == 1 {
 				return host.RetryAfter(delay, nil)
 			}
 			return nil

@@ -136,7 +136,8 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 		d := ds[3]
 		for attempt := 2; attempt <= 3; attempt++ {
 			c.settle(core.VerdictRequeue, 0, d)
-			if d = c.expect("d")[0]; int(d.Attempt) != nth(o, attempt) {
+			d = c.expect("d")[0]
+			if int(d.Attempt) != nth(o, attempt) {
 				t.Errorf("got attempt %d, want %d", d.Attempt, nth(o, attempt))
 			}
 		}
@@ -147,7 +148,8 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 		for i, others := range [][]pluginapi.Delivery{ds[1:4], ds[4:], nil} {
 			c.settle(core.VerdictRequeue, 0, d)
 			c.ack(others...)
-			if d = c.expect("a")[0]; int(d.Attempt) != i+2 {
+			d = c.expect("a")[0]
+			if int(d.Attempt) != i+2 {
 				t.Errorf("got attempt %d, want %d", d.Attempt, i+2)
 			}
 		}

@@ -126,7 +126,8 @@ func (c *consumer) add(d *amqp.Delivery) {
 		c.unacked = append(c.unacked, c.lastTag)
 	}
 	c.size += (delivery.Message.Size() - c.size) / 8
-	if c.buffer = append(c.buffer, delivery); len(c.buffer) == 1 {
+	c.buffer = append(c.buffer, delivery)
+	if len(c.buffer) == 1 {
 		signal(c.arrived)
 	}
 }

@@ -49,7 +49,8 @@ func parseServers(list settings.URL) ([]server, error) {
 				"write each as amqp://host:5672/vhost or amqps://host:5671/vhost, and percent-encode special characters")
 		}
 		query := u.Query()
-		if query.Del("heartbeat"); len(query) > 0 {
+		query.Del("heartbeat")
+		if len(query) > 0 {
 			return nil, invalid("url", "has a query parameter other than heartbeat", "use the tls_ and login settings instead")
 		}
 		if len(servers) > 0 && (uri.Vhost != servers[0].Vhost || uri.Scheme != servers[0].Scheme) {

@@ -85,7 +85,8 @@ func (s *session) enqueue(p *publication) {
 		s.senders[target] = to
 		s.tasks.Go(to.run)
 	}
-	if to.queue = append(to.queue, p); len(to.queue) == 1 {
+	to.queue = append(to.queue, p)
+	if len(to.queue) == 1 {
 		signal(to.queued)
 	}
 }

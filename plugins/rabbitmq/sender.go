@@ -114,7 +114,8 @@ func (s *sender) open(p *publication) (err error) {
 	case !p.isReply && !p.isDirectReply(): // nobody would read a reply queue whose client has gone
 		_, err = conn.createQueue(p.key, set.QueueType, createdDeliveryLimit)
 	}
-	if s.exists = err == nil; err != nil || s.ch != nil {
+	s.exists = err == nil
+	if err != nil || s.ch != nil {
 		return err
 	}
 	ch, err := conn.Channel()
@@ -206,7 +207,8 @@ func (s *sender) matchReturn(r amqp.Return) {
 		if p.returned || p.key != r.RoutingKey || !bytes.Equal(p.message.Body, r.Body) {
 			continue
 		}
-		if content.Body = p.message.Body; reflect.DeepEqual(content, p.message) {
+		content.Body = p.message.Body
+		if reflect.DeepEqual(content, p.message) {
 			p.returned = true
 			return
 		}

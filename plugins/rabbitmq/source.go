@@ -44,7 +44,8 @@ func parseSource(set *settings.Settings, r pluginapi.Registration) (*source, err
 	if err := s.checkOptions(named); err != nil {
 		return nil, err
 	}
-	if s.queue = named.key; named.exchange != "" {
+	s.queue = named.key
+	if named.exchange != "" {
 		s.queue, s.bindings = s.Group, []route{named}
 	}
 	for i, name := range s.Bindings {
@@ -57,7 +58,8 @@ func parseSource(set *settings.Settings, r pluginapi.Registration) (*source, err
 		}
 		s.bindings = append(s.bindings, binding)
 	}
-	if s.QueueType = cmp.Or(s.QueueType, set.QueueType); s.Temporary {
+	s.QueueType = cmp.Or(s.QueueType, set.QueueType)
+	if s.Temporary {
 		s.queue, s.QueueType = "", classic
 	}
 	switch {

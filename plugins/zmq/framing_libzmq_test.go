@@ -60,7 +60,8 @@ func TestPlainPeers(t *testing.T) {
 				if d.Undecodable != nil || d.Message.Name != tt.name || string(d.Message.Payload) != tt.payload {
 					t.Errorf("from %s: %q %.80q, %v", kind, d.Message.Name, d.Message.Payload, d.Undecodable)
 				}
-				if want := tt.frames; kind == "REQ" {
+				want := tt.frames
+				if kind == "REQ" {
 					if tt.framing == settings.FramingTopic {
 						want = []string{"reply", tt.payload}
 					}

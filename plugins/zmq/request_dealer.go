@@ -119,10 +119,12 @@ func (d *dealer) decode(p *peering.Peer, decoder *message.Decoder, frames [][]by
 	if p.Conn.PeerType() == zmq4.Rep && len(frames) > 1 && len(frames[0]) == 0 {
 		frames = frames[1:] // skip the empty delimiter frame
 	}
-	if f = decoder.Decode(frames, m); f != nil || !decoder.Framing.Fits(len(frames)) {
+	f = decoder.Decode(frames, m)
+	if f != nil || !decoder.Framing.Fits(len(frames)) {
 		d.endpoint.warnMisframed(p, len(frames))
 	}
-	if id, _ = m.Headers.Get(headerCorrelation); f == nil && len(id) == 0 {
+	id, _ = m.Headers.Get(headerCorrelation)
+	if f == nil && len(id) == 0 {
 		f = &core.Fault{Message: "it has no " + headerCorrelation + " header; the responder must copy it from the request"}
 	}
 	return id, f
@@ -237,7 +239,8 @@ func (d *dealer) assign(r *request, p *peering.Peer) {
 func (d *dealer) unassign(r *request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r.peer = nil; !d.closed {
+	r.peer = nil
+	if !d.closed {
 		r.failure = make(chan *core.Fault, 1)
 	}
 }

@@ -109,19 +109,23 @@ func (s *socket) build(memory *sendqueue.Memory) {
 		Framing: e.framing, Lost: e.lost,
 	}
 	intakeOpts := intake.Options{Name: s.subName, MaxMessage: e.settings.MaxMessage, Framing: e.framing, OnMisframed: e.warnMisframed}
-	switch receives := s.subName != ""; e.settings.Pattern {
+	receives := s.subName != ""
+	switch e.settings.Pattern {
 	case settings.PatternQueue:
-		if s.kind = zmq4.Pull; !receives {
+		s.kind = zmq4.Pull
+		if !receives {
 			s.kind, s.push = zmq4.Push, sending.NewPush(c)
 		}
 	case settings.PatternFanOut:
 		intakeOpts.Source = intake.Source{Subscribe: true, Prefix: e.topicPrefix(s.subName)}
-		if s.kind = zmq4.Sub; !receives {
+		s.kind = zmq4.Sub
+		if !receives {
 			s.kind, s.pub = zmq4.Pub, sending.NewPub(c)
 		}
 	case settings.PatternRPC:
 		intakeOpts.Source = intake.Source{ReplyTo: true}
-		if s.kind = zmq4.Router; receives {
+		s.kind = zmq4.Router
+		if receives {
 			s.router = sending.NewRouter(c)
 		} else {
 			s.kind, s.dealer = zmq4.Dealer, newDealer(e, s.address, sending.NewPush(c))

@@ -35,7 +35,8 @@ type arrivals struct {
 
 func (a *arrivals) add(number int, id string) {
 	if first, ok := a.ids[number]; ok {
-		if a.duplicates++; id != first {
+		a.duplicates++
+		if id != first {
 			a.broken = append(a.broken, fmt.Sprintf("%d arrived with the IDs %q and %q", number, first, id))
 		}
 		return

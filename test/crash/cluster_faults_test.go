@@ -130,7 +130,8 @@ func (c *cluster) strike(f fault) (victim *member) {
 	var struck time.Time
 	c.locked(func() {
 		c.jobs.record(eventKill, 0)
-		switch struck, victim.fault = victim.struck, f; f.kind {
+		struck, victim.fault = victim.struck, f
+		switch f.kind {
 		case cutOff:
 			check(c.t, syscall.Kill(victim.plugin, syscall.SIGKILL))
 		case isolate:
@@ -148,7 +149,8 @@ func (c *cluster) strike(f fault) (victim *member) {
 			c.cancel(err)
 		}
 		c.locked(func() {
-			if victim.takenOver = true; f.kind != shutDown {
+			victim.takenOver = true
+			if f.kind != shutDown {
 				c.takeover.claims = append(c.takeover.claims, span{struck, time.Now()})
 			}
 		})
@@ -221,7 +223,8 @@ func (t *takeovers) summary(spans []span) string {
 			times = append(times, s.to.Sub(s.from).Round(100*time.Millisecond))
 		}
 	}
-	if slices.Sort(times); len(times) == 0 {
+	slices.Sort(times)
+	if len(times) == 0 {
 		return "no measured time"
 	}
 	return fmt.Sprintf("a median of %v and at most %v (n=%d)", times[len(times)/2], times[len(times)-1], len(times))

@@ -78,7 +78,8 @@ func (c *cluster) sendPayment() {
 	id := -1
 	c.locked(func() {
 		if len(c.books.unbooked) < paymentBacklog {
-			if id, c.books.sent = c.books.sent, c.books.sent+1; !mixed.script(id).dies() {
+			id, c.books.sent = c.books.sent, c.books.sent+1
+			if !mixed.script(id).dies() {
 				c.books.unbooked[id] = true
 			}
 		}
@@ -107,7 +108,8 @@ func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 		return host.PublishTx(c.ctx, c.journal.Tx(tx), core.Destination{Endpoint: "source", Name: c.config.Prefix + paymentsTopic}, id, opts...)
 	}
 	var err error
-	if sameID := host.WithHeader(core.IDHeader, strconv.Itoa(id)); id%7 == 0 {
+	sameID := host.WithHeader(core.IDHeader, strconv.Itoa(id))
+	if id%7 == 0 {
 		err = errors.Join(publish(sameID), publish(sameID))
 	} else {
 		err = publish()
@@ -190,7 +192,8 @@ func (c *cluster) readDeadLetters() (payments map[int]bool) {
 		for _, l := range letters {
 			id, err := strconv.Atoi(string(l.Message.Payload))
 			check(c.t, err)
-			if page.After = l.ID; l.Subscription == c.config.Prefix+jobsTopic {
+			page.After = l.ID
+			if l.Subscription == c.config.Prefix+jobsTopic {
 				c.jobs.record(eventDead, id)
 			} else {
 				payments[id] = true

@@ -270,7 +270,8 @@ func (c *cluster) poll(query string, args ...any) error {
 	defer cancel()
 	for tick := time.Tick(100 * time.Millisecond); ; <-tick {
 		var ok bool
-		if err := c.pool.QueryRow(ctx, query, args...).Scan(&ok); ok {
+		err := c.pool.QueryRow(ctx, query, args...).Scan(&ok)
+		if ok {
 			return nil
 		} else if ctx.Err() != nil {
 			return fmt.Errorf("waiting for %s: %w (%w)", strings.Join(strings.Fields(query), " "), context.Cause(ctx), err)

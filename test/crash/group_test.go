@@ -141,7 +141,8 @@ func (g *group) leave(in *instance, signal syscall.Signal) {
 	g.t.Helper()
 	check(g.t, in.host.Signal(signal))
 	g.await("an instance to exit", func() bool { return len(in.exited) > 0 })
-	if err := <-in.exited; signal != syscall.SIGKILL {
+	err := <-in.exited
+	if signal != syscall.SIGKILL {
 		check(g.t, err)
 	}
 }

@@ -55,7 +55,8 @@ func (l *ledger) recordMessage(event string, id int) {
 	m := &l.messages[id]
 	m.history = append(m.history, fmt.Sprintf("%s@%d", event, l.kills))
 	if event == eventStored {
-		if m.stored++; m.stored == 1 {
+		m.stored++
+		if m.stored == 1 {
 			l.storedTotal++
 		}
 		return

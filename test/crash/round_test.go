@@ -182,7 +182,8 @@ func (r *round) await(what string, condition func() bool) {
 		waittest.Within(waittest.Timeout, func() bool {
 			err = context.Cause(r.ctx) // checked first, so that the condition sees the final state
 			r.locked(func() {
-				if ok = condition(); r.exited {
+				ok = condition()
+				if r.exited {
 					err = cmp.Or(err, r.exitErr)
 				}
 				if r.workload != mixed && r.workload != retried { // their load never ends by itself

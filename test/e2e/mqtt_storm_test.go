@@ -131,7 +131,8 @@ func (x *mqttStorm) recordRun(m *host.Message[[]byte]) (message int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r := mqttRun{message, try, m.Attempt()}
-	if x.runs[r]++; x.runs[r] > 1 {
+	x.runs[r]++
+	if x.runs[r] > 1 {
 		x.duplicates[x.disruptions.Load()]++
 		if m.Attempt() == 1 && m.Header("mqtt-redelivered") != "true" {
 			x.unflagged++
@@ -217,7 +218,8 @@ func (x *mqttStorm) cutTargets() []cutTarget {
 
 // cut cuts the connection, either now or at a later packet.
 func (x *mqttStorm) cut() {
-	if all := x.cutTargets(); x.rand.IntN(4) > 0 {
+	all := x.cutTargets()
+	if x.rand.IntN(4) > 0 {
 		at := all[x.rand.IntN(len(all))]
 		x.p.CutAt(at.direction, at.kind, 1+x.rand.IntN(50), proxy.CutPoint(x.rand.IntN(3)))
 	} else {

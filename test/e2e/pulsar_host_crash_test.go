@@ -48,7 +48,8 @@ func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 			switch {
 			case e.Kind != "run":
 			case e.Payload == strconv.Itoa(good/2):
-				if bombs++; e.Attempt != 1 {
+				bombs++
+				if e.Attempt != 1 {
 					t.Errorf("after an end of the process it is attempt %d: a crash is counted", e.Attempt)
 				}
 			default:

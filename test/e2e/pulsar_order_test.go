@@ -38,7 +38,8 @@ func TestOrderOverPulsar(t *testing.T) {
 				in := s.Endpoint("in", host.Plugin{Name: "pulsar", Path: pulsarPlugin(t)}, settings.Settings{URL: settings.URL(b.URL()), DefaultSubscription: pulsarSub})
 				s.Handle(in.Subscription(topic, host.Window(100, 0), host.Options(fromEarliest(kind))), func(m *host.Message[[]byte]) error {
 					name := string(m.Value)
-					switch seen[name]++; {
+					seen[name]++
+					switch {
 					case name == "a2" && seen[name] == 1:
 						waittest.Within(waittest.Timeout, func() bool { return received(s) >= 6 })
 						return host.Retry(nil)

@@ -130,9 +130,11 @@ func (x *pulsarStorm) recordRun(e event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r := pulsarRun{i, e.Attempt}
-	if x.runs[r]++; x.runs[r] > 1 {
+	x.runs[r]++
+	if x.runs[r] > 1 {
 		event := x.disruptions.Load()
-		if x.duplicates[event]++; event == 0 {
+		x.duplicates[event]++
+		if event == 0 {
 			x.t.Logf("message %d (%s) repeated attempt %d before any disturbance", i, x.script(i), e.Attempt)
 		}
 	}
@@ -266,7 +268,8 @@ func (x *pulsarStorm) checkResults() {
 		n := dead[strconv.Itoa(i)]
 		fails := x.script(i) == "retry"
 		if n == 0 && (fails || !x.done[i]) {
-			if lost++; lost <= 20 {
+			lost++
+			if lost <= 20 {
 				x.t.Errorf("message %d (%s) is lost; runs of attempts 1 to 4: %d %d %d %d", i, x.script(i), x.runs[pulsarRun{i, 1}], x.runs[pulsarRun{i, 2}], x.runs[pulsarRun{i, 3}], x.runs[pulsarRun{i, 4}])
 			}
 		}

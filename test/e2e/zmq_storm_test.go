@@ -47,7 +47,8 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 			s := newService(t, host.WithPublishLimit(waittest.Timeout))
 			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, reader.listenAddress(graves)))
 			rules := append([]host.Rule{host.MaxAttempts(2), host.DeadLetterTo(dead.To("graves"))}, tt.rules...)
-			if sub := in.Subscription("jobs", host.Window(64, 0)); tt.batch > 0 {
+			sub := in.Subscription("jobs", host.Window(64, 0))
+			if tt.batch > 0 {
 				host.HandleBatch(sub, tt.batch, 10*time.Millisecond, func(_ context.Context, ms []*host.Message[[]byte]) []error {
 					return slices.Repeat([]error{host.Retry(nil)}, len(ms))
 				}, rules...)

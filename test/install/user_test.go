@@ -84,7 +84,8 @@ func (u user) start(command, ready string) (stop func()) {
 	lines, log := bufio.NewReader(out), ""
 	for !strings.Contains(log, ready) {
 		line, err := lines.ReadString('\n')
-		if log += line; err != nil {
+		log += line
+		if err != nil {
 			u.t.Fatalf("%s: %v\n%s", command, cmd.Wait(), log)
 		}
 	}

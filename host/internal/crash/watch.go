@@ -61,7 +61,8 @@ func (w *Watch) Suspect() bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.suspects++; w.suspects == 1 {
+	w.suspects++
+	if w.suspects == 1 {
 		w.until = time.Now().Add(maxPeriod)
 	}
 	w.over.Store(w.suspects > maxSuspects || !time.Now().Before(w.until))

@@ -94,7 +94,8 @@ func (w *worker) gather() bool {
 // addToBatch takes the next delivery, if there is one, and decodes it unlocked.
 func (w *worker) addToBatch() (took bool) {
 	d, b := w.d, &w.batch
-	if w.job, took = d.take(w.s, &w.keys); !took {
+	w.job, took = d.take(w.s, &w.keys)
+	if !took {
 		return false
 	}
 	d.mu.Unlock()
@@ -119,7 +120,8 @@ func (w *worker) addToBatch() (took bool) {
 			d.mu.Lock()
 		}
 	default:
-		if b.members = append(b.members, member{w.job, w.s}); len(b.members) == 1 {
+		b.members = append(b.members, member{w.job, w.s})
+		if len(b.members) == 1 {
 			b.since = time.Now()
 		}
 		w.s = d.executor.Get()
@@ -138,7 +140,8 @@ func (d *Dispatcher) batchWait(b *batch) time.Duration {
 // awaitMore releases the lock until something changes or a positive timeout passes.
 func (w *worker) awaitMore(timeout time.Duration) {
 	var expired <-chan time.Time
-	if b := &w.batch; timeout > 0 {
+	b := &w.batch
+	if timeout > 0 {
 		if b.timer == nil {
 			b.timer = time.NewTimer(timeout)
 		} else {

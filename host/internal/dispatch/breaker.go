@@ -64,7 +64,8 @@ func (b *breaker) record(probe uint64, r *settlement.HandlerResult) CircuitState
 	switch failed, counts := isFailure(r); {
 	case !counts:
 	case b.state == CircuitClosed:
-		if b.recent.push(failed); failed {
+		b.recent.push(failed)
+		if failed {
 			b.failures++
 		}
 		if b.recent.len() > b.Of && b.recent.pop() {
@@ -76,7 +77,8 @@ func (b *breaker) record(probe uint64, r *settlement.HandlerResult) CircuitState
 	case isProbe && failed:
 		return CircuitOpen
 	case isProbe:
-		if b.passed++; b.passed >= b.Probes {
+		b.passed++
+		if b.passed >= b.Probes {
 			return CircuitClosed
 		}
 	}

@@ -210,7 +210,8 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 		return j, false
 	}
 	s.Begin(j.item)
-	if s.Key = ""; j.key != nil {
+	s.Key = ""
+	if j.key != nil {
 		s.Key, s.HoldsKey = j.key.name, d.c.KeepOrder
 	}
 	if s.HoldsKey {

@@ -62,7 +62,8 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
 		if in.c.KeepOrder && j.key != nil {
-			if item.OrderKey = j.key.name; item.Local == nil {
+			item.OrderKey = j.key.name
+			if item.Local == nil {
 				j.lookup = in.executor.Ask(j.key.name)
 			}
 		}

@@ -82,7 +82,8 @@ func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.firs
 
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {
-	if q.due.push(j); j.item.Local != nil {
+	q.due.push(j)
+	if j.item.Local != nil {
 		q.stored++
 	}
 }
@@ -94,7 +95,8 @@ func (q *queue) next() job {
 		return q.arrived.pop()
 	}
 	j := q.due.pop()
-	if q.dueNext = false; j.item.Local != nil {
+	q.dueNext = false
+	if j.item.Local != nil {
 		q.stored--
 	}
 	return j
@@ -151,7 +153,8 @@ func (q *queue) pin(h *heldKeys) {
 }
 
 func (q *queue) free(k *key) {
-	if k.holder = nil; k.backlog.len() > 0 {
+	k.holder = nil
+	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {
 		q.unref(k)
@@ -218,7 +221,8 @@ func (q *queue) unref(k *key) {
 	if k == nil {
 		return
 	}
-	switch k.refs--; {
+	k.refs--
+	switch {
 	case k.refs > 0:
 	case q.idleKeys < maxIdleKeys && len(k.name) <= maxIdleKeySize:
 		q.idleKeys++

@@ -30,7 +30,8 @@ func TestRecurringKeysDoNotAllocate(t *testing.T) {
 
 func TestIdleKeysAreBounded(t *testing.T) {
 	var q queue
-	if q.unref(keyFor(&q, strings.Repeat("x", maxIdleKeySize+1))); len(q.keys) != 0 {
+	q.unref(keyFor(&q, strings.Repeat("x", maxIdleKeySize+1)))
+	if len(q.keys) != 0 {
 		t.Error("a long key was kept")
 	}
 	for i := range 10 * maxIdleKeys {

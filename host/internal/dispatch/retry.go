@@ -43,7 +43,8 @@ func (d *Dispatcher) Redeliver(s *settlement.Settlement, item *stream.Item, dela
 
 // ReleaseKey implements settlement.Dispatcher.
 func (d *Dispatcher) ReleaseKey(name string, wake bool) {
-	if d.queue.free(d.queue.keys[name]); wake {
+	d.queue.free(d.queue.keys[name])
+	if wake {
 		d.Wake()
 	}
 }

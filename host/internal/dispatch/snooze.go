@@ -39,7 +39,8 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	j.extra.snoozedFor += delay
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if j.holdsKey, s.HoldsKey = s.HoldsKey, false; j.key != nil && !j.holdsKey {
+	j.holdsKey, s.HoldsKey = s.HoldsKey, false
+	if j.key != nil && !j.holdsKey {
 		j.key.refs++
 	}
 	s.Suspend()
@@ -61,7 +62,8 @@ func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
 		return
 	}
 	z.alarm.Fire = func() { d.endSnooze(z) }
-	if d.snoozed[z] = struct{}{}; retry {
+	d.snoozed[z] = struct{}{}
+	if retry {
 		d.retrying++
 	}
 	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
@@ -95,7 +97,8 @@ func (d *Dispatcher) requeue(z *snooze) {
 }
 
 func (d *Dispatcher) forget(z *snooze) {
-	if delete(d.snoozed, z); z.retry {
+	delete(d.snoozed, z)
+	if z.retry {
 		d.retrying--
 	}
 }

@@ -133,7 +133,8 @@ func (w *worker) recoverExit(stack string) {
 	c, call := &w.d.c, w.call
 	w.call = callNone
 	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Err: ErrExited}
-	if b := &w.batch; call == callBatch {
+	b := &w.batch
+	if call == callBatch {
 		for i := range b.results {
 			b.results[i] = result
 		}

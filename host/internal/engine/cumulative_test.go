@@ -27,7 +27,8 @@ func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 		}, func(s *setup) {
 			s.plugin = func(p *plugin) {
 				p.answer = func(frame.VerdictRun) (frame.SettleStatus, *core.Fault) {
-					if acks++; acks == 1 {
+					acks++
+					if acks == 1 {
 						return frame.SettleFailed, &core.Fault{Code: core.FaultUnavailable, Message: "away", Transient: true}
 					}
 					return frame.SettleDone, nil
@@ -75,8 +76,11 @@ func TestUnpublishableMessageStaysUnackedOnACumulativeSource(t *testing.T) {
 					if ending == "recovery" {
 						recovered.Store(true)
 						time.Sleep(30 * time.Second) // the longest delay between tries
-					} else if b.stop(t.Context()); time.Since(start) > 0 {
-						t.Errorf("shutdown took %v", time.Since(start))
+					} else {
+						b.stop(t.Context())
+						if time.Since(start) > 0 {
+							t.Errorf("shutdown took %v", time.Since(start))
+						}
 					}
 					synctest.Wait()
 					if got := b.p.kinds(); len(got) != 1 || got[0] != want || len(b.logs.lines("L-LOST")) > 0 {

@@ -143,7 +143,8 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 				}
 			}
 		}
-		switch answers := (frame.SubscribeResponse{Settled: out}); {
+		answers := (frame.SubscribeResponse{Settled: out})
+		switch {
 		case len(out) == 0 || p.mute:
 		case p.lag != nil:
 			time.AfterFunc(p.lag(), func() { p.say(answers) })

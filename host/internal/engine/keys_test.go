@@ -53,7 +53,8 @@ func (t *turns) begin(ds ...*settlement.Delivery) (end func()) {
 		t.order[key] = append(t.order[key], string(d.Message.Payload))
 	}
 	for key := range keys {
-		if t.at[key]++; t.at[key] > 1 && key != "" {
+		t.at[key]++
+		if t.at[key] > 1 && key != "" {
 			t.wrong = append(t.wrong, fmt.Sprintf("key %q is handled %d times at once", key, t.at[key]))
 		}
 	}

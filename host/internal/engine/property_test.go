@@ -172,7 +172,8 @@ func (s storm) run(t *testing.T) string {
 	}
 	b.stop(ctx)
 	synctest.Wait()
-	if c = b.consumer.Counters(); c.InWork != 0 {
+	c = b.consumer.Counters()
+	if c.InWork != 0 {
 		return fmt.Sprintf("in work after the stop: %+v", c)
 	}
 	received := uint64(0)

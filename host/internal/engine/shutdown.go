@@ -50,7 +50,8 @@ func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	c.locked(func() { a = c.executor.Abandon() })
 	c.closeStream(ctx)
 	c.flushLogs()
-	if c.locked(func() { a.Lost = c.executor.TakeLost() }); a.Lost > 0 {
+	c.locked(func() { a.Lost = c.executor.TakeLost() })
+	if a.Lost > 0 {
 		c.executor.Origin.LogAbandoned(a.Lost)
 	}
 	return a

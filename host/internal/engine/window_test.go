@@ -115,7 +115,8 @@ func TestAnswerMergedWithAProbeIsNotLost(t *testing.T) {
 		b.p.deliver(message("1"))
 		synctest.Wait()
 		b.p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 0, Count: 2, Status: frame.SettleStale}}})
-		if synctest.Wait(); b.consumer.Counters().Failed != 1 {
+		synctest.Wait()
+		if b.consumer.Counters().Failed != 1 {
 			t.Errorf("counters %+v, want the stale ack of delivery 1 as failed", b.consumer.Counters())
 		}
 	})
@@ -182,7 +183,8 @@ func TestAcksLingerOnlyBehindABacklog(t *testing.T) {
 		time.Sleep(time.Hour)
 		unsettled := func(when string, want int) {
 			t.Helper()
-			if synctest.Wait(); b.p.unsettled() != want {
+			synctest.Wait()
+			if b.p.unsettled() != want {
 				t.Errorf("%s: %d unsettled, want %d", when, b.p.unsettled(), want)
 			}
 		}

@@ -102,7 +102,8 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 		l.Delivery, l.Past = restore(e)
 		l.Done = func() { q.settle(e, l) }
 		if e.OrderKey != "" && q.keepOrder {
-			if l.Follower = lines[e.OrderKey] != nil; !l.Follower {
+			l.Follower = lines[e.OrderKey] != nil
+			if !l.Follower {
 				lines[e.OrderKey] = &stream.Line{Key: e.OrderKey}
 			}
 			l.Line = lines[e.OrderKey]

@@ -72,7 +72,8 @@ func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
 	}
 	field := func() []byte {
 		v, n := protowire.ConsumeBytes(rest)
-		if rest = rest[max(n, 0):]; len(v) == 0 {
+		rest = rest[max(n, 0):]
+		if len(v) == 0 {
 			return nil
 		}
 		return v[:len(v):len(v)]

@@ -160,7 +160,8 @@ func (f *Feeder) run() {
 	defer timer.Stop()
 	for f.open.Err() == nil {
 		wait, err := f.round()
-		if f.report(err); err != nil {
+		f.report(err)
+		if err != nil {
 			f.sleep(timer, pollInterval, nil, nil, nil)
 		} else {
 			f.sleep(timer, wait, f.now, f.soon, f.ask)

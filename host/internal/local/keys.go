@@ -27,7 +27,8 @@ func (c keyCounts) add(key string, n int) {
 		return
 	}
 	b := c.bucket(key)
-	if c.buckets[b] += int32(n); c.buckets[b] <= 0 {
+	c.buckets[b] += int32(n)
+	if c.buckets[b] <= 0 {
 		delete(c.buckets, b)
 	}
 }

@@ -66,7 +66,8 @@ func (l *Limiter) Log(level slog.Level, text string, attrs ...any) {
 		return
 	}
 	defer l.mu.Unlock()
-	if l.suppressed++; l.suppressed == 1 {
+	l.suppressed++
+	if l.suppressed == 1 {
 		l.clock.Set(&l.alarm, end)
 	} else if level < l.pending.level {
 		return
@@ -112,12 +113,14 @@ func NewOnce(log *slog.Logger, c *clock.Clock, code core.LogCode, text string, a
 // Count records one occurrence.
 func (o *Once) Count() {
 	o.mu.Lock()
-	if o.total++; o.total == 1 {
+	o.total++
+	if o.total == 1 {
 		o.mu.Unlock()
 		Log(o.log, slog.LevelInfo, o.code, o.text, o.attr)
 		return
 	}
-	if o.since++; o.since == 1 {
+	o.since++
+	if o.since == 1 {
 		o.clock.Set(&o.alarm, time.Now().Add(summaryInterval))
 	}
 	o.mu.Unlock()

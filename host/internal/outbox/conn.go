@@ -49,7 +49,8 @@ func (c *conn) write() {
 	var answers []answer
 	for {
 		var state connState
-		switch batch, state = c.nextFrame(batch[:0]); {
+		batch, state = c.nextFrame(batch[:0])
+		switch {
 		case len(batch) > 0:
 			f := frame.NewPublishes()
 			for _, p := range batch {
@@ -79,7 +80,8 @@ func (c *conn) nextFrame(batch []*Publish) ([]*Publish, connState) {
 	defer c.b.mu.Unlock()
 	var size int64
 	for p := c.ready.first; p != nil && len(batch) < frame.MaxItems; p = c.ready.first {
-		if size += p.size; len(batch) > 0 && size > frame.MaxBytes {
+		size += p.size
+		if len(batch) > 0 && size > frame.MaxBytes {
 			break
 		}
 		c.ready.remove(p)

@@ -49,7 +49,8 @@ func (b *Outbox) SetConnected(up bool) {
 func (b *Outbox) Lose(shutdown bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.outage.lost = b.downFault; shutdown {
+	b.outage.lost = b.downFault
+	if shutdown {
 		b.outage.lost = b.closedFault
 	}
 	b.refuseAll(&b.outage.parked)
@@ -60,7 +61,8 @@ func (b *Outbox) Lose(shutdown bool) {
 func (b *Outbox) StopWaiting(p *Publish) (stuck bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p.Waits = false; p.list == &b.outage.parked {
+	p.Waits = false
+	if p.list == &b.outage.parked {
 		b.fail(p, refusal(b.downFault))
 	}
 	return b.outage.disconnected && p.stage != stageDone

@@ -254,7 +254,8 @@ func (b *Outbox) Detach(cause error) {
 func (b *Outbox) Drain(ctx context.Context) int {
 	var c *conn
 	err := b.mu.Wait(ctx, func() bool {
-		if c = b.conn; c != nil && b.counts.Missing == 0 {
+		c = b.conn
+		if c != nil && b.counts.Missing == 0 {
 			c.state = connClosing
 			monitor.Signal(c.wake)
 		}
@@ -361,7 +362,8 @@ func (b *Outbox) unlink(p *Publish) {
 func (b *Outbox) remove(p *Publish) {
 	b.unlink(p)
 	p.stage = stageDone
-	if b.counts.Missing--; b.counts.Missing == 0 {
+	b.counts.Missing--
+	if b.counts.Missing == 0 {
 		b.mu.Notify()
 	}
 }

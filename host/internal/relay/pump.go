@@ -68,7 +68,8 @@ func (p *pump) run() {
 	for {
 		wait, err := p.round()
 		results := p.results
-		if p.err.Store(nil); err != nil && p.r.running.Err() == nil {
+		p.err.Store(nil)
+		if err != nil && p.r.running.Err() == nil {
 			p.err.Store(&err)
 			wait, results = errorInterval, nil
 		}

@@ -215,7 +215,8 @@ func (j *job) startNew() time.Duration {
 	}
 	if j.limiter != nil {
 		tokens := j.limiter.Tokens()
-		if n = min(n, int(tokens)); n == 0 {
+		n = min(n, int(tokens))
+		if n == 0 {
 			return time.Duration(math.Ceil(min((1-tokens)/j.Rate*float64(time.Second), float64(wait))))
 		}
 		j.limiter.AllowN(time.Now(), n)
@@ -274,7 +275,8 @@ func (j *job) apply(m *message) {
 		m.Message = core.Message{}
 		j.failed, j.Starts = j.failed+1, 0
 		j.unrecorded.Failed = append(j.unrecorded.Failed, m.Letter)
-		if j.FailedInARow++; j.FailedInARow >= j.Trial && !j.KeepGoing && j.State == dlq.ReplayRunning {
+		j.FailedInARow++
+		if j.FailedInARow >= j.Trial && !j.KeepGoing && j.State == dlq.ReplayRunning {
 			j.stop(fmt.Sprintf("%d in a row failed again; the last error was: %s", j.Trial, m.Error))
 		}
 	case verdict.Kind == core.VerdictAck:

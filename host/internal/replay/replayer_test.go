@@ -118,7 +118,8 @@ func TestStartIsRecordedUntilACleanShutdown(t *testing.T) {
 			t.Errorf("while a handler runs: got %d starts, want 3", f.replay.Starts)
 		}
 		r.Stop()
-		if stop(); f.replay.Starts != 0 {
+		stop()
+		if f.replay.Starts != 0 {
 			t.Errorf("after shutdown: got %d starts, want 0", f.replay.Starts)
 		}
 	})

@@ -220,7 +220,8 @@ func (d *Durable) run(to Loader) {
 			return
 		}
 		wake, err := d.wake, cmp.Or(writeErr, claimErr)
-		if d.health.set(err); err != nil {
+		d.health.set(err)
+		if err != nil {
 			wake, wait = nil, pollInterval
 		}
 		timer.Reset(wait)

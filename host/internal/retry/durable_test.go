@@ -59,7 +59,8 @@ func TestClaimedKeysAreBoundedAndForgottenAtASeek(t *testing.T) {
 	if known(maxKeys-1) || !known(maxKeys) {
 		t.Errorf("want only the latest %d keys", maxKeys+1)
 	}
-	if c.forgetKeys(); known(maxKeys) || known(2*maxKeys) {
+	c.forgetKeys()
+	if known(maxKeys) || known(2*maxKeys) {
 		t.Error("a key outlived the seek")
 	}
 }

@@ -58,7 +58,8 @@ func (p *pacer) findMissing() {
 			lanes = append(lanes, l)
 		}
 	}
-	if p.watching = len(lanes) > 0 && !p.stopped; !p.watching {
+	p.watching = len(lanes) > 0 && !p.stopped
+	if !p.watching {
 		return
 	}
 	p.s.o.Clock.Set(&p.watch, time.Now().Add(watchInterval))

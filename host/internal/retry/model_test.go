@@ -80,7 +80,8 @@ func (m *model) check() map[string]int {
 	published, first, stored := map[string]int{}, map[string]time.Time{}, map[string]bool{}
 	m.do(func() {
 		for _, p := range m.published {
-			if published[p.Name]++; published[p.Name] == 1 {
+			published[p.Name]++
+			if published[p.Name] == 1 {
 				first[p.Name] = p.at
 			}
 		}

@@ -189,7 +189,8 @@ func (p *pacer) enterWindow(l *lane, r *Record, now time.Time) bool {
 		if l.next.Before(now) {
 			l.next = now
 		}
-		if l.next = l.next.Add(rateInterval); l.next.Sub(now) > rateBurst {
+		l.next = l.next.Add(rateInterval)
+		if l.next.Sub(now) > rateBurst {
 			r.Due = l.next.Add(-rateBurst)
 		}
 		r.Done = func(Outcome) {

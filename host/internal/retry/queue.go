@@ -27,7 +27,8 @@ func (q *queue) Pop() any {
 	n := len(*q) - 1
 	r := (*q)[n]
 	(*q)[n] = nil
-	if *q = (*q)[:n]; cap(*q) > minShrink && n < cap(*q)/4 {
+	*q = (*q)[:n]
+	if cap(*q) > minShrink && n < cap(*q)/4 {
 		*q = slices.Clone(*q)
 	}
 	return r

@@ -119,7 +119,8 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 	}
 	s.seq++
 	r.seq = s.seq
-	if heap.Push(&s.waiting, r); s.waiting[0] == r {
+	heap.Push(&s.waiting, r)
+	if s.waiting[0] == r {
 		s.setAlarm()
 	}
 }

@@ -106,7 +106,8 @@ func (p *pacer) track(r *Record, task *outbox.Task) {
 	m.Headers = append(slices.Clip(m.Headers), core.Header{Name: core.JournalHeader, Value: []byte(t.token)})
 	task.Done = func(o outbox.Outcome) {
 		p.mu.Lock()
-		if t.sent = (Outcome{Outcome: o}).Published() && !o.Unrouted; !t.sent {
+		t.sent = (Outcome{Outcome: o}).Published() && !o.Unrouted
+		if !t.sent {
 			p.close(t)
 		}
 		p.mu.Unlock()

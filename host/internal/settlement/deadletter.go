@@ -65,7 +65,8 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 		return AppendAttempt(l.History, attempt)
 	}
 	l.Endpoint, l.Subscription, l.MessageID, l.Attempts = e.Origin.Endpoint, e.Origin.Subscription, strings.Clone(in.ID()), in.Number
-	switch key := []byte(l.MessageID); {
+	key := []byte(l.MessageID)
+	switch {
 	case e.o.Collect != nil:
 	case s.item.Past != nil:
 		l.History = AppendAttempt(l.History, attempt)

@@ -56,7 +56,8 @@ func (s *Settlement) handOver() (reusable bool) {
 		r.effects |= republished
 		return s.finish()
 	}
-	if record.ResendUnknown = r.step.Again; record.ID == "" {
+	record.ResendUnknown = r.step.Again
+	if record.ID == "" {
 		record.Due = time.Now().Add(r.step.Delay)
 	}
 	summary, observe, extra := s.summary(), s.observer(), 0

@@ -90,7 +90,8 @@ func (h *history) applyMaxElapsed(d *Delivery, c *core.Case, past *stream.Past) 
 	switch c.Outcome.Kind {
 	case core.OutcomeRetry, core.OutcomeRetryAfter:
 		if !known {
-			if first = now; past == nil && !h.o.Policy.Local {
+			first = now
+			if past == nil && !h.o.Policy.Local {
 				h.noteFirstFailure(d, c, now)
 			}
 		}

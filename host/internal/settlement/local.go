@@ -45,7 +45,8 @@ func (s *Settlement) Hold() (reusable bool) {
 	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, held|planned
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, s.item.Void(), false
 	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
-	if s.item.Past = new(stream.Past); d.Source.Counts == core.CountNone {
+	s.item.Past = new(stream.Past)
+	if d.Source.Counts == core.CountNone {
 		s.item.Past.Attempts = s.Delivery.Attempt.Copies
 	}
 	r.cursor = d.plan.Start()
@@ -71,8 +72,11 @@ func (s *Settlement) recallPast(past *stream.Past) {
 	d := &s.Delivery
 	if s.decision.Source.Counts == core.CountNone {
 		d.Attempt.Copies = past.Attempts
-	} else if d.Attempt.Native = saturate(past.Attempts + 1); s.e.o.Policy.MaxAttempts > 0 {
-		d.Attempt.Native = min(d.Attempt.Native, s.e.o.Policy.MaxAttempts) // the limit may have been lowered
+	} else {
+		d.Attempt.Native = saturate(past.Attempts + 1)
+		if s.e.o.Policy.MaxAttempts > 0 {
+			d.Attempt.Native = min(d.Attempt.Native, s.e.o.Policy.MaxAttempts) // the limit may have been lowered
+		}
 	}
 	if past.Span != "" {
 		d.Trace = &Trace{Failed: past.Span}
@@ -124,7 +128,8 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	token := s.await(waitLocal, time.Time{}, nil)
 	add(func(err error) {
 		e.Lock.Lock()
-		if e.storing--; e.storing == maxStoring-1 {
+		e.storing--
+		if e.storing == maxStoring-1 {
 			e.Dispatcher.Wake()
 		}
 		e.Lock.Unlock()
@@ -133,7 +138,8 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 		}
 	})
 	e.Lock.Lock()
-	if e.storing++; key != "" {
+	e.storing++
+	if key != "" {
 		e.Dispatcher.ReleaseKey(key, true)
 	}
 	e.Lock.Unlock()
@@ -152,7 +158,8 @@ func (s *Settlement) redeliver() (reusable bool) {
 		e.Lock.Unlock()
 		return s.finish()
 	}
-	if r.record(core.ResultDone, e.o.Observe != nil); e.o.Observe != nil {
+	r.record(core.ResultDone, e.o.Observe != nil)
+	if e.o.Observe != nil {
 		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
 	}
 	keyErr, summary := s.Delivery.KeyErr, s.summary()

@@ -39,7 +39,8 @@ type send struct {
 func sendAll(s *Settlement) {
 	e, publishes := s.e, s.run.result.Publishes
 	d := &sends{s: s, missing: len(publishes)}
-	if d.all = d.one[:]; len(publishes) > 1 {
+	d.all = d.one[:]
+	if len(publishes) > 1 {
 		d.all = make([]send, len(publishes))
 	}
 	ok := true
@@ -49,7 +50,8 @@ func sendAll(s *Settlement) {
 	e.Lock.Lock()
 	more := s.item.Backlogged()
 	d.token = s.startWait(waitSends, time.Now().Add(e.o.PublishTimeout))
-	if s.wait.sends = d; !ok {
+	s.wait.sends = d
+	if !ok {
 		s.endWait()
 	}
 	returns := s.item.Returns()
@@ -137,9 +139,13 @@ func (d *sends) prepare(i int, p *Publish) bool {
 		one.Out.Carry = d.s.item.Delivery().Carry
 	}
 	var fault *core.Fault
-	if one.box = d.s.e.o.Outboxes(p.To.Endpoint); one.box == nil {
+	one.box = d.s.e.o.Outboxes(p.To.Endpoint)
+	if one.box == nil {
 		fault = outbox.NotConfigured(p.To.Endpoint)
-	} else if fault = one.Check(); fault == nil {
+	} else {
+		fault = one.Check()
+	}
+	if fault == nil {
 		fault = one.box.Unavailable()
 	}
 	if fault != nil {

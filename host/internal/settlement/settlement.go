@@ -54,11 +54,13 @@ func (s *Settlement) Begin(item *stream.Item) {
 func (s *Settlement) Open() bool {
 	e, d, in := s.e, &s.Delivery, s.item.Delivery()
 	d.Message, d.Scope, d.Identity, d.Position = in.Message, in.Scope, in.Identity, in.Position
-	if d.Received = s.item.Received; s.replayed() {
+	d.Received = s.item.Received
+	if s.replayed() {
 		d.MessageID = s.item.Local.MessageID // an edited dead letter keeps its ID
 	}
 	if e.o.Inbox {
-		if d.FirstIdentity, d.Carry = in.Identity, in.Carry; s.replayed() && s.item.Local.Identity != nil {
+		d.FirstIdentity, d.Carry = in.Identity, in.Carry
+		if s.replayed() && s.item.Local.Identity != nil {
 			d.FirstIdentity = s.item.Local.Identity
 		}
 	}
@@ -157,7 +159,8 @@ func (s *Settlement) ack() {
 
 // Report passes a result to Executor.OnResult. Settle does that itself.
 func (s *Settlement) Report(r *HandlerResult) {
-	if probe := s.Probe; s.e.OnResult != nil {
+	probe := s.Probe
+	if s.e.OnResult != nil {
 		s.Probe = 0
 		s.e.OnResult(probe, r)
 	}

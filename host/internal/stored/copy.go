@@ -67,7 +67,8 @@ func DecodeCopy(b []byte) (host.Copy, error) {
 	}
 	first := r.rest[0]
 	c := host.Copy{Purpose: pluginapi.Purpose(first &^ hasHistory)}
-	if r.rest = r.rest[1:]; first&hasHistory != 0 {
+	r.rest = r.rest[1:]
+	if first&hasHistory != 0 {
 		c.History = r.history()
 	}
 	c.To.Name, c.Message.Name, c.Endpoint, c.DedupID = string(r.next()), string(r.next()), string(r.next()), string(r.next())

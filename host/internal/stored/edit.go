@@ -52,7 +52,8 @@ func Imports(letters []dlq.Letter, present map[string]dlq.Letter, tolerance time
 		if p, ok := present[l.ID]; ok && p.MessageID == l.MessageID && p.Time.Sub(l.Time).Abs() <= tolerance {
 			continue
 		}
-		if l.Key = ""; l.ID != "" {
+		l.Key = ""
+		if l.ID != "" {
 			source := fmt.Appendf(nil, "%q %q %q %q %d ", l.ID, l.MessageID, l.Endpoint, l.Subscription, Nanos(l.Time))
 			l.Key = fmt.Sprintf("import-%.16x", sha256.Sum256(AppendCopy(source, &host.Copy{Message: *first})))
 		}

@@ -77,7 +77,8 @@ func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
 		if err := s.Match(low, high, func(h *Hit) {
 			if limit > 0 && h.has(s.Text) {
 				visit(h)
-				if limit--; limit == 0 {
+				limit--
+				if limit == 0 {
 					low, high = h.ID, h.ID // the next call continues behind it
 				}
 			}
@@ -116,7 +117,8 @@ func ReadPage[T any](s *LetterSearch, limit int, letter func(*T) *dlq.Letter, re
 		for i := range more {
 			size -= LetterSize(letter(&more[i]))
 		}
-		if page = append(page, more...); len(more) > 0 && len(more) < len(ids) {
+		page = append(page, more...)
+		if len(more) > 0 && len(more) < len(ids) {
 			id := ParseID(letter(&more[len(more)-1]).ID)
 			s.pass(id, id) // read may have stopped early, at a damaged letter whose size is unknown here
 		}
@@ -140,10 +142,12 @@ func (s *LetterSearch) Recount(groups []Group) ([]Group, error) {
 	}
 	if err := s.each(math.MaxInt, func(h *Hit) {
 		if g := byID[h.Group]; g != nil {
-			if g.Count++; g.Count == 1 {
+			g.Count++
+			if g.Count == 1 {
 				g.First, g.Last = h.Time, h.Time
 			}
-			if g.Example = h.Error; h.Time.After(g.Last) {
+			g.Example = h.Error
+			if h.Time.After(g.Last) {
 				g.Last = h.Time
 			}
 		}

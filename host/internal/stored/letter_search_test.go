@@ -16,7 +16,8 @@ func evenLetters(t *testing.T, descending bool) *LetterSearch {
 	s := &LetterSearch{Low: 1, High: 10_000, Descending: descending}
 	size := func(low, high int64) int64 { return max(min(high, 5099)-max(low, 5000)+1, 0) * (3 << 20) }
 	s.Span = func(n int) (low, high, total int64, _ error) {
-		if low, high = s.Low, min(s.High, s.Low+int64(n)-1); descending {
+		low, high = s.Low, min(s.High, s.Low+int64(n)-1)
+		if descending {
 			low, high = max(s.Low, s.High-int64(n)+1), s.High
 		}
 		return low, high, size(low, high), nil
@@ -47,7 +48,8 @@ func TestSearchFindsEachMatchOnceInBoundedSteps(t *testing.T) {
 		}
 		for s := evenLetters(t, descending); len(got) <= len(want); {
 			ids, _ := s.Next(1777)
-			if got = append(got, ids...); len(ids) == 0 {
+			got = append(got, ids...)
+			if len(ids) == 0 {
 				break
 			}
 		}

@@ -20,7 +20,8 @@ func (s Search[T]) Page(after string, limit int) (found []T, err error) {
 		}
 		for _, e := range page {
 			var matches bool
-			if after, matches = s.Check(e); matches && len(found) < limit {
+			after, matches = s.Check(e)
+			if matches && len(found) < limit {
 				found = append(found, e)
 			}
 		}

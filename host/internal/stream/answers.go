@@ -85,13 +85,15 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 		if a.stray[id] == 0 {
 			return false
 		}
-		if a.stray[id]--; a.stray[id] == 0 {
+		a.stray[id]--
+		if a.stray[id] == 0 {
 			delete(a.stray, id)
 		}
 	case i.extensions > 0:
 		// Answers come in verdict order. A failed extension shows up later, as a Void or
 		// a stale verdict.
-		if i.extensions--; i.extensions == 0 && !i.awaited {
+		i.extensions--
+		if i.extensions == 0 && !i.awaited {
 			a.forget(i)
 		}
 	default:
@@ -100,7 +102,8 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 		result := core.ResultDone
 		if r.Status != frame.SettleDone {
 			c.source.status.Failed++
-			if result = core.ResultFailed; r.Status == frame.SettleStale {
+			result = core.ResultFailed
+			if r.Status == frame.SettleStale {
 				result = i.staleResult()
 			}
 		}

@@ -104,7 +104,8 @@ func (in *Injector) injectFrame(locals []*Local) {
 	defer c.mu.Unlock()
 	for i, l := range locals {
 		items[i] = c.admit(f, i, now)
-		if items[i].Local, items[i].Past = l, l.Past; !l.Follower {
+		items[i].Local, items[i].Past = l, l.Past
+		if !l.Follower {
 			c.source.status.Received++
 		}
 	}

@@ -32,14 +32,15 @@ func (s *Source) Seeking() bool { return s.conn != nil && s.conn.seek != nil && 
 func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onMoved func()) (maybeMoved bool, err error) {
 	k := &seek{to: to, onMoved: onMoved, maybeMoved: true}
 	var c *conn
-	if waitErr := s.o.Lock.Wait(ctx, func() bool {
+	waitErr := s.o.Lock.Wait(ctx, func() bool {
 		if err = s.unseekable(); err == nil && s.conn.seek == nil {
 			c = s.conn
 			c.seek, c.out.seek = k, to
 			monitor.Signal(c.wake)
 		}
 		return err != nil || c != nil
-	}); c == nil {
+	})
+	if c == nil {
 		return false, cmp.Or(err, waitErr)
 	}
 	err = s.o.Lock.Wait(ctx, func() bool { return k.ended })

@@ -76,7 +76,8 @@ func (w *window) fills(c frame.Credit) bool {
 }
 
 func (w *window) add(i *Item) {
-	if i.prev = w.last; i.prev == nil {
+	i.prev = w.last
+	if i.prev == nil {
 		w.first = i
 	} else {
 		i.prev.next = i

@@ -46,7 +46,8 @@ func busyService(t *testing.T) (page string) {
 		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[int]) (int, error) {
-			switch time.Sleep(250 * time.Millisecond); m.Value {
+			time.Sleep(250 * time.Millisecond)
+			switch m.Value {
 			case -1:
 				return 0, errors.New("unbounded")
 			case -2:

@@ -69,7 +69,8 @@ func collectN(t *testing.T, collect func(context.Context, conform.Place, func(),
 	ctx, cancel := context.WithCancel(timeoutContext(t))
 	ready := 0
 	err := collect(ctx, at, func() { ready++ }, func(m core.Message) {
-		if got = append(got, m); len(got) == n {
+		got = append(got, m)
+		if len(got) == n {
 			cancel()
 		}
 	})

@@ -75,7 +75,8 @@ func (l *lineWriter) finishLine(lastPart []byte) {
 		l.partial = nil // release the buffer, which may be large
 	}
 	l.lineCount++
-	if text = bytes.TrimSpace(text); len(text) == 0 {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 {
 		return
 	}
 	if err := l.onLine(text); err != nil {

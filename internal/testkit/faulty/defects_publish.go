@@ -46,7 +46,8 @@ func publishDefects() []Defect {
 			apply: func(c *Behavior) {
 				n := 0
 				c.Store = func(o *pb.Outgoing) *pb.Outgoing {
-					if n++; n%500 == 0 {
+					n++
+					if n%500 == 0 {
 						return nil
 					}
 					return o

@@ -82,7 +82,8 @@ func run(tb testing.TB, cmd *exec.Cmd) {
 	go func() {
 		defer close(exited)
 		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			if output.WriteString(lines.Text() + "\n"); lines.Text() == "ready" {
+			output.WriteString(lines.Text() + "\n")
+			if lines.Text() == "ready" {
 				close(ready)
 			}
 		}
@@ -90,7 +91,8 @@ func run(tb testing.TB, cmd *exec.Cmd) {
 	}()
 	tb.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		if <-exited; tb.Failed() {
+		<-exited
+		if tb.Failed() {
 			tb.Logf("HiveMQ's output:\n%s", &output)
 		}
 	})

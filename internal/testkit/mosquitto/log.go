@@ -102,7 +102,8 @@ func (l *log) wait(n int, words ...string) bool {
 		added, more, over := l.lines[seen:], l.changed, l.ended
 		l.mu.Unlock()
 		seen += len(added)
-		if got += len(linesContaining(added, words)); got >= n {
+		got += len(linesContaining(added, words))
+		if got >= n {
 			return true
 		}
 		if over {

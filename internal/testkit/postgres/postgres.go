@@ -81,7 +81,8 @@ func (s *Server) command(tb testing.TB, program string, args ...string) *exec.Cm
 	path, err := exec.LookPath(program)
 	if err != nil {
 		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // fails only for an invalid pattern
-		if found = slices.Concat([]string{"/usr/sbin/" + program}, found); !exists(found[len(found)-1]) {
+		found = slices.Concat([]string{"/usr/sbin/" + program}, found)
+		if !exists(found[len(found)-1]) {
 			tb.Fatalf("%s is missing: run make needs", program)
 		}
 		path = found[len(found)-1]

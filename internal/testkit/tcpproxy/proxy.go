@@ -261,7 +261,8 @@ func (p *Proxy) matchCut(d Direction, kind int) (at CutPoint, matched bool) {
 			if c.direction != d || c.kind != kind {
 				continue
 			}
-			if c.remaining--; c.remaining == 0 {
+			c.remaining--
+			if c.remaining == 0 {
 				at, matched = c.point, true
 				p.cuts = append(p.cuts[:i:i], p.cuts[i+1:]...)
 				break

@@ -115,10 +115,12 @@ func TestAddressesArePrintableAndFew(t *testing.T) {
 	if d := cmp.Diff([]string{"tcp://[::1]:5", "ipc:///tmp/ü x", long}, kept); d != "" || left != len(bad) {
 		t.Errorf("%d left out, want %d; kept (-want +got):\n%s", left, len(bad), d)
 	}
-	if kept, left = convert.Addresses(slices.Repeat([]string{"a"}, 70)); len(kept) != 64 || left != 6 {
+	kept, left = convert.Addresses(slices.Repeat([]string{"a"}, 70))
+	if len(kept) != 64 || left != 6 {
 		t.Errorf("of 70 %d are kept and %d left out", len(kept), left)
 	}
-	if kept, left = convert.Addresses(nil); kept != nil || left != 0 {
+	kept, left = convert.Addresses(nil)
+	if kept != nil || left != 0 {
 		t.Errorf("of none: %v, %d", kept, left)
 	}
 }

@@ -40,7 +40,8 @@ func (in *interner) intern(b []byte) string {
 		return string(b)
 	}
 	pos := in.pos
-	if in.pos++; pos >= recentSlots {
+	in.pos++
+	if pos >= recentSlots {
 		return in.lookup(b)
 	}
 	recent := &in.recent[pos]

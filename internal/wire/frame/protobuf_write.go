@@ -133,7 +133,8 @@ func appendGenerated(b []byte, field byte, m proto.Message, limit int) ([]byte, 
 }
 
 func checkGeneratedSize(m proto.Message, n, limit int) *core.Fault {
-	if n += entryOverhead; n > limit {
+	n += entryOverhead
+	if n > limit {
 		return TooLarge(string(m.ProtoReflect().Descriptor().Name())+" on the wire", n, limit)
 	}
 	return nil

@@ -146,7 +146,8 @@ func TestSubscription(t *testing.T) {
 			}
 		}
 		send(&frame.SubscribeRequest{Start: &pb.SubscribeStart{Registration: &pb.Registration{Name: "orders"}}})
-		if recv(); !r.Started.GetProfiles()[0].GetExtend() {
+		recv()
+		if !r.Started.GetProfiles()[0].GetExtend() {
 			t.Errorf("got %+v, want Started", r)
 		}
 		send(&frame.SubscribeRequest{Credit: &frame.Credit{Messages: 10, Bytes: 1 << 20}})
@@ -165,10 +166,12 @@ func TestSubscription(t *testing.T) {
 		if d := cmp.Diff(want, <-heard); d != "" {
 			t.Error(d)
 		}
-		if recv(); len(r.Settled) != 1 || r.Settled[0].Status != frame.SettleStale {
+		recv()
+		if len(r.Settled) != 1 || r.Settled[0].Status != frame.SettleStale {
 			t.Errorf("got %+v, want a stale result", r)
 		}
-		if recv(); r.Ended == nil {
+		recv()
+		if r.Ended == nil {
 			t.Errorf("got %+v, want Ended", r)
 		}
 		if err := s.Recv(&r); !errors.Is(err, io.EOF) {

@@ -294,7 +294,8 @@ func crossBoth(t *testing.T, open opener, message core.Message) {
 			break
 		}
 		for _, d := range r.Deliveries.Items {
-			if ids = append(ids, d.ID); d.ID == 2 && !sameMessage(d.Message, message) {
+			ids = append(ids, d.ID)
+			if d.ID == 2 && !sameMessage(d.Message, message) {
 				t.Error("another message")
 			}
 		}

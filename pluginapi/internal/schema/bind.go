@@ -182,7 +182,8 @@ func bindDefault(f *Field, target reflect.Value) []core.Diagnostic {
 	case String, Secret, Duration, Custom:
 	default:
 		var diags []core.Diagnostic
-		if v, diags = parse([]byte(*f.Default)); len(diags) > 0 {
+		v, diags = parse([]byte(*f.Default))
+		if len(diags) > 0 {
 			return diags
 		}
 	}

@@ -60,7 +60,8 @@ func (p *Pacer) Record(n int, now time.Time) {
 	if elapsed := now.Sub(p.since); elapsed >= sampleTime {
 		p.decide(now, elapsed)
 	}
-	if p.next = now; p.unpaused > 0 && n < largeRead {
+	p.next = now
+	if p.unpaused > 0 && n < largeRead {
 		p.next = now.Add(p.Pause)
 	}
 }

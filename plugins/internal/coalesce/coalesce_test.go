@@ -16,7 +16,8 @@ func pausedShare(gap time.Duration, size int, peerWaits bool) float64 {
 	for end := now.Add(total); now.Before(end); {
 		wait, n := max(p.next.Sub(now), gap), size
 		if wait > gap {
-			if paused += wait; !peerWaits {
+			paused += wait
+			if !peerWaits {
 				n = int(time.Duration(size) * wait / gap)
 			}
 		}
@@ -64,7 +65,8 @@ func TestSuspendEndsPausesForAWhile(t *testing.T) {
 func TestWaitLastsUntilTheNextRead(t *testing.T) {
 	p := Pacer{Pause: time.Millisecond, unpaused: 1, since: time.Now()}
 	p.Record(1, p.since)
-	if p.Wait(); time.Now().Before(p.next) {
+	p.Wait()
+	if time.Now().Before(p.next) {
 		t.Error("Wait returned early")
 	}
 }

@@ -75,7 +75,8 @@ func trim(value []byte) []byte {
 	if n := len(value); n > 0 && isVisibleASCII(value[0]) && isVisibleASCII(value[n-1]) {
 		return value
 	}
-	if value = bytes.TrimSpace(value); value == nil {
+	value = bytes.TrimSpace(value)
+	if value == nil {
 		return []byte{}
 	}
 	return value

@@ -40,7 +40,8 @@ func reference(data []byte) (core.Headers, []byte) {
 			return nil, false
 		}
 		n := binary.BigEndian.Uint32(block)
-		if block = block[4:]; uint64(n) > uint64(len(block)) {
+		block = block[4:]
+		if uint64(n) > uint64(len(block)) {
 			return nil, false
 		}
 		p, block = block[:n], block[n:]

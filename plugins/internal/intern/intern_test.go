@@ -28,9 +28,12 @@ func TestIntern(t *testing.T) {
 	if got := testing.AllocsPerRun(100, func() { table.Intern(b) }); got > 0 {
 		t.Errorf("%v allocations for a name that is known", got)
 	}
-	if first := table.Intern(b); first != "traceparent" {
+	first := table.Intern(b)
+	if first != "traceparent" {
 		t.Errorf("got %q", first)
-	} else if clear(b); first != "traceparent" {
+	}
+	clear(b)
+	if first != "traceparent" {
 		t.Error("a name changes with the bytes it came in")
 	}
 }

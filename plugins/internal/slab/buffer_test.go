@@ -102,10 +102,12 @@ func TestBufferProperty(t *testing.T) {
 				continue
 			}
 			l := &lent{data: got, want: bytes.Clone(got)}
-			if b.Lend(&l.loan); l.loan.Size() != len(got) {
+			b.Lend(&l.loan)
+			if l.loan.Size() != len(got) {
 				t.Fatalf("%d bytes are lent, of %d", l.loan.Size(), len(got))
 			}
-			if open = append(open, l); len(open) > 5 {
+			open = append(open, l)
+			if len(open) > 5 {
 				giveBack()
 			}
 		}
@@ -189,7 +191,8 @@ func TestBufferShare(t *testing.T) {
 	if last < 2<<20 {
 		t.Errorf("asked for %v", c.taken)
 	}
-	if b.Close(); c.taken[len(c.taken)-1] != 0 || c.fills != 0 {
+	b.Close()
+	if c.taken[len(c.taken)-1] != 0 || c.fills != 0 {
 		t.Errorf("asked for %v, and fills %d", c.taken, c.fills)
 	}
 	c = &claim{err: os.ErrDeadlineExceeded}
@@ -233,7 +236,8 @@ func TestBufferOfConnection(t *testing.T) {
 	if _, err := next(b); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("error %v", err)
 	}
-	if b.Close(); b.HasSlab() || b.Buffered() != 0 {
+	b.Close()
+	if b.HasSlab() || b.Buffered() != 0 {
 		t.Error("closed, and holds memory")
 	}
 }

@@ -39,7 +39,8 @@ func getSlab(n int) *slab {
 	}
 	var s *slab
 	if class < numClasses {
-		if s, _ = pools[class].Get().(*slab); s == nil {
+		s, _ = pools[class].Get().(*slab)
+		if s == nil {
 			s = &slab{data: make([]byte, size), class: class}
 		}
 	} else {

@@ -23,7 +23,8 @@ func (u URL) String() string {
 		return text
 	}
 	scheme, _, ok := strings.Cut(text[:at], "://")
-	if scheme += "://"; !ok {
+	scheme += "://"
+	if !ok {
 		scheme = ""
 	}
 	return scheme + core.NewSecret("x").String() + text[at:]

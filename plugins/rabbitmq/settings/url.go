@@ -23,7 +23,8 @@ func (u URL) String() string {
 		return text
 	}
 	scheme, _, _ := strings.Cut(text, "://")
-	if scheme += "://"; scheme != "amqp://" && scheme != "amqps://" {
+	scheme += "://"
+	if scheme != "amqp://" && scheme != "amqps://" {
 		scheme = ""
 	}
 	return scheme + core.NewSecret("x").String() + text[at:]

@@ -66,7 +66,8 @@ To change a payload or header in the file, edit its "text" and remove its "base6
 			}
 			added, skipped, err := letterfile.Import(cmd.Context(), in, s)
 			if err != nil {
-				if err = usageIfInvalid(fmt.Errorf("import %s: %w", path, err)); added == 0 {
+				err = usageIfInvalid(fmt.Errorf("import %s: %w", path, err))
+				if added == 0 {
 					return err
 				}
 			}

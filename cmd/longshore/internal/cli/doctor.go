@@ -72,7 +72,8 @@ The exit status is 2 if the file is invalid, and 3 if another check fails or
 func (a *App) diagnose(ctx context.Context, path string, s doctor.Service, strict bool) (*doctor.Report, error) {
 	report := &doctor.Report{}
 	f, err := config.Load(path, a.Lookup)
-	if report.Add("service file", path, err); err != nil {
+	report.Add("service file", path, err)
+	if err != nil {
 		return report, &doctorError{err}
 	}
 	if err := a.verifyPlugins(ctx, f, s.Log); errors.Is(err, errNoLock) {
@@ -88,7 +89,8 @@ func (a *App) diagnose(ctx context.Context, path string, s doctor.Service, stric
 	s.NewHost = func(opts ...host.Option) (*host.Host, []host.Finding) {
 		return service.Build(f, service.Options{Logger: s.Log, Host: opts, Environ: a.Environ, Resources: new(service.Resources)})
 	}
-	if report.CheckService(ctx, s); !s.Offline {
+	report.CheckService(ctx, s)
+	if !s.Offline {
 		checkHTTPHandlers(ctx, report, f, s.Timeout)
 	}
 	return report, report.Err(strict)

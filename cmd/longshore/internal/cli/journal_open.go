@@ -71,7 +71,8 @@ func (a *App) locateJournal(cmd *cobra.Command, location string) (c storage.Conf
 	case service != "":
 		err = errors.New("--service applies only to a PostgreSQL URL: remove it")
 	default:
-		if f, err = config.LoadUnlessJournal(location, a.Lookup); f != nil {
+		f, err = config.LoadUnlessJournal(location, a.Lookup)
+		if f != nil {
 			c = f.Journal.Storage()
 		}
 	}

@@ -97,7 +97,8 @@ func (a *App) sendAction(f *shellFlags, mode shell.Mode, send func(context.Conte
 		}
 		ctx, caught, release := catchSignals(cmd.Context(), slog.New(slog.DiscardHandler))
 		defer release()
-		if err = send(ctx, client, m); ctx.Err() != nil {
+		err = send(ctx, client, m)
+		if ctx.Err() != nil {
 			return &interruptedError{caught.lastSignal}
 		}
 		return client.Explain(err)

@@ -121,7 +121,8 @@ func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error
 		if !ok || key == "" {
 			return nil, fmt.Errorf("invalid %s: use key=value", flag)
 		}
-		if values[key] = value; json.Valid([]byte(value)) {
+		values[key] = value
+		if json.Valid([]byte(value)) {
 			values[key] = json.RawMessage(value)
 		}
 	}
@@ -151,7 +152,8 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 func parseHeaders(cmd *cobra.Command, flags []string) (headers core.Headers, err error) {
 	for _, header := range flags {
 		name, value, ok := strings.Cut(header, ":")
-		if name = strings.TrimSpace(name); !ok || name == "" || !utf8.ValidString(name) {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" || !utf8.ValidString(name) {
 			return nil, &usageError{cmd.CommandPath(), fmt.Errorf("invalid header %q: use key:value", header)}
 		}
 		headers = append(headers, core.Header{Name: name, Value: []byte(strings.TrimSpace(value))})

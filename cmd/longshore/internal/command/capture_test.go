@@ -18,7 +18,8 @@ func TestOutputSurvivesAReaderThatMissedItsDeadline(t *testing.T) {
 	_ = c.r.SetReadDeadline(time.Now())
 	c.copied <- <-c.copied
 	_, _ = c.w.WriteString("payload")
-	if c.finish(time.Now()); got.String() != "payload" {
+	c.finish(time.Now())
+	if got.String() != "payload" {
 		t.Errorf("got %q, want the payload", got.String())
 	}
 }

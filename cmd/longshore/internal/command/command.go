@@ -167,7 +167,8 @@ func (c *Command) outputMessage(stdout, headers *limitedBuffer) (core.Message, e
 	}
 	m := core.Message{Payload: stdout.kept}
 	for line := range bytes.Lines(headers.kept) {
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
 			continue
 		}
 		name, value, ok := strings.Cut(string(line), ":")

@@ -87,7 +87,8 @@ func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *limit
 
 func (c *Command) logOutput(stream string, o *limitedBuffer) {
 	for line := range bytes.Lines(o.kept) {
-		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
+		line = bytes.TrimRight(line, "\r\n")
+		if len(line) > 0 {
 			c.Logger.Info(string(line), "command", c.Path, "stream", stream)
 		}
 	}

@@ -77,7 +77,8 @@ func TestFailedWorkerIsReplaced(t *testing.T) {
 		if _, err := p.Run(t.Context(), input(tt.payload)); err == nil || errors.Is(err, ErrStart) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("got %v, want %s", err, tt.want)
 		}
-		if p.Command.Timeout = waittest.Timeout; workerPID(t, p) == before {
+		p.Command.Timeout = waittest.Timeout
+		if workerPID(t, p) == before {
 			t.Errorf("%s: the process was not replaced", tt.payload)
 		}
 	}

@@ -39,7 +39,8 @@ func encodeRequest(id string, in Input) []byte {
 		r.Trace[h.Name] = string(h.Value)
 	}
 	for _, h := range in.Message.Headers {
-		if name := strings.ToLower(h.Name); utf8.Valid(h.Value) {
+		name := strings.ToLower(h.Name)
+		if utf8.Valid(h.Value) {
 			r.Headers[name] = string(h.Value)
 			delete(r.HeadersBase64, name)
 		} else {
@@ -110,7 +111,8 @@ func decodeReply(text []byte) (core.Message, error) {
 // headers returns the headers in name order. A null becomes a nil value.
 func (r *reply) headers() (hs core.Headers) {
 	for name, value := range r.Headers {
-		if hs = append(hs, core.Header{Name: name}); value != nil {
+		hs = append(hs, core.Header{Name: name})
+		if value != nil {
 			hs[len(hs)-1].Value = []byte(*value)
 		}
 	}

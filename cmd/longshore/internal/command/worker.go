@@ -119,7 +119,8 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 func (w *worker) readLine() (line []byte, err error) {
 	for err = bufio.ErrBufferFull; errors.Is(err, bufio.ErrBufferFull); {
 		var part []byte
-		if part, err = w.replies.ReadSlice('\n'); len(line)+len(part) > maxReply {
+		part, err = w.replies.ReadSlice('\n')
+		if len(line)+len(part) > maxReply {
 			return nil, bufio.ErrTooLong
 		}
 		line = append(line, part...)

@@ -64,7 +64,8 @@ func problemAt(n *yaml.Node, path, fix, message string) Problem {
 
 // visit counts a node and reports whether the file is still within its limits.
 func (d *decoder) visit(n *yaml.Node) bool {
-	if d.visited++; d.visited >= maxNodes || d.depth >= maxDepth {
+	d.visited++
+	if d.visited >= maxNodes || d.depth >= maxDepth {
 		d.fail(n, "", "check for a recursive alias", "the file is too large: more than %d values or %d levels of nesting", maxNodes, maxDepth)
 		d.tooLarge, d.incomplete = true, true
 	}
@@ -165,7 +166,8 @@ func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *ya
 	var merged []*yaml.Node
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content) && !d.tooLarge; i += 2 {
-		switch key, value := n.Content[i], n.Content[i+1]; {
+		key, value := n.Content[i], n.Content[i+1]
+		switch {
 		case key.Kind != yaml.ScalarNode || isNull(key):
 			d.visit(key)
 			d.fail(key, path, "use a string key", "a key is %s", kindOf(key))

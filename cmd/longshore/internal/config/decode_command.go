@@ -32,7 +32,8 @@ func (d *decoder) decodeCommand(n *yaml.Node, path string, v reflect.Value) {
 		words = d.splitCommand(n, path)
 	case yaml.SequenceNode:
 		for i, arg := range n.Content {
-			if arg = unalias(arg); arg.Kind != yaml.ScalarNode || isNull(arg) {
+			arg = unalias(arg)
+			if arg.Kind != yaml.ScalarNode || isNull(arg) {
 				d.fail(arg, path+"["+strconv.Itoa(i)+"]", "quote it", "is %s, not a string", kindOf(arg))
 			}
 			if !d.visit(arg) {

@@ -65,7 +65,8 @@ func (c *checker) checkExec(path string, s *Subscription) {
 
 func (c *checker) checkHTTP(path string, s *Subscription) {
 	for name, value := range s.HTTP.Headers {
-		switch at := path + ".http.headers." + name; {
+		at := path + ".http.headers." + name
+		switch {
 		case strings.ContainsFunc(value, unicode.IsControl):
 			c.fail(at, "remove it from the value", "contains a line break or another control character")
 		case strings.EqualFold(name, "Content-Length"), strings.EqualFold(name, "Transfer-Encoding"):

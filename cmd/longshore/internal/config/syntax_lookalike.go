@@ -67,7 +67,8 @@ func firstLookalike(line string) (l lookalike, ok bool) {
 		l.Column++
 		if name, fix := describeLookalike(r, previous, at == indent); name != "" {
 			l.Message, l.Fix = fmt.Sprintf("YAML reads this %s (%U) as text", name, r), fix
-			if l.outsideValue = beforeValue.MatchString(line[:at]); !l.outsideValue {
+			l.outsideValue = beforeValue.MatchString(line[:at])
+			if !l.outsideValue {
 				l.Fix += ", or quote the value to keep it"
 			}
 			return l, true

@@ -89,7 +89,8 @@ func extract(ctx context.Context, r io.Reader, dir string) error {
 		if !filepath.IsLocal(h.Name) {
 			return fmt.Errorf("entry %q points outside the archive; do not trust this file", h.Name)
 		}
-		if remaining -= max(h.Size, 0); remaining < 0 {
+		remaining -= max(h.Size, 0)
+		if remaining < 0 {
 			return errTooLarge
 		}
 		name := filepath.Base(h.Name)
@@ -135,7 +136,8 @@ func (b *boundedReader) Read(p []byte) (int, error) {
 		return 0, context.Cause(b.ctx)
 	}
 	n, err := b.r.Read(p)
-	if b.read += n; b.read > maxSize {
+	b.read += n
+	if b.read > maxSize {
 		return 0, errTooLarge
 	}
 	return n, err

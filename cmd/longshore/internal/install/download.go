@@ -63,7 +63,8 @@ type progressReader struct {
 func (t *progressReader) Read(p []byte) (int, error) {
 	n, err := t.body.Read(p)
 	t.stall.Reset(stallTimeout)
-	if t.received += n; t.received%progressStep < n {
+	t.received += n
+	if t.received%progressStep < n {
 		_, _ = fmt.Fprintf(t.progress, "  %d MiB\n", t.received>>20)
 	}
 	if errors.Is(err, io.EOF) {

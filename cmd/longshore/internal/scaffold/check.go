@@ -117,7 +117,8 @@ func checkCheckout(dir string) *ArgumentError {
 	defer func() { _ = file.Close() }() // it was only read
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		if path, ok := strings.CutPrefix(lines.Text(), "module "); ok {
-			if path = strings.TrimSpace(path); path != Longshore {
+			path = strings.TrimSpace(path)
+			if path != Longshore {
 				return refuse("its go.mod declares module " + path)
 			}
 			return nil

@@ -141,7 +141,8 @@ func execRules(exits map[int]string) []host.Rule {
 func forwardLines(m *host.Message[[]byte], out []byte) error {
 	var lines [][]byte
 	for line := range bytes.Lines(out) {
-		if line = trimNewline(line); len(line) > 0 {
+		line = trimNewline(line)
+		if len(line) > 0 {
 			lines = append(lines, line)
 		}
 		if len(lines) > maxOutputLines {

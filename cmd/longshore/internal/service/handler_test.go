@@ -90,7 +90,8 @@ func statusServer(t *testing.T, retryAfter string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		attempt := r.Header.Get("Longshore-Attempt")
-		if code, _ := strconv.Atoi(string(body)); attempt == "1" {
+		code, _ := strconv.Atoi(string(body))
+		if attempt == "1" {
 			w.Header().Set("Retry-After", retryAfter)
 			w.WriteHeader(code)
 		}

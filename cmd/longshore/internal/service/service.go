@@ -77,7 +77,8 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		if s.Paused {
 			sub.Pause()
 		}
-		if subs[s] = sub; s.Collect != nil {
+		subs[s] = sub
+		if s.Collect != nil {
 			continue
 		}
 		handle, problems := newHandler(h, f, s, o)

@@ -74,7 +74,8 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 				time.Sleep(subscriberPoll)
 				continue
 			}
-			if sent.Published++; receipt.Unrouted {
+			sent.Published++
+			if receipt.Unrouted {
 				sent.Unrouted++
 			}
 		}
@@ -140,7 +141,8 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessa
 			stop()
 			return host.Leave()
 		}
-		if count--; count == 0 {
+		count--
+		if count == 0 {
 			stop()
 		}
 		return nil
@@ -184,16 +186,18 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	}
 	connecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := h.WaitReady(connecting); errors.Is(connecting.Err(), context.DeadlineExceeded) {
+	err := h.WaitReady(connecting)
+	if errors.Is(connecting.Err(), context.DeadlineExceeded) {
 		stop()
 		<-ran //nolint:errcheck // the timeout is the cause
 		return &host.StartError{Findings: []host.Finding{{
 			Endpoint: c.target.Endpoint, Message: fmt.Sprintf("not connected after %v", timeout), Err: connecting.Err(),
 		}}}
-	} else if err != nil {
+	}
+	if err != nil {
 		return <-ran
 	}
-	err := work(ctx)
+	err = work(ctx)
 	stop()
 	return cmp.Or(<-ran, err)
 }

@@ -38,7 +38,8 @@ func fillPool(t *testing.T, handler func(w http.ResponseWriter, r *http.Request,
 			handler(w, r, ok)
 			return
 		}
-		if pooled.Store(r.RemoteAddr, true); n == poolSize {
+		pooled.Store(r.RemoteAddr, true)
+		if n == poolSize {
 			close(all)
 		}
 		<-all
@@ -72,7 +73,8 @@ func TestRequestOnAClosingConnectionIsSentOnceMoreOnANewOne(t *testing.T) {
 	} {
 		var calls atomic.Int32
 		c := fillPool(t, func(w http.ResponseWriter, _ *http.Request, pooled bool) {
-			if calls.Add(1); pooled {
+			calls.Add(1)
+			if pooled {
 				tt.onPooled(w)
 			} else {
 				tt.onNew(w)

@@ -69,7 +69,8 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 			h.Set(t.Name, string(t.Value))
 		}
 	}
-	if query = slices.DeleteFunc(query, func(pair string) bool { return !fits(len(pair) + 1) }); len(query) > 0 {
+	query = slices.DeleteFunc(query, func(pair string) bool { return !fits(len(pair) + 1) })
+	if len(query) > 0 {
 		h.Set(queryHeader, strings.Join(query, "&"))
 	}
 	maps.Copy(h, configured)

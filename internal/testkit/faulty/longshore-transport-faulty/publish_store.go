@@ -44,7 +44,8 @@ func (pub *publisher) accept(o *pb.Outgoing) *pb.Receipt {
 		return confirmed // only the NoLimits defect gets here; it drops the message
 	}
 	if pub.behavior.Store != nil {
-		if o = pub.behavior.Store(o); o == nil {
+		o = pub.behavior.Store(o)
+		if o == nil {
 			return confirmed
 		}
 	}
@@ -54,7 +55,8 @@ func (pub *publisher) accept(o *pb.Outgoing) *pb.Receipt {
 	q, ok := pub.queues[o.GetName()]
 	if !ok {
 		var f *pb.Fault
-		if q, f = pub.p.store.acquire(o.GetName()); f != nil {
+		q, f = pub.p.store.acquire(o.GetName())
+		if f != nil {
 			return refusedReceipt(o, f)
 		}
 		pub.queues[o.GetName()] = q

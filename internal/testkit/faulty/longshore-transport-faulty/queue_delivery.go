@@ -19,7 +19,8 @@ func (q *queue) peek() (size uint64, ok bool) {
 // pop removes the next ready message. The caller must pass it to recordDeliveries.
 func (q *queue) pop(reorder bool) *entry {
 	e := heap.Pop(&q.ready).(*entry)
-	if q.popCount++; reorder && q.popCount%4 == 1 && len(q.ready.entries) > 0 {
+	q.popCount++
+	if reorder && q.popCount%4 == 1 && len(q.ready.entries) > 0 {
 		other := heap.Pop(&q.ready).(*entry)
 		heap.Push(&q.ready, e)
 		e = other

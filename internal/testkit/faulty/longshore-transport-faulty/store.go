@@ -109,7 +109,8 @@ func (s *store) acquire(name string) (*queue, *pb.Fault) {
 func (s *store) release(q *queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q.refs--; q.refs == 0 {
+	q.refs--
+	if q.refs == 0 {
 		q.close()
 		delete(s.queues, q.name)
 	}

@@ -199,7 +199,8 @@ func (s *subscription) requeueUnsettled(discard bool) {
 		}
 	}
 	clear(s.unsettled)
-	if s.released = nil; !s.behavior.VoidKeepsCredit {
+	s.released = nil
+	if !s.behavior.VoidKeepsCredit {
 		s.messagesInFlight, s.bytesInFlight = 0, 0
 	}
 }

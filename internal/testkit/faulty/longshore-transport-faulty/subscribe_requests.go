@@ -116,7 +116,8 @@ func (s *subscription) settle(runs []*pb.VerdictRun) {
 // addResult adds a result to rs. It omits DONE unless the host asked for it.
 func (s *subscription) addResult(rs *results, run *pb.VerdictRun, first, count uint64, status pb.SettleStatus, f *pb.Fault) {
 	if s.behavior.Status != nil {
-		switch status = s.behavior.Status(run, status); status {
+		status = s.behavior.Status(run, status)
+		switch status {
 		case pb.SettleStatus_SETTLE_STATUS_UNSPECIFIED:
 			return
 		case pb.SettleStatus_SETTLE_STATUS_DONE:

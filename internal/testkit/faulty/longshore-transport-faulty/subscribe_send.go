@@ -122,7 +122,8 @@ func (s *subscription) hasCredit(messages int, bytes uint64) bool {
 func (s *subscription) nextFrame() *pb.SubscribeResponse {
 	limit := frameMessages
 	if s.behavior.FrameSize > 0 {
-		if limit = s.behavior.FrameSize; s.waitingForBatch(limit) {
+		limit = s.behavior.FrameSize
+		if s.waitingForBatch(limit) {
 			return nil
 		}
 	}

@@ -122,7 +122,8 @@ func await[T any](s *Socket, l *queue[T], n int, what string) []T {
 	defer timer.Stop()
 	var got []T
 	for {
-		if got = append(got, l.take(n-len(got))...); len(got) == n {
+		got = append(got, l.take(n-len(got))...)
+		if len(got) == n {
 			return got
 		}
 		select {

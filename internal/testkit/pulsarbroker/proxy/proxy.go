@@ -122,11 +122,13 @@ func typeOf(command []byte) int {
 		if n < 0 {
 			return 0
 		}
-		if command = command[n:]; field == baseType && wire == protowire.VarintType {
+		command = command[n:]
+		if field == baseType && wire == protowire.VarintType {
 			kind, _ := protowire.ConsumeVarint(command)
 			return int(kind) //nolint:gosec // an enum
 		}
-		if n = protowire.ConsumeFieldValue(field, wire, command); n < 0 {
+		n = protowire.ConsumeFieldValue(field, wire, command)
+		if n < 0 {
 			return 0
 		}
 		command = command[n:]

@@ -20,7 +20,8 @@ var tables = func() *[sliceWidth][256]uint16 {
 		crc := uint16(b) << 8
 		for range 8 {
 			carry := crc&0x8000 != 0
-			if crc <<= 1; carry {
+			crc <<= 1
+			if carry {
 				crc ^= polynomial
 			}
 		}

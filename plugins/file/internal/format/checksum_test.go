@@ -14,7 +14,8 @@ func bitwise(crc uint16, p []byte) uint16 {
 	for _, b := range p {
 		for bit := 7; bit >= 0; bit-- {
 			carry := crc>>15 != uint16(b>>bit)&1
-			if crc <<= 1; carry {
+			crc <<= 1
+			if carry {
 				crc ^= polynomial
 			}
 		}

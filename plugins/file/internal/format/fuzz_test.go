@@ -78,7 +78,8 @@ func FuzzParser(f *testing.F) {
 				if n != 0 || bad.Offset < off || bad.Offset >= off+int64(len(in)) || bad.Resume > len(in) {
 					t.Fatalf("%d bytes consumed, damage %+v, %d given", n, bad, len(in))
 				}
-				if n = bad.Resume; n == 0 {
+				n = bad.Resume
+				if n == 0 {
 					return
 				}
 			} else if err != nil {

@@ -27,7 +27,8 @@ func (p *Parser) findSpans(b []byte, off int64, begin, wantLen, recordLen int, r
 		}
 		p.spans = append(p.spans, span{at, at + part})
 		at += part
-		if got += part; got == wantLen {
+		got += part
+		if got == wantLen {
 			return at, nil
 		}
 		size, remaining, err := p.MeasureBeacon(b[at:])

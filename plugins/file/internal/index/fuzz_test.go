@@ -27,7 +27,8 @@ func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark 
 			size, left, err := p.MeasureBeacon(file[at:])
 			return keys, mark, err == nil && left == 0 && at%int64(h.Interval) == 0 && at+int64(size) == int64(len(file))
 		}
-		if mark = -1; rec.IsEnd() {
+		mark = -1
+		if rec.IsEnd() {
 			mark = at + int64(n) // of its end, which tells as much
 		} else if known, ok := keys[string(rec.Key)]; string(rec.Key) != format.EndKey && (!ok || rec.Sequence >= known.Sequence) {
 			keys[string(rec.Key)] = index.KeyState{Sequence: rec.Sequence, Time: rec.Time, Checksum: rec.Checksum}

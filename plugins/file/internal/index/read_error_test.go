@@ -25,7 +25,8 @@ type failingReader struct {
 }
 
 func (f *failingReader) ReadAt(p []byte, off int64) (int, error) {
-	if f.left--; f.left < 0 {
+	f.left--
+	if f.left < 0 {
 		return 0, errDisk
 	}
 	return f.ReaderAt.ReadAt(p, off)

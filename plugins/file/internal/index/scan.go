@@ -137,7 +137,8 @@ func (f *file) boundaryAfterBeacon(beaconOff int64) (b format.Beacon, off int64,
 	if err != nil || !ok {
 		return b, 0, err
 	}
-	if off = end + int64(b.Remaining); off > beaconOff+f.interval() {
+	off = end + int64(b.Remaining)
+	if off > beaconOff+f.interval() {
 		return b, 0, nil
 	}
 	return b, off, nil

@@ -22,7 +22,8 @@ func bySequence(b *formattest.Builder, key string, seq uint64) index.SearchResul
 		if r.Key != key {
 			continue
 		}
-		if last = max(last, r.Sequence); r.Sequence >= seq {
+		last = max(last, r.Sequence)
+		if r.Sequence >= seq {
 			return index.SearchResult{Offset: r.At, OK: true, Sequence: r.Sequence}
 		}
 	}

@@ -56,7 +56,8 @@ func TestTailProperty(t *testing.T) {
 				break
 			}
 			whole.Records = append(whole.Records, r)
-			if end, mark = r.End, -1; r.Key == format.EndKey {
+			end, mark = r.End, -1
+			if r.Key == format.EndKey {
 				mark = r.At
 			}
 		}
@@ -75,7 +76,8 @@ func TestTailProperty(t *testing.T) {
 			t.Fatalf("cut at %d: got %+v, want the end %d", cut, *tail, end)
 		}
 		want := states(whole)
-		if all.Complete = true; len(all.Keys) != len(want) {
+		all.Complete = true
+		if len(all.Keys) != len(want) {
 			t.Fatalf("cut at %d: all keys %v, want %v", cut, all.Keys, want)
 		}
 		for k, s := range tail.Keys {

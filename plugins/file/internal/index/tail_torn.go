@@ -82,7 +82,8 @@ func (f *file) trailingZerosStart(begin int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if b = b[:end-from]; !bytes.Equal(b, zeros[:len(b)]) {
+		b = b[:end-from]
+		if !bytes.Equal(b, zeros[:len(b)]) {
 			return from + int64(len(bytes.TrimRight(b, "\x00"))), nil
 		}
 		end = from
@@ -106,7 +107,8 @@ func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 		if !ok {
 			continue
 		}
-		if checked += payload; checked > maxBytesToVerify {
+		checked += payload
+		if checked > maxBytesToVerify {
 			return begin + int64(i), nil
 		}
 		f.parser.Spill = f.parser.Spill[:0]

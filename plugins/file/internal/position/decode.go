@@ -111,7 +111,8 @@ func (d *decoder) readDelta(from Place) Place {
 
 func (d *decoder) readState() {
 	d.decoded.next = d.readDelta(Place{})
-	if d.decoded.hasLast = d.uint(1) == 1; d.decoded.hasLast {
+	d.decoded.hasLast = d.uint(1) == 1
+	if d.decoded.hasLast {
 		d.decoded.last.Place = d.readDelta(Place{})
 		d.decoded.last.Sequence = d.uint(math.MaxUint64)
 		d.decoded.last.Time = d.int()
@@ -131,7 +132,8 @@ func (d *decoder) expectEnd() {
 // d.decoded.unsettled.
 func (d *decoder) readEntries() {
 	n := d.uint(MaxUnsettled)
-	if d.unsettledCount += int(n); d.unsettledCount > MaxUnsettled {
+	d.unsettledCount += int(n)
+	if d.unsettledCount > MaxUnsettled {
 		d.fail("there are too many unsettled records")
 	}
 	for ; n > 0 && d.errReason == ""; n-- {

@@ -46,7 +46,8 @@ func (m *fakeDisk) ReadAt(p []byte, at int64) (int, error) {
 func (m *fakeDisk) WriteAt(p []byte, at int64) (int, error) {
 	m.writes++
 	var err error
-	if m.failed = m.fail > 0; m.failed {
+	m.failed = m.fail > 0
+	if m.failed {
 		m.fail--
 		p, err = p[:min(len(p)-1, m.short)], errFull
 	}

@@ -185,7 +185,8 @@ func (t *Tracker) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	err := t.flush()
-	if cerr := t.store.disk.Close(); err == nil {
+	cerr := t.store.disk.Close()
+	if err == nil {
 		err = cerr
 	}
 	return err

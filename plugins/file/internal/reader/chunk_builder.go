@@ -35,12 +35,14 @@ func (b *builder) reset(interval uint32) {
 // keyIndex returns the index of a key in b.keys, adding the key if it is new.
 func (b *builder) keyIndex(name []byte, intern func([]byte) string) (k uint32, known bool) {
 	if n := len(b.entries); n > 0 {
-		if k = b.entries[n-1].key; b.keys[k] == string(name) {
+		k = b.entries[n-1].key
+		if b.keys[k] == string(name) {
 			return k, true
 		}
 	}
 	if b.keyIndexes != nil {
-		if k, known = b.keyIndexes[string(name)]; known {
+		k, known = b.keyIndexes[string(name)]
+		if known {
 			return k, true
 		}
 	} else {

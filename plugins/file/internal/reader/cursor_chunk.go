@@ -85,7 +85,8 @@ func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
 	it := entryIter{ch: ch, until: until}
 	if c.match.Exact() {
 		key, ok := ch.keyIndex(c.match.text)
-		if it.singleKey, it.done = true, !ok; ok {
+		it.singleKey, it.done = true, !ok
+		if ok {
 			it.seekKey(key, at)
 		}
 		return it

@@ -76,7 +76,8 @@ func TestLentMemoryUnderLoad(t *testing.T) {
 	spending.Go(func() {
 		var held []lentBatch
 		for l := range back {
-			if held = append(held, l); len(held) > 40 {
+			held = append(held, l)
+			if len(held) > 40 {
 				k := rand.IntN(len(held))
 				intact(t, "lent", held[k].records)
 				held[k].loan.Release()

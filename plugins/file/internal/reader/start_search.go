@@ -85,7 +85,8 @@ func (sr *search) visit(s *source, find searchFunc) (bool, error) {
 	}
 	keep := &sr.match
 	if !found.OK {
-		if keep = &sr.end; keep.src != nil {
+		keep = &sr.end
+		if keep.src != nil {
 			return done, nil
 		}
 	} else {

@@ -135,8 +135,11 @@ func (w *watcher) run() {
 		case err, ok := <-errs:
 			if !ok {
 				errs = nil
-			} else if w.wake(); !errors.Is(err, fsnotify.ErrEventOverflow) {
-				w.log.Warn("directory watcher failed; polling continues", "path", w.fileName, "error", err)
+			} else {
+				w.wake()
+				if !errors.Is(err, fsnotify.ErrEventOverflow) {
+					w.log.Warn("directory watcher failed; polling continues", "path", w.fileName, "error", err)
+				}
 			}
 		case <-w.armRequests:
 			timer.Reset(w.armTimer())

@@ -106,7 +106,8 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 				t.Fatalf("a record took %d bytes, at most %d were expected", n, most)
 			}
 		}
-		if got = append(got, b.bytes...); !bytes.Equal(got, want.Bytes) {
+		got = append(got, b.bytes...)
+		if !bytes.Equal(got, want.Bytes) {
 			t.Fatalf("%d bytes, want %d, or they differ", len(got), len(want.Bytes))
 		}
 	})

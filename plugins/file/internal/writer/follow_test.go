@@ -77,7 +77,8 @@ func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 				closed(t, w)
 				for last["d"] <= uint64(round) {
 					r := waittest.Receive(t, records)
-					if last[r.Key]++; r.Sequence != last[r.Key] || r.Key != "d" && r.Payload != string(body(r.Key, r.Sequence)) {
+					last[r.Key]++
+					if r.Sequence != last[r.Key] || r.Key != "d" && r.Payload != string(body(r.Key, r.Sequence)) {
 						t.Fatalf("round %d: %s %d follows %d, %d bytes", round, r.Key, r.Sequence, last[r.Key]-1, len(r.Payload))
 					}
 				}

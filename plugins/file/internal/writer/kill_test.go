@@ -166,7 +166,8 @@ func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
 				last := map[string]uint64{}
 				list := messages(parseAllSegments(t, path))
 				for _, r := range list {
-					if last[r.Key]++; r.Sequence != last[r.Key] || r.Payload != string(body(r.Key, r.Sequence)) {
+					last[r.Key]++
+					if r.Sequence != last[r.Key] || r.Payload != string(body(r.Key, r.Sequence)) {
 						t.Fatalf("round %d: %s %d follows %d, %d bytes", round, r.Key, r.Sequence, last[r.Key]-1, len(r.Payload))
 					}
 				}

@@ -140,7 +140,8 @@ func validateAndMeasure(e *Entry) (size int, needsEnvelope bool, err error) {
 		return 0, false, &KeyError{Key: e.Key, Reason: "reserved by the file format"}
 	}
 	size = len(e.Payload)
-	if needsEnvelope = envelope.Needed(e.Headers, e.Payload); needsEnvelope {
+	needsEnvelope = envelope.Needed(e.Headers, e.Payload)
+	if needsEnvelope {
 		size = envelope.Len(e.Headers, e.Payload)
 	}
 	if size > format.MaxPayload {

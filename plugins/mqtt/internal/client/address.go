@@ -55,7 +55,8 @@ func ParseURLs(text string) ([]Address, Credentials, *core.Diagnostic) {
 			return nil, user, &core.Diagnostic{Message: "no scheme", Fix: urlExample}
 		}
 		var reason string
-		if user, reason = parseUser(info); reason != "" {
+		user, reason = parseUser(info)
+		if reason != "" {
 			return nil, user, &core.Diagnostic{Message: reason, Fix: "put credentials in the first URL only, with %40 for @, %2F for / and %25 for %"}
 		}
 		text = scheme + "://" + text[at+1:]
@@ -70,7 +71,8 @@ func ParseURLs(text string) ([]Address, Credentials, *core.Diagnostic) {
 		if reason != "" {
 			return nil, Credentials{}, &core.Diagnostic{Message: fault.DisplayName(one) + ": " + reason, Fix: urlExample}
 		}
-		if all = append(all, a); a.TLS != all[0].TLS {
+		all = append(all, a)
+		if a.TLS != all[0].TLS {
 			return nil, Credentials{}, &core.Diagnostic{Message: "mixes URLs with and without TLS", Fix: "use TLS for all of them, so that failover cannot expose credentials"}
 		}
 	}

@@ -164,11 +164,15 @@ func (c *Client) run() {
 		// unusable file is the same for all nodes.
 		if f.Transient {
 			refusals = 0
-		} else if refusals++; refusals == len(addresses) || f.Code == core.FaultConflict || is[*core.Fault](err) {
-			if c.final = f; c.links > 0 {
-				c.config.Handler.Fatal(f)
+		} else {
+			refusals++
+			if refusals == len(addresses) || f.Code == core.FaultConflict || is[*core.Fault](err) {
+				c.final = f
+				if c.links > 0 {
+					c.config.Handler.Fatal(f)
+				}
+				return
 			}
-			return
 		}
 		c.lastErr = fmt.Errorf("%s: %w", c.name(), err)
 		if l == nil {
@@ -278,7 +282,8 @@ func (c *Client) detectFlapping(uptime time.Duration, err error) {
 		c.shortLived = 0
 		return
 	}
-	if c.shortLived++; c.shortLived >= flapping && time.Since(c.warnedFlapping) >= warnInterval {
+	c.shortLived++
+	if c.shortLived >= flapping && time.Since(c.warnedFlapping) >= warnInterval {
 		c.warnedFlapping = time.Now()
 		c.log(slog.LevelWarn, "MQTT connections keep dropping: is another client connected under this client_id?",
 			"client_id", c.config.Connect.ClientID, "connections", c.shortLived, "reason", err)

@@ -28,7 +28,8 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 			s.pacer.Record(1, start.Add(-time.Second))
 			s.pacer.Record(1, start) // busy, for so long a pause
 			change(l)
-			if s.pace(); time.Since(start) >= pause {
+			s.pace()
+			if time.Since(start) >= pause {
 				t.Error("the read paused")
 			}
 		})

@@ -116,12 +116,14 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 	// Waiting before a large message also bounds the bytes in the router's queue.
 	if dropped || r.identifiers != nil || len(f) > readBuffer {
 		r.routing.Wait()
-		if r.identifiers = nil; dropped {
+		r.identifiers = nil
+		if dropped {
 			r.identifiers = append(r.identifiers, ids...)
 		}
 	}
 	if f.QoS() == 0 {
-		if r.qos0++; r.qos0%yieldEvery == 0 && runtime.GOMAXPROCS(0) == 1 {
+		r.qos0++
+		if r.qos0%yieldEvery == 0 && runtime.GOMAXPROCS(0) == 1 {
 			r.yield()
 		}
 		r.routing.Add(1)
@@ -224,7 +226,8 @@ func (s *source) Read(b []byte) (n int, err error) {
 		quickAck(l.socket.raw)
 	}
 	s.pace()
-	if s.last, err = l.socket.stream.Read(b); s.last > 0 {
+	s.last, err = l.socket.stream.Read(b)
+	if s.last > 0 {
 		s.pacer.Record(s.last, time.Now())
 		// Any data shows that the broker is alive. PINGRESP may be behind a backlog.
 		l.pinger.PingResp()

@@ -151,7 +151,8 @@ func is[E error](err error) bool { return errors.As(err, new(E)) }
 // unreachable is the fault of a Start whose context has ended.
 func (c *Client) unreachable(cause error) *core.Fault {
 	f := unreachableAdvice.fault("")
-	switch f.Transient = true; {
+	f.Transient = true
+	switch {
 	case c.lastErr != nil:
 		f.Message = c.lastErr.Error()
 	case errors.Is(cause, context.Canceled):

@@ -82,7 +82,8 @@ func TestSentAgainBehindPUBREC(t *testing.T) {
 			b.up(intake.Session{})
 			b.send(q2(7, "a", "x", "a"))
 			rc.done(rc.one())
-			if b.answers(); tt.resumed {
+			b.answers()
+			if tt.resumed {
 				b.again()
 			}
 			b.send(tt.again)

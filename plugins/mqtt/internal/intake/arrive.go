@@ -51,7 +51,8 @@ func (in *Intake) accept(l Link, a arrival) error {
 	var e *entry
 	if p.QoS > 0 {
 		var err error
-		if e, err = in.admit(p, hash); e == nil {
+		e, err = in.admit(p, hash)
+		if e == nil {
 			return err
 		}
 	}
@@ -181,7 +182,8 @@ func (in *Intake) takeSlot(e *entry) {
 	if in.c.OrderedAcks {
 		in.order = append(in.order, e)
 	}
-	if in.flight++; in.overLimit() && !in.overrun {
+	in.flight++
+	if in.overLimit() && !in.overrun {
 		in.overrun = true
 		in.warnings.add(slog.LevelWarn, "the broker exceeds the receive maximum, as Mosquitto 2.0.11 does; the messages are accepted anyway",
 			"unanswered", in.flight, "receive_maximum", in.c.ReceiveMaximum)
@@ -199,7 +201,8 @@ func (in *Intake) enqueue(rt *Route, it item, e *entry) {
 	switch {
 	case e != nil:
 		it.handle = e.newHandle(rc, it.serial)
-		if it.excess = in.overLimit(); it.excess {
+		it.excess = in.overLimit()
+		if it.excess {
 			in.excess += it.memory()
 		}
 	case rc == nil && rt.opened:

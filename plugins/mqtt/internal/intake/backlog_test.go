@@ -165,7 +165,8 @@ func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 			held = slices.Delete(held, i, i+1)
 		}
 		for _, step := range rapid.SliceOfN(rapid.IntRange(0, 7), 0, 30).Draw(r, "steps") {
-			switch receive(); {
+			receive()
+			switch {
 			case step == 0:
 				b.again()
 				for _, s := range queue {
@@ -183,7 +184,8 @@ func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 		for receive(); len(held) > 0; {
 			ack(0)
 		}
-		if broker(); len(queue) > 0 || b.link.over() != 0 {
+		broker()
+		if len(queue) > 0 || b.link.over() != 0 {
 			r.Fatalf("the broker keeps %+v; the link ended with %v", queue, b.link.ended)
 		}
 	})

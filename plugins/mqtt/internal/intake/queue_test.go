@@ -150,7 +150,8 @@ func TestExpiresWhileItWaits(t *testing.T) {
 		rc := b.open("a", 2)
 		b.up(intake.Session{})
 		for i, s := range []sent{q1(1, "a", "1", "a"), q2(2, "a", "2", "a"), q0("a", "0", "a"), q1(3, "a", "long", "a")} {
-			if s.expiry = 10; i == 3 {
+			s.expiry = 10
+			if i == 3 {
 				s.expiry = 60
 			}
 			b.send(s)

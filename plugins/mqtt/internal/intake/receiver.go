@@ -79,8 +79,11 @@ func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err e
 	b.Voids, rc.voids = groupVoids(rc.voids), nil
 	if rc.stopped || rc.in.closed {
 		err = io.EOF
-	} else if rc.fill(room); rc.fault != nil && len(rc.box.items) == 0 {
-		err = rc.fault
+	} else {
+		rc.fill(room)
+		if rc.fault != nil && len(rc.box.items) == 0 {
+			err = rc.fault
+		}
 	}
 	rc.in.unlock()
 	rc.in.refill()

@@ -95,7 +95,8 @@ func (in *Intake) prune() {
 		for _, it := range b.drain() {
 			if h := it.handle; h != nil && !h.queued() {
 				in.unreserve(&it)
-				if it.handle = nil; h.fate != fateOrphan || !in.reserve(&it) {
+				it.handle = nil
+				if h.fate != fateOrphan || !in.reserve(&it) {
 					continue
 				}
 			}

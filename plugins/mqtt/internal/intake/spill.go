@@ -28,7 +28,8 @@ func (in *Intake) spill(it *item) {
 	if len(p.Payload) <= spillSize || in.queuedBytes() < spillAfter {
 		return
 	}
-	if it.spilled = writeTemp(p.Payload); it.spilled != nil {
+	it.spilled = writeTemp(p.Payload)
+	if it.spilled != nil {
 		p.Payload = nil
 		return
 	}

@@ -51,7 +51,8 @@ type record struct {
 
 func (w *warnings) count(kind event, topic string) {
 	e := &w.events[kind]
-	if e.total++; time.Since(e.at) >= time.Second {
+	e.total++
+	if time.Since(e.at) >= time.Second {
 		e.at, e.topic = time.Now(), fmt.Sprintf("%.200s", topic)
 	}
 }

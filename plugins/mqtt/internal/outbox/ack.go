@@ -47,7 +47,8 @@ func (o *Outbox) stray(a *packet.Ack) error {
 	if a.Type != packets.PUBREC || a.Code >= packet.CodeError {
 		return nil
 	}
-	if o.strays++; o.strays > maxStrays {
+	o.strays++
+	if o.strays > maxStrays {
 		return violation(a.Type, a.ID, "is one of too many unknown messages")
 	}
 	o.pubrel(a.ID, packet.CodeIDNotFound)
@@ -67,7 +68,8 @@ func (o *Outbox) pubrec(e *entry, a *packet.Ack) error {
 	case e.post.QoS != 2:
 		return violation(packets.PUBREC, a.ID, "has QoS 1")
 	case e.rel: // repeated
-		if o.strays++; o.strays > maxStrays {
+		o.strays++
+		if o.strays > maxStrays {
 			return violation(packets.PUBREC, a.ID, "has too many PUBRECs")
 		}
 	case a.Code >= packet.CodeError:

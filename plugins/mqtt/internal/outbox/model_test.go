@@ -137,8 +137,11 @@ func (m *model) publish(f frame) {
 		if of != i {
 			m.t.Fatalf("%v looks like message %d, which the server has", f, of)
 		}
-	} else if m.accept(i, code); code < packet.CodeError {
-		m.known[id] = i
+	} else {
+		m.accept(i, code)
+		if code < packet.CodeError {
+			m.known[id] = i
+		}
 	}
 	m.pending = append(m.pending, frame{typ: packets.PUBREC, ack: packet.Ack{ID: id, Code: code}})
 }

@@ -43,7 +43,8 @@ func ScanPublish(f Frame, ids []uint32) (Frame, []uint32, error) {
 		case packets.PropUser:
 			props.string()
 			props.string()
-			if users++; users == MaxUserProperties+1 {
+			users++
+			if users == MaxUserProperties+1 {
 				keep = len(block) - len(props.rest)
 			}
 		default: // including topic aliases, which we never enable

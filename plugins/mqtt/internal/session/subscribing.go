@@ -289,7 +289,8 @@ func (s *subscriptions) refuses(u *sub) *core.Fault {
 func (s *subscriptions) free() uint16 {
 	for range lastID - firstID + 1 {
 		id := s.next
-		if s.next++; s.next < firstID {
+		s.next++
+		if s.next < firstID {
 			s.next = firstID
 		}
 		if _, taken := s.asks[id]; !taken {

@@ -113,7 +113,8 @@ func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 		return "", "a host has more than one colon", "write an IPv6 address in brackets, as in pulsar://[::1]:6650, and commas between hosts"
 	}
 	if i := strings.LastIndexByte(text, ':'); i >= 0 && (!bracketed || text[i-1] == ']') {
-		if host, port = text[:i], text[i+1:]; port == "" {
+		host, port = text[:i], text[i+1:]
+		if port == "" {
 			return "", "the port is missing after the colon", example
 		}
 	}

@@ -93,7 +93,8 @@ func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.ContainsFunc(l.refusals, func(r refusal) bool { return r.of == of }) {
-		if l.refusals = append(l.refusals, refusal{of, why.Message}); len(l.refusals) == 1 {
+		l.refusals = append(l.refusals, refusal{of, why.Message})
+		if len(l.refusals) == 1 {
 			l.notify()
 		}
 	}
@@ -108,7 +109,8 @@ func (l *Link) Accept(of any) {
 	if i < 0 {
 		return
 	}
-	if l.refusals = slices.Delete(l.refusals, i, i+1); i == 0 {
+	l.refusals = slices.Delete(l.refusals, i, i+1)
+	if i == 0 {
 		l.notify()
 	}
 }
@@ -149,7 +151,8 @@ func (l *Link) failed(f *core.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.up {
-		if l.rejection = f; f.Transient {
+		l.rejection = f
+		if f.Transient {
 			l.rejection = nil
 		}
 		return
@@ -169,7 +172,8 @@ func (l *Link) failed(f *core.Fault) {
 func (l *Link) closed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open--; l.open <= 0 && l.up {
+	l.open--
+	if l.open <= 0 && l.up {
 		l.set(false)
 	}
 }

@@ -97,7 +97,8 @@ func TestLinkStaysUpWhenAnotherBrokerDiesInItsHandshake(t *testing.T) {
 	if !o.link.Up() {
 		t.Error("the link is down, though one connection is open")
 	}
-	if o.link.closed(); o.link.Up() {
+	o.link.closed()
+	if o.link.Up() {
 		t.Error("the link is up without a connection")
 	}
 }

@@ -42,7 +42,8 @@ func (p *pace) next(prefetched func() int) int {
 	}
 	p.perMessage, p.taken, p.waited = p.waited/time.Duration(p.taken), 0, 0
 	fit := max(int(readAhead/max(p.perMessage, 1)), 1)
-	if p.slow++; fit >= paceSample {
+	p.slow++
+	if fit >= paceSample {
 		fit, p.slow = p.maxLimit, 0
 	}
 	fit = min(fit, p.maxLimit)

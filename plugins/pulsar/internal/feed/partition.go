@@ -102,16 +102,20 @@ func (p *partition) resubscribe() bool {
 		}
 		doing := "subscribe to " + p.Scope
 		why := client.Explain(doing, err)
-		if rejection := p.client.Link.Rejection(); why.Code == core.FaultDenied {
+		rejection := p.client.Link.Rejection()
+		if why.Code == core.FaultDenied {
 			why = p.client.Link.Refuse(p, why)
 		} else if why.Transient && rejection != nil {
 			why = p.client.Link.Refuse(p, client.Explain(doing, rejection))
 		}
 		if why.Transient || why.Code == core.FaultNotFound {
 			rejections = 0
-		} else if rejections++; rejections == maxRejections {
-			p.feed.Fail(why)
-			<-p.ctx.Done()
+		} else {
+			rejections++
+			if rejections == maxRejections {
+				p.feed.Fail(why)
+				<-p.ctx.Done()
+			}
 		}
 		if !warned && p.ctx.Err() == nil {
 			warned = true
@@ -138,7 +142,8 @@ func (p *partition) consume(c *consumer) {
 				entry = entry[:0]
 			}
 			next = c.prefetch.take(m.Message)
-			if entry = p.appendMessage(entry, m.Message); next == nil && len(entry) > 0 {
+			entry = p.appendMessage(entry, m.Message)
+			if next == nil && len(entry) > 0 {
 				p.lane.Add(entry)
 				p.pace.taken += len(entry)
 				entry = slices.Delete(entry, 0, len(entry))
@@ -175,7 +180,8 @@ func (p *partition) awaitReconnect(c *consumer) {
 func (p *partition) appendMessage(entry []intake.Message, m lib.Message) []intake.Message {
 	o := &p.feed.config.Options
 	if reason := message.Unreadable(m, p.client.MaxMessageSize(), o.TrustChunks); reason != "" {
-		if p.unreadable++; time.Since(p.warnedAt) >= time.Minute {
+		p.unreadable++
+		if time.Since(p.warnedAt) >= time.Minute {
 			p.warnedAt = time.Now()
 			p.log.Warn("Pulsar message cannot be read and stays unacked", "position", message.ID(m.ID(), p.Topic.Partition).String(),
 				"error", reason, "messages", p.unreadable)

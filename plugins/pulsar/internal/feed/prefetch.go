@@ -56,7 +56,8 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 		}
 	}
 	p.sampledBytes += size
-	if p.sampled++; p.sampled == growSample {
+	p.sampled++
+	if p.sampled == growSample {
 		fit := budget * p.sampled / max(p.sampledBytes, 1)
 		p.sampled, p.sampledBytes = 0, 0
 		if p.size < p.maxSize && fit >= growFactor*int64(p.size) {

@@ -81,7 +81,8 @@ func (e *entry) complete() bool {
 // appendAcks appends the ids to send for the entry's acked messages.
 func (e *entry) appendAcks(ids []lib.MessageID) []lib.MessageID {
 	// A partial ack resets the broker's count, so a failing message would get extra attempts.
-	if e.deferred = e.retried && !e.complete(); e.deferred {
+	e.deferred = e.retried && !e.complete()
+	if e.deferred {
 		return ids
 	}
 	if len(e.slots) > 1 && !slices.ContainsFunc(e.slots, func(s slot) bool { return !s.acked }) {

@@ -274,7 +274,8 @@ func (l *Lane) scheduleAck(e *entry) {
 	l.activate(e)
 	e.scheduled = true
 	l.in.unconfirmed++
-	if l.acks = append(l.acks, e); len(l.acks) == 1 {
+	l.acks = append(l.acks, e)
+	if len(l.acks) == 1 {
 		signal(l.wake)
 	}
 }

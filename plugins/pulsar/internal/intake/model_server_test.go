@@ -82,7 +82,8 @@ func (s *modelServer) Ack(ids []lib.MessageID) error {
 	}
 	for _, id := range ids {
 		e := s.entries[id.EntryID()]
-		if e.count = 0; id.BatchSize() <= 1 {
+		e.count = 0
+		if id.BatchSize() <= 1 {
 			e.acked = slices.Repeat([]bool{true}, len(e.acked))
 		} else if s.indexes {
 			e.acked[id.BatchIdx()] = true

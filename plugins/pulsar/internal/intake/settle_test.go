@@ -142,7 +142,8 @@ func TestLateAckCountsButLeavesTheRedeliveryToItsHandler(t *testing.T) {
 		second := f.expectAfter(ackTimeout, "-0:0 0:0")
 		f.settle(core.VerdictRequeue, pluginapi.ResultStale, first...)
 		f.AckLate(t.Context(), first)
-		if f.expect(""); !f.server.done() {
+		f.expect("")
+		if !f.server.done() {
 			t.Error("the server does not have the late ack")
 		}
 		f.finish(second...)

@@ -65,7 +65,8 @@ func (e *Entry) Parse(data []byte) bool {
 		if n < 0 {
 			return false
 		}
-		switch b = b[n:]; {
+		b = b[n:]
+		switch {
 		case kind == protowire.VarintType && int(field) < len(e.numbers):
 			e.numbers[field], n = protowire.ConsumeVarint(b)
 		case kind == protowire.BytesType && field == fieldUUID:

@@ -27,7 +27,8 @@ func repaired(t *testing.T, data []byte) *Entry {
 	if !e.Parse(data) {
 		return nil
 	}
-	if data = e.Repair(); data == nil {
+	data = e.Repair()
+	if data == nil {
 		return nil
 	}
 	if !e.Parse(data) || e.with(nil, nil) == nil {

@@ -181,7 +181,8 @@ func (l *lane) take(p *producer) (*post, *lib.ProducerMessage) {
 	defer l.outbox.mu.Unlock()
 	for l.sent < len(l.posts) {
 		next := l.posts[l.sent]
-		if l.sent++; next.done != nil {
+		l.sent++
+		if next.done != nil {
 			next.producer = p
 			return next, next.message
 		}

@@ -68,7 +68,8 @@ func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
 					size += int(n*911) % 300_000
 				}
 				m := telling(i, n, size)
-				if raw = message.Append(raw, &m, m.Name); len(raw) > int(i)*30_000 || n == each-1 {
+				raw = message.Append(raw, &m, m.Name)
+				if len(raw) > int(i)*30_000 || n == each-1 {
 					p.nc.Write(raw)
 					raw = raw[:0]
 				}

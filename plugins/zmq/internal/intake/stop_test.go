@@ -105,7 +105,8 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	p.send("sum", "m2")
 	p.write(zmtp.AppendPing(nil, 0, []byte("there?")))
 	var f zmtp.Frames
-	if p.next(&f); f.Command != zmtp.CommandPong || string(f.Body) != "there?" {
+	p.next(&f)
+	if f.Command != zmtp.CommandPong || string(f.Body) != "there?" {
 		t.Errorf("a PING is answered with %s %q", f.Command, f.Body)
 	}
 	p.nc.Close()
@@ -145,7 +146,8 @@ func TestStopWithManyPeers(t *testing.T) {
 		n := 0
 		for {
 			batch, err := b.in.Receive(t.Context(), pluginapi.Room{Messages: 7, Bytes: 1 << 20})
-			if n += len(batch.Deliveries); err != nil {
+			n += len(batch.Deliveries)
+			if err != nil {
 				received <- n
 				return
 			}

@@ -126,7 +126,8 @@ func (d *Decoder) decodePlain(frames [][]byte, m *core.Message) *core.Fault {
 		m.Payload = frames[0]
 		return nil
 	case d.Framing == Topic:
-		if reason, _ = checkName(frames[0]); reason == "" {
+		reason, _ = checkName(frames[0])
+		if reason == "" {
 			m.Name, m.Payload = d.names.Intern(frames[0]), frames[1]
 			return nil
 		}

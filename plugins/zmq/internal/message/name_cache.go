@@ -40,7 +40,8 @@ func (n *nameCache) splitLine(i int, line []byte) (name string, value []byte, ok
 // trim removes surrounding whitespace, including the CR of a CRLF. It returns an empty
 // slice, not nil, for an empty value.
 func trim(value []byte) []byte {
-	if value = bytes.TrimSpace(value); value == nil {
+	value = bytes.TrimSpace(value)
+	if value == nil {
 		return []byte{}
 	}
 	return value[:len(value):len(value)]

@@ -63,7 +63,8 @@ func (l *LogLimiter) flush(now time.Time) (next time.Time) {
 		l.mu.Unlock()
 		return time.Time{}
 	}
-	if next = l.last.Add(logInterval); !l.last.IsZero() && now.Before(next) {
+	next = l.last.Add(logInterval)
+	if !l.last.IsZero() && now.Before(next) {
 		l.mu.Unlock()
 		return next
 	}

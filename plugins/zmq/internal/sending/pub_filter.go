@@ -59,7 +59,8 @@ func (f *filter) updateLengthIndex(length, delta int) {
 	if !found {
 		f.lengths = slices.Insert(f.lengths, i, lengthCount{length: length})
 	}
-	if f.lengths[i].prefixes += delta; f.lengths[i].prefixes == 0 {
+	f.lengths[i].prefixes += delta
+	if f.lengths[i].prefixes == 0 {
 		f.lengths = slices.Delete(f.lengths, i, i+1)
 	}
 }

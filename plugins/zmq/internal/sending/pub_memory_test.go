@@ -52,7 +52,8 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 		}
 		w.wait()
 		runtime.GC()
-		if runtime.ReadMemStats(&m); m.HeapInuse > before.HeapInuse {
+		runtime.ReadMemStats(&m)
+		if m.HeapInuse > before.HeapInuse {
 			most = m.HeapInuse - before.HeapInuse
 		}
 		if limit := int64(total + 2*size); held > limit || memory.Held() > limit {

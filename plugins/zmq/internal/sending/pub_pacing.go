@@ -153,7 +153,8 @@ func (p *subscriberProgress) startDelay(limit time.Duration, now time.Time) bool
 	}
 	p.delayUsed = max(0, p.delayUsed-now.Sub(p.delayUpdated)/2)
 	p.delayUpdated = now
-	if p.delaying = p.delayUsed < limit; !p.delaying {
+	p.delaying = p.delayUsed < limit
+	if !p.delaying {
 		p.state = slow
 	}
 	return p.delaying
@@ -188,7 +189,8 @@ func (p *Pub) checkProgress(now time.Time) {
 	first := p.backlog.peek()
 	topic := p.config.Framing.FirstFrame(&first.message)
 	pause := p.pacing.pausedFor(now.Sub(p.pacing.lastCheck))
-	if p.pacing.lastCheck = now; pause >= p.pacing.stallTimeout/2 {
+	p.pacing.lastCheck = now
+	if pause >= p.pacing.stallTimeout/2 {
 		p.pacing.resumedAt = now
 	}
 	expired := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumedAt)) >= p.pacing.maxAge && p.hasOtherSubscribers(topic)

@@ -41,7 +41,8 @@ func (r *remote) numbers(n int, pause time.Duration) <-chan int {
 				c = -n
 				break
 			}
-			if last = i; pause > 0 {
+			last = i
+			if pause > 0 {
 				<-tick.C
 			}
 		}

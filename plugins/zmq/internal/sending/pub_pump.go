@@ -63,7 +63,8 @@ func (p *Pub) sendBatch() (moved, more bool) {
 		p.backlog.pop()
 	}
 	more = p.backlog.len() > 0
-	if p.pumping = more; !more && p.closing {
+	p.pumping = more
+	if !more && p.closing {
 		wake(p.drained)
 	}
 	line := p.losses.takeLine()

@@ -157,7 +157,8 @@ func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 	w := newWindow()
 	for range n {
 		w.publish(pub, &core.Message{Name: "events", Payload: body})
-		if runtime.ReadMemStats(&m); m.HeapInuse > most {
+		runtime.ReadMemStats(&m)
+		if m.HeapInuse > most {
 			most = m.HeapInuse
 		}
 	}

@@ -108,7 +108,8 @@ func TestPushModel(t *testing.T) {
 			case "attach":
 				x := newPair(t, l, limits)
 				go x.serve(push)
-				if x.reads = rapid.IntRange(0, 3).Draw(rt, "reads") > 0; x.reads {
+				x.reads = rapid.IntRange(0, 3).Draw(rt, "reads") > 0
+				if x.reads {
 					go x.read()
 				}
 				all, live = append(all, x), append(live, x)

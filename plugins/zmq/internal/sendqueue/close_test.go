@@ -106,7 +106,8 @@ func TestFates(t *testing.T) {
 				if u := left[unsent]; u.Ticket().Index != i || !bytes.Equal(append(u.head, u.payload...), encoded) {
 					rt.Fatalf("message %d is not what was handed back in its place", i)
 				}
-				if unsent++; unsent == 1 {
+				unsent++
+				if unsent == 1 {
 					partly = encoded
 				}
 			case xs[0].Status == pluginapi.ReceiptConfirmed:

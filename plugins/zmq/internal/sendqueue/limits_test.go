@@ -91,7 +91,8 @@ func TestControlIsBounded(t *testing.T) {
 	command := make([]byte, 30)
 	n := 0
 	for q.PushCommand(command) {
-		if n++; n > 1<<20 {
+		n++
+		if n > 1<<20 {
 			t.Fatal("commands are taken without end")
 		}
 	}

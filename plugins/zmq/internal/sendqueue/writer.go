@@ -55,7 +55,8 @@ func writeTo(fd int, segments [][]byte) (n int, err error) {
 // segment in memory and extends it.
 func (w *writeBatch) add(e *entry, contiguous bool) {
 	if len(e.head) > 0 {
-		if last := len(w.segments) - 1; contiguous {
+		last := len(w.segments) - 1
+		if contiguous {
 			w.segments[last] = w.segments[last][:len(w.segments[last])+len(e.head)]
 		} else {
 			w.segments = append(w.segments, e.head)
@@ -247,7 +248,8 @@ func (q *Queue) release(e *entry) {
 	if c == nil {
 		return
 	}
-	if c.refs--; c.refs == 0 {
+	c.refs--
+	if c.refs == 0 {
 		if c != q.currentChunk {
 			q.memory.putChunk(c)
 		} else {

@@ -96,7 +96,8 @@ func describeViaLoans(t *testing.T, r *zmtp.Reader) []string {
 		l.text = text(&l.f)
 		all = append(all, l.text)
 		r.Lend(&l.loan)
-		if open = append(open, l); len(open) > 3 {
+		open = append(open, l)
+		if len(open) > 3 {
 			giveBack()
 		}
 	}

@@ -124,8 +124,11 @@ ctx.term()
 				t.Fatal(err)
 			}
 			pings++
-		} else if sizes = append(sizes, f.Bytes); len(f.List) == 1 {
-			break
+		} else {
+			sizes = append(sizes, f.Bytes)
+			if len(f.List) == 1 {
+				break
+			}
 		}
 		if len(sizes) == 6 && pings > 2 && !asked {
 			asked = true

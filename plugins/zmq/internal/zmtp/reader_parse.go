@@ -57,7 +57,8 @@ func (r *Reader) Next(f *Frames) (bool, error) {
 			return false, err
 		}
 		end := r.partial.offset + fr.headLen + fr.size
-		if r.buf.Need(end); len(data) < end {
+		r.buf.Need(end)
+		if len(data) < end {
 			return false, nil
 		}
 		if fr.flags&flagCommand != 0 {
@@ -140,7 +141,8 @@ func (r *Reader) takeCommand(f *Frames, data []byte, fr frameHead) error {
 	if at == 0 {
 		r.buf.Take(end)
 	} else {
-		if r.partial.commandBytes += end - at; r.partial.commandBytes > maxCommandSize {
+		r.partial.commandBytes += end - at
+		if r.partial.commandBytes > maxCommandSize {
 			return &ProtocolError{Reason: fmt.Sprintf("%d bytes of commands within a message", r.partial.commandBytes), Limit: maxCommandSize}
 		}
 		r.partial.offset = end
