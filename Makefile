@@ -94,9 +94,11 @@ reports: needs build ## write a conformance report for each transport to bin/rep
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: lint-web lint-python ## run golangci-lint (on integration tests too), actionlint and buf lint
-	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES); do \
+lint: lint-web lint-python ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
+	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES) ./tools; do \
 		echo "golangci-lint $$m"; (cd $$m && $(PURE) "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
+	$(PURE) $(GO) -C tools test ./headerlint
+	$(PURE) $(GO) -C tools run ./headerlint $(CURDIR)
 	$(BUF) lint
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
 
