@@ -52,6 +52,10 @@ linters:
             - {pkg: github.com/longshore-go/longshore/host, desc: "imports point one way: core, pluginapi, host, cmd"}
             - {pkg: github.com/longshore-go/longshore/plugins, desc: "imports point one way: core, pluginapi, host, cmd"}
             - {pkg: github.com/longshore-go/longshore/cmd, desc: "imports point one way: core, pluginapi, host, cmd"}
+        below-app:
+          files: ["**/host/**/*.go", "!**/host/service/*.go", "!**/host/admin/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/longshore-go/longshore/internal/app, desc: "internal/app runs a host as a process, so it sits above host"}
         host:
           files: ["**/host/**/*.go", "!$test"]
           deny:

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // riskSetup is a configuration that a test can change by following a risk's fix.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/doctor"
+	"github.com/longshore-go/longshore/internal/app/doctor"
 )
 
 func TestStrictDoctorFailsOnlyOnRisks(t *testing.T) {

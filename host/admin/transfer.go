@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/term"
 )
 

@@ -12,8 +12,8 @@ import (
 	"os"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/doctor"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/doctor"
+	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/term"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/serve"
 )
 
 func TestDoctorChecksAGoServiceWithoutRunningIt(t *testing.T) {

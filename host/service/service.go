@@ -24,9 +24,9 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/otlp"
-	"github.com/longshore-go/longshore/internal/serve"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/otlp"
+	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // Service describes a service. Name, Journal and Register are required.

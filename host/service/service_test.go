@@ -20,7 +20,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/serve"
 )
 
 func (a *App) addAdminFlags(cmd *cobra.Command) *serve.Admin {

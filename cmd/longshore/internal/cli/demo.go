@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/demo"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/telemetry"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/serve"
 )
 
 // defaultPace makes the demo last a few seconds, so that one can watch it.

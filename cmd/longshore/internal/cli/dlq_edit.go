@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 )
 
 // editFlags are the changes that dlq edit makes.

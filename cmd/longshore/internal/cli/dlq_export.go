@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/internal/letterfile"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 func (a *App) dlqExportCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/doctor"
+	"github.com/longshore-go/longshore/internal/app/doctor"
 	"github.com/longshore-go/longshore/internal/term"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/internal/doctor"
+	"github.com/longshore-go/longshore/internal/app/doctor"
 )
 
 // checkHTTPHandlers checks that each HTTP handler's port is open. It sends no request, because

@@ -14,9 +14,9 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/serve"
 )
 
 // The exit statuses, as the help text documents them.

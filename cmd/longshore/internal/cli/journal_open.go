@@ -12,8 +12,8 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/internal/postgres"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/postgres"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/otlp"
-	"github.com/longshore-go/longshore/internal/serve"
+	"github.com/longshore-go/longshore/internal/app/otlp"
+	"github.com/longshore-go/longshore/internal/app/serve"
 )
 
 func (a *App) runCommand() *cobra.Command {

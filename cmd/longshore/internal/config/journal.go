@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // Journal configures durable retries. Exactly one of Path and Postgres is set.

@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // maxFileBytes is the file size limit in bytes. It is far larger than any real service file.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 )
 

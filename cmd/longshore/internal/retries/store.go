@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/postgres"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/postgres"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // batchSize limits the entries that one journal call reads or cancels.

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/redact"
 	"github.com/longshore-go/longshore/internal/term"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 )
 
 func TestDetailViewsHideCredentials(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/letterfile"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/term"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
-	"github.com/longshore-go/longshore/internal/otlp"
-	"github.com/longshore-go/longshore/internal/postgres"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/otlp"
+	"github.com/longshore-go/longshore/internal/app/postgres"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // Config describes a process.

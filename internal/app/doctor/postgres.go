@@ -11,8 +11,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/postgres"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/postgres"
+	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
-	"github.com/longshore-go/longshore/internal/storage"
+	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/kafka"
