@@ -2,7 +2,7 @@
 
 // Package api tests that the exported Go API only grows.
 //
-// Every line of testdata/released.txt, the API of commit 5efd7c5, must stay true.
+// Every line of testdata/released.txt, the API of the latest release, must stay true.
 // testdata/added.txt lists the additions since, for review; rewrite it with
 // go test ./test/api -update. At a release, move its lines to released.txt.
 package api
