@@ -3,10 +3,7 @@
 package doctor
 
 import (
-	"context"
-	"log/slog"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,93 +11,23 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
-	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/file"
-	"github.com/longshore-go/longshore/plugins/kafka"
-	"github.com/longshore-go/longshore/plugins/mqtt"
-	"github.com/longshore-go/longshore/plugins/nats"
-	"github.com/longshore-go/longshore/plugins/pulsar"
-	"github.com/longshore-go/longshore/plugins/rabbitmq"
 )
 
-type values = map[string]any
-
-func TestTransportsNameTheirRisksOnce(t *testing.T) {
-	var (
-		path      = values{"path": "unused.ss"}
-		brokers   = values{"brokers": "127.0.0.1:1"}
-		group     = values{"group": "g"}
-		temporary = values{"temporary": true}
-		cluster   = values{"url": "pulsar://127.0.0.1:1", "default_subscription": "s"}
-		url       = func(scheme string) values { return values{"url": scheme + "://127.0.0.1:1"} }
-		session   = func(name string, value any) values {
-			v := values{"url": "mqtt://127.0.0.1:1", "client_id": "a", "clean_start": false, "session_expiry": "1h"}
-			v[name] = value
-			return v
-		}
-	)
-	for _, tt := range []struct {
-		transport         pluginapi.Transport
-		name              string
-		settings, options values
-		deadLetter        string
-		want              []string // the options that the risks name
-	}{
-		{kafka.New(), "a", brokers, group, "", nil},
-		{kafka.New(), "a", brokers, temporary, "", []string{"temporary"}},
-		{nats.New(), "a", url("nats"), group, "", nil},
-		{nats.New(), "a", url("nats"), temporary, "", []string{"temporary"}},
-		{rabbitmq.New(), "a", url("amqp"), nil, "", nil},
-		{rabbitmq.New(), "a", url("amqp"), values{"queue_type": "classic"}, "", nil},
-		{rabbitmq.New(), "a/b", url("amqp"), temporary, "", []string{"temporary"}},
-		{pulsar.New(), "a", cluster, nil, "dead", nil},
-		{pulsar.New(), "a", cluster, values{"temporary": true, "trust_chunks": true}, "", []string{"temporary", "trust_chunks"}},
-		{pulsar.New(), "non-persistent://public/default/a", cluster, nil, "", []string{"name"}},
-		{pulsar.New(), "a", values{"url": "pulsar://127.0.0.1:1", "dead_letter_subscription": ""}, values{"subscription": "s"}, "dead", []string{"DeadLetterTo"}},
-		{file.New(), "a", path, group, "dead", nil},
-		{file.New(), "a", path, nil, "", []string{"group"}},
-		{
-			file.New(), "a", values{"path": "unused.ss", "end_with_eos": true, "rotate": values{"age": "1h", "keep": 2}}, group, "",
-			[]string{"settings.rotate.keep", "settings.end_with_eos"},
-		},
-		{mqtt.New(), "a", session("ordered_acks", true), nil, "", nil},
-		{mqtt.New(), "a", session("clean_start", true), nil, "", []string{"settings.clean_start"}},
-		{mqtt.New(), "a", session("session_expiry", "0s"), nil, "", []string{"settings.session_expiry"}},
-		{mqtt.New(), "a", session("session_expiry", "30s"), nil, "", []string{"settings.session_expiry"}},
-		{mqtt.New(), "a", session("max_packet_size", 4096), nil, "dead", []string{"settings.max_packet_size", "DeadLetterTo"}},
-		{mqtt.New(), "a", session("client_id", "b"), values{"qos": 0, "group": "g", "leave_group": true}, "", []string{"qos", "leave_group"}},
-	} {
-		t.Run(tt.transport.Describe().Name+" "+strings.Join(tt.want, " "), func(t *testing.T) {
-			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithServiceDefaults())
-			e := h.Endpoint("e", host.Plugin{InProcess: tt.transport}, tt.settings)
-			var rules []host.Rule
-			if tt.deadLetter != "" {
-				rules = append(rules, host.DeadLetterTo(e.To(tt.deadLetter)))
-			}
-			host.Handle(e.Subscription(tt.name, host.Options(tt.options)), func(context.Context, *host.Message[[]byte]) error { return nil }, rules...)
-			found, err := h.Check(t.Context())
-			if err != nil || !slices.EqualFunc(found, tt.want, func(f host.Finding, option string) bool { return f.Risk && f.Option == option && f.Fix != "" }) {
-				t.Errorf("got %v, %v, want risks for %q", found, err, tt.want)
-			}
-			// Describe and the startup log show the findings of Explain.
-			tables, err := h.Explain(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if logged := tt.settings["dead_letter_subscription"] != nil; (len(tables[0].Findings) > 0) != logged {
-				t.Errorf("got the startup warnings %v", tables[0].Findings)
-			}
-		})
-	}
+// namedTransport is a transport that has only a name.
+type namedTransport struct {
+	pluginapi.Transport
+	name string
 }
+
+func (n namedTransport) Describe() pluginapi.Spec { return pluginapi.Spec{Name: n.name} }
 
 func TestProbeOfAnInProcessTransportHasNoIdentity(t *testing.T) {
 	settings := struct {
 		ClientID string `json:"client_id"`
 		Size     int64  `json:"size"`
 	}{"service", 1<<53 + 1}
-	got, err := endpoint{plugin: host.Plugin{InProcess: mqtt.New()}, settings: settings}.anonymousSettings(DefaultTimeout)
+	got, err := endpoint{plugin: host.Plugin{InProcess: namedTransport{name: "mqtt"}}, settings: settings}.anonymousSettings(DefaultTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host_test
+package inprocess
 
 import (
 	"context"
@@ -19,11 +19,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt"
 )
 
-// The package comment's example runs on the real MQTT transport, which validates
-// its settings. Only the broker's address is replaced.
+// The example in the comment of package host runs on the real MQTT transport, which
+// validates its settings. Only the broker's address is replaced.
 func TestPackageExampleHandlesAnOrder(t *testing.T) {
 	address := brokerWithOrder(t)
-	opts := []host.Option{quiet(), host.WithPlugins(func(_ string, _ host.Plugin, settings any) (host.Plugin, any) {
+	quiet := host.WithLogger(slog.New(slog.DiscardHandler))
+	opts := []host.Option{quiet, host.WithPlugins(func(_ string, _ host.Plugin, settings any) (host.Plugin, any) {
 		settings.(map[string]any)["url"] = "mqtt://" + address
 		return host.Plugin{InProcess: mqtt.New()}, settings
 	})}
@@ -53,11 +54,11 @@ func TestPackageExampleHandlesAnOrder(t *testing.T) {
 }
 
 func TestPackageExampleMatchesTestedCode(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
+	doc, err := os.ReadFile("../../host/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	tested, err := os.ReadFile("doc_test.go")
+	tested, err := os.ReadFile("host_doc_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +69,7 @@ func TestPackageExampleMatchesTestedCode(t *testing.T) {
 		}
 	}
 	if example == "" || !strings.Contains(string(tested), example) {
-		t.Errorf("doc_test.go does not run this example:\n%s", example)
+		t.Errorf("host_doc_test.go does not run this example:\n%s", example)
 	}
 }
 
