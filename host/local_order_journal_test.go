@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// stallingJournal lets a test act while one call to the journal is in flight.
+type stallingJournal struct {
+	*journal.Journal
+	stallWrite   atomic.Bool // the next WriteLocal stalls
+	stallKeyLoad atomic.Bool // the next HeldKeys stalls
+	stalled      atomic.Bool
+	result       chan error // ends the stall; nil lets the call go on
+}
+
+func newStallingJournal(r *localRig) *stallingJournal {
+	j := &stallingJournal{Journal: r.store.j, result: make(chan error, 1)}
+	r.wrap = j
+	return j
+}
+
+func (j *stallingJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	if err := j.stallOnce(ctx, &j.stallWrite); err != nil {
+		return err
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
+
+func (j *stallingJournal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(string, int)) error {
+	if err := j.stallOnce(ctx, &j.stallKeyLoad); err != nil {
+		return err
+	}
+	return j.Journal.HeldKeys(ctx, endpoint, subscription, each)
+}
+
+func (j *stallingJournal) stallOnce(ctx context.Context, armed *atomic.Bool) error {
+	if !armed.Swap(false) {
+		return nil
+	}
+	j.stalled.Store(true)
+	defer j.stalled.Store(false)
+	select {
+	case err := <-j.result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestKeyKeepsItsOrderAfterAFailedJournalWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := newStallingJournal(r)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
+		j.stallWrite.Store(true)
+		r.send("a1!1")
+		r.expect("[a1!1#1@0s] true", r.after(time.Second), j.stalled.Load())
+
+		r.send("a2", "a3") // their writes queue up behind the one that is about to fail
+		r.expect("[] 0", r.after(time.Second), r.acked())
+		j.result <- errBroken
+		r.expect("[a1!1#2@1m0s a2#1@1m0s a3#1@1m0s] 3", r.after(5*time.Minute), r.acked())
+	})
+}
+
+func TestKeyStaysHeldIfItFailsWhileHeldKeysAreReloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := newStallingJournal(r)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
+		r.send("b1!1")
+		r.expect("[b1!1#1@0s]", r.after(time.Second))
+
+		// An operator cancels the retry, which makes the host reload the held keys.
+		j.stallKeyLoad.Store(true)
+		_, err := r.store.Cancel(t.Context(), journal.Filter{})
+		r.store.check(err)
+		r.expect("[] true", r.after(4*time.Second), j.stalled.Load())
+
+		r.send("a1!1") // the reload cannot see this retry, because it is not written yet
+		j.result <- nil
+		r.expect("[a1!1#1@5s]", r.after(time.Second))
+		r.send("a2", "b2")
+		r.expect("[b2#1@6s a1!1#2@1m5s a2#1@1m5s]", r.after(5*time.Minute))
+	})
+}
+
+func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
+	for name, failing := range map[string]func(*sharedJournal) *atomic.Bool{
+		"lookups": func(j *sharedJournal) *atomic.Bool { return &j.lookupsFail },
+		"writes":  func(j *sharedJournal) *atomic.Bool { return &j.writesFail },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, acksOnly(), true)
+				j := &sharedJournal{Journal: r.store.j}
+				r.wrap = j
+				r.start(func(ctx context.Context, m *rawMessage) error {
+					if string(m.Value) == "a1!1" && m.Attempt() == 1 {
+						failing(j).Store(true)
+					}
+					return failsAsNamed(ctx, m)
+				}, host.ByKey(), host.KeepOrder(), every(time.Minute))
+				r.send("a1!1")
+				r.expect("[a1!1#1@0s]", r.after(time.Second))
+
+				r.send("a2") // the journal cannot tell whether its key is held
+				r.expect("[]", r.after(10*time.Second))
+				failing(j).Store(false)
+				r.expect("[a1!1#2@1m0s a2#1@1m0s] 2", r.after(5*time.Minute), r.acked())
+			})
+		})
+	}
+}
