@@ -16,14 +16,16 @@ import (
 )
 
 const (
-	// commitInterval is the least time between commits. It bounds both the coordinator's load
-	// and the finished work that a crash repeats.
+	// commitInterval is the minimum time between commits. A longer interval would put less load on
+	// the group coordinator, but a crash would redeliver more acked records.
 	commitInterval = 100 * time.Millisecond
-	// commitGrace is how long commits may fail before health reports it. Some fail in any rebalance.
+	// commitGrace is how long commits may keep failing before the endpoint is reported as
+	// unhealthy. A few failures are normal during a rebalance.
 	commitGrace = 5 * time.Second
 )
 
-// commitUntil commits acks as they arrive, and a last time when stop is closed.
+// commitUntil commits acked offsets, at most once per commitInterval, until stop is closed. It
+// makes a final commit before it returns.
 func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 	commit := func() error {
 		m.ownership.Lock()
@@ -64,7 +66,8 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 	}
 }
 
-// commit commits the partitions that have moved since their last commit. m.ownership is held.
+// commit commits the offsets that have changed since the last commit. The caller must hold
+// m.ownership.
 func (m *member) commit(ctx context.Context, client *kgo.Client) error {
 	moved := make(map[int32]kgo.EpochOffset)
 	m.mu.Lock()
@@ -80,14 +83,19 @@ func (m *member) commit(ctx context.Context, client *kgo.Client) error {
 	for id, next := range moved {
 		m.partitions[id].committed = next.Offset
 		if err != nil {
-			m.partitions[id].committed = unknown // a failed request may have been applied
+			// The broker may or may not have applied the failed request. Forget the committed
+			// offset, so that the next commit includes this partition.
+			m.partitions[id].committed = unknown
 		}
 	}
 	return err
 }
 
-// commitOffsets builds the request itself. The client would hold a commit back during a join,
-// which lasts until a dead member's session expires, although the broker accepts it meanwhile.
+// commitOffsets sends an offset commit request.
+//
+// It bypasses the client's commit methods, because they block while the member is joining the
+// group. A join can last until a dead member's session expires, and the broker accepts commits
+// during that time.
 func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset) error {
 	if len(next) == 0 {
 		return nil
@@ -98,7 +106,9 @@ func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map
 	}
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group, request.InstanceID, request.Topics = m.options.Group, &m.instanceID, []kmsg.OffsetCommitRequestTopic{t}
-	request.MemberID = m.id // not the client's, which changes without a revoke if it is evicted during a join
+	// Use the member ID that was assigned the partitions. If the member is evicted during a join,
+	// the client gets a new ID without revoking them.
+	request.MemberID = m.id
 	_, request.Generation = client.GroupMetadata()
 	response, err := request.RequestWith(ctx, client)
 	if err != nil {
@@ -112,7 +122,7 @@ func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map
 	return err
 }
 
-// commits returns the group's commits for the topic.
+// commits returns the group's committed offsets for the topic.
 func (m *member) commits(ctx context.Context) (offsets, error) {
 	fetched, err := m.session.admin.FetchOffsets(ctx, m.options.Group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
@@ -128,9 +138,10 @@ func (m *member) commits(ctx context.Context) (offsets, error) {
 	return found, err
 }
 
-// commitStart commits the start position of a new group, for all partitions. A crash before the
-// first ack then skips nothing. Any partition without a commit was added later, and is read from
-// its beginning.
+// commitStart commits the start offset of every partition if the group is new. Otherwise, after a
+// crash before the first ack, the group would look up its start position again and could skip
+// records. A partition that still has no committed offset was added later, and is read from the
+// beginning.
 func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
 	if m.first == nil {
 		return nil
@@ -149,7 +160,8 @@ func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-// backlog returns the group's lag: the offsets between its commits and the end of the topic.
+// backlog returns the group's lag: the number of offsets between its committed offsets and the end
+// of the topic.
 func (m *member) backlog(ctx context.Context) (int, error) {
 	commits, commitsErr := m.commits(ctx)
 	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})

@@ -24,11 +24,13 @@ import (
 const (
 	// fetchBytes limits what the client buffers from each broker, before decompression.
 	fetchBytes = 4 << 20
-	// pollRecords is how many records to take from the client at once. It fetches again only when
-	// its buffer is empty, and these keep the handlers busy meanwhile.
+	// pollRecords is how many records a group member asks the client for, unless the host has room
+	// for more. The client fetches again only when its buffer is empty, so a large batch keeps the
+	// handlers busy during that fetch.
 	pollRecords = 2048
-	// fetchWait is how long a broker holds an empty fetch. A partition that becomes readable
-	// meanwhile waits for the next one.
+	// fetchWait is how long a broker may wait for records before it answers a fetch. A partition
+	// that becomes readable during the wait, for example in a rebalance, is not read until the next
+	// fetch.
 	fetchWait = 500 * time.Millisecond
 	// watchInterval is the time between checks that the topic still exists.
 	watchInterval = 2 * time.Second
@@ -42,15 +44,15 @@ type consumer struct {
 	sub      *driver.Subscription
 	options  settings.SubscribeOptions
 	topic    topic
-	topicSum uint32 // identifies the topic in positions
+	topicSum uint32 // checksum of the topic's ID and name, stored in positions
 	client   *kgo.Client
 
 	deliveries []pluginapi.Delivery // reused by fetch
 
-	// ownership is held during a commit, a seek and the end of a revoke. A commit therefore cannot
-	// outlive the ownership of its partitions. Lock it before mu.
+	// ownership is held during a commit, a seek and the last step of a revoke. It ensures that a
+	// partition is not given up while its offset is being committed. Lock it before mu.
 	ownership sync.Mutex
-	mu        sync.Mutex // guards the next two fields, and those of each partition
+	mu        sync.Mutex // guards partitions, commitErr and the fields of each partition
 	// partitions holds the partitions that this consumer owns.
 	partitions map[int32]*partition
 	commitErr  error         // set while commits keep failing
@@ -62,13 +64,15 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	err := c.read(ctx)
 	if f, ok := errors.AsType[*core.Fault](err); ok && !sub.Opened.IsZero() {
 		again := *f
-		again.Transient = true // it worked before, so wait for the topic or the group to be repaired
+		// The subscription has worked before, so keep retrying until the topic or group is fixed.
+		again.Transient = true
 		return &again
 	}
 	return err
 }
 
-// recreated records the topic id of a subscription's first Read, and reports whether id differs from it.
+// recreated reports whether a subscription's topic was recreated, by comparing id with the topic ID
+// that its first Read saw. The first call stores that ID.
 func (s *session) recreated(registration uint32, id [16]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,9 +94,10 @@ func (c *consumer) read(ctx context.Context) (err error) {
 	}
 	c.topicSum = crc32.ChecksumIEEE(append(c.topic.id[:], name...))
 	if c.session.recreated(c.sub.ID, c.topic.id) {
-		start.Kind = pluginapi.PositionBeginning // all of its records are new to this subscription
+		start.Kind = pluginapi.PositionBeginning // the subscription has read nothing from the new topic
 	} else if start.Kind == pluginapi.PositionEnd && !c.sub.Opened.IsZero() && !c.options.Temporary {
-		// If the group has lost its commits, today's end would skip the unread records.
+		// Read is restarting. If the group has lost its committed offsets, starting at the current
+		// end would skip unread records. Start from when the subscription first opened.
 		start = pluginapi.Position{Kind: pluginapi.PositionTime, Time: c.sub.Opened.Add(-clockSkew)}
 	}
 	var first offsets
@@ -119,8 +124,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 	return c.session.newClient(ctx, append(options, kgo.KeepControlRecords(), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(fetchWait))...)
 }
 
-// addPartitions makes a temporary subscription read each of n partitions that it does not read
-// yet. One without an offset in first starts at its beginning.
+// addPartitions makes a temporary subscription read all n partitions of the topic. Each partition
+// that it adds starts at its offset in first, or at the beginning if it has none.
 func (c *consumer) addPartitions(n int, first offsets) {
 	c.ownership.Lock()
 	defer c.ownership.Unlock()
@@ -142,7 +147,7 @@ func (c *consumer) addPartitions(n int, first offsets) {
 
 func (c *consumer) scope(id int32) string { return c.sub.Name + "/" + strconv.Itoa(int(id)) }
 
-// own starts to track a partition. c.mu is held.
+// own starts tracking a partition. The caller must hold c.mu.
 func (c *consumer) own(id int32) *partition {
 	p := &partition{consumer: c, id: id, scope: c.scope(id), committed: unknown}
 	p.moveTo(unknown)
@@ -160,11 +165,14 @@ func (c *consumer) poll(ctx context.Context) error {
 	return c.sub.Poll(c.fetch)
 }
 
-// watchTopic restarts Read if the topic is deleted, which the client would wait out silently.
+// watchTopic restarts Read if the topic is deleted or recreated. The client would keep waiting for
+// the topic without reporting an error. For a temporary subscription, watchTopic also adds new
+// partitions.
 func (c *consumer) watchTopic(ctx context.Context) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
-	for missing := 0; missing < 2; { // one answer could come from a broker with old metadata
+	// Require two misses, because a single one could come from a broker with stale metadata.
+	for missing := 0; missing < 2; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -190,13 +198,19 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
 	failing := c.commitErr != nil
 	c.mu.Unlock()
 	if failing {
-		return nil // reading on would add without limit to what a crash repeats
+		// Stop reading while commits fail. Otherwise there would be no limit on the number of
+		// records that are redelivered after a crash.
+		return nil
 	}
-	if !c.options.Temporary { // without acks, records beyond the room would count as lost at shutdown
+	// Only a group member reads ahead. A temporary subscription has no acks, so records that the
+	// host had no room for would count as lost at shutdown.
+	if !c.options.Temporary {
 		room.Messages = max(room.Messages, pollRecords)
 	}
 	fetches := c.client.PollRecords(ctx, room.Messages)
-	defer c.client.AllowRebalance() // until then, no partition of these records is revoked
+	// Rebalances are blocked until this call, so these records' partitions cannot be revoked before
+	// the records are passed to the host.
+	defer c.client.AllowRebalance()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if len(p.Records) > 0 {
 			c.convert(&p.FetchPartition)
@@ -211,17 +225,18 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
 	return err
 }
 
-// fetchFault returns nil for the errors that the client recovers from by itself.
+// fetchFault converts a fetch error to a transient fault. It returns nil if the client recovers
+// from the error by itself.
 func (c *consumer) fetchFault(err error) error {
 	if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok {
-		return nil // member.OnGroupManageError has it
+		return nil // handled by member.OnGroupManageError
 	}
 	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
 		c.session.log.Error("the broker lost records; check its replication settings", "error", err)
 		return nil
 	}
 	if _, ok := errors.AsType[*net.OpError](err); ok || kerr.IsRetriable(err) && !errors.Is(err, kerr.CorruptMessage) {
-		return nil // Ping and watchTopic report those that last
+		return nil // if the problem persists, Ping or watchTopic reports it
 	}
 	f := fault("fetch", err)
 	f.Transient = true

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// remedies lists the broker's errors that do not go away by themselves.
+// remedies gives the fault code and suggested fix for each permanent broker error.
 var remedies = []struct {
 	err  error
 	code core.FaultCode
@@ -37,7 +37,8 @@ var remedies = []struct {
 	{kerr.InvalidTimestamp, core.FaultInvalid, "check this machine's clock"},
 }
 
-// fault returns the fault for an error from the client. An error without a known fix is transient.
+// fault converts a client error to a fault. The fault is transient unless the error is listed in
+// remedies or is a TLS certificate error or alert.
 func fault(action string, err error) *core.Fault {
 	permanent := func(code core.FaultCode, fix string) *core.Fault {
 		return &core.Fault{Code: code, Message: fmt.Sprintf("%s: %s; %s", action, strings.TrimSuffix(err.Error(), "."), fix)}

@@ -79,7 +79,8 @@ func TestOneGroupReadsTwoTopics(t *testing.T) {
 	f.awaitCommit(0, 1)
 }
 
-// killMember leaves a member in the group that will not answer again, as a killed process does.
+// killMember simulates a killed process: it adds a member to the group that then stops responding
+// without leaving.
 func (f *fixture) killMember(instanceID string) {
 	joined := make(chan struct{}, 1)
 	client := f.newClient(kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name), kgo.InstanceID(instanceID), kgo.SessionTimeout(10*time.Minute),

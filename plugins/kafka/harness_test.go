@@ -44,10 +44,10 @@ func TestMain(m *testing.M) {
 	os.Exit(leaktest.Run(m, broker.Close))
 }
 
-// fixture is a topic, a group of the same name, and a bare client to look at both.
+// fixture holds a test's topic, a group of the same name, and a plain Kafka client to inspect them.
 type fixture struct {
 	*testing.T
-	ctx      context.Context //nolint:containedctx // bounds every wait of the test
+	ctx      context.Context //nolint:containedctx // the timeout for every wait in the test
 	name     string
 	settings settings.Settings
 	client   *kgo.Client
@@ -119,7 +119,7 @@ func (f *fixture) produceWith(client *kgo.Client, partition int32, values ...str
 	f.must(client.ProduceSync(f.ctx, records...).FirstErr())
 }
 
-// records reads the first n records of the topic with the bare client.
+// records reads the first n records of the topic with a plain Kafka client.
 func (f *fixture) records(n int) (records []*kgo.Record) {
 	f.Helper()
 	client := f.newClient(kgo.ConsumeTopics(f.name))
@@ -131,9 +131,9 @@ func (f *fixture) records(n int) (records []*kgo.Record) {
 	return records
 }
 
-// committed returns the group's commit for a partition, or -1.
+// committed returns the group's committed offset for a partition, or -1 if there is none.
 func (f *fixture) committed(partition int32) int64 {
-	commits, _ := f.admin.FetchOffsets(f.ctx, f.name) // a group that does not exist has none
+	commits, _ := f.admin.FetchOffsets(f.ctx, f.name) // fails if the group does not exist yet
 	if commit, ok := commits.Lookup(f.name, partition); ok {
 		return commit.At
 	}
@@ -152,7 +152,7 @@ func (f *fixture) group() kadm.DescribedGroup {
 	return groups[f.name]
 }
 
-// expectFault checks the code of a fault, and that its text has the fix.
+// expectFault checks that err is a fault with the given code, and that its message contains fix.
 func (f *fixture) expectFault(err error, code core.FaultCode, fix string) {
 	f.Helper()
 	if fault, ok := errors.AsType[*core.Fault](err); !ok || fault == nil || fault.Code != code || !strings.Contains(err.Error(), fix) {
@@ -160,7 +160,7 @@ func (f *fixture) expectFault(err error, code core.FaultCode, fix string) {
 	}
 }
 
-// endpoint is a connection of the transport.
+// endpoint is an open connection of the transport under test.
 type endpoint struct {
 	*fixture
 	conn pluginapi.Conn
@@ -216,7 +216,7 @@ func (e *endpoint) publish(msgs ...pluginapi.Outgoing) {
 	}
 }
 
-// reader is a subscription that keeps the deliveries and voids that a test has not taken yet.
+// reader is a subscription that buffers deliveries and voids until the test takes them.
 type reader struct {
 	*endpoint
 	sub        pluginapi.Subscription
@@ -225,7 +225,8 @@ type reader struct {
 	voids      []pluginapi.Void
 }
 
-// trySubscribe uses the fixture's group, unless the subscription is temporary.
+// trySubscribe subscribes to topic. It uses the fixture's group, unless the subscription is
+// temporary.
 func (e *endpoint) trySubscribe(topic string, o settings.SubscribeOptions) (*reader, error) {
 	if !o.Temporary {
 		o.Group = e.name

@@ -20,31 +20,34 @@ import (
 )
 
 const (
-	// joinGrace is how long a join may take before health reports it. By default, brokers
-	// delay a new group by three seconds.
+	// joinGrace is how long a join may take before the endpoint is reported as unhealthy. By
+	// default, brokers delay the first rebalance of a new group by three seconds.
 	joinGrace = 4 * time.Second
-	// joinWait is how long startup waits for the join. It exceeds joinGrace by more than the
-	// time between pings, so that the service is never ready without being a member.
+	// joinWait is how long startup waits for the join. It exceeds joinGrace by more than the ping
+	// interval, so Ping has reported a slow join by the time startup continues. The service is
+	// therefore never ready before it has joined the group.
 	joinWait = joinGrace + 1500*time.Millisecond
-	// drainTimeout is how long a revoke waits for the handlers of its partitions. Reading pauses meanwhile.
+	// drainTimeout is how long a revoke waits for in-flight records of the revoked partitions to be
+	// acked. Reading pauses during the wait.
 	drainTimeout = time.Second
-	// closeTimeout limits the last commit, and then the request to leave the group.
+	// closeTimeout is the timeout for the final commit, and also for the request to leave the
+	// group.
 	closeTimeout = 2 * time.Second
 )
 
 // member is a consumer in a consumer group.
 type member struct {
 	*consumer
-	ctx        context.Context //nolint:containedctx // of the Read call
-	first      offsets         // where the group starts if it is new; nil for the beginning, and after the first join
-	instanceID string          // with a static id, a restarted plugin need not wait for its old session to expire
-	replaces   bool            // the group still had a member with this id; false after the first join
-	joinDone   chan error      // gets the first join, or an error that would repeat
+	ctx        context.Context //nolint:containedctx // the context of the Read call
+	first      offsets         // start offsets of a new group; nil for the beginning, and after the first join
+	instanceID string // static member ID; a restarted plugin replaces its old session at once
+	replaces   bool            // an earlier member may have had this instanceID; false after the first join
+	joinDone   chan error      // receives nil after a join, or a permanent join error
 
-	id string // the member id that owns the partitions; guarded by consumer.ownership
+	id string // the member ID that was assigned the partitions; guarded by consumer.ownership
 
 	// These are guarded by consumer.mu.
-	outSince time.Time // when it was last without a membership; zero while it has one
+	outSince time.Time // when the member started to join or lost its membership; zero while it is in the group
 	joinErr  error
 }
 
@@ -56,11 +59,11 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	m.replaces = err != nil || slices.ContainsFunc(groups[c.options.Group].Members, func(other kadm.DescribedGroupMember) bool {
 		return other.InstanceID != nil && *other.InstanceID == m.instanceID
 	})
-	clientCtx, abort := context.WithCancel(s.ctx) // outlives ctx, for the last commit
+	clientCtx, abort := context.WithCancel(s.ctx) // outlives ctx, so that the final commit can run
 	defer abort()
 	client, err := c.newClient(clientCtx,
 		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(m.instanceID), kgo.ConsumeTopics(c.sub.Name),
-		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // heartbeats bring the news of a rebalance
+		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // members learn of a rebalance from heartbeats
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(m),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.resumeAt), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
 	)
@@ -81,7 +84,8 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 		m.leave()
 	}()
 
-	// A dead member can delay the join until its session expires. That must not fail startup.
+	// A dead member can delay the join until its session expires. That must not fail startup, so
+	// continue after joinWait even if the join is incomplete.
 	wait := time.NewTimer(joinWait)
 	defer wait.Stop()
 	select {
@@ -97,14 +101,17 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	return c.poll(ctx)
 }
 
-// leave closes the client and leaves the group, which the client does not do for a static member.
+// leave closes the client and leaves the group. It sends the request itself, because the client
+// does not send one for a static member.
 func (m *member) leave() {
 	s := m.session
 	s.mu.Lock()
 	delete(s.members, m.sub.ID)
 	s.mu.Unlock()
 	m.client.Close()
-	memberID, _ := m.client.GroupMetadata() // keeps the request from removing a successor
+	// Name the member ID, so that the request cannot remove a newer member that has the same
+	// instance ID.
+	memberID, _ := m.client.GroupMetadata()
 	request := kmsg.NewPtrLeaveGroupRequest()
 	request.Group, request.Members = m.options.Group, []kmsg.LeaveGroupRequestMember{{MemberID: memberID, InstanceID: &m.instanceID}}
 	ctx, cancel := context.WithTimeout(s.ctx, closeTimeout)
@@ -127,7 +134,8 @@ func (m *member) problem() error {
 	return m.commitErr
 }
 
-// OnGroupManageError implements [kgo.HookGroupManageError]. The client keeps trying to join.
+// OnGroupManageError implements [kgo.HookGroupManageError]. It only records and reports the error,
+// because the client retries the join by itself.
 func (m *member) OnGroupManageError(err error) {
 	f := fault("join group "+m.options.Group, err)
 	m.mu.Lock()
@@ -157,8 +165,9 @@ func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[st
 		return
 	}
 	if m.replaces {
-		// Taking over causes no rebalance. If the predecessor died between the two rounds of one,
-		// the partitions that it gave up would stay without an owner.
+		// Replacing a static member does not trigger a rebalance, so force one. If the old member
+		// died between the two rounds of a cooperative rebalance, the partitions that it gave up
+		// would otherwise stay unassigned.
 		m.replaces = false
 		client.ForceRebalance()
 	}
@@ -171,16 +180,19 @@ func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[st
 	m.reportJoin(nil)
 }
 
-// resumeAt gets the commits of the gained partitions. It moves on from a commit whose records
-// are deleted, and logs the loss even if no later record arrives.
+// resumeAt is called with the committed offsets of newly assigned partitions, and returns the
+// offsets to read from. If the records at a committed offset have been deleted, it skips to the
+// oldest remaining offset and logs the loss. Checking here detects the loss even if no further
+// record arrives.
 func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
-	oldest, _ := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning}) // without them, the next record reveals the loss
+	// If this lookup fails, resume detects the loss when the next record arrives.
+	oldest, _ := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, commit := range commits[m.sub.Name] {
 		p, offset := m.partitions[id], commit.EpochOffset().Offset
 		if p == nil || offset < 0 || p.read.Offset != unknown {
-			continue // it has no commit, or a seek has moved it
+			continue // the partition is not owned, has no committed offset, or was moved by a seek
 		}
 		p.moveTo(offset)
 		p.committed = offset
@@ -194,8 +206,8 @@ func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.
 	return commits, nil
 }
 
-// revoked hands partitions over. It lets their handlers finish and commits, so that the next
-// owner does not repeat the work.
+// revoked runs when a rebalance takes partitions away. It waits up to drainTimeout for their
+// in-flight records and then commits, so that the next owner does not process them again.
 func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
 	ids := partitions[m.sub.Name]
 	if len(ids) == 0 {
@@ -215,7 +227,8 @@ func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map
 	})
 }
 
-// lost runs when the membership has ended. Other members may already own the partitions.
+// lost runs when the member has dropped out of the group. It does not commit, because other members
+// may already own the partitions.
 func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
 	m.mu.Lock()
 	m.outSince = time.Now()

@@ -17,19 +17,20 @@ import (
 const unknown = -1
 
 // partition tracks a partition from its assignment to its revocation. As in a Kafka commit, each
-// offset is that of the next record.
+// offset refers to the next record, not to the last one processed.
 type partition struct {
 	consumer *consumer
 	id       int32
 	scope    string
 
-	read      kgo.EpochOffset // follows the last record or transaction marker that was fetched
-	delivered int64           // follows the last record that the host got
-	finished  kgo.EpochOffset // follows the last record with no unacked one before it
+	read      kgo.EpochOffset // the offset after the last record or transaction marker fetched
+	delivered int64           // the offset after the last record delivered to the host
+	finished  kgo.EpochOffset // the offset to commit; all records before it are acked
 	committed int64
 }
 
-// handle is the handle of a delivery. It does not keep the record's memory alive.
+// handle identifies a delivery. It has no reference to the record, so the record can be garbage
+// collected before it is acked.
 type handle struct {
 	partition *partition
 	next      kgo.EpochOffset
@@ -43,9 +44,9 @@ func (p *partition) moveTo(offset int64) {
 // idle reports whether all deliveries are acked.
 func (p *partition) idle() bool { return p.finished.Offset >= p.delivered }
 
-// finish records that everything before next is acked. If that leaves no delivery, it also
-// finishes the transaction markers and aborted records that follow. They would otherwise
-// count as backlog until the next record arrives.
+// finish marks all records before next as acked. If no delivery remains unacked, it also advances
+// past any transaction markers and aborted records that follow. They would otherwise count as
+// backlog until the next record arrives.
 func (p *partition) finish(next kgo.EpochOffset) {
 	p.finished = next
 	if p.idle() {
@@ -57,8 +58,8 @@ func (p *partition) finish(next kgo.EpochOffset) {
 	}
 }
 
-// Settle only records acks. The member commits them in the background, so that neither a round
-// trip nor a rebalance holds up the handlers.
+// Settle records acks in memory. The member commits them in the background, so that handlers never
+// wait for a commit request or a rebalance.
 func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func(int, error)) {
 	for _, v := range verdicts {
 		h := v.Handle.(*handle)
@@ -102,7 +103,9 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 }
 
 // resume returns the partition of the fetched records, or nil if the consumer does not own it.
-// It notices when the client has left an offset that is out of range, which it does silently.
+//
+// The client silently resets an offset that is out of range. resume detects this by comparing the
+// first fetched offset with the expected one, and logs the truncation or the deleted records.
 func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
 	c.mu.Lock()
 	p := c.partitions[fetched.Partition]
@@ -116,7 +119,9 @@ func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
 	case expected == unknown:
 	case first < expected:
 		c.session.log.Error("the partition was truncated, and is read again from an earlier offset", "partition", p.scope, "from", expected, "to", first)
-		c.sub.Revoke(p.scope) // an ack for the old log would commit past records of the new one
+		// Void the earlier deliveries. The truncated log reuses their offsets, so acking them would
+		// commit past new records.
+		c.sub.Revoke(p.scope)
 	case first > expected && fetched.LogStartOffset > expected:
 		c.logExpired(p, expected, min(first, fetched.LogStartOffset))
 		return p
@@ -134,8 +139,9 @@ func (c *consumer) logExpired(p *partition, from, to int64) {
 		"partition", p.scope, "offsets", fmt.Sprintf("%d to %d", from, to-1))
 }
 
-// seek moves the partitions that this consumer owns. An exact position moves one of them. The
-// others then go back to their first unacked record, because a seek voids all deliveries.
+// seek moves the partitions that this consumer owns to a position. An exact position applies to
+// only one partition. The other partitions then rewind to their first unacked record, because a
+// seek voids all deliveries.
 func (c *consumer) seek(ctx context.Context, to pluginapi.Position) (err error) {
 	var targets offsets
 	if to.Kind == pluginapi.PositionExact {
@@ -164,7 +170,9 @@ func (c *consumer) seek(ctx context.Context, to pluginapi.Position) (err error) 
 		if !ok {
 			offset = p.finished.Offset
 		}
-		if offset == unknown { // it has delivered nothing, and the client would take -1 for the end
+		// The partition has delivered nothing, so leave it alone. The client would interpret -1 as
+		// the end of the partition.
+		if offset == unknown {
 			continue
 		}
 		p.moveTo(offset)

@@ -115,7 +115,7 @@ func TestRecordsDeletedWhileReadingAreLogged(t *testing.T) {
 	r := f.connect().subscribe()
 	f.produce(0, "a")
 	r.expect("a")
-	// The client fetches one response ahead, and each of these records fills one.
+	// The client prefetches one response. Each of these records is large enough to fill a response.
 	for range 4 {
 		f.produce(0, incompressible(900<<10))
 	}

@@ -17,38 +17,40 @@ import (
 )
 
 const (
-	// publishTimeout is how long the client tries to deliver a round of records.
+	// publishTimeout is how long the client tries to deliver one round of records. See outbox.
 	publishTimeout = 30 * time.Second
 	// stickyBytes is how much keyless data goes to one partition before the next is chosen.
 	stickyBytes = 64 << 10
 )
 
-// outbox publishes to one topic in rounds. Each round takes all messages that arrived during the
-// previous one. If the broker refuses a batch, its messages can therefore be sent again without
-// being overtaken. The host's publish window bounds the queue.
+// outbox queues the messages for one topic and publishes them in rounds. A round contains all
+// messages that were queued during the previous round. Only one round is in flight, so if the
+// broker rejects a batch, its messages can be resent before any later round. The host's publish
+// window limits the length of the queue.
 type outbox struct {
 	name    string
 	queue   []publish // guarded by session.mu
-	sending bool      // a goroutine runs session.drain; guarded by session.mu
+	sending bool      // whether a goroutine is running session.drain; guarded by session.mu
 
-	topic   topic // as it was when last checked
-	checked bool  // the topic was writable then, and no publish has failed since
+	topic   topic // the topic's metadata from the last successful check
+	checked bool  // the last check succeeded, and no publish has had an unknown outcome since
 }
 
-// publish is a record that needs a receipt.
+// publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
 	index  int
 	done   func(int, pluginapi.Receipt)
 }
 
-// producerOptions relies on the client's defaults for idempotence and acks from all in-sync replicas.
+// producerOptions returns the client options for publishing. Idempotent writes and acks from all
+// in-sync replicas are not listed, because they are the client's defaults.
 func (s *session) producerOptions() []kgo.Opt {
 	codecs := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	}
-	var hasher kgo.PartitionerHasher // nil is Java's murmur2
+	var hasher kgo.PartitionerHasher // nil selects murmur2, as in the Java client
 	if s.settings.Partitioner == "librdkafka" {
 		hasher = func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) }
 	}
@@ -67,7 +69,7 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
-		return // the driver package gives the missing receipts
+		return // the session is closed; the driver package supplies the missing receipts
 	}
 	for i := range records {
 		o := s.outboxes[records[i].Topic]
@@ -90,7 +92,9 @@ func (s *session) drain(o *outbox) {
 		round := o.queue
 		o.queue, o.sending = nil, len(round) > 0
 		if len(round) == 0 && o.topic.partitions == 0 {
-			delete(s.outboxes, o.name) // a handler can make up any number of missing topics
+			// The topic was never opened. Drop its outbox, because handlers can publish to any
+			// number of nonexistent topics.
+			delete(s.outboxes, o.name)
 		}
 		s.mu.Unlock()
 		if len(round) == 0 {
@@ -108,8 +112,9 @@ func (s *session) drain(o *outbox) {
 	}
 }
 
-// check returns a fault if the topic cannot be written to. It runs before records are sent,
-// because only then is it certain that a missing topic or permission kept them out.
+// check returns a fault if the topic is missing or the user may not write to it. It runs before
+// records are sent, so that they can be reported as definitely not sent. The same error from a
+// produce request would leave their outcome unknown.
 func (s *session) check(o *outbox) *core.Fault {
 	if o.checked {
 		return nil
@@ -119,19 +124,23 @@ func (s *session) check(o *outbox) *core.Fault {
 	t, err := s.openTopic(ctx, o.name, kmsg.ACLOperationWrite)
 	if err != nil {
 		f := fault("publish to "+o.name, err)
-		f.Transient = f.Transient || f.Code == core.FaultDenied // credentials may be in rotation
+		// A denial is transient here, because the credentials may be in the middle of a rotation.
+		f.Transient = f.Transient || f.Code == core.FaultDenied
 		return f
 	}
 	if o.topic.partitions > 0 && t.id != o.topic.id {
-		s.client.PurgeTopicsFromProducing(o.name) // the client does not follow a recreated topic
+		// The topic was recreated. The client cannot publish to it until it forgets the old one.
+		s.client.PurgeTopicsFromProducing(o.name)
 	}
 	o.topic, o.checked = t, true
 	return nil
 }
 
-// produce sends records and gives their receipts. One record that is too large or invalid fails
-// its whole batch, and the partition's later batches. produce then sends the failed records
-// again in halves, until each bad one is alone.
+// produce sends records and reports their receipts.
+//
+// A record that is too large or invalid fails its whole batch, and all later batches for the same
+// partition. produce then splits the failed records in half and resends each half, recursively,
+// until it has isolated the bad records.
 func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 	records := make([]*kgo.Record, len(round))
 	for i, p := range round {
@@ -152,7 +161,8 @@ func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 		}
 		switch f := fault("publish to "+o.name, err); {
 		case f.Code != core.FaultTooLarge && f.Code != core.FaultInvalid:
-			// The client retries, so an earlier attempt may have been stored whatever the last error says.
+			// The outcome is unknown whatever the error is. The client retries internally, so the
+			// broker may have stored an earlier attempt.
 			o.checked, f.Code, f.Transient = false, core.FaultTimeout, true
 			if errors.Is(err, context.DeadlineExceeded) {
 				f.Message += "; check that the partition has a leader and enough in-sync replicas"

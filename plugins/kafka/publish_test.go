@@ -26,7 +26,7 @@ func incompressible(size int) string {
 	return string(b)
 }
 
-// describe formats a record so that null and empty differ.
+// describe formats a record so that a null key or value looks different from an empty one.
 func describe(r *kgo.Record) string { return fmt.Sprintf("%#v %#v %q", r.Key, r.Value, r.Headers) }
 
 func TestRecordsKeepTheirKeysValuesAndHeadersBothWays(t *testing.T) {
@@ -57,7 +57,8 @@ func TestRecordsKeepTheirKeysValuesAndHeadersBothWays(t *testing.T) {
 func TestKeysGoToTheSamePartitionsAsWithOtherClients(t *testing.T) {
 	t.Parallel()
 	const partitions = 7
-	// The hashes are those of Utils.toPositive(Utils.murmur2(key)) in Kafka's jars, and the standard CRC-32.
+	// The default partitioner's hashes come from Utils.toPositive(Utils.murmur2(key)) in Kafka's
+	// Java client. The librdkafka hashes are standard CRC-32 checksums.
 	for partitioner, hashes := range map[string]map[string]uint32{
 		"":           {"a": 584102524, "order-17": 1568318961, "customer-42": 1604496153, "xyz": 126212138},
 		"librdkafka": {"a": 3904355907, "order-17": 1525286420, "customer-42": 1241360405, "xyz": 3951999591},
@@ -99,7 +100,7 @@ func TestABadRecordIsRefusedAloneAndOthersKeepTheirOrder(t *testing.T) {
 	var msgs []pluginapi.Outgoing
 	var want, got []string
 	for i := range total {
-		key, payload := strconv.Itoa(i), incompressible(500) // together they exceed the limit too
+		key, payload := strconv.Itoa(i), incompressible(500) // each fits the size limit, but a batch of them does not
 		switch i {
 		case tooLarge:
 			msgs = append(msgs, servicetest.Message(f.name, incompressible(5000), "partition-key", key))

@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// keyHeader holds the record's key. A record with a null key has no such header.
+// keyHeader is the message header that holds the record's key. It is absent if the key is null.
 const keyHeader = "partition-key"
 
-// toRecord returns the record for m, which shares its memory.
+// toRecord converts m to a Kafka record. The record shares memory with m.
 func toRecord(m *core.Message) kgo.Record {
 	r := kgo.Record{Topic: m.Name, Value: nonNil(m.Payload)}
 	null := m.IsNull()
@@ -24,7 +24,7 @@ func toRecord(m *core.Message) kgo.Record {
 	key := -1
 	for i, h := range m.Headers {
 		if len(h.Name) == len(keyHeader) && strings.EqualFold(h.Name, keyHeader) {
-			key = i // the last one counts, as in Headers.Get
+			key = i // if the header is repeated, the last one wins, as in Headers.Get
 		}
 	}
 	for i, h := range m.Headers {
@@ -42,7 +42,7 @@ func toRecord(m *core.Message) kgo.Record {
 	return r
 }
 
-// nonNil keeps an empty value from being published as null.
+// nonNil returns b, or an empty slice if b is nil. The client would publish nil as a Kafka null.
 func nonNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -50,8 +50,9 @@ func nonNil(b []byte) []byte {
 	return b
 }
 
-// appendHeaders appends the headers of r's message, at most two more than r has. The key comes
-// after the record's own headers, so that it wins a lookup.
+// appendHeaders appends the message headers for r: the record's own headers, then one for its key
+// if it has one, and core.NullHeader if its value is null. The key comes later so that it overrides
+// a record header with the same name.
 func appendHeaders(headers core.Headers, r *kgo.Record) core.Headers {
 	for _, h := range r.Headers {
 		headers = append(headers, core.Header{Name: h.Key, Value: h.Value})
@@ -65,8 +66,9 @@ func appendHeaders(headers core.Headers, r *kgo.Record) core.Headers {
 	return headers
 }
 
-// A record's position is a checksum of its topic's name and id, its partition and its offset.
-// Its identity adds the leader epoch, because a log that was truncated reuses offsets.
+// A record's position has three parts: a checksum of the topic's name and ID, the partition, and
+// the offset. Its identity is the position followed by the leader epoch, because a truncated log
+// reuses offsets.
 const (
 	positionSize = 4 + 4 + 8
 	identitySize = positionSize + 4
@@ -79,7 +81,7 @@ func appendIdentity(b []byte, topicSum uint32, r *kgo.Record) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(r.LeaderEpoch))
 }
 
-// parsePosition reports false unless b is a position in the topic with this checksum.
+// parsePosition decodes a position. ok is false if b is malformed or belongs to another topic.
 func parsePosition(b []byte, topicSum uint32) (partition int32, offset int64, ok bool) {
 	if len(b) != positionSize || binary.BigEndian.Uint32(b) != topicSum {
 		return 0, 0, false

@@ -26,17 +26,21 @@ import (
 )
 
 const (
-	// dialTimeout leaves time to try another broker within the ten seconds of a ping.
+	// dialTimeout is the timeout for connecting to one broker. It is short enough that Ping can try
+	// a second broker within its ten-second timeout.
 	dialTimeout = 5 * time.Second
-	// retryStep is the first delay between attempts at a request. The tenth is the longest.
+	// retryStep is the delay before the first retry of a request. The delay grows by retryStep with
+	// each failure, up to ten times retryStep.
 	retryStep = 100 * time.Millisecond
 	// metadataAge is how long it can take a client to notice new partitions.
 	metadataAge = 10 * time.Second
 )
 
-// session has one client for publishing and admin requests. Each subscription adds its own,
-// because a client can be only one group member. The clients reconnect by themselves, so a
-// session reports only faults and is never replaced.
+// session is a connection to a Kafka cluster. It has one client for publishing and admin requests.
+// Each subscription creates another client, because a client can act as only one group member.
+//
+// The clients reconnect by themselves. A session therefore returns only faults, never plain errors,
+// which would make the driver package replace it.
 type session struct {
 	settings   *settings.Settings
 	log        *slog.Logger
@@ -44,14 +48,14 @@ type session struct {
 	client     *kgo.Client
 	admin      *kadm.Client
 
-	ctx     context.Context //nolint:containedctx // ends at Close
+	ctx     context.Context //nolint:containedctx // canceled by Close
 	cancel  context.CancelFunc
 	senders sync.WaitGroup
 
 	mu       sync.Mutex
 	outboxes map[string]*outbox  // by topic
 	members  map[uint32]*member  // by registration
-	firstIDs map[uint32][16]byte // the topic id that each registration first read
+	firstIDs map[uint32][16]byte // by registration; the topic ID that its first Read saw
 }
 
 func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
@@ -73,7 +77,8 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
 		_ = s.Close(ctx) // never fails
-		// A broker that wants a login reports its versions and then hangs up. A proxy without a broker hangs up at once.
+		// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy
+		// with no broker behind it disconnects without answering anything.
 		if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && hook.answered.Load() && s.settings.SASL == "" {
 			return nil, &core.Fault{Code: core.FaultDenied, Message: "the broker requires a login; set sasl, username and password"}
 		}
@@ -94,9 +99,9 @@ func (h *answerHook) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e kgo.BrokerE2E)
 	}
 }
 
-// newClient returns a client whose requests end with ctx.
+// newClient returns a client whose requests are canceled when ctx is done.
 func (s *session) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
-	brokers, _ := parseBrokers(s.settings.Brokers) // checkSettings has accepted them
+	brokers, _ := parseBrokers(s.settings.Brokers) // already validated by checkSettings
 	options = append(options,
 		kgo.WithContext(ctx), kgo.SeedBrokers(brokers...), kgo.Dialer(s.connect), kgo.ClientID(s.settings.ClientID), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(retryStep), kgo.MetadataMaxAge(metadataAge),
@@ -152,7 +157,8 @@ func (s *session) mechanism() sasl.Mechanism {
 	})
 }
 
-// Ping returns a fault if no broker answers, or if a subscription has trouble with its group.
+// Ping returns a fault if no broker answers, or if a subscription cannot join its group or commit
+// its offsets.
 func (s *session) Ping(ctx context.Context) error {
 	if err := s.client.Ping(ctx); err != nil {
 		return fault("reach "+s.settings.Brokers, err)
@@ -160,7 +166,7 @@ func (s *session) Ping(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var problem error
-	var lowest uint32 // choosing by id keeps the reason from changing with each ping
+	var lowest uint32 // report the lowest ID, so that the error is the same for each ping
 	for id, m := range s.members {
 		if err := m.problem(); err != nil && (problem == nil || id < lowest) {
 			problem, lowest = fmt.Errorf("read %s: %w", m.sub.Name, err), id
@@ -171,7 +177,7 @@ func (s *session) Ping(ctx context.Context) error {
 
 func (s *session) Close(context.Context) error {
 	s.mu.Lock()
-	s.cancel() // with the lock, so that Send starts no more senders
+	s.cancel() // under the lock, so that Send cannot start another sender
 	s.mu.Unlock()
 	s.client.Close()
 	s.senders.Wait()

@@ -21,8 +21,9 @@ type topic struct {
 	operations int32 // a bit for each kmsg.ACLOperation that this user may perform
 }
 
-// forbids reports whether the user certainly lacks a permission. Any user who can see the topic
-// may describe it. If that bit is missing, the server does not report permissions.
+// forbids reports whether the user is known to lack permission for op. Any user who can see a topic
+// has the Describe permission. If that bit is unset, the broker does not report permissions, and
+// forbids returns false.
 func (t topic) forbids(op kmsg.ACLOperation) bool {
 	return t.operations&(1<<kmsg.ACLOperationDescribe) != 0 && t.operations&(1<<op) == 0
 }
@@ -41,7 +42,8 @@ func (s *session) describe(ctx context.Context, name string) (topic, error) {
 	return topic{id: t.TopicID, partitions: len(t.Partitions), operations: t.AuthorizedOperations}, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// openTopic checks that a topic exists and allows op. With auto_create it creates a missing one.
+// openTopic checks that a topic exists and that the user may perform op on it. If auto_create is
+// set, it creates a missing topic.
 func (s *session) openTopic(ctx context.Context, name string, op kmsg.ACLOperation) (topic, error) {
 	t, err := s.describe(ctx, name)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) && s.settings.AutoCreate {
@@ -60,8 +62,9 @@ func (s *session) openTopic(ctx context.Context, name string, op kmsg.ACLOperati
 	return t, err
 }
 
-// retry repeats a request for up to five seconds while its error is temporary. Brokers need a
-// moment to learn of a new topic or leader, and refuse commits at the end of a rebalance.
+// retry repeats a request while it fails with a temporary error, for about five seconds. Such
+// errors are normal while brokers learn of a new topic or leader. Brokers also reject commits
+// briefly at the end of a rebalance.
 func retry(ctx context.Context, request func() error) error {
 	const interval, attempts = 25 * time.Millisecond, 200
 	tick := time.NewTicker(interval)
@@ -83,7 +86,8 @@ func retry(ctx context.Context, request func() error) error {
 // offsets holds an offset for some or all partitions of one topic.
 type offsets map[int32]int64
 
-// offsetsAt returns the offset of each partition at the beginning, the end or a time.
+// offsetsAt returns the offset of each partition at a position, which is the beginning, the end or
+// a time.
 func (c *consumer) offsetsAt(ctx context.Context, at pluginapi.Position) (offsets, error) {
 	admin, name := c.session.admin, c.sub.Name
 	var listed kadm.ListedOffsets
@@ -94,7 +98,7 @@ func (c *consumer) offsetsAt(ctx context.Context, at pluginapi.Position) (offset
 		case at.Kind == pluginapi.PositionTime:
 			listed, err = admin.ListOffsetsAfterMilli(ctx, max(at.Time.UnixMilli(), 0), name) // negative times have special meanings
 		case *c.options.ReadCommitted:
-			listed, err = admin.ListCommittedOffsets(ctx, name) // ends before any open transaction
+			listed, err = admin.ListCommittedOffsets(ctx, name) // stops before the first open transaction
 		default:
 			listed, err = admin.ListEndOffsets(ctx, name)
 		}

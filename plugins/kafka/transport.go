@@ -2,13 +2,13 @@
 
 // Package kafka is the Apache Kafka transport, built on franz-go.
 //
-// A subscription is a member of a consumer group. It commits each partition up to its first
-// unfinished record. Kafka cannot redeliver one record, so the host retries locally.
+// A subscription is a member of a consumer group. For each partition, it commits the offset of the
+// first unacked record. Kafka cannot redeliver a single record, so the host retries locally.
 //
 // # Caveats
 //
-// A crash or a rebalance repeats the records after the last commit, including finished ones.
-// See docs/transports/kafka.md.
+// After a crash or a rebalance, all records after the last committed offset are delivered again,
+// including those that were acked. See docs/transports/kafka.md.
 package kafka
 
 import (
@@ -101,7 +101,8 @@ func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.
 	o, _, err := parseOptions(r)
 	source.Group = o.Group
 	if o.Temporary {
-		source.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
+		// Use a unique group, because the subscription competes with no other for messages.
+		source.Group = fmt.Sprint("temporary ", r.ID)
 		source.Capabilities = core.Capabilities{Order: core.OrderPerScope, FansOut: true}
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",

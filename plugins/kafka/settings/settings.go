@@ -28,9 +28,11 @@ type Settings struct {
 	ClientID string `json:"client_id,omitempty" default:"longshore" min:"1" max:"200" doc:"The name that brokers use in quotas and logs."`
 	// AutoCreate creates missing topics, with the broker's default partitions and replicas.
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing topics, with the broker's default partitions and replicas."`
-	// SessionTimeout is how long a group waits for a silent member before it reassigns its partitions.
+	// SessionTimeout is how long a group waits for a member's heartbeat before it reassigns the
+	// member's partitions.
 	SessionTimeout core.Duration `json:"session_timeout,omitempty" default:"15s" min:"1s" max:"30m" doc:"How long a group waits for a silent member before it reassigns its partitions."`
-	// Partitioner is the client whose mapping of keys to partitions to use: java or librdkafka.
+	// Partitioner selects how keys are mapped to partitions: java matches the Java client, and
+	// librdkafka matches librdkafka.
 	Partitioner string `json:"partitioner,omitempty" default:"java" enum:"java,librdkafka" doc:"The client whose mapping of keys to partitions to use."`
 	// Compression is the codec for published batches: none, gzip, snappy, lz4 or zstd.
 	Compression string `json:"compression,omitempty" default:"snappy" enum:"none,gzip,snappy,lz4,zstd" doc:"The codec for published batches."`
