@@ -24,8 +24,8 @@ import (
 const clusterConfig = `server_name: n%[1]d
 cluster { name: test, listen: "127.0.0.1:%[1]d", routes: ["nats://127.0.0.1:%d", "nats://127.0.0.1:%d"] }`
 
-// A replicated consumer holds a message back until it has a quorum, but not the status that ends
-// a pull with a byte limit.
+// A replicated consumer delays each message until it has a quorum. It does not delay the status
+// message that ends a pull with a byte limit, so the status can arrive first.
 func TestReplicatedConsumerDeliversEveryMessageTheFirstTime(t *testing.T) {
 	t.Parallel()
 	var ports [2]int

@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
-// temporaryLifetime is how long a temporary consumer outlives a crash. It lets the consumer keep
-// its position through a reconnect.
+// temporaryLifetime is how long the server keeps an inactive temporary consumer. It lets the
+// consumer keep its position across a reconnect, and removes the consumer after a crash.
 const temporaryLifetime = 5 * time.Minute
 
 // clockSkew is how far the server's clock may be behind ours.
@@ -45,8 +45,8 @@ func startPosition(o *settings.SubscribeOptions) (jetstream.DeliverPolicy, *time
 	return jetstream.DeliverByStartTimePolicy, &at, nil
 }
 
-// openConsumer finds or creates a subscription's consumer, and narrows the subscription's
-// capabilities to it. It never changes an existing consumer.
+// openConsumer finds or creates a subscription's consumer. It then reduces the subscription's
+// capabilities to match the consumer's configuration. It never changes an existing consumer.
 func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o *settings.SubscribeOptions) (jetstream.Consumer, error) {
 	var found jetstream.Stream
 	var err error
@@ -61,8 +61,8 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 		return nil, err
 	}
 	stream := &found.CachedInfo().Config
-	// A consumer may have a thousand pending messages by default, and delayed naks count as
-	// pending. That many retries would stall it.
+	// Lift the limit on pending messages, which is 1,000 by default. Messages with a delayed nak
+	// count as pending, so 1,000 waiting retries would stall the consumer.
 	want := jetstream.ConsumerConfig{
 		Name: o.Group, Durable: o.Group, FilterSubject: sub.Name,
 		AckPolicy: jetstream.AckExplicitPolicy, AckWait: sub.Capabilities.MaxHold, MaxAckPending: math.MaxInt32,
@@ -79,7 +79,9 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		if !sub.Opened.IsZero() && !o.Temporary {
 			s.log.Warn("the consumer is gone and will be recreated; expect duplicates", "stream", stream.Name, "consumer", want.Name)
-			if want.DeliverPolicy == jetstream.DeliverNewPolicy { // today's end would skip the unread messages
+			// Starting at the current end of the stream would skip unread messages. Start from when
+			// the subscription first opened.
+			if want.DeliverPolicy == jetstream.DeliverNewPolicy {
 				want.DeliverPolicy, want.OptStartTime = jetstream.DeliverByStartTimePolicy, new(sub.Opened.Add(-clockSkew))
 			}
 		}
@@ -122,19 +124,20 @@ func (s *session) createConsumer(ctx context.Context, stream string, config jets
 	case hasCode(err, codeMaxAckPending) && config.MaxAckPending != 0:
 		config.MaxAckPending = 0 // the stream or the account has a limit, so let the server choose
 		return s.createConsumer(ctx, stream, config)
-	case errors.Is(err, jetstream.ErrConsumerExists): // another client was faster
+	case errors.Is(err, jetstream.ErrConsumerExists): // another client created it first
 		return s.consumer(ctx, stream, config.Name)
 	}
 	return consumer, err
 }
 
-// checkConsumer says why a consumer cannot serve a subscription, or returns "".
+// checkConsumer returns the reason why a subscription cannot use a consumer, or "" if it can.
 func checkConsumer(c *jetstream.ConsumerConfig, stream *jetstream.StreamConfig, subject string, ackWait time.Duration) string {
 	filters := c.FilterSubjects
 	if len(filters) == 0 {
 		filters = []string{cmp.Or(c.FilterSubject, ">")}
 	}
-	// A consumer without a filter is equivalent if subject matches all that the stream can hold.
+	// A consumer without a filter is acceptable if subject matches every subject that the stream
+	// can hold.
 	wholeStream := filters[0] == ">" && stream.Mirror == nil && len(stream.Sources) == 0 && stream.SubjectTransform == nil &&
 		!slices.ContainsFunc(stream.Subjects, func(stored string) bool { return !covers(subject, stored) })
 	switch {
@@ -154,7 +157,8 @@ func checkConsumer(c *jetstream.ConsumerConfig, stream *jetstream.StreamConfig, 
 	return ""
 }
 
-// warnOfLimits logs the server's limits that have no capability to declare them.
+// warnOfLimits warns about consumer and stream limits that can stall or lose messages. The host
+// cannot check them, because core.Capabilities has no fields for them.
 func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerConfig, stream *jetstream.StreamConfig) {
 	if c.Durable == "" {
 		return
@@ -174,9 +178,9 @@ func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerCo
 	}
 }
 
-// watchAdvisories logs each delivered message that the server gives up on before it is acked.
-// It also ends Read when the consumer is deleted, because a late ack could remove a message of
-// a recreated stream.
+// watchAdvisories subscribes to the server's advisories about the consumer. It logs each unacked
+// message that the server stops redelivering. It also ends Read if the consumer or stream is
+// deleted, because a late ack could otherwise remove an unrelated message from a recreated stream.
 func (r *reader) watchAdvisories() (stop func(), err error) {
 	o := r.origin
 	logLoss := func(reason string) nats.MsgHandler {
@@ -185,7 +189,8 @@ func (r *reader) watchAdvisories() (stop func(), err error) {
 				Sequence uint64 `json:"stream_seq"`
 				Reason   string `json:"reason"`
 			}{Reason: reason}
-			// The host's own rejects have no reason, and it logs them itself.
+			// An advisory without a reason is for a message that the host rejected. The host logs
+			// those itself.
 			if json.Unmarshal(m.Data, &advisory) == nil && advisory.Reason != "" {
 				r.session.log.Error("the server will not redeliver an unacked message", "stream", o.stream, "consumer", o.name, "sequence", advisory.Sequence, "reason", advisory.Reason)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Error codes of the server that package jetstream does not name.
+// Server error codes for which package jetstream has no constants.
 const (
 	codeAccountFull     jetstream.ErrorCode = 10002
 	codeSubjectsOverlap jetstream.ErrorCode = 10065
@@ -40,8 +40,8 @@ func hasCode(err error, code jetstream.ErrorCode) bool {
 	return ok && api.ErrorCode == code
 }
 
-// classify turns the client's error for an operation into a fault. Errors of the connection stay
-// plain, so that the driver reconnects.
+// classify converts a client error to a fault. It returns connection errors as plain errors, so
+// that the driver reconnects.
 func classify(operation string, err error) error {
 	_, isFault := errors.AsType[*core.Fault](err)
 	api, isAPI := errors.AsType[*jetstream.APIError](err)
@@ -53,7 +53,9 @@ func classify(operation string, err error) error {
 	case errors.Is(err, context.DeadlineExceeded), hasCode(err, codeSameIDInFlight):
 		return transient(core.FaultTimeout, "%s: JetStream did not answer in time", operation)
 	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, jetstream.ErrInvalidJSAck):
-		// A core NATS subscriber hides that there is no stream, and may even answer in its place.
+		// If no stream stores the subject but a core NATS client subscribes to it, the server does
+		// not report "no responders". The publish times out, or that client replies with something
+		// other than an ack.
 		return transient(core.FaultTimeout, "%s: no stream confirmed the message; check that a stream stores the subject", operation)
 	case errors.Is(err, nats.ErrMaxPayload), hasCode(err, jetstream.JSErrCodeStreamMessageExceedsMaximum):
 		return fault(core.FaultTooLarge, "%s: the message is too large; raise the server's max_payload or the stream's max_msg_size", operation)
@@ -67,20 +69,21 @@ func classify(operation string, err error) error {
 	return fault(core.FaultInvalid, "%s: %s", operation, api.Description)
 }
 
-// denial is a permission violation. The server reports one apart from the request that caused
-// it, and never answers that request.
+// denial is a permission violation. The server reports it asynchronously, and never answers the
+// request that caused it.
 type denial struct {
 	subject string
 	publish bool // false for a subscription
 }
 
-// parseDenial reads the subject from the error's text, because the client offers nothing else.
+// parseDenial converts a permission violation error to a denial. It parses the error message,
+// because the client exposes the subject in no other way.
 func parseDenial(err error) (denial, bool) {
 	if !errors.Is(err, nats.ErrPermissionViolation) {
 		return denial{}, false
 	}
 	action, rest, _ := strings.Cut(err.Error(), ` to "`)
-	quoted, _ := strconv.QuotedPrefix(`"` + rest) // an error leaves it empty, which Unquote refuses
+	quoted, _ := strconv.QuotedPrefix(`"` + rest) // on error, quoted is empty and Unquote fails
 	subject, err := strconv.Unquote(quoted)
 	return denial{subject: subject, publish: strings.HasSuffix(action, "Publish")}, err == nil
 }
@@ -93,7 +96,8 @@ func (d denial) fault() *core.Fault {
 	return fault(core.FaultDenied, "the user may not %s to %s; add the subject to the user's %[1]s permissions", action, d.subject)
 }
 
-// denials passes permission violations to the API calls that wait for an answer.
+// denials forwards permission violations to the JetStream API calls that are waiting for a
+// response.
 type denials struct{ watchers sync.Map }
 
 type watcher struct {
@@ -101,7 +105,8 @@ type watcher struct {
 	deny   func(error)
 }
 
-// watch calls deny for each denied API subject that contains the tokens, until stop is called.
+// watch calls deny whenever the server denies a matching API subject, until stop is called. A
+// subject matches if it contains the tokens argument, such as "STREAM.NAMES".
 func (d *denials) watch(tokens string, deny func(error)) (stop func()) {
 	w := &watcher{"." + tokens + ".", deny}
 	d.watchers.Store(w, nil)
@@ -116,8 +121,9 @@ func (d *denials) notify(denied denial) {
 	}
 }
 
-// call runs a call of the JetStream API whose subject contains the tokens. It ends the call if
-// the server denies it.
+// call runs f, which makes a JetStream API request. If the server denies the request, call cancels
+// f and returns the denial instead of waiting for a timeout. tokens identifies the request's
+// subject, as in denials.watch.
 func call[T any](ctx context.Context, s *session, tokens string, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -129,12 +135,12 @@ func call[T any](ctx context.Context, s *session, tokens string, f func(context.
 	return result, err
 }
 
-// handleError gets the errors that the client cannot return from a call.
+// handleError handles the client's asynchronous errors.
 func (s *session) handleError(conn *nats.Conn, _ *nats.Subscription, err error) {
 	switch d, denied := parseDenial(err); {
 	case !denied && conn.IsConnected():
 		s.log.Warn("the NATS client reported an error", "error", err)
-	case !denied: // Dial or Ping reports it
+	case !denied: // the connection is down, which Dial or Ping reports
 	case d.publish && strings.HasPrefix(d.subject, "$JS."):
 		s.denials.notify(d)
 	case d.publish:
@@ -146,14 +152,15 @@ func (s *session) handleError(conn *nats.Conn, _ *nats.Subscription, err error) 
 	}
 }
 
-// probe calls send, and returns a fault if the server denies its use of subject.
+// probe checks a permission. It calls send, which must publish or subscribe to subject, and returns
+// a fault if the server denies it.
 func (s *session) probe(ctx context.Context, subject string, send func() error) error {
 	earlier := s.conn.LastError()
 	err := send()
 	if err == nil {
 		err = s.flush(ctx)
 	}
-	if last := s.conn.LastError(); last != earlier { //nolint:errorlint // only a new error counts, not an equal one
+	if last := s.conn.LastError(); last != earlier { //nolint:errorlint // compare identity, to tell a new error from an earlier one
 		if d, ok := parseDenial(last); ok && d.subject == subject {
 			return d.fault()
 		}
@@ -161,7 +168,8 @@ func (s *session) probe(ctx context.Context, subject string, send func() error) 
 	return err
 }
 
-// checkInbox checks that the user may receive answers, without which every call would time out.
+// checkInbox checks that the user may subscribe to inbox subjects. Without that permission, every
+// request would time out.
 func (s *session) checkInbox(ctx context.Context) error {
 	subject := s.conn.NewInbox()
 	err := s.probe(ctx, subject, func() (err error) {

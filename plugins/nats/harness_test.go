@@ -32,7 +32,7 @@ func init() { nats.Cleanups = append(nats.Cleanups, shared.Close) }
 
 type options = settings.SubscribeOptions
 
-// fixture is a test's view of a server, with a bare client and a subject prefix of its own.
+// fixture holds a plain NATS client and a subject prefix that is unique to the test.
 type fixture struct {
 	*testing.T
 	settings settings.Settings
@@ -41,7 +41,7 @@ type fixture struct {
 	log      servicetest.Log
 }
 
-// newFixture makes t a parallel test of the shared server.
+// newFixture returns a fixture on the shared server, and marks the test as parallel.
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
 	return fixtureAt(t, shared.Server(t).URL)
@@ -64,7 +64,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// wantFault checks an error's code, and that its text has all the words.
+// wantFault checks that err is a permanent fault with the given code, and that its message contains
+// all the words.
 func wantFault(t *testing.T, err error, code core.FaultCode, words ...string) {
 	t.Helper()
 	f, _ := errors.AsType[*core.Fault](err)
@@ -118,7 +119,7 @@ func (f *fixture) stream() jetstream.Stream {
 	return stream
 }
 
-// produce publishes to f.name with the bare client.
+// produce publishes to f.name with the plain NATS client.
 func (f *fixture) produce(payloads ...string) {
 	f.Helper()
 	for _, payload := range payloads {

@@ -17,11 +17,12 @@ import (
 const (
 	// maxHeaderBytes is JetStream's limit on a message's encoded headers.
 	maxHeaderBytes = 1<<16 - 1
-	// serverPrefix starts the names of headers that instruct the server.
+	// serverPrefix is the prefix of the header names that the server interprets.
 	serverPrefix = "Nats-"
 )
 
-// decodeHeaders sorts the headers by name, because the client does not keep their order.
+// decodeHeaders converts NATS headers. It sorts them by name, because the client does not preserve
+// their order.
 func decodeHeaders(h nats.Header) core.Headers {
 	if len(h) == 0 {
 		return nil
@@ -36,7 +37,7 @@ func decodeHeaders(h nats.Header) core.Headers {
 	return headers
 }
 
-// encode returns the NATS message for out, or the reason why NATS cannot represent it.
+// encode converts out to a NATS message. It returns a fault if NATS cannot represent the message.
 func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 	m := &nats.Msg{Subject: out.Message.Name, Data: out.Message.Payload}
 	if len(out.Message.Headers) == 0 && out.DedupID == "" {
@@ -47,7 +48,8 @@ func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 	}
 	limit := min(maxHeaderBytes, maxPayload-len(m.Data))
 	if out.Purpose == pluginapi.PurposeDeadLetter {
-		// If the original was close to the limit, the dead letter matters more than its additions.
+		// The headers that the host adds to a dead letter can push it over the size limit. Remove
+		// them in this order until it fits, rather than fail to publish the dead letter.
 		for _, name := range []string{
 			core.StackHeader, core.ReasonHeader, core.FailedSpanHeader, core.ErrorHeader, core.FirstFailureHeader, core.TimeHeader,
 			core.EndpointHeader, core.SubscriptionHeader, core.AttemptsHeader, jetstream.MsgIDHeader, core.CountHeader,
@@ -63,9 +65,12 @@ func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 	return m, nil
 }
 
-// setHeaders moves headers that would instruct the server into core.EncodedHeader. They usually
-// come from a received message. The server would discard its dead letter or forward as a
-// duplicate (Nats-Msg-Id), refuse it (Nats-Expected-Stream), or purge a stream (Nats-Rollup).
+// setHeaders sets the headers of m from out.
+//
+// It moves headers that the server interprets into core.EncodedHeader. They usually come from a
+// received message that is being forwarded or dead-lettered. If they were sent unchanged, the
+// server could discard the message as a duplicate (Nats-Msg-Id), reject it (Nats-Expected-Stream),
+// or purge a stream (Nats-Rollup).
 func setHeaders(m *nats.Msg, out *pluginapi.Outgoing) error {
 	m.Header = make(nats.Header, len(out.Message.Headers)+1)
 	isCopy := out.Purpose == pluginapi.PurposeDeadLetter || out.Purpose == pluginapi.PurposeRetry
@@ -99,7 +104,8 @@ func setHeaders(m *nats.Msg, out *pluginapi.Outgoing) error {
 	return nil
 }
 
-// checkHeader says why the client would refuse, alter or misread a header, or returns "".
+// checkHeader returns the reason why the client would reject, alter or misread a header. It returns
+// "" if the header is safe to send.
 func checkHeader(name, value string, emptyPayload bool) string {
 	const separators = `"(),/:;<=>?@[\]{}`
 	switch {

@@ -60,7 +60,8 @@ func TestAnswerOfACoreSubscriberIsNoConfirmation(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.js.Conn().Subscribe(f.name, func(m *natsgo.Msg) { _ = m.Respond([]byte("hello")) })
 	check(t, errors.Join(err, f.js.Conn().FlushTimeout(waittest.Timeout)))
-	// Any other code would make the driver reconnect, or promise that nobody got the message.
+	// The fault must be a timeout. A plain error would make the driver reconnect, and any other
+	// code would claim that nobody received the message.
 	if got, _ := errors.AsType[*core.Fault](f.publish(f.connect(), servicetest.Message(f.name, "1"))[0]); got == nil || got.Code != core.FaultTimeout {
 		t.Errorf("got %#v, want a timeout", got)
 	}
@@ -75,7 +76,8 @@ func TestFullStreamRefusesAsTransient(t *testing.T) {
 	}
 }
 
-// Each group's dead letter goes to the original's stream, and its forward to another one.
+// Groups a and b dead-letter the message to its own stream. Group same forwards it to that stream,
+// and group other forwards it to a different one.
 func TestServerHeadersDoNotDiscardDeadLettersOrForwards(t *testing.T) {
 	f := newFixture(t)
 	f.settings.AutoCreate = true

@@ -18,32 +18,35 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// maxKnownSubjects bounds the cache of stream subjects.
+// maxKnownSubjects limits the number of keys in publisher.known, the cache of stream subjects.
 const maxKnownSubjects = 4096
 
-// noRetries keeps the client from resending a message, which would let later ones overtake it.
+// noRetries stops the client from resending a message. A resent message could be stored after later
+// ones.
 var noRetries = []jetstream.PublishOpt{jetstream.WithRetryAttempts(0)}
 
-// publisher matches the server's answers with published messages. The host's publish window
-// bounds its maps of messages.
+// publisher publishes messages asynchronously and matches the server's responses to them. The
+// host's publish window limits the number of messages in pending and queued.
 type publisher struct {
 	session *session
 	lookups sync.WaitGroup
 
-	mu      sync.Mutex // the client calls finish with its own lock held, so never call it under mu
+	// Never call the NATS client while holding mu. The client calls finish with its own lock held,
+	// so that could deadlock.
+	mu      sync.Mutex
 	closed  bool
 	count   uint64
 	pending map[*nats.Msg]receiver // messages without a receipt
-	// These are used with auto_create. Their key is the first token of a subject.
+	// known and queued are used only with auto_create. Both are keyed by a subject's first token.
 	known  map[string][]string    // the subjects of streams that exist
 	queued map[string][]*nats.Msg // messages that wait, in order, while a stream is looked up
 }
 
-// receiver says where a message's receipt goes.
+// receiver holds the callback for a message's receipt.
 type receiver struct {
 	done   func(int, pluginapi.Receipt)
 	index  int
-	number uint64 // orders the messages
+	number uint64 // increases with each message; deny uses it to find the oldest
 }
 
 func (p *publisher) init(s *session) {
@@ -71,12 +74,14 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// add records a message. It reports false if the message must not be published yet.
+// add registers a message as pending, and reports whether the caller should publish it now. It
+// returns false if the publisher is closed, or if it has queued the message until a stream lookup
+// finishes.
 func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return false // the driver gives it an unknown receipt
+		return false // the driver reports the message's outcome as unknown
 	}
 	p.count++
 	r.number = p.count
@@ -96,14 +101,17 @@ func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	return false
 }
 
-// hasStream reports whether a stream is known to store subject. p.mu is held.
+// hasStream reports whether a stream is known to store subject. The caller must hold p.mu.
 func (p *publisher) hasStream(subject string) bool {
 	return slices.ContainsFunc(p.known[firstToken(subject)], func(stored string) bool { return covers(stored, subject) })
 }
 
-// publishQueued publishes a queue's messages, and first creates the streams that they need.
+// publishQueued publishes the messages in p.queued[first] in order, until the queue is empty. It
+// creates any missing streams first.
 func (p *publisher) publishQueued(first string) {
-	failed := make(map[string]error) // by subject, so that a queue waits for each timeout only once
+	// Remember failures by subject, so that a batch waits for a lookup timeout once per subject and
+	// not once per message.
+	failed := make(map[string]error)
 	for {
 		p.mu.Lock()
 		queue := p.queued[first]
@@ -137,7 +145,7 @@ func (p *publisher) ensureStream(subject string) error {
 	}
 	stream, err := p.session.findStream(p.session.ctx, subject, true)
 	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultTimeout {
-		f.Code = core.FaultUnavailable // the message was certainly not sent
+		f.Code = core.FaultUnavailable // only the lookup timed out; the message was not sent
 	}
 	if err != nil {
 		return err
@@ -169,7 +177,8 @@ func (p *publisher) fail(m *nats.Msg, err error) {
 	if p.closed {
 		return
 	}
-	// A stream that is electing a leader does not answer either, and then a retry helps.
+	// No stream responded. Either there is none, or it is electing a leader and a retry will help.
+	// Look the stream up to tell the two cases apart.
 	p.lookups.Go(func() {
 		names, err := p.session.streamNames(p.session.ctx, m.Subject)
 		f := noStream(m.Subject)
@@ -183,7 +192,8 @@ func (p *publisher) fail(m *nats.Msg, err error) {
 	})
 }
 
-// deny refuses the oldest message for a subject. The server sends one denial for each message.
+// deny fails the oldest pending message for the denied subject. The server sends one denial for
+// each message.
 func (p *publisher) deny(d denial) {
 	var oldest *nats.Msg
 	number := uint64(math.MaxUint64)
@@ -197,7 +207,7 @@ func (p *publisher) deny(d denial) {
 	p.finish(oldest, d.fault())
 }
 
-// finish gives a message its receipt, unless it has one.
+// finish reports the receipt for m. It does nothing if the receipt was already reported.
 func (p *publisher) finish(m *nats.Msg, err error) {
 	p.mu.Lock()
 	r, ok := p.pending[m]
@@ -208,7 +218,7 @@ func (p *publisher) finish(m *nats.Msg, err error) {
 	}
 }
 
-// close waits until no goroutine uses a message's bytes.
+// close stops the publisher. When it returns, no goroutine is using the memory of a message.
 func (p *publisher) close() {
 	p.mu.Lock()
 	p.closed = true

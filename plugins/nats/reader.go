@@ -22,40 +22,47 @@ import (
 )
 
 const (
-	// pullTimeout gives a full pull time to arrive over a slow network.
+	// pullTimeout is how long a pull request stays open. It is long enough for a full batch to
+	// arrive over a slow network.
 	pullTimeout = 30 * time.Second
-	// heartbeatsPerPull sets how soon a lost pull is noticed, as after a server's crash. The client
-	// gives up when it has missed two heartbeats.
+	// heartbeatsPerPull determines how quickly the client detects a lost pull request, for example
+	// after a server crash. The client abandons a pull after two missed heartbeats.
 	heartbeatsPerPull = 12
-	// pullGrace is how long a pull stays open after the host stops reading. Messages that are
-	// on their way when it closes return only after the ack wait.
+	// pullGrace is how long a pull stays open after the host stops reading. It lets messages in
+	// transit arrive. Any that arrive after the pull has closed are not redelivered until the ack
+	// wait expires.
 	pullGrace = 250 * time.Millisecond
-	// renewalsPerLease matches the host's safety margin, which is a twentieth of the lease.
+	// renewalsPerLease is how many times per ack wait the reader renews the leases of buffered
+	// messages. A lease is then at most a twentieth used when the host gets the message, which is
+	// the safety margin that the host allows.
 	renewalsPerLease = 20
-	// identityBytes is the size of a delivery's identity: its sequence and time in the stream.
+	// identityBytes is the size of a delivery's identity, which consists of the message's stream
+	// sequence number and timestamp.
 	identityBytes = 16
 )
 
-// reader passes a consumer's messages to the host. It pulls only as many as the host has room
-// for, because the server starts a message's lease and counts a delivery when it sends it. One
-// pull is open at a time, which keeps the stream's order.
+// reader passes a consumer's messages to the host.
+//
+// It pulls only as many messages as the host has room for. As soon as the server sends a message,
+// it starts the ack wait (the message's lease) and increments the delivery count. Only one pull
+// request is open at a time, which preserves the stream's order.
 type reader struct {
 	session  *session
 	sub      *driver.Subscription
 	consumer jetstream.Consumer
 	origin   *origin
-	ctx      context.Context //nolint:containedctx // of Read; a pull outlives the fetch that opens it
+	ctx      context.Context //nolint:containedctx // Read's context, because a pull outlives the fetch call that opens it
 
 	mu          sync.Mutex             // held by fetch, and by renew between fetches
 	pull        jetstream.MessageBatch // nil if no pull is open
 	arrivals    <-chan jetstream.Msg   // the open pull's messages
 	cancelPull  context.CancelFunc
-	pulledNone  bool            // the latest pull has had no message
-	owed        int             // messages that the latest pull may still get
-	owedBytes   int             // bytes that it may still get
-	owedUntil   time.Time       // the latest pull does not expire before then
-	singleUntil time.Time       // messages are pulled one at a time until then
-	largest     int             // bytes of the largest recent message; it decays with each pull
+	pulledNone  bool            // the latest pull has received no message
+	owed        int             // how many more messages the latest pull may deliver
+	owedBytes   int             // how many more bytes the latest pull may deliver
+	owedUntil   time.Time       // the latest pull will not expire before this time
+	singleUntil time.Time       // until this time, messages are pulled one at a time
+	largest     int             // size in bytes of the largest recent message; decays with each pull from a cluster
 	waiting     []jetstream.Msg // received, but not yet passed to the host
 	deliveries  []pluginapi.Delivery
 }
@@ -78,9 +85,10 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if o.Temporary {
 		defer s.deleteTemporary(ctx, info)
 	}
-	// The server ignores a pull without a reply subject, but checks the permission for it.
+	// Check the permission to pull by sending a pull request without a reply subject. The server
+	// checks the permission, and then ignores the request.
 	pullSubject := jetstream.DefaultAPIPrefix + "CONSUMER.MSG.NEXT." + info.Stream + "." + info.Name
-	defer s.denials.watch(info.Stream+"."+info.Name, sub.Fail)() // covers pulls and acks
+	defer s.denials.watch(info.Stream+"."+info.Name, sub.Fail)() // matches the subjects of both pulls and acks
 	if err := s.probe(ctx, pullSubject, func() error { return s.conn.Publish(pullSubject, nil) }); err != nil {
 		return err
 	}
@@ -114,7 +122,8 @@ func (s *session) deleteTemporary(ctx context.Context, info *jetstream.ConsumerI
 	}
 }
 
-// backlog also restarts Read if the consumer was deleted or changed, which a pull may not notice.
+// backlog returns the number of undelivered and unacked messages. It also restarts Read if the
+// consumer was deleted or reconfigured, because an open pull may not detect that.
 func (r *reader) backlog(ctx context.Context) (int, error) {
 	current, err := r.session.lookUp(ctx, r.origin)
 	if errors.Is(err, driver.ErrStale) {
@@ -163,20 +172,25 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 	timeout := capped(pullTimeout, info.Config.MaxRequestExpires)
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	options := []jetstream.FetchOpt{jetstream.FetchContext(ctx)}
-	if timeout == pullTimeout { // a shorter pull would need heartbeats that a busy client misses
+	// Shorter pulls get no heartbeats. They would have to be so frequent that a busy client would
+	// miss them.
+	if timeout == pullTimeout {
 		options = append(options, jetstream.FetchHeartbeat(pullTimeout/heartbeatsPerPull))
 	}
 	messages, bytes := capped(room.Messages, info.Config.MaxRequestBatch), int(min(room.Bytes, math.MaxInt32))
 	r.owedBytes, r.owedUntil = math.MaxInt32, time.Now().Add(timeout/2)
 	switch {
 	case r.pulledNone || time.Now().Before(r.singleUntil):
-		messages = 1 // the last pull may have been empty because the next message exceeds its byte limit
+		// Pull one message with no byte limit. The last pull may have been empty because the next
+		// message exceeded its byte limit. See endPull for singleUntil.
+		messages = 1
 	case info.Cluster == nil:
 		r.owedBytes = capped(bytes, info.Config.MaxRequestMaxBytes)
 		options = append(options, jetstream.FetchMaxBytes(r.owedBytes))
 	default:
-		// In a cluster, the status that ends a pull with a byte limit overtakes the pull's messages,
-		// and the client then drops them. Estimate how many messages fit instead.
+		// Do not use a byte limit in a cluster. The status message that ends such a pull can arrive
+		// before the pull's messages, and the client then drops them. Instead, estimate how many
+		// messages fit.
 		messages = max(min(messages, bytes/max(r.largest, 1)), 1)
 		r.largest -= r.largest / 4
 	}
@@ -189,7 +203,9 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 	return nil
 }
 
-// endPull handles the result of the last pull. It may report an error to the host.
+// endPull closes the finished pull, if there is one, and handles its error. reported is true if the
+// pull failed in a way that does not end Read. The host is told of such failures, except for
+// repeats before r.singleUntil.
 func (r *reader) endPull() (reported bool, err error) {
 	if r.pull == nil {
 		return false, nil
@@ -199,7 +215,9 @@ func (r *reader) endPull() (reported bool, err error) {
 	r.pull = nil
 	switch {
 	case err == nil && r.owed > 0 && r.owedBytes > 2*int(r.session.conn.MaxPayload()) && time.Now().Before(r.owedUntil):
-		err = errors.New("it ended early") // the client hides the statuses 404 and 408
+		// The pull ended before it reached any of its limits. The client does not return an error
+		// for the statuses 404 and 408.
+		err = errors.New("it ended early")
 	case errors.Is(err, nats.ErrNoResponders):
 		if _, err := r.session.lookUp(r.ctx, r.origin); err != nil {
 			return false, r.deleted()
@@ -210,8 +228,9 @@ func (r *reader) endPull() (reported bool, err error) {
 	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, jetstream.ErrServerShutdown):
 		return false, r.deleted()
 	}
-	// The client takes an empty message with a Status header for an error, and drops the rest of
-	// the pull. Pulling one at a time keeps it from doing so again when they are all redelivered.
+	// The client mistakes an empty message with a Status header for a server error, and drops the
+	// remaining messages of the pull. Pull one message at a time for a while, so that the same
+	// messages are not dropped again when they are redelivered.
 	if time.Now().After(r.singleUntil) {
 		r.sub.Report(pluginapi.Report{Fault: transient(core.FaultInvalid,
 			"pull from consumer %s: %v; check its max_waiting, and that the stream has no empty message with a Status header", r.origin.name, err)})
@@ -240,7 +259,8 @@ func (r *reader) receive(m jetstream.Msg, ok bool) {
 	}
 }
 
-// put passes on the waiting messages that fit. The others stay here, where renew sees them.
+// put passes as many waiting messages to the host as it has room for. The rest stay in r.waiting,
+// where renew extends their leases.
 func (r *reader) put(room pluginapi.Room) error {
 	n := min(len(r.waiting), room.Messages)
 	handles, identities := make([]handle, n), make([]byte, 0, n*identityBytes)
@@ -268,8 +288,8 @@ func (r *reader) put(room pluginapi.Room) error {
 	return nil
 }
 
-// renew keeps renewing the leases of messages that arrived after the host stopped reading. The
-// host assumes that a lease starts when it gets the message.
+// renew periodically extends the leases of messages that arrived after the host stopped reading.
+// This is necessary because the host assumes that a lease starts when it receives the message.
 func (r *reader) renew(interval time.Duration) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -282,7 +302,7 @@ func (r *reader) renew(interval time.Duration) {
 		r.mu.Lock()
 		r.collect()
 		for _, m := range r.waiting {
-			_ = m.InProgress() // fails only with the connection, which ends Read
+			_ = m.InProgress() // fails only if the connection is lost, which ends Read
 		}
 		r.mu.Unlock()
 	}

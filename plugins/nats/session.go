@@ -24,12 +24,12 @@ import (
 
 const (
 	connectTimeout = 5 * time.Second  // for each server
-	requestTimeout = 10 * time.Second // for a call of the JetStream API
+	requestTimeout = 10 * time.Second // for a JetStream API request
 	confirmTimeout = 30 * time.Second // for the confirmation of a publish
 )
 
-// session is one connection. The client does not reconnect by itself, because the driver dials
-// again, which reads rotated credentials.
+// session is one connection to a NATS server. The client's automatic reconnect is disabled. The
+// driver calls dial again instead, which picks up rotated credentials.
 type session struct {
 	settings   *settings.Settings
 	log        *slog.Logger
@@ -40,7 +40,7 @@ type session struct {
 	js     jetstream.JetStream
 	inbox  *nats.Subscription // receives nothing; see checkInbox and settle
 
-	ctx  context.Context //nolint:containedctx // ends when the connection is lost or closed
+	ctx  context.Context //nolint:containedctx // canceled when the connection is lost or closed
 	fail context.CancelCauseFunc
 
 	denials   denials
@@ -108,7 +108,8 @@ func (s *session) connect(ctx context.Context) error {
 	return nil
 }
 
-// loginOptions reads the files that the settings name.
+// loginOptions returns the client options for authentication and TLS. It reads the credential and
+// certificate files named in the settings.
 func loginOptions(s *settings.Settings) (options []nats.Option, err error) {
 	secret := func(value core.Secret, setting, path string) string {
 		if path == "" {
@@ -137,8 +138,8 @@ func loginOptions(s *settings.Settings) (options []nats.Option, err error) {
 	return append(options, nats.Secure(config)), err
 }
 
-// canSign reports whether a JWT login has a usable seed. Connect would report a bad one like a
-// network error.
+// canSign reports whether a JWT login has a usable seed. It is checked in advance because Connect's
+// error for a bad seed cannot be told apart from a network error.
 func canSign(login nats.Option) bool {
 	var o nats.Options
 	if login(&o) != nil {
@@ -148,7 +149,8 @@ func canSign(login nats.Option) bool {
 	return err == nil
 }
 
-// connectError returns a fault for errors that another attempt would repeat.
+// connectError returns a fault for authentication and TLS errors, which retrying would not fix. It
+// returns other errors as plain errors.
 func connectError(url settings.URL, err error) error {
 	var fix string
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -158,7 +160,8 @@ func connectError(url settings.URL, err error) error {
 	case untrusted:
 		fix = "check tls_ca and tls_server_name"
 	case netErr != nil && netErr.Op == "remote error", errors.Is(err, nats.ErrTLS) && errors.Is(err, syscall.EPIPE):
-		// The server sent a TLS alert, or closed the connection before the client had read it.
+		// The server sent a TLS alert, or closed the connection before the client could read the
+		// alert.
 		fix = "check tls_cert and tls_key"
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		err, fix = errors.New("the server does not encrypt"), "enable TLS on it, or use nats:// without tls_ settings"
@@ -172,7 +175,8 @@ func connectError(url settings.URL, err error) error {
 
 // Ping implements [driver.Pinger].
 func (s *session) Ping(ctx context.Context) error {
-	// A write to a server that has stopped reading blocks every call of the client.
+	// If the server stops reading, a blocked write blocks all other client calls. Close the socket
+	// at the deadline to unblock them.
 	defer context.AfterFunc(ctx, func() {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			s.fail(fmt.Errorf("%v does not answer", s.settings.URL))
@@ -196,7 +200,8 @@ func (s *session) flush(ctx context.Context) error {
 // Close implements [driver.Session].
 func (s *session) Close(context.Context) error {
 	s.fail(nats.ErrConnectionClosed)
-	// Verdicts are flushed and publishes confirmed by now, so nothing is worth a write that may block.
+	// Close the socket first, because the client's Close writes to it and could block. Nothing is
+	// lost: verdicts have been flushed and publishes confirmed by now.
 	_ = s.socket.Close() // fails if the client has already closed it
 	s.conn.Close()
 	s.publisher.close()

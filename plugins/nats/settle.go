@@ -16,16 +16,18 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// maxDelay keeps the server's deadline for a delayed nak from overflowing.
+// maxDelay is the longest delay for a nak. A longer one could overflow the redelivery time that the
+// server computes.
 const maxDelay = 100 * 365 * 24 * time.Hour
 
-// handle identifies a delivery. It holds no connection, so it works after a reconnect.
+// handle identifies a delivery. It does not refer to a connection, so the delivery can be settled
+// after a reconnect.
 type handle struct {
 	reply  string // the subject for the delivery's acks
 	origin *origin
 }
 
-// origin is the consumer that one call of Read used.
+// origin identifies the consumer that a delivery came from. Each call of Read creates one.
 type origin struct {
 	stream, name string
 	created      time.Time
@@ -47,8 +49,9 @@ func (s *session) lookUp(ctx context.Context, o *origin) (*jetstream.ConsumerInf
 
 // Settle implements [driver.Session].
 func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
-	// An ack names only a consumer and a sequence number. If the stream was recreated since the
-	// delivery, it would remove another message.
+	// An ack identifies its message only by consumer name and sequence number. If the stream was
+	// recreated after the delivery, the ack would remove a different message. For a closed origin,
+	// check first that the same consumer still exists.
 	checked := make(map[*origin]error)
 	var m nats.Msg
 	errs := make([]error, len(verdicts))
@@ -59,11 +62,12 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		}
 		errs[i] = checked[h.origin]
 		if errs[i] == nil {
-			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // Sub selects this session's connection
+			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // the client sends the ack on the connection of Sub
 			errs[i] = settle(&m, &verdicts[i])
 		}
 	}
-	// The client only buffers verdicts, and a crash would lose them.
+	// The client buffers the verdicts. Flush them before reporting success, because a crash would
+	// lose the buffer.
 	flushErr := s.flush(ctx)
 	for i, err := range errs {
 		if err == nil {

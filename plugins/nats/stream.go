@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// findStream returns the stream that stores subject. If there is none, it creates one or fails.
+// findStream returns the stream that stores subject. If there is none, it creates one if create is
+// true, and otherwise returns a fault.
 func (s *session) findStream(ctx context.Context, subject string, create bool) (jetstream.Stream, error) {
 	names, err := s.streamNames(ctx, subject)
 	if err == nil && len(names) == 0 && create {
@@ -54,9 +55,9 @@ func (s *session) streamNames(ctx context.Context, subject string) ([]string, er
 	return names, classify("find the stream of "+subject, err)
 }
 
-// createStream creates a stream for all subjects that share the first token of subject. The
-// publishers of orders.paid and the subscribers of orders.* then ask for the same stream, so it
-// does not matter who comes first. If another stream has some of those subjects, the new one gets
+// createStream creates a stream for all subjects that have the same first token as subject. A
+// publisher to orders.paid and a subscriber to orders.* therefore create the same stream, whichever
+// starts first. If an existing stream already stores some of those subjects, the new stream stores
 // only subject.
 func (s *session) createStream(ctx context.Context, subject string) error {
 	first := firstToken(subject)
@@ -84,7 +85,8 @@ func streamName(token string) string {
 	return hashedName(token + ".>")
 }
 
-// hashedName returns a stream name that resembles subject, and differs for each subject.
+// hashedName returns a valid stream name for subject: a readable prefix, followed by a hash that
+// makes it unique.
 func hashedName(subject string) string {
 	sum := sha256.Sum256([]byte(subject))
 	return fmt.Sprintf("%.40s-%x", strings.NewReplacer(".", "_", "*", "_", ">", "_", "/", "_", `\`, "_").Replace(subject), sum[:4])

@@ -65,7 +65,7 @@ func TestAutoCreateLeavesAnExistingStreamAlone(t *testing.T) {
 	servicetest.Expect(t, "subjects", f.stream().CachedInfo().Config.Subjects, f.name+".paid")
 	f.subscribe(f.name+".dead", options{Group: "g"}).expect("1")
 
-	// One consumer would miss the messages of the other stream.
+	// A subject that spans two streams is refused, because a consumer reads only one of them.
 	_, err := f.open(f.name+".*", options{Group: "g"})
 	wantFault(t, err, core.FaultConflict, "spans the streams")
 	f.subscribe(f.name+".*", options{Group: "g", Stream: f.name})

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// maxSubject leaves room in the server's 4 KiB control line, which also holds a reply
-	// subject. The server closes a connection that sends a longer line.
+	// maxSubject is the maximum length of a subject in bytes. The subject and a reply subject must
+	// both fit in the server's 4 KiB control line. The server closes a connection that sends a
+	// longer line.
 	maxSubject = 2048
 	maxName    = 255 // the server's limit for stream and consumer names
 )

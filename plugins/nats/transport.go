@@ -2,13 +2,15 @@
 
 // Package nats is the NATS JetStream transport, built on the jetstream package of nats.go.
 //
-// A subscription reads a subject through a pull consumer. A retry is a nak, which the server
-// delays, and the host applies attempt limits to the server's delivery count.
+// A subscription reads a subject through a pull consumer. To retry a message, the transport sends a
+// nak, and the server delays the redelivery. The host enforces attempt limits using the server's
+// delivery count.
 //
 // # Caveats
 //
-// Messages that are unacked at a shutdown or crash return only after the consumer's ack wait.
-// A stream's limits can delete messages that no consumer has read. See docs/transports/nats.md.
+// Messages that are unacked at a shutdown or crash are redelivered only after the consumer's ack
+// wait. A stream's limits can delete messages that no consumer has read. See
+// docs/transports/nats.md.
 package nats
 
 import (
@@ -29,14 +31,15 @@ const Name = "nats"
 
 const (
 	defaultAckWait = 30 * time.Second // the server's default
-	maxAckWait     = 24 * time.Hour   // the limit of the ack_wait option
+	maxAckWait     = 24 * time.Hour   // the maximum of the ack_wait option
 )
 
 // New returns the transport.
 func New() pluginapi.Transport {
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
-		// There is no Order, because the replicas of a group take turns without regard to keys.
+		// Order is unset, because the server distributes messages among a group's replicas without
+		// regard to keys.
 		Capabilities: core.Capabilities{
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
 			Unsettled: core.UnsettledOnTimeout, MaxHold: maxAckWait, Extend: true,
@@ -55,9 +58,9 @@ func New() pluginapi.Transport {
 }
 
 func checkSettings(s *settings.Settings) error {
-	var login string // the setting that selects a login
+	var login string // the name of the first login setting found
 	for server := range strings.SplitSeq(string(s.URL), ",") {
-		u, err := url.Parse(strings.TrimSpace(server)) // the error would quote a password
+		u, err := url.Parse(strings.TrimSpace(server)) // err is not reported, because it could contain a password
 		if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" {
 			return invalid("url", "is not a list of NATS servers", "write nats://host:4222 or tls://host:4222, with commas between servers")
 		}
@@ -86,7 +89,7 @@ func checkSettings(s *settings.Settings) error {
 	return nil
 }
 
-// usesTLS reports whether the settings demand TLS. A server can also demand it.
+// usesTLS reports whether the settings require TLS. A server can require TLS even if they do not.
 func usesTLS(s *settings.Settings) bool {
 	return s.TLS != credential.TLS{} || strings.Contains(strings.ToLower(string(s.URL)), "tls://")
 }

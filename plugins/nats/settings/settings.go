@@ -51,6 +51,6 @@ type SubscribeOptions struct {
 	// Stream names the stream to read. Set it if the subject does not identify one, as with a
 	// mirror.
 	Stream string `json:"stream,omitempty" doc:"The stream to read. Set it if the subject does not identify one, as with a mirror."`
-	// Temporary reads through a consumer of its own, which is deleted at shutdown.
+	// Temporary gives the subscription a private consumer, which is deleted at shutdown.
 	Temporary bool `json:"temporary,omitempty" doc:"Reads through a consumer of its own, which is deleted at shutdown."`
 }
