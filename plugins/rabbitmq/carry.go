@@ -15,11 +15,15 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// maxCarry keeps a delivery within the plugin protocol's limit. Typed headers beyond it are copied as text.
+// maxCarry is the maximum size of an encoded carry. It keeps a delivery within the plugin
+// protocol's size limit. A larger carry loses all its header types, so those headers are
+// republished as strings.
 const maxCarry = 256 << 10
 
-// carry is what a copy or dead letter keeps beyond the headers' text. Journals store it as JSON,
-// so its fields must stay compatible.
+// carry holds the parts of a delivery that string headers cannot represent: its original name, some
+// AMQP properties, and the types of its headers. They are restored when the message is republished
+// as a copy or dead letter. Journals store a carry as JSON, so changes to its fields must be
+// backward compatible.
 type carry struct {
 	Name       string  `json:"name,omitempty"`
 	Priority   uint8   `json:"priority,omitempty"`
@@ -28,12 +32,12 @@ type carry struct {
 	Typed      []field `json:"typed,omitempty"` // the headers that are not strings
 }
 
-// marshal returns nil if there is nothing to keep.
+// marshal encodes c as JSON. It returns nil if c is empty.
 func (c carry) marshal() []byte {
 	if c.Name == "" && c.Priority == 0 && c.Expiration == "" && c.Timestamp == 0 && c.Typed == nil {
 		return nil
 	}
-	data, _ := json.Marshal(c) // these types cannot fail
+	data, _ := json.Marshal(c) // cannot fail for these field types
 	if len(data) > maxCarry {
 		c.Typed = nil
 		return c.marshal()
@@ -55,22 +59,22 @@ func (c carry) restore(p *amqp.Publishing, out *pluginapi.Outgoing) {
 	}
 	for _, f := range c.Typed {
 		name, value := string(f.Name), f.value()
-		// The host may have replaced or removed the header.
+		// Restore the type only if the host has not replaced or removed the header.
 		if text, _ := out.Message.Headers.Get(name); p.Headers[name] != nil && bytes.Equal(text, formatValue(value)) {
 			p.Headers[name] = value
 		}
 	}
 }
 
-// field is a header value in a form that keeps its type through JSON.
+// field is an AMQP header value in a form that can be encoded as JSON without losing its type.
 type field struct {
 	Name  []byte  `json:"n,omitempty"`
-	Type  string  `json:"t,omitempty"` // empty for a void value
+	Type  string  `json:"t,omitempty"` // empty for a nil (AMQP void) value
 	Data  []byte  `json:"d,omitempty"`
 	Items []field `json:"i,omitempty"`
 }
 
-// fixedSize has a value of each type that package binary can encode.
+// fixedSize holds a zero value of each AMQP field type that package binary can encode.
 var fixedSize = []any{false, int8(0), uint8(0), int16(0), uint16(0), int32(0), uint32(0), int64(0), float32(0), float64(0), amqp.Decimal{}}
 
 func newField(name string, value any) field {
@@ -95,12 +99,12 @@ func newField(name string, value any) field {
 		}
 	default:
 		f.Type = reflect.TypeOf(v).Name()
-		f.Data, _ = binary.Append(nil, binary.BigEndian, v) // the client has no other types
+		f.Data, _ = binary.Append(nil, binary.BigEndian, v) // all remaining AMQP types are in fixedSize
 	}
 	return f
 }
 
-// value reverses newField. It returns nil for a field that it cannot read.
+// value is the inverse of newField. It returns nil if the field is malformed.
 func (f field) value() any {
 	var items []any
 	for _, item := range f.Items {

@@ -83,7 +83,7 @@ func TestATemporarySubscriptionTakesNothingAndLeavesNothing(t *testing.T) {
 	f.check(f.ch.QueueBind(queue, "kept", events, false, nil))
 	f.inject(events, "kept", amqp.Publishing{Body: []byte("before")})
 	sub := f.subscribe(events+"/#", settings.SubscribeOptions{Temporary: true})
-	f.inject(events, "kept", numbered(50)...) // more than the first prefetch
+	f.inject(events, "kept", numbered(50)...) // more than the initial prefetch
 	servicetest.Expect(t, "the first message", servicetest.Texts(f.receive(sub, 50)[:1]), events+"/kept 0")
 	f.check(sub.Close(t.Context()))
 	f.awaitReady(queue, 51)
@@ -100,7 +100,7 @@ func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {
 		queue := f.queue(f.set.QueueType, f.set.QueueType)
 		f.inject("", queue, numbered(n)...)
 		sub := f.subscribe(queue, settings.SubscribeOptions{})
-		f.awaitReady(queue, n-18) // a busy replica leaves the rest to others
+		f.awaitReady(queue, n-18) // only the initial prefetch is taken; the rest stay available to other replicas
 		var acks []pluginapi.Verdict
 		for i := range n {
 			d := f.receive(sub, 1)[0]

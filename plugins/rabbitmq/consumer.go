@@ -18,15 +18,18 @@ import (
 )
 
 const (
-	// sparePrefetch is the first prefetch beyond two messages for each worker. It is small, so
-	// that a slow replica leaves the backlog to the others, and a restart counts against few messages.
+	// sparePrefetch is part of the initial prefetch, which is two messages per worker plus
+	// sparePrefetch. It is small so that a slow replica leaves the backlog to other replicas. Also,
+	// a restart increments the delivery count of every prefetched message.
 	sparePrefetch = 16
-	// prefetchBytes stops the prefetch from growing when messages are large. RabbitMQ has no limit in bytes.
+	// prefetchBytes limits the growth of the prefetch when messages are large. RabbitMQ itself can
+	// limit the prefetch only by message count.
 	prefetchBytes = 32 << 20
-	// lastDeliveryWait covers a round trip through the queue.
+	// lastDeliveryWait is the timeout of awaitLastDeliveries. It allows for one round trip to the
+	// queue.
 	lastDeliveryWait = 100 * time.Millisecond
 	maxPrefetch      = 1<<16 - 1 // AMQP's limit
-	usualWindow      = 1024      // for a host that does not tell its window
+	usualWindow      = 1024      // assumed if the host does not report its window
 )
 
 // consumer reads one queue on one channel.
@@ -39,16 +42,16 @@ type consumer struct {
 	arrived chan struct{} // wakes fetch
 	pumps   sync.WaitGroup
 
-	// settling keeps acks from being sent while the prefetch grows. Lock it before mu.
+	// settling prevents acks from being sent while grow raises the prefetch. Lock it before mu.
 	settling sync.Mutex
 
 	mu         sync.Mutex
-	generation int    // numbers the AMQP consumers; the latest one is current
+	generation int    // the number of the current AMQP consumer; see grow
 	prefetch   int    // of the current AMQP consumer
 	firstTag   uint64 // the lowest delivery tag that the current AMQP consumer can have
 	lastTag    uint64
 	unacked    []uint64 // delivery tags, in ascending order
-	size       int      // moving average of the messages' bytes
+	size       int      // moving average of the message size in bytes
 	buffer     []pluginapi.Delivery
 }
 
@@ -64,13 +67,14 @@ func newConsumer(s *session, sub *driver.Subscription, src *source, ch *amqp.Cha
 	return c
 }
 
-// prefetchLimit allows one window in the host, and another on its way.
+// prefetchLimit returns the maximum prefetch. It is twice the host's largest window, so that one
+// window of messages can be in transit while the host processes another.
 func (c *consumer) prefetchLimit() int {
 	return min(2*cmp.Or(c.sub.MaxWindow, usualWindow), maxPrefetch)
 }
 
-// consume starts an AMQP consumer, and then cancels the previous one. In the other order, the
-// broker would delete an auto-delete queue.
+// consume starts an AMQP consumer, and then cancels the previous one. If it canceled first, the
+// broker would delete an auto-delete queue for having no consumers.
 func (c *consumer) consume() error {
 	c.mu.Lock()
 	c.generation++
@@ -82,7 +86,9 @@ func (c *consumer) consume() error {
 	}
 	var args amqp.Table
 	if c.source.QueueType == classic {
-		// If the queue restarts, the broker would otherwise consume again and void the deliveries unnoticed.
+		// Ask the broker to cancel the consumer if the queue restarts. Otherwise the broker would
+		// resume the consumer silently, and we would not learn that its unacked deliveries are no
+		// longer valid.
 		args = amqp.Table{"x-cancel-on-ha-failover": true}
 	}
 	deliveries, err := c.ch.Consume(c.source.queue, consumerTag(generation), false, false, false, false, args)
@@ -98,8 +104,9 @@ func (c *consumer) consume() error {
 
 func consumerTag(generation int) string { return fmt.Sprint("longshore-", generation) }
 
-// pump moves deliveries to the buffer, which the prefetch bounds. It reports the consumer's end
-// even while the host has no room.
+// pump moves an AMQP consumer's deliveries to the buffer, whose size is limited by the prefetch. If
+// the broker ends the consumer, pump fails the subscription. It runs independently of fetch, so it
+// detects this even while the host has no room.
 func (c *consumer) pump(deliveries <-chan amqp.Delivery, generation int) {
 	for d := range deliveries {
 		c.add(&d)
@@ -121,7 +128,9 @@ func (c *consumer) add(d *amqp.Delivery) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.lastTag < d.DeliveryTag { // a skipped tag is recorded too, so that no multiple ack covers it
+	// Record any skipped tags as unacked too, so that an ack with the multiple flag never covers
+	// them.
+	for c.lastTag < d.DeliveryTag {
 		c.lastTag++
 		c.unacked = append(c.unacked, c.lastTag)
 	}
@@ -132,7 +141,8 @@ func (c *consumer) add(d *amqp.Delivery) {
 	}
 }
 
-// whyEnded returns the error for a consumer that the broker has ended.
+// whyEnded returns an error that explains why the broker ended the consumer. If the queue was
+// deleted, it also tells the host that the source is lost.
 func (c *consumer) whyEnded() error {
 	queue := c.source.queue
 	if !c.ch.IsClosed() {
@@ -144,8 +154,9 @@ func (c *consumer) whyEnded() error {
 	return c.closedBy(cmp.Or(<-c.closed, amqp.ErrClosed))
 }
 
-// closedBy returns the error that restarts Read after the broker has closed the channel, as it
-// does at the consumer timeout, or that reconnects.
+// closedBy converts the error that closed the channel. If the broker closed only the channel, as it
+// does at the consumer timeout, the result is a transient fault, which restarts Read. Otherwise it
+// is a plain error, which causes a reconnect.
 func (c *consumer) closedBy(err error) error {
 	if e := channelException(err); e != nil {
 		return transientf(core.FaultUnavailable, "the broker closed the channel of queue %q: %s", c.source.queue, e.Reason)
@@ -179,9 +190,12 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	return n > 0
 }
 
-// grow raises the prefetch if it is used up although the host has room. That happens with a fast
-// handler, and when delayed requeues occupy it. A quorum queue ignores a change of prefetch, so
-// a new AMQP consumer takes over. The order is kept, since the old one can get no more messages.
+// grow raises the prefetch if it is exhausted while the host still has room. That happens when the
+// handler is fast, or when many messages are waiting for a delayed requeue.
+//
+// A quorum queue ignores prefetch changes for an existing consumer, so grow replaces the AMQP
+// consumer. Messages stay in order, because the old consumer has reached its prefetch limit and
+// receives no more.
 func (c *consumer) grow(room pluginapi.Room) error {
 	if c.source.Prefetch > 0 {
 		return nil
@@ -200,14 +214,16 @@ func (c *consumer) grow(room pluginapi.Room) error {
 	return c.consume()
 }
 
-// prefetchUsedUp reports whether the broker can send nothing more before an ack. c.mu is held.
+// prefetchUsedUp reports whether the current AMQP consumer has reached its prefetch limit, so that
+// the broker sends nothing until it gets an ack. The caller must hold c.mu.
 func (c *consumer) prefetchUsedUp() bool {
 	older, _ := slices.BinarySearch(c.unacked, c.firstTag)
 	return len(c.unacked)-older >= c.prefetch
 }
 
-// awaitLastDeliveries waits briefly for the messages that the last acks made room for. One that
-// is on its way at a cancel is requeued alone, and so loses its place among the unacked ones.
+// awaitLastDeliveries waits briefly for the messages that the broker sends in response to the last
+// acks. If a message is in transit when the consumer is canceled, the broker requeues it separately
+// from the other unacked messages, which changes their order.
 func (c *consumer) awaitLastDeliveries() {
 	for end := time.Now().Add(lastDeliveryWait); time.Now().Before(end) && !c.ch.IsClosed(); time.Sleep(lastDeliveryWait / 50) {
 		c.mu.Lock()
@@ -222,19 +238,20 @@ func (c *consumer) awaitLastDeliveries() {
 func (c *consumer) close() {
 	c.mu.Lock()
 	last := c.generation
-	c.generation++ // no pump reports this end
+	c.generation++ // so that pump does not report the close as a failure
 	c.mu.Unlock()
 	if last > 0 && c.source.QueueType == quorum {
 		c.awaitLastDeliveries()
-		// A channel holds back acks for a busy quorum queue, and loses them if it closes first.
-		// This round trip through the queue lets it send them.
+		// The broker buffers a channel's acks while a quorum queue is busy, and loses them if the
+		// channel closes first. Canceling the consumer makes a round trip to the queue, which lets
+		// the broker flush them.
 		_ = c.ch.Cancel(consumerTag(last), false)
 	}
 	_ = c.ch.Close() // if it fails, the connection is broken and the broker closes the channel
 	c.pumps.Wait()
 }
 
-// signal wakes the goroutine that waits on c, which has capacity 1.
+// signal wakes the goroutine that waits on c, without blocking. c must have capacity 1.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

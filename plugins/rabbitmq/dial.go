@@ -22,10 +22,11 @@ import (
 )
 
 const (
-	// dialTimeout limits the attempt on one server, so that a silent one does not hide the
-	// others. It must exceed the three seconds for which the broker delays a refused login.
+	// dialTimeout is the timeout for opening one connection, so that an unresponsive server does
+	// not prevent trying the others. It must exceed three seconds, because the broker waits that
+	// long before it reports a failed login.
 	dialTimeout = 10 * time.Second
-	// closeTimeout limits the wait for the broker's answer to a close.
+	// closeTimeout is how long to wait for the broker to confirm that a connection is closed.
 	closeTimeout = 5 * time.Second
 )
 
@@ -36,13 +37,14 @@ type server struct {
 	hasLogin bool
 }
 
-// parseServers never quotes the URL or the parser's error, which could reveal a password.
+// parseServers parses the url setting. Its errors never include the URL or the parser's error,
+// because either could reveal a password.
 func parseServers(list settings.URL) ([]server, error) {
 	var servers []server
 	for text := range strings.SplitSeq(string(list), ",") {
 		text = strings.TrimSpace(text)
 		uri, err := amqp.ParseURI(text)
-		u, _ := url.Parse(text) // ParseURI has reported the same error
+		u, _ := url.Parse(text) // if this fails, so has ParseURI
 		if err != nil || u.Hostname() == "" || uri.Port < 1 || uri.Port > 65535 || len(uri.Vhost) > maxShortString ||
 			u.Fragment != "" || strings.Contains(u.EscapedPath()+u.RawQuery, "@") {
 			return nil, invalid("url", fmt.Sprintf("server %d is not a valid AMQP URL", len(servers)+1),
@@ -90,14 +92,16 @@ func checkSettings(set *settings.Settings) error {
 	return nil
 }
 
-// connection is an AMQP connection with its socket, since the client's calls take no context.
+// connection is an AMQP connection and its socket. The client's methods take no context, so closing
+// the socket is the only way to interrupt them.
 type connection struct {
 	*amqp.Connection
 	socket net.Conn
 	closed chan *amqp.Error
 }
 
-// connect logs in to s. The broker's management UI shows the name.
+// connect opens a connection to s and logs in. name identifies the connection in the broker's
+// management UI.
 func connect(ctx context.Context, set *settings.Settings, s server, name string) (*connection, error) {
 	config, err := clientConfig(set, s)
 	if err != nil {
@@ -124,8 +128,9 @@ func connect(ctx context.Context, set *settings.Settings, s server, name string)
 	return &connection{conn, socket, conn.NotifyClose(make(chan *amqp.Error, 1))}, nil
 }
 
-// clientConfig reads the credential files. It leaves the client's recovery off, because a
-// reconnect must void the deliveries.
+// clientConfig returns the client configuration for s, reading the credential files. It leaves the
+// client's automatic recovery disabled, because the driver must know about a reconnect in order to
+// void unacked deliveries.
 func clientConfig(set *settings.Settings, s server) (config amqp.Config, err error) {
 	config.Properties = amqp.NewConnectionProperties()
 	if config.TLSClientConfig, err = set.Load(); err != nil {
@@ -144,7 +149,8 @@ func clientConfig(set *settings.Settings, s server) (config amqp.Config, err err
 	return config, err
 }
 
-// loginError returns a fault for a mistake that trying again would not fix.
+// loginError returns a fault for configuration errors, which retrying would not fix. It returns
+// other errors as plain errors.
 func loginError(action, vhost string, err error) error {
 	e, _ := errors.AsType[*amqp.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -166,7 +172,7 @@ func loginError(action, vhost string, err error) error {
 	return fmt.Errorf("%s: %w", action, err)
 }
 
-// err returns why the connection is closed, or nil.
+// err returns the reason why the connection was closed, or nil if it is open.
 func (c *connection) err() error {
 	select {
 	case e := <-c.closed:
@@ -176,7 +182,8 @@ func (c *connection) err() error {
 	}
 }
 
-// close closes the connection, abruptly if ctx ends or the broker does not answer.
+// close closes the connection gracefully. It closes the socket instead if ctx is done or the broker
+// does not respond within closeTimeout.
 func (c *connection) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
@@ -184,7 +191,8 @@ func (c *connection) close(ctx context.Context) {
 	_ = c.Close() // the broker requeues unacked messages either way
 }
 
-// withChannel calls f with a channel of its own, because any refusal closes the channel.
+// withChannel calls f with a temporary channel. Use it for requests that the broker may refuse,
+// because the broker refuses a request by closing its channel.
 func (c *connection) withChannel(f func(*amqp.Channel) error) error {
 	ch, err := c.Channel()
 	if err != nil {

@@ -35,15 +35,15 @@ func channelException(err error) *amqp.Error {
 	return nil
 }
 
-// isMissing reports whether a queue or exchange does not exist. A queue whose node is down has
-// the same reply code, so only the text tells them apart.
+// isMissing reports whether err means that a queue or exchange does not exist. It has to check the
+// reply text, because the broker uses the same reply code for a queue whose node is down.
 func isMissing(err error) bool {
 	e := channelException(err)
 	return e != nil && e.Code == amqp.NotFound && strings.HasPrefix(e.Reason, "NOT_FOUND - no ")
 }
 
-// classify turns a channel exception into a fault with a fix. Other errors stay plain, which
-// causes a reconnect.
+// classify converts a channel exception to a fault, with a suggested fix if one is known. It
+// returns other errors as plain errors, so that the driver reconnects.
 func classify(action string, err error) error {
 	switch e := channelException(err); {
 	case e == nil:

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, broker.Close)) }
 
 var errFailed = errors.New("failed")
 
-// fixture gives a test the bare client, and names of its own.
+// fixture holds a plain AMQP client, and gives the test unique queue and exchange names.
 type fixture struct {
 	t      *testing.T
 	set    settings.Settings
@@ -88,7 +88,7 @@ func (f *fixture) exchange(name, kind string) string {
 	return f.prefix + name
 }
 
-// inject publishes with the bare client.
+// inject publishes with the plain AMQP client.
 func (f *fixture) inject(exchange, key string, msgs ...amqp.Publishing) {
 	f.t.Helper()
 	var confirms []*amqp.DeferredConfirmation
@@ -112,7 +112,7 @@ func numbered(n int) (msgs []amqp.Publishing) {
 	return msgs
 }
 
-// get waits for a message and takes it with the bare client.
+// get waits for a message and removes it from the queue with the plain AMQP client.
 func (f *fixture) get(queue string) (d amqp.Delivery) {
 	f.t.Helper()
 	waittest.Until(f.t, "a message is in "+queue, func() (ok bool) {
@@ -190,7 +190,7 @@ func (f *fixture) receive(sub pluginapi.Subscription, n int) (got []pluginapi.De
 	return got
 }
 
-// awaitVoid waits, without room for messages, until the subscription voids its deliveries.
+// awaitVoid waits until the subscription voids its deliveries. It requests no messages meanwhile.
 func (f *fixture) awaitVoid(sub pluginapi.Subscription) pluginapi.Void {
 	f.t.Helper()
 	batch, err := sub.Receive(f.context(), pluginapi.Room{})
@@ -200,7 +200,7 @@ func (f *fixture) awaitVoid(sub pluginapi.Subscription) pluginapi.Void {
 	return batch.Voids[0]
 }
 
-// publish returns each message's receipt as its status and fault code.
+// publish publishes msgs, and returns the status and fault code of each receipt as a string.
 func (f *fixture) publish(c pluginapi.Conn, msgs ...pluginapi.Outgoing) (outcomes []string) {
 	f.t.Helper()
 	for _, r := range servicetest.Publish(f.context(), f.t, c, msgs...) {

@@ -21,16 +21,20 @@ import (
 )
 
 const (
-	// maxHeaders is well below the 8,192 entries at which the client drops its connection.
+	// maxHeaders is the maximum number of headers in a published message. It is well below 8,192,
+	// the table size at which the client drops its connection.
 	maxHeaders = 4096
-	// headerReserve is the part of a frame that headers may not use. They must fit in one, with the
-	// properties and with what the broker adds, or no consumer could read the message.
+	// headerReserve is the number of bytes in a frame that are reserved for the message properties
+	// and for headers that the broker adds. These must fit in one frame together with the message's
+	// own headers, or no consumer can read the message.
 	headerReserve = 4096
 
 	countHeader = "x-delivery-count"
-	// nameHeader holds the original name of a retry copy, which goes straight to its queue.
+	// nameHeader holds the original name of a retry copy. The copy is published directly to the
+	// queue, so its own exchange and routing key differ from the original's.
 	nameHeader = "x-longshore-rabbitmq-name"
-	// userHeader shows the user-id property. Publishing it as a property would fail for any other user.
+	// userHeader exposes the user-id property of a received message. It is never published as that
+	// property, because the broker rejects a user-id that differs from the publisher's login.
 	userHeader = "amqp-user-id"
 )
 
@@ -41,10 +45,11 @@ func properties(p *amqp.Publishing) [len(propertyHeaders)]*string {
 	return [...]*string{&p.ContentType, &p.ContentEncoding, &p.CorrelationId, &p.ReplyTo, &p.MessageId, &p.Type, &p.AppId}
 }
 
-// isCount reports whether a header is one in which a quorum queue counts deliveries.
+// isCount reports whether name is a header in which quorum queues store the delivery count.
 func isCount(name string) bool { return name == countHeader || name == "x-acquired-count" }
 
-// safeName renames the headers with which the broker would route a republished message to more queues.
+// safeName renames the CC and BCC headers, and returns other names unchanged. The broker treats
+// these two as extra routing keys, so it would route a republished message to more queues.
 func safeName(name string) string {
 	if name == "CC" || name == "BCC" {
 		return "amqp-" + strings.ToLower(name)
@@ -52,7 +57,8 @@ func safeName(name string) string {
 	return name
 }
 
-// decode converts a delivery. copied says whether its retries can be copies.
+// decode converts an AMQP delivery. copied is true if the host may retry the message by publishing
+// a copy.
 func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	out := pluginapi.Delivery{Attempt: 1, PublishedAt: d.Timestamp}
 	m, kept := &out.Message, carry{Priority: d.Priority, Expiration: d.Expiration}
@@ -60,7 +66,8 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	if !d.Timestamp.IsZero() {
 		kept.Timestamp = d.Timestamp.Unix()
 	}
-	// On a first delivery, a count can only be one that the publisher copied from another message.
+	// Ignore the count header on a first delivery. The queue did not set it, so the publisher must
+	// have copied it from another message.
 	if count, ok := d.Headers[countHeader].(int64); ok && d.Redelivered {
 		out.Attempt += uint32(min(max(count, 0), math.MaxInt32))
 	}
@@ -95,8 +102,8 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	return out
 }
 
-// setHeader adds a header for a property. It goes last, so that it wins over a table entry of the
-// same name, and is left out if that entry has the same value.
+// setHeader appends the header for an AMQP property, unless the header table already has the same
+// name and value. The header is added last, so it overrides a table entry with the same name.
 func setHeader(headers core.Headers, name, value string) core.Headers {
 	if headers.Value(name) == value {
 		return headers
@@ -104,8 +111,9 @@ func setHeader(headers core.Headers, name, value string) core.Headers {
 	return append(headers, core.Header{Name: name, Value: []byte(value)})
 }
 
-// encodeRepeats sorts the headers. Of those whose names differ at most in case, it keeps the last
-// and moves the others into core.EncodedHeader. The message could not be republished otherwise.
+// encodeRepeats sorts the headers and makes their names unique, ignoring case. For each repeated
+// name, it keeps the last header and moves the others into core.EncodedHeader. A message with
+// repeated names could not be republished.
 func encodeRepeats(headers core.Headers) core.Headers {
 	if len(headers) < 2 {
 		return headers
@@ -131,8 +139,9 @@ func encodeRepeats(headers core.Headers) core.Headers {
 	return append(unique, core.Header{Name: core.EncodedHeader, Value: []byte(repeats.Encode())})
 }
 
-// encode converts a message, or refuses one for which the broker would close the channel or the
-// connection. The result shares the payload, but no other memory.
+// encode converts a message for publishing. It returns a fault for a message that would make the
+// broker close the channel or the connection. The result shares the payload with out, but no other
+// memory.
 func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize int) (amqp.Publishing, error) {
 	p := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: out.Message.Payload, Priority: options.Priority}
 	if options.TTL > 0 {
@@ -162,10 +171,12 @@ func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize 
 	return p, nil
 }
 
-// setProperty stores h in its property, if it has one that can hold the value.
+// setProperty stores h in the corresponding AMQP property, and reports whether it did. It returns
+// false if there is no such property, or if the property cannot hold the value.
 func setProperty(p *amqp.Publishing, h core.Header) bool {
 	i := slices.IndexFunc(propertyHeaders[:], func(name string) bool { return len(name) == len(h.Name) && strings.EqualFold(name, h.Name) })
-	// The broker refuses a request for a direct reply from a channel that does not consume replies.
+	// directReplyTo stays a header. As a property, the broker accepts it only from a channel that
+	// consumes direct replies.
 	if i < 0 || len(h.Value) == 0 || len(h.Value) > maxShortString || !utf8.Valid(h.Value) || string(h.Value) == directReplyTo {
 		return false
 	}
@@ -180,7 +191,7 @@ func setEntry(p *amqp.Publishing, name string, value any) {
 	p.Headers[name] = value
 }
 
-// formatValue returns a header value that is not a string as text. Tables and arrays become JSON.
+// formatValue formats a non-string header value as text. Tables and arrays become JSON.
 func formatValue(value any) []byte {
 	switch v := value.(type) {
 	case nil:
@@ -201,7 +212,7 @@ func formatValue(value any) []byte {
 
 // encodedSize returns an upper bound on the bytes that a header value takes in a frame.
 func encodedSize(value any) int {
-	size := 5 // the type, and a length or a small number
+	size := 5 // one byte for the type, and four for a length or a small number
 	switch v := value.(type) {
 	case string:
 		size += len(v)

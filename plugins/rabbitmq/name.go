@@ -10,11 +10,13 @@ import (
 const (
 	// maxShortString is AMQP's limit, in bytes, on names and on most message properties.
 	maxShortString = 255
-	// directReplyTo starts the addresses of RabbitMQ's direct reply-to. They can contain slashes.
+	// directReplyTo is the prefix of RabbitMQ's direct reply-to addresses. Such an address can
+	// contain slashes, so it must not be parsed as exchange/key.
 	directReplyTo = "amq.rabbitmq.reply-to"
 )
 
-// route is a parsed name. Without an exchange, key is the name of a queue.
+// route is a name split into an exchange and a routing key. If exchange is empty, key is the name
+// of a queue.
 type route struct{ exchange, key string }
 
 func parseName(name string) route {
@@ -33,20 +35,22 @@ func (r route) String() string {
 	return r.exchange + "/" + r.key
 }
 
-// checkName refuses a name that would break the connection. path is the field that holds it.
+// checkName returns an error if name is empty or cannot be sent to the broker intact. path is the
+// name of the field to report in the error.
 func checkName(path, name string) error {
 	switch r := parseName(name); {
 	case r == route{}:
 		return invalid(path, "names no queue or exchange", "use a queue such as orders, or exchange/key")
 	case len(r.exchange) > maxShortString || len(r.key) > maxShortString:
 		return invalid(path, "is too long", "use at most 255 bytes for a queue, exchange or routing key")
-	case strings.ContainsAny(name, "\r\n"): // the broker would remove them from a new queue's name
+	case strings.ContainsAny(name, "\r\n"): // the broker strips line breaks from the name of a new queue
 		return invalid(path, "contains a line break", "remove it")
 	}
 	return nil
 }
 
-// matches reports whether the binding r of a topic exchange selects messages published to to.
+// matches reports whether r, as a binding on a topic exchange, matches messages published to the
+// route to.
 func (r route) matches(to route) bool {
 	if r.exchange != to.exchange {
 		return false

@@ -12,7 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// Read consumes a queue on a channel of its own. Closing the channel returns the unacked messages.
+// Read consumes a queue on a dedicated channel. When it closes the channel, the broker requeues the
+// unacked messages.
 func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	src, err := parseSource(s.settings, sub.Registration)
 	if err != nil {
@@ -34,7 +35,9 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 		err = c.consume()
 	}
 	if err != nil {
-		if src.Temporary && src.queue != "" { // only a queue that has had a consumer deletes itself
+		// Delete the temporary queue explicitly. The broker auto-deletes a queue only after it has
+		// had a consumer.
+		if src.Temporary && src.queue != "" {
 			_ = s.consuming.withChannel(func(ch *amqp.Channel) error {
 				_, err := ch.QueueDelete(src.queue, false, false, false)
 				return err
@@ -45,7 +48,9 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
 	sub.OnBacklog(func(ctx context.Context) (int, error) {
 		n, err := s.backlog(ctx, src.queue)
-		if isMissing(err) { // a broker that is starting does not cancel the consumer
+		// While the broker is starting, it does not cancel the consumers of a deleted queue, so
+		// pump would not detect the deletion.
+		if isMissing(err) {
 			sub.SourceLost()
 			sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", src.queue))
 		}
@@ -54,8 +59,8 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	return sub.Poll(c.fetch)
 }
 
-// claim refuses a second subscription that reads the same queue under another name, because each
-// handler would get the other's messages.
+// claim records that sub reads queue. It fails if a subscription with a different name already
+// reads that queue, because each handler would receive the other's messages.
 func (s *session) claim(sub *driver.Subscription, queue string) (release func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +78,8 @@ func (s *session) claim(sub *driver.Subscription, queue string) (release func(),
 	}, nil
 }
 
-// backlog counts a queue's ready messages. AMQP does not tell the number of unacked ones.
+// backlog returns the number of ready messages in a queue. AMQP does not report the number of
+// unacked messages.
 func (s *session) backlog(ctx context.Context, queue string) (int, error) {
 	select {
 	case s.inspecting <- struct{}{}:
@@ -82,7 +88,9 @@ func (s *session) backlog(ctx context.Context, queue string) (int, error) {
 	}
 	var found amqp.Queue
 	answered := make(chan error, 1)
-	go func() { // the client's calls take no context, but end when the connection closes
+	// The client's methods take no context, so call them in a goroutine. They return at the latest
+	// when the connection closes.
+	go func() {
 		defer func() { <-s.inspecting }()
 		var err error
 		if s.inspector == nil || s.inspector.IsClosed() {

@@ -28,7 +28,7 @@ func TestACreatedQueueAllowsMoreDeliveriesThanTheBrokersDefault(t *testing.T) {
 	s, in := f.service()
 	s.Handle(in.Subscription(queue), servicetest.Always(errFailed), host.MaxAttempts(25), host.DeadLetterTo(in.To(queue+"-dead")))
 	s.Start()
-	// A count that a publisher has copied from another message is not this message's.
+	// The transport must ignore a delivery count that the publisher copied from another message.
 	f.inject("", queue, amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"x-delivery-count": int64(7)}})
 	if runs := s.AwaitRuns(25); runs[0] != queue+" 1 m" || runs[24] != queue+" 25 m" {
 		t.Errorf("runs: %q", runs)
@@ -82,7 +82,7 @@ func TestAutoCreateServesAnExistingQueueWithoutAnAttemptLimit(t *testing.T) {
 	}, host.Backoff(host.Constant(time.Millisecond)))
 	s.Start()
 	f.inject("", queue, numbered(1)...)
-	s.AwaitRuns(25) // more than the queue would deliver
+	s.AwaitRuns(25) // more than the queue's delivery limit allows
 	s.Stop()
 }
 
@@ -101,7 +101,7 @@ func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {
 		s.Start()
 		f.inject("", queue, numbered(2)...)
 		s.AwaitRuns(3)
-		if !stated { // a drop is then a reject too
+		if !stated { // without the dead_letter_exchange option, a dropped message is rejected too
 			servicetest.Expect(t, "dropped", []string{string(f.get(dead).Body)}, "0")
 		}
 		servicetest.Expect(t, "failed", []string{string(f.get(dead).Body)}, "1")
@@ -126,7 +126,7 @@ func TestCopiesAndDeadLettersKeepTheOriginal(t *testing.T) {
 		Body: []byte("m"), Headers: maps.Clone(typed), ContentType: "text/plain", Priority: 4, Timestamp: at, Type: "order", AppId: "shop",
 		Expiration: "600000", UserId: "guest",
 	}
-	sent.Headers["CC"] = []any{other} // a copy that kept it would go to that queue too
+	sent.Headers["CC"] = []any{other} // if a retry copy kept this header, it would also go to the other queue
 	f.inject(events, "order.new", sent)
 	servicetest.Expect(t, "runs", s.AwaitRuns(3), events+"/order.new 1 m", events+"/order.new 2 m", events+"/order.new 3 m")
 	got := f.get(dead)

@@ -94,7 +94,8 @@ func TestSecuredBroker(t *testing.T) {
 		_, err := f.dial()
 		f.expectFault(err, core.FaultDenied, "check tls_ca")
 		f.set.CA = dir + "/ca.pem"
-		if _, err = f.dial(); err == nil { // the alert can lose a race with the reset, so the text varies
+		// The connection reset can arrive before the TLS alert, so the error message varies.
+		if _, err = f.dial(); err == nil {
 			t.Error("connected without a certificate")
 		}
 		f.set.Cert, f.set.Key = dir+"/client.pem", dir+"/client.key"

@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// maxIdleSenders bounds the channels that stay open for destinations with nothing to send.
+// maxIdleSenders limits the number of open publishing channels. When there are more senders than
+// this, a sender closes its channel and exits as soon as it is idle.
 const maxIdleSenders = 128
 
 // publication is a message on its way to the broker.
@@ -25,8 +26,8 @@ type publication struct {
 	index     int
 	done      func(int, pluginapi.Receipt)
 	confirm   *amqp.DeferredConfirmation
-	returned  bool // the broker found no queue for it
-	ambiguous bool // the broker returned it, or another message with the same key and payload
+	returned  bool // the broker returned it as unroutable
+	ambiguous bool // the broker returned either this message or another with the same key and payload
 }
 
 func (p *publication) finish(err error) { p.done(p.index, driver.Receipt(err)) }
@@ -38,7 +39,8 @@ func (p *publication) isDirectReply() bool {
 	return p.exchange == "" && strings.HasPrefix(p.key, directReplyTo)
 }
 
-// Send queues each message for its destination's sender. The host bounds their number.
+// Send queues each message with the sender for its destination. The host's publish window limits
+// the number of queued messages.
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	var (
 		batch      = make([]publication, len(msgs))
@@ -70,13 +72,13 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 func (s *session) enqueue(p *publication) {
 	target := p.route
 	if target.exchange != "" {
-		target.key = "" // one channel keeps the order across an exchange's routing keys
+		target.key = "" // use one channel per exchange, to preserve order across routing keys
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
 	case <-s.closing:
-		return // the driver layer gives the receipt
+		return // the driver package supplies the missing receipt
 	default:
 	}
 	to := s.senders[target]
@@ -91,7 +93,8 @@ func (s *session) enqueue(p *publication) {
 	}
 }
 
-// dequeue takes a sender's queued messages. It reports false if it has retired the sender instead.
+// dequeue removes and returns a sender's queued messages. If the sender is idle and there are more
+// than maxIdleSenders, it unregisters the sender and returns false. The sender must then exit.
 func (s *session) dequeue(from *sender) (batch []*publication, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,21 +14,23 @@ import (
 )
 
 const (
-	// maxInFlight bounds a channel's unconfirmed messages. The buffer for returns is as large,
-	// because the client discards a return that it cannot pass on.
+	// maxInFlight is the maximum number of unconfirmed messages on a channel. It is also the size
+	// of the buffer for returned messages, because the client discards a return if that buffer
+	// stays full.
 	maxInFlight = 1024
-	// smallPayload is taken to be within any broker's max_message_size.
+	// smallPayload is a payload size that is assumed to be within any broker's max_message_size.
 	smallPayload = 4 << 10
-	// maxAcceptedKeys is how many routing keys are tested against topic permissions. After that
-	// many without a denial, further ones are taken to be allowed.
+	// maxAcceptedKeys is how many routing keys a sender tests against the broker's topic
+	// permissions, by sending their first message alone. If the broker accepts this many keys and
+	// denies none, the sender assumes that all other keys are allowed.
 	maxAcceptedKeys = 256
 )
 
-// sender publishes to one queue or exchange, on a channel of its own.
+// sender publishes to one queue or exchange on a dedicated channel.
 //
 // The broker refuses a message by closing the channel, which leaves the outcome of all unconfirmed
-// messages unknown. A message is therefore sent alone if the broker has not yet accepted its
-// destination, routing key or size.
+// messages unknown. To protect them, the sender sends a message alone, with no others in flight, if
+// the broker has not yet accepted its destination, routing key or size.
 type sender struct {
 	session *session
 	target  route
@@ -40,7 +42,7 @@ type sender struct {
 	returns  chan amqp.Return
 	inFlight []*publication // in the order sent
 
-	exists       bool // the destination needs no auto_create
+	exists       bool // auto_create can be skipped for the destination
 	acceptedKeys map[string]bool
 	acceptedSize int
 	wasDenied    bool
@@ -62,7 +64,7 @@ func (s *sender) run() {
 		if len(s.inFlight) > 0 {
 			confirmed = s.inFlight[0].confirm.Done()
 		} else if len(batch) > 0 {
-			continue // it may be time to retire
+			continue // the sender is idle, so let dequeue decide whether it should exit
 		}
 		select {
 		case <-s.queued:
@@ -89,7 +91,8 @@ func (s *sender) send(p *publication) {
 		p.finish(classify(p.action(), err))
 		return
 	}
-	// Some versions of RabbitMQ return a mandatory direct reply although they deliver it.
+	// Set the mandatory flag, except on direct replies. Some versions of RabbitMQ return a
+	// mandatory direct reply as unroutable even though they deliver it.
 	confirm, err := s.ch.PublishWithDeferredConfirm(p.exchange, p.key, !p.isDirectReply(), false, p.message)
 	switch {
 	case errors.Is(err, amqp.ErrClosed) && !s.session.publishing.IsClosed():
@@ -104,14 +107,15 @@ func (s *sender) send(p *publication) {
 	}
 }
 
-// open creates the destination and the channel, as far as necessary.
+// open creates the destination if auto_create requires it, and opens a channel if the sender has
+// none.
 func (s *sender) open(p *publication) (err error) {
 	conn, set := s.session.publishing, s.session.settings
 	switch {
 	case s.exists || !set.AutoCreate:
 	case p.exchange != "":
 		err = conn.createExchange(p.exchange)
-	case !p.isReply && !p.isDirectReply(): // nobody would read a reply queue whose client has gone
+	case !p.isReply && !p.isDirectReply(): // never create a reply queue: if it is missing, its client is gone
 		_, err = conn.createQueue(p.key, set.QueueType, createdDeliveryLimit)
 	}
 	s.exists = err == nil
@@ -136,7 +140,8 @@ func (s *sender) await(n int) {
 	}
 }
 
-// awaitOldest gives the oldest message its receipt. The broker sends a return before the confirm.
+// awaitOldest waits for the confirm of the oldest in-flight message, and reports its receipt. If
+// the message was unroutable, the broker has sent its return before the confirm.
 func (s *sender) awaitOldest() {
 	p := s.inFlight[0]
 	acked := p.confirm.Wait()
@@ -169,7 +174,7 @@ func (s *sender) awaitOldest() {
 	p.finish(err)
 }
 
-// abandon gives receipts to the messages that were in flight when the channel closed.
+// abandon reports the receipts of the messages that were in flight when the channel closed.
 func (s *sender) abandon() {
 	reason := cmp.Or(<-s.closed, amqp.ErrClosed)
 	exception := channelException(reason)
@@ -194,8 +199,9 @@ func (s *sender) matchReturns() {
 	}
 }
 
-// matchReturn marks the message that the broker has returned. A return has no sequence number, and
-// messages need no id, so the content identifies it. Equal messages are interchangeable.
+// matchReturn finds the in-flight message that the broker returned, and marks it. A return has no
+// sequence number, and message IDs are optional, so it compares the content. If several messages
+// are identical, it does not matter which one is marked.
 func (s *sender) matchReturn(r amqp.Return) {
 	content := amqp.Publishing{
 		Headers: r.Headers, ContentType: r.ContentType, ContentEncoding: r.ContentEncoding, DeliveryMode: r.DeliveryMode,
@@ -214,7 +220,9 @@ func (s *sender) matchReturn(r amqp.Return) {
 		}
 		similar = append(similar, p)
 	}
-	for _, p := range similar { // a broker plugin has changed the headers
+	// No message matches exactly, so a broker plugin must have changed the headers. Fall back to
+	// the messages with the same routing key and payload.
+	for _, p := range similar {
 		p.returned, p.ambiguous = len(similar) == 1, true
 	}
 }

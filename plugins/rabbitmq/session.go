@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// session has two connections to one server. During a resource alarm the broker stops reading
-// from connections that publish, and acks must still reach it.
+// session holds two connections to one server: one to consume and one to publish. During a resource
+// alarm the broker stops reading from connections that publish, so acks need a separate connection.
 type session struct {
 	settings   *settings.Settings
 	log        *slog.Logger
@@ -27,8 +27,8 @@ type session struct {
 	tasks      sync.WaitGroup             // goroutines that end once the connections are closed
 	closing    chan struct{}
 
-	inspecting chan struct{} // a lock on inspector that can be awaited with a context
-	inspector  *amqp.Channel // asks for backlogs, so that a refusal closes no consumer's channel
+	inspecting chan struct{} // guards inspector; a channel, so that waiting for it can be canceled
+	inspector  *amqp.Channel // used for backlog queries, so that a failed query cannot close a consumer's channel
 
 	mu      sync.Mutex
 	senders map[route]*sender
@@ -79,7 +79,8 @@ func (s *session) open(ctx context.Context, to server) (err error) {
 	return nil
 }
 
-// Ping needs no I/O, because the client's heartbeats close a dead connection.
+// Ping returns an error if a connection is closed or publishing is blocked. It does no I/O, because
+// the client detects a dead connection with heartbeats and closes it.
 func (s *session) Ping(context.Context) error {
 	for _, c := range []*connection{s.consuming, s.publishing} {
 		if err := c.err(); err != nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// Settle sends the verdicts. The broker does not answer them.
+// Settle sends the verdicts to the broker. AMQP has no confirmation for acks and rejects.
 func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	c := verdicts[0].Handle.(handle).consumer
 	c.settling.Lock()
 	defer c.settling.Unlock()
-	if c.ch.IsClosed() { // the broker has requeued the messages, and pump is about to say why
+	if c.ch.IsClosed() { // the broker has requeued the messages, and pump will report the cause
 		for i := range verdicts {
 			fail(i, driver.ErrStale)
 		}
@@ -42,7 +42,8 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail f
 	}
 }
 
-// ack acks the oldest deliveries with one frame, and those behind a gap one by one.
+// ack acks the given delivery tags. It uses a single multiple ack for the tags that precede every
+// remaining unacked delivery, and acks the others individually.
 func (c *consumer) ack(tags []uint64) error {
 	slices.Sort(tags)
 	oldest := c.forget(tags)
@@ -54,8 +55,8 @@ func (c *consumer) ack(tags []uint64) error {
 	return nil
 }
 
-// forget removes sorted tags from the unacked ones. It returns how many of them have no older
-// delivery that stays unacked.
+// forget removes tags, which must be sorted, from c.unacked. It returns how many of them precede
+// every delivery that remains unacked.
 func (c *consumer) forget(tags []uint64) (oldest int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,15 +19,17 @@ const (
 	quorum  = "quorum"
 	classic = "classic"
 
-	// defaultDeliveryLimit is how often a quorum queue of RabbitMQ 4 redelivers a message.
+	// defaultDeliveryLimit is how many times a quorum queue redelivers a message by default in
+	// RabbitMQ 4.
 	defaultDeliveryLimit = 20
-	// createdDeliveryLimit is for the queues that auto_create makes. Restarts cannot reach it. Unlike
-	// no limit, it makes the host plan for one, in case the queue turns out to exist with a lower one.
+	// createdDeliveryLimit is the delivery limit of queues that auto_create creates. It is so high
+	// that redeliveries caused by restarts never reach it. It is finite so that the host plans its
+	// retries for a queue with a limit, in case the queue already exists with a lower one.
 	createdDeliveryLimit = 1_000_000
 	noDeliveryLimit      = -1
 )
 
-// source is a subscription's name and options, checked and with the endpoint's defaults.
+// source is a subscription's validated name and options, with the endpoint's defaults applied.
 type source struct {
 	settings.SubscribeOptions
 	queue    string // empty for a temporary queue, until the broker names it
@@ -111,14 +113,16 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 		c.Reject = core.RejectDrops
 	}
 	if s.QueueType == quorum {
-		// The queue also counts prefetched messages that return when a consumer closes.
+		// The delivery count also rises for prefetched messages that are requeued when a consumer
+		// closes, although no handler has seen them.
 		c.Overcounts, c.MaxDeliveries = true, s.maxDeliveries()
 	} else {
 		c.Counts = core.CountNone
 	}
 	if s.Temporary {
 		c.Unsettled, c.Durable = core.UnsettledLost, false
-		out.Group = fmt.Sprint("temporary ", r.ID) // it competes with no other subscription
+		// Use a unique group, because the subscription competes with no other for messages.
+		out.Group = fmt.Sprint("temporary ", r.ID)
 		out.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}
@@ -126,5 +130,6 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	return nil
 }
 
-// maxDeliveries returns how often the queue delivers a message, or 0 if there is no limit.
+// maxDeliveries returns the maximum number of times that the queue delivers a message, or 0 if
+// there is no limit.
 func (s *source) maxDeliveries() uint32 { return uint32(s.limit + 1) }

@@ -11,11 +11,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// createQueue creates a durable queue if there is none. It reports whether the queue has the
-// given type and delivery limit. An existing queue with other arguments is left as it is.
+// createQueue creates a durable queue if it does not exist. It reports whether the queue is known
+// to have the given type and delivery limit. An existing queue with other arguments is left
+// unchanged.
 func (c *connection) createQueue(name, queueType string, limit int) (same bool, err error) {
 	args := amqp.Table{amqp.QueueTypeArg: queueType}
-	// RabbitMQ 3 has no default limit, and no value that stands for none.
+	// RabbitMQ 3 has no value that means unlimited. Its default is unlimited, so omit the argument
+	// in that case.
 	version, _ := c.Properties["version"].(string)
 	if queueType == quorum && (limit != noDeliveryLimit || !strings.HasPrefix(version, "3.")) {
 		args["x-delivery-limit"] = limit
@@ -33,7 +35,8 @@ func findQueue(name string) func(*amqp.Channel) error {
 	}
 }
 
-// createExchange creates a durable topic exchange, unless there is an exchange of any type.
+// createExchange creates a durable topic exchange, unless an exchange of any type already has that
+// name.
 func (c *connection) createExchange(name string) error {
 	_, err := c.create(func(ch *amqp.Channel) error {
 		return ch.ExchangeDeclare(name, amqp.ExchangeTopic, true, false, false, false, nil)
@@ -43,7 +46,8 @@ func (c *connection) createExchange(name string) error {
 	return err
 }
 
-// create calls declare, and ignores its refusal unless the object is missing.
+// create calls declare, and reports whether it succeeded. If the broker refuses the declaration,
+// create calls find, and returns the refusal only if the queue or exchange does not exist.
 func (c *connection) create(declare, find func(*amqp.Channel) error) (declared bool, err error) {
 	if err = c.withChannel(declare); channelException(err) != nil && !isMissing(c.withChannel(find)) {
 		return false, nil
@@ -51,9 +55,11 @@ func (c *connection) create(declare, find func(*amqp.Channel) error) (declared b
 	return err == nil, err
 }
 
-// checkQueueType returns an error unless the queue exists and has the given type. AMQP has no way
-// to ask for it, but the broker names it when it refuses a consumer argument that only streams
-// take. That needs only the read permission, and takes no message.
+// checkQueueType returns an error unless the queue exists and has the given type.
+//
+// AMQP has no request for a queue's type. checkQueueType therefore tries to consume with an
+// argument that only streams accept, and reads the type from the broker's error message. This needs
+// only the read permission, and removes no message from the queue.
 func (c *connection) checkQueueType(name, want string) error {
 	err := c.withChannel(func(ch *amqp.Channel) error {
 		if err := ch.Qos(1, 0, false); err != nil {
@@ -73,12 +79,12 @@ func (c *connection) checkQueueType(name, want string) error {
 		return faultf(core.FaultInvalid, "read queue %q: it is a quorum queue; set queue_type: quorum", name)
 	case strings.HasSuffix(e.Reason, "rabbit_classic_queue"):
 		return faultf(core.FaultInvalid, "read queue %q: it is a classic queue, which does not count deliveries; set queue_type: classic", name)
-	default: // the broker cuts its answer at 255 bytes
+	default: // the broker truncates its error message to 255 bytes
 		return faultf(core.FaultUnsupported, "read queue %q: the broker's answer does not show its type (%s); use a shorter queue name", name, e.Reason)
 	}
 }
 
-// prepare makes sure that the subscription's queue exists as stated, and binds it.
+// prepare creates the subscription's queue or checks its type, and then adds its bindings.
 func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
 	c, known := s.consuming, src.Temporary
 	switch {
@@ -100,7 +106,7 @@ func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
 		return err
 	}
 	for _, b := range src.bindings {
-		if s.settings.AutoCreate && !src.Temporary { // a temporary subscription leaves nothing behind
+		if s.settings.AutoCreate && !src.Temporary { // an exchange would outlive a temporary subscription
 			err = c.createExchange(b.exchange)
 		}
 		if err == nil {

@@ -2,14 +2,15 @@
 
 // Package rabbitmq is the RabbitMQ transport, built on amqp091-go.
 //
-// A name is a queue, such as orders, or an exchange and a routing key, such as
-// events/order.created. Quorum queues count deliveries, so their retries are requeues.
-// Classic queues do not, so retries under an attempt limit are copies.
+// A name is either a queue, such as orders, or an exchange and a routing key, such as
+// events/order.created. Quorum queues count deliveries, so the host retries a message by requeuing
+// it. Classic queues do not, so with an attempt limit the host retries by publishing a copy that
+// carries the count.
 //
 // # Caveats
 //
-// AMQP does not tell a client a queue's delivery limit, dead-letter exchange or consumer
-// timeout, so the subscription's options state them. See docs/transports/rabbitmq.md.
+// An AMQP client cannot query a queue's delivery limit, dead-letter exchange or consumer timeout,
+// so you must declare them in the subscription's options. See docs/transports/rabbitmq.md.
 package rabbitmq
 
 import (

@@ -14,7 +14,8 @@ type Settings struct {
 	// URL lists the servers in the order to try them, such as amqp://a/shop,amqp://b/shop. The
 	// path is the virtual host. amqps:// connects with TLS.
 	URL URL `json:"url" required:"true" doc:"Comma-separated servers, such as amqp://a/shop,amqps://b/shop. The path is the virtual host."`
-	// Username is the user to log in as. Without one, the client certificate logs in, or else guest.
+	// Username is the user to log in as. If neither it nor URL names a user, the transport logs in
+	// with the client certificate, or as guest if there is no certificate.
 	Username string `json:"username,omitempty" doc:"The user to log in as. Without one, the client certificate logs in, or else guest."`
 	// Password is the user's password.
 	Password core.Secret `json:"password,omitempty" doc:"The user's password."`
@@ -25,7 +26,8 @@ type Settings struct {
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing queues, and missing exchanges as topic exchanges."`
 	// QueueType is the type of the queues to read and create: quorum or classic.
 	QueueType string `json:"queue_type,omitempty" default:"quorum" enum:"quorum,classic" doc:"The type of the queues to read and create."`
-	// MaxMessageSize is the largest payload plus headers to publish, in bytes. The default is RabbitMQ 4's.
+	// MaxMessageSize is the maximum size in bytes of a published message, including its headers.
+	// The default matches that of RabbitMQ 4.
 	MaxMessageSize int64 `json:"max_message_size,omitempty" default:"16777216" min:"1024" max:"67108864" doc:"The largest payload plus headers to publish, in bytes. Set it to the broker's max_message_size."`
 
 	_ struct{} `unsupported:"vhost" fix:"put the virtual host in the path of url, as in amqp://broker/shop"`
@@ -37,18 +39,21 @@ type SubscribeOptions struct {
 	Group string `json:"group,omitempty" doc:"The queue of a subscription to exchange/key."`
 	// Bindings are further exchange/key patterns to bind the queue to.
 	Bindings []string `json:"bindings,omitempty" doc:"Further exchange/key patterns to bind the queue to."`
-	// Temporary reads exchange/key through a private queue that is deleted at the end.
+	// Temporary reads exchange/key through a private queue that is deleted when the subscription
+	// ends.
 	Temporary bool `json:"temporary,omitempty" doc:"Reads exchange/key through a private queue that is deleted at the end."`
 	// QueueType overrides the endpoint's QueueType.
 	QueueType string `json:"queue_type,omitempty" enum:"quorum,classic" doc:"Overrides the endpoint's queue_type."`
-	// DeliveryLimit is the quorum queue's delivery-limit, or -1 for none. If it is nil, queues
-	// that AutoCreate makes have 1,000,000, and others are taken to have RabbitMQ's default of 20.
+	// DeliveryLimit is the quorum queue's delivery-limit, or -1 for none. If it is nil, queues that
+	// AutoCreate creates get a limit of 1,000,000. Other queues are assumed to have RabbitMQ's
+	// default of 20.
 	DeliveryLimit *int `json:"delivery_limit,omitempty" min:"-1" max:"1000000" doc:"The quorum queue's delivery-limit, or -1 for none. If unset, 1000000 for queues that auto_create makes, and 20 for others."`
-	// DeadLetterExchange states that the queue has a dead-letter exchange.
+	// DeadLetterExchange declares that the queue has a dead-letter exchange. It does not configure
+	// one.
 	DeadLetterExchange bool `json:"dead_letter_exchange,omitempty" doc:"States that the queue has a dead-letter exchange."`
-	// ConsumerTimeout states the broker's consumer_timeout.
+	// ConsumerTimeout declares the value of the broker's consumer_timeout. It does not change it.
 	ConsumerTimeout core.Duration `json:"consumer_timeout,omitempty" default:"30m" min:"1s" doc:"States the broker's consumer_timeout."`
-	// Prefetch fixes the limit on unacked messages. By default the limit grows on demand.
+	// Prefetch sets a fixed limit on unacked messages. By default the limit grows on demand.
 	Prefetch int `json:"prefetch,omitempty" min:"1" max:"65535" doc:"Fixes the limit on unacked messages. By default the limit grows on demand."`
 }
 
