@@ -40,7 +40,7 @@ type member struct {
 	*consumer
 	ctx        context.Context //nolint:containedctx // the context of the Read call
 	first      offsets         // start offsets of a new group; nil for the beginning, and after the first join
-	instanceID string // static member ID; a restarted plugin replaces its old session at once
+	instanceID string          // static member ID; a restarted plugin replaces its old session at once
 	replaces   bool            // an earlier member may have had this instanceID; false after the first join
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
