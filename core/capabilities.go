@@ -97,6 +97,13 @@ type Capabilities struct {
 	// FansOut means that a republished copy would also reach other consumer groups. The host
 	// retries locally instead.
 	FansOut bool
+	// Exclusive means that no other consumer competes for the subscription's messages, as
+	// the members of a group do. Other subscriptions may still receive their own copies.
+	// The host can then detect a retry copy that was dropped; see [Publishing.Drops].
+	Exclusive bool
+	// ContinuesCount means that the delivery count continues from the message's
+	// [CountHeader] instead of starting at 1.
+	ContinuesCount bool
 }
 
 // Confirm says what a destination guarantees when it confirms a publish.
@@ -142,4 +149,8 @@ type Publishing struct {
 	MaxBytes    int64 // largest payload plus headers; 0 = the protocol's own limit
 	MaxHeaders  int   // maximum number of headers; 0 = no limit
 	HeaderOrder bool  // headers with different names keep their order
+	// Drops means that a confirmed message can be discarded when a consumer falls behind,
+	// as when a broker's queue overflows. If a transport's description sets it, it applies
+	// to every destination.
+	Drops bool
 }

@@ -40,6 +40,8 @@ func (c Capabilities) Wider(bound Capabilities) string {
 		return "Overcounts"
 	case c.Counts != CountNone && exceedsLimit(c.MaxDeliveries, bound.MaxDeliveries):
 		return "MaxDeliveries"
+	case c.Exclusive && !bound.Exclusive:
+		return "Exclusive"
 	}
 	return ""
 }

@@ -60,6 +60,8 @@ func (c Capabilities) checkLimits() *CapabilityError {
 		return &CapabilityError{"Overcounts", "Counts is none", "set it only if the source counts deliveries"}
 	case c.MaxDeliveries > 0 && c.Counts == CountNone:
 		return &CapabilityError{"MaxDeliveries", "Counts is none", "set it only if the source counts deliveries"}
+	case c.ContinuesCount && c.Counts == CountNone:
+		return &CapabilityError{"ContinuesCount", "Counts is none", "set it only if the source counts deliveries"}
 	case c.FansOut && c.Address != "":
 		return &CapabilityError{"Address", "FansOut is set, so copies would reach other groups", "leave it empty"}
 	case c.Rewinds && c.Requeue == RequeueNone:

@@ -37,6 +37,7 @@ func TestCapabilitiesValid(t *testing.T) {
 		{"no count in memory", core.Capabilities{Ack: core.AckSingle, Recounts: true}, "Recounts"},
 		{"too high a count without one", core.Capabilities{Ack: core.AckSingle, Overcounts: true}, "Overcounts"},
 		{"a delivery limit without a count", core.Capabilities{Ack: core.AckSingle, MaxDeliveries: 21}, "MaxDeliveries"},
+		{"a continued count without one", core.Capabilities{Ack: core.AckSingle, ContinuesCount: true}, "ContinuesCount"},
 		{"an own address that fans out", core.Capabilities{Address: "orders", FansOut: true}, "Address"},
 		{"a requeue that rewinds", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Order: core.OrderPerScope, Rewinds: true}, ""},
 		{"a delayed one, in order as a whole", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Order: core.OrderTotal, Rewinds: true}, ""},

@@ -126,10 +126,12 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 	}
 	for _, s := range r.subs {
 		n, limit := maxCount[s], s.rules().maxAttempts
-		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
-		// A transport that counts deliveries itself starts again at 1. The exception is
-		// the file transport, which continues from the count header.
-		if n == 0 || limit <= 1 || limit > n || native && (s.endpoint.plugin() != "file" || s.localByRule()) {
+		// A transport that counts deliveries itself starts again at 1, unless it continues
+		// from the count header.
+		startsAtOne := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
+			return c.Counts == core.CountNative && (!c.ContinuesCount || s.localByRule())
+		})
+		if n == 0 || limit <= 1 || limit > n || startsAtOne {
 			continue
 		}
 		f := s.newFinding()

@@ -292,6 +292,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 			s.hasStartupError = s.hasStartupError || !f.GetWarning()
 		}
 	}
+	a.addLegacyCapabilities()
 	a.targetReports = report.GetDestinations()
 	for i, t := range a.targetReports {
 		to := core.Destination{Endpoint: a.config.name, Name: a.usage.request.Destinations[i].GetName()}

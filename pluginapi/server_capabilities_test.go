@@ -39,6 +39,7 @@ func TestWider(t *testing.T) {
 		{"durable", func(c *core.Capabilities) { c.Durable = true }, "durable"},
 		{"rewinds", func(c *core.Capabilities) { c.Rewinds = true }, "rewinds"},
 		{"total order", func(c *core.Capabilities) { c.Order = core.OrderTotal }, "order"},
+		{"exclusive", func(c *core.Capabilities) { c.Exclusive = true }, "exclusive"},
 	} {
 		c := top
 		tc.edit(&c)

@@ -24,8 +24,8 @@ import (
 //	publishing confirms=stored retains=transport max_delay=0 dedups=false headers=native-bytes repeats=true max_bytes=0 max_headers=0
 //
 // Some fields are appended only if they are not zero: recounts, rewinds, overcounts,
-// max_deliveries and fans_out on a profile line, and header_order on the publishing
-// line.
+// max_deliveries, fans_out, exclusive and continues_count on a profile line, and
+// header_order and drops on the publishing line.
 //
 // Profile lines are sorted and deduplicated, because their order has no meaning. Only
 // the presence of an address counts, because its value differs for each subscription.
@@ -50,6 +50,12 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 		if c.FansOut {
 			lines[i] += " fans_out=true"
 		}
+		if c.Exclusive {
+			lines[i] += " exclusive=true"
+		}
+		if c.ContinuesCount {
+			lines[i] += " continues_count=true"
+		}
 	}
 	slices.Sort(lines)
 	lines = append([]string{"longshore capabilities 1"}, slices.Compact(lines)...)
@@ -60,6 +66,9 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 			p.Confirms, p.Retains, p.MaxDelay.Nanoseconds(), p.Dedups, p.Headers, p.Repeats, p.MaxBytes, p.MaxHeaders))
 		if p.HeaderOrder {
 			lines[len(lines)-1] += " header_order=true"
+		}
+		if p.Drops {
+			lines[len(lines)-1] += " drops=true"
 		}
 	}
 	sum := sha256.Sum256([]byte(strings.Join(lines, "\n") + "\n"))

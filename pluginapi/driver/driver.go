@@ -59,7 +59,7 @@ type Endpoint[S any] struct {
 // Source describes what one subscription reads.
 type Source struct {
 	// Capabilities are a copy of the Driver's. CheckSource may narrow them, which includes
-	// changing RejectDeadLetters to RejectDrops.
+	// changing RejectDeadLetters to RejectDrops, and clearing Exclusive for a member of a group.
 	Capabilities core.Capabilities
 	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
 	Group string

@@ -167,7 +167,7 @@ func capabilities(address string, group bool) core.Capabilities {
 		return core.Capabilities{Address: address, Order: core.OrderTotal}
 	}
 	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueNow, Counts: core.CountNative, Address: address,
+		Ack: core.AckSingle, Requeue: core.RequeueNow, Counts: core.CountNative, ContinuesCount: true, Address: address,
 		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
 	}
 }

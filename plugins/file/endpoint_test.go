@@ -101,7 +101,7 @@ func TestInspect(t *testing.T) {
 		return core.Capabilities{Address: address, Order: core.OrderTotal}
 	}
 	group := core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: "orders",
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, ContinuesCount: true, Address: "orders",
 		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
 	}
 	got := inspect(t, settings.Settings{}, pluginapi.Usage{

@@ -91,6 +91,9 @@ func TestInspectProfiles(t *testing.T) {
 		{"nothing local", nowhere(), "jobs", settings.SubscribeOptions{NoLocal: true, QoS: new(0)}, []core.Capabilities{{Order: core.OrderTotal}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			for i := range tt.want {
+				tt.want[i].Exclusive = tt.name != "shared"
+			}
 			got := configure(t, tt.set).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations[0]
 			if diff := cmp.Diff(tt.want, got.Profiles); diff != "" || len(atStartup(got.Findings))+len(got.Shares) > 0 {
 				t.Errorf("%s %+v", diff, got)
@@ -285,7 +288,7 @@ func TestInspectPublishing(t *testing.T) {
 			}
 			u.Destinations = []pluginapi.Target{{Name: "a", Purpose: pluginapi.PurposeApplication, Options: options}}
 			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, min(int(tt.want.MaxBytes+512)/64, mqtt.MaxHeaders)
-			tt.want.HeaderOrder = true
+			tt.want.HeaderOrder, tt.want.Drops = true, true
 			got := configure(t, tt.set).Inspect(u).Destinations[0]
 			if diff := cmp.Diff(tt.want, got.Publishing); diff != "" || len(atStartup(got.Findings)) > 0 {
 				t.Errorf("%s %+v", diff, got.Findings)

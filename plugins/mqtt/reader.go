@@ -55,11 +55,11 @@ func (r *reader) profiles(ack core.AckMode, qos int, persistent bool) []core.Cap
 	if r.options.Filter {
 		order = core.OrderNone
 	}
-	without := core.Capabilities{Address: r.address(), Order: order}
+	qos0 := core.Capabilities{Address: r.address(), Order: order, Exclusive: r.options.Group == ""}
 	if qos == 0 {
-		return []core.Capabilities{without}
+		return []core.Capabilities{qos0}
 	}
-	return []core.Capabilities{acknowledged(ack, r.address(), persistent, order), without}
+	return []core.Capabilities{acknowledged(qos0, ack, persistent), qos0}
 }
 
 // sameOptions reports whether two readers can share one broker subscription.

@@ -43,7 +43,7 @@ func New() *Transport { return &Transport{} }
 
 // Describe returns the transport's schemas and its widest capabilities.
 func (t *Transport) Describe() pluginapi.Spec {
-	const address = "the subscription's topic"
+	qos0 := core.Capabilities{Address: "the subscription's topic", Order: core.OrderTotal, Exclusive: true}
 	return pluginapi.Spec{
 		Name:         Name,
 		Version:      version,
@@ -51,23 +51,24 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Subscription: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Publish:      pluginapi.SchemaOf[settings.PublishOptions](),
 		Ceilings: []core.Capabilities{
-			acknowledged(core.AckSingle, address, true, core.OrderTotal),
-			acknowledged(core.AckSingle, address, false, core.OrderTotal),
-			{Address: address, Order: core.OrderTotal},
-			acknowledged(core.AckCumulative, address, true, core.OrderTotal),
+			acknowledged(qos0, core.AckSingle, true),
+			acknowledged(qos0, core.AckSingle, false),
+			qos0,
+			acknowledged(qos0, core.AckCumulative, true),
 		},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
-			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders,
+			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders, Drops: true,
 		},
 		Requests:   true,
 		LinkStates: true,
 	}
 }
 
-// acknowledged returns the capabilities of QoS 1 and 2 deliveries.
-func acknowledged(ack core.AckMode, address string, persistent bool, order core.OrderMode) core.Capabilities {
-	c := core.Capabilities{Ack: ack, Address: address, Order: order}
+// acknowledged returns the capabilities of QoS 1 and 2 deliveries, given those of QoS 0.
+func acknowledged(qos0 core.Capabilities, ack core.AckMode, persistent bool) core.Capabilities {
+	c := qos0
+	c.Ack = ack
 	if persistent {
 		c.Unsettled = core.UnsettledOnResume
 	}

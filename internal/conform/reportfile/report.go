@@ -73,6 +73,9 @@ type Profile struct {
 	Overcounts    bool   `json:"overcounts,omitempty"`     // the count includes deliveries left unsettled at a graceful shutdown
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many deliveries
 	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
+
+	Exclusive      bool `json:"exclusive,omitempty"`       // no other consumer competes for the messages
+	ContinuesCount bool `json:"continues_count,omitempty"` // the count continues from the retry count header
 }
 
 // Publishing holds the destination's capabilities.
@@ -86,6 +89,7 @@ type Publishing struct {
 	HeaderOrder bool            `json:"header_order,omitempty"`
 	MaxBytes    int64           `json:"max_bytes,omitempty"`
 	MaxHeaders  int             `json:"max_headers,omitempty"`
+	Drops       bool            `json:"drops,omitempty"` // a confirmed message can be discarded when a consumer falls behind
 }
 
 // Run holds the timing and totals of a run.
@@ -143,6 +147,7 @@ func newProfile(c *core.Capabilities) Profile {
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: core.Duration(c.MaxDelay), MaxHold: core.Duration(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, Address: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable, Order: c.Order,
 		Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
+		Exclusive: c.Exclusive, ContinuesCount: c.ContinuesCount,
 	}
 }
 
@@ -152,7 +157,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 	}
 	return &Publishing{
 		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
-		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders,
+		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders, Drops: p.Drops,
 	}
 }
 

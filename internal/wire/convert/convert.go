@@ -64,9 +64,11 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 		Order:     transportpb.OrderMode(c.Order),
 		Rewinds:   c.Rewinds,
 
-		Overcounts:    c.Overcounts,
-		MaxDeliveries: c.MaxDeliveries,
-		FansOut:       c.FansOut,
+		Overcounts:     c.Overcounts,
+		MaxDeliveries:  c.MaxDeliveries,
+		FansOut:        c.FansOut,
+		Exclusive:      c.Exclusive,
+		ContinuesCount: c.ContinuesCount,
 	}
 }
 
@@ -87,9 +89,11 @@ func ToCapabilities(p *transportpb.Capabilities) core.Capabilities {
 		Order:     knownEnum(p.GetOrder(), core.OrderTotal),
 		Rewinds:   p.GetRewinds(),
 
-		Overcounts:    p.GetOvercounts(),
-		MaxDeliveries: p.GetMaxDeliveries(),
-		FansOut:       p.GetFansOut(),
+		Overcounts:     p.GetOvercounts(),
+		MaxDeliveries:  p.GetMaxDeliveries(),
+		FansOut:        p.GetFansOut(),
+		Exclusive:      p.GetExclusive(),
+		ContinuesCount: p.GetContinuesCount(),
 	}
 }
 
@@ -129,6 +133,7 @@ func FromPublishing(p core.Publishing) *transportpb.Publishing {
 		MaxHeaders:  clampInt32(p.MaxHeaders),
 		Repeats:     p.Repeats,
 		HeaderOrder: p.HeaderOrder,
+		Drops:       p.Drops,
 	}
 }
 
@@ -144,6 +149,7 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 		MaxHeaders:  int(p.GetMaxHeaders()),
 		Repeats:     p.GetRepeats(),
 		HeaderOrder: p.GetHeaderOrder(),
+		Drops:       p.GetDrops(),
 	}
 }
 

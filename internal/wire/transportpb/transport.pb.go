@@ -1119,9 +1119,14 @@ type Capabilities struct {
 	// The source discards a message after this many deliveries; 0 = no limit.
 	MaxDeliveries uint32 `protobuf:"varint,15,opt,name=max_deliveries,json=maxDeliveries,proto3" json:"max_deliveries,omitempty"`
 	// A republished copy would also reach other consumer groups.
-	FansOut       bool `protobuf:"varint,16,opt,name=fans_out,json=fansOut,proto3" json:"fans_out,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FansOut bool `protobuf:"varint,16,opt,name=fans_out,json=fansOut,proto3" json:"fans_out,omitempty"`
+	// No other consumer competes for this subscription's messages. The host reads
+	// it from Inspect.
+	Exclusive bool `protobuf:"varint,17,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
+	// The delivery count continues from the message's retry count header.
+	ContinuesCount bool `protobuf:"varint,18,opt,name=continues_count,json=continuesCount,proto3" json:"continues_count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Capabilities) Reset() {
@@ -1266,6 +1271,20 @@ func (x *Capabilities) GetFansOut() bool {
 	return false
 }
 
+func (x *Capabilities) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
+}
+
+func (x *Capabilities) GetContinuesCount() bool {
+	if x != nil {
+		return x.ContinuesCount
+	}
+	return false
+}
+
 // Publishing describes the capabilities of a destination.
 type Publishing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1286,7 +1305,10 @@ type Publishing struct {
 	// Header names may repeat.
 	Repeats bool `protobuf:"varint,8,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// Headers with different names keep their order.
-	HeaderOrder   bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
+	HeaderOrder bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
+	// A confirmed message can be discarded when a consumer falls behind. In
+	// DescribeResponse, it applies to every destination.
+	Drops         bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1380,6 +1402,13 @@ func (x *Publishing) GetRepeats() bool {
 func (x *Publishing) GetHeaderOrder() bool {
 	if x != nil {
 		return x.HeaderOrder
+	}
+	return false
+}
+
+func (x *Publishing) GetDrops() bool {
+	if x != nil {
+		return x.Drops
 	}
 	return false
 }
@@ -4679,7 +4708,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aMessage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\aheaders\x18\x02 \x03(\v2\x1e.longshore.transport.v1.HeaderR\aheaders\x12\x18\n" +
-	"\apayload\x18\x03 \x01(\fR\apayload\"\x8d\x05\n" +
+	"\apayload\x18\x03 \x01(\fR\apayload\"\xd4\x05\n" +
 	"\fCapabilities\x121\n" +
 	"\x03ack\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.AckModeR\x03ack\x12=\n" +
 	"\arequeue\x18\x02 \x01(\x0e2#.longshore.transport.v1.RequeueModeR\arequeue\x12\x1b\n" +
@@ -4699,7 +4728,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"overcounts\x18\x0e \x01(\bR\n" +
 	"overcounts\x12%\n" +
 	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
-	"\bfans_out\x18\x10 \x01(\bR\afansOut\"\xf4\x02\n" +
+	"\bfans_out\x18\x10 \x01(\bR\afansOut\x12\x1c\n" +
+	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
+	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\x8a\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -4711,7 +4742,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\vmax_headers\x18\a \x01(\x05R\n" +
 	"maxHeaders\x12\x18\n" +
 	"\arepeats\x18\b \x01(\bR\arepeats\x12!\n" +
-	"\fheader_order\x18\t \x01(\bR\vheaderOrder\"L\n" +
+	"\fheader_order\x18\t \x01(\bR\vheaderOrder\x12\x14\n" +
+	"\x05drops\x18\n" +
+	" \x01(\bR\x05drops\"L\n" +
 	"\n" +
 	"Diagnostic\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
