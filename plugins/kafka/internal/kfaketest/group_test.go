@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kfaketest
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// Without the void, the old owner's host would go on to handle its prefetched records while the
+// new owner handles them too.
+func TestRebalanceVoidsTheDeliveriesOfTheMovedPartitionOnly(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.produce(0, "unacked")
+	c.produce(1, "unacked")
+	first := c.join()
+	first.expect("unacked")
+	first.expect("unacked")
+
+	moved := c.join().expect("unacked").Scope
+	c.produce(0, "later")
+	c.produce(1, "later")
+	if first.expect("later").Scope == moved {
+		t.Errorf("the first member still reads %s", moved)
+	}
+	if diff := cmp.Diff(first.voids, []pluginapi.Void{{Scope: moved, Returns: true}}); diff != "" {
+		t.Errorf("voids (-got +want):\n%s", diff)
+	}
+}
+
+func TestEvictedMemberVoidsItsDeliveriesBeforeItReadsThemAgain(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.produce(0, "unacked")
+	m := c.join()
+	scope := m.expect("unacked").Scope
+
+	groups, err := c.admin.DescribeGroups(c.ctx, group)
+	c.must(err)
+	left, err := c.admin.LeaveGroup(c.ctx, kadm.LeaveGroup(group).InstanceIDs(*groups[group].Members[0].InstanceID))
+	c.must(err)
+	c.must(left.Error())
+	m.expect("unacked")
+	if diff := cmp.Diff(m.voids, []pluginapi.Void{{Scope: scope, Returns: true}}); diff != "" {
+		t.Errorf("voids (-got +want):\n%s", diff)
+	}
+}
