@@ -4,14 +4,12 @@
 package main
 
 import (
-	"runtime"
-
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/gctune"
 	"github.com/longshore-go/longshore/plugins/rabbitmq"
 )
 
 func main() {
-	// The live heap is small, so the collector would run constantly without this untouched block.
-	defer runtime.KeepAlive(make([]byte, 16<<20))
+	defer gctune.AddBallast()()
 	pluginapi.Serve(rabbitmq.New())
 }
