@@ -13,12 +13,8 @@ func RedactURL(text string) string {
 		return text
 	}
 	from += len(separator)
-	end := len(text)
-	if i := strings.IndexAny(text[from:], "/?#"); i >= 0 && !strings.Contains(text[from+i:], "@") {
-		end = from + i
-	}
-	at := strings.LastIndexByte(text[from:end], '@')
-	colon := strings.IndexByte(text[from:end], ':')
+	at := strings.LastIndexByte(text[from:], '@')
+	colon := strings.IndexByte(text[from:], ':')
 	if at < 0 || colon < 0 || colon > at {
 		return text
 	}

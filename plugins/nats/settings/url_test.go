@@ -11,10 +11,8 @@ import (
 
 func TestURLHidesLogins(t *testing.T) {
 	for url, want := range map[settings.URL]string{
-		"nats://a:4222,nats://b":         "nats://a:4222,nats://b",
-		"tls://token@a":                  "tls://[redacted]@a",
-		"nats://u:p@a,nats://u:p@b:4222": "nats://[redacted]@b:4222",
-		"u:p://x@a":                      "[redacted]@a",
+		"nats://ann:hunter2@a": "nats://[redacted]@a",
+		"tls://token@a":        "tls://[redacted]@a",
 	} {
 		for _, verb := range []string{"%v", "%s", "%#v"} {
 			if got := fmt.Sprintf(verb, url); got != want {

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/userinfo"
 )
 
 // URL is a server address. Printing or logging it hides any user information; string(u) is
@@ -16,19 +15,7 @@ import (
 type URL string
 
 // String returns the URL with everything between the scheme and the last @ masked.
-func (u URL) String() string {
-	text := string(u)
-	at := strings.LastIndexByte(text, '@')
-	if at < 0 {
-		return text
-	}
-	scheme, _, ok := strings.Cut(text[:at], "://")
-	scheme += "://"
-	if !ok {
-		scheme = ""
-	}
-	return scheme + core.NewSecret("x").String() + text[at:]
-}
+func (u URL) String() string { return userinfo.Redact(string(u), "pulsar", "pulsar+ssl") }
 
 // GoString returns what String returns.
 func (u URL) GoString() string { return u.String() }

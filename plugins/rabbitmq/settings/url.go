@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/userinfo"
 )
 
 // URL is a list of servers. Printing or logging it hides any user information; string(u) is
@@ -16,19 +15,7 @@ import (
 type URL string
 
 // String returns the URL with everything between the scheme and the last @ masked.
-func (u URL) String() string {
-	text := string(u)
-	at := strings.LastIndexByte(text, '@')
-	if at < 0 {
-		return text
-	}
-	scheme, _, _ := strings.Cut(text, "://")
-	scheme += "://"
-	if scheme != "amqp://" && scheme != "amqps://" {
-		scheme = ""
-	}
-	return scheme + core.NewSecret("x").String() + text[at:]
-}
+func (u URL) String() string { return userinfo.Redact(string(u), "amqp", "amqps") }
 
 // GoString returns what String returns.
 func (u URL) GoString() string { return u.String() }
