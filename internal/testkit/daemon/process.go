@@ -26,20 +26,27 @@ type Process struct {
 	exited  chan struct{}
 }
 
-// Launch starts cmd, with its output going to a new file at logPath.
-func Launch(cmd *exec.Cmd, logPath string) (*Process, error) {
+// launch starts cmd, with its output going to a new file at logPath.
+func launch(cmd *exec.Cmd, logPath string) (*Process, error) {
 	out, err := os.Create(logPath)
 	if err != nil {
 		return nil, err
 	}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, childproc.Attributes()
+	var output io.Writer = out
+	if cmd.Stdout != nil {
+		output = io.MultiWriter(cmd.Stdout, out)
+	}
+	cmd.Stdout, cmd.Stderr = output, output
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = childproc.Attributes()
+	}
 	p := &Process{cmd: cmd, logPath: logPath, exited: make(chan struct{})}
 	started := make(chan error, 1)
 	go func() {
 		defer close(p.exited)
 		defer childproc.Pin()()
+		defer func() { _ = out.Close() }()
 		err := cmd.Start()
-		_ = out.Close() // the child has its own descriptor
 		started <- err
 		if err == nil {
 			_ = cmd.Wait() // a signal ends it, so the status does not matter
@@ -51,9 +58,9 @@ func Launch(cmd *exec.Cmd, logPath string) (*Process, error) {
 	return p, nil
 }
 
-// Await calls ready until it returns nil. If the process exits or time runs out first,
-// Await kills it and returns an error with its log.
-func (p *Process) Await(ready func(context.Context) error) error {
+// await calls ready until it returns nil. If the process exits or time runs out first,
+// await kills it and returns an error with its log.
+func (p *Process) await(ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	retry := time.NewTicker(25 * time.Millisecond)
@@ -92,9 +99,14 @@ func (p *Process) Log() string {
 	return string(text)
 }
 
+// Signal sends a signal to the process, unless it has exited.
+func (p *Process) Signal(sig syscall.Signal) {
+	_ = p.cmd.Process.Signal(sig) // fails only if the process has already exited
+}
+
 // Stop sends SIGTERM and waits for the process to exit.
 func (p *Process) Stop() error {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
+	p.Signal(syscall.SIGTERM)
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
@@ -109,7 +121,7 @@ func (p *Process) Stop() error {
 // Kill sends SIGKILL and waits for the process to exit. A nil Process ignores it.
 func (p *Process) Kill() {
 	if p != nil {
-		_ = p.cmd.Process.Kill() // fails only if the process has already exited
+		p.Signal(syscall.SIGKILL)
 		<-p.exited
 	}
 }

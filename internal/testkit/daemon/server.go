@@ -1,26 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package daemon runs brokers for tests, each on loopback ports and in a directory of its own.
+// Package daemon runs brokers and databases for tests, each on loopback ports and in a
+// directory of its own.
 package daemon
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// Setup prepares one kind of broker. It writes the configuration to s.Dir, and sets
-// s.URL, s.Command and s.Ready.
+// Setup prepares one kind of server. It writes the configuration to s.Dir, and sets
+// s.Command, s.Ready and usually s.URL.
+//
+// If the command sets Stdout, that writer gets a copy of both output streams. If it sets
+// SysProcAttr, it must start from childproc.Attributes.
 type Setup func(s *Server) error
 
-// Server is a broker that keeps its ports and its data across restarts.
+// Server is a server program that keeps its ports and its data across restarts.
 type Server struct {
 	Dir     string
 	URL     string                      // the value for the transport's url or brokers setting
@@ -33,7 +39,7 @@ type Server struct {
 
 // New prepares a server and starts it. The caller must call Close.
 func New(setup Setup) (*Server, error) {
-	dir, err := TempDir()
+	dir, err := tempDir()
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +87,30 @@ func (s *Server) OnClose(f func() error) { s.cleanups = append(s.cleanups, f) }
 // Start runs the server and waits until it is ready. Call it after Process.Stop or
 // Process.Kill to restart the server.
 func (s *Server) Start() error {
-	p, err := Launch(s.Command(), filepath.Join(s.Dir, "server.log"))
+	p, err := launch(s.Command(), s.logPath())
 	if err != nil {
 		return err
 	}
 	s.Process = p
-	return p.Await(s.Ready)
+	return p.await(s.Ready)
+}
+
+func (s *Server) logPath() string { return filepath.Join(s.Dir, "server.log") }
+
+// Output returns all output of the latest run.
+func (s *Server) Output() string {
+	text, _ := os.ReadFile(s.logPath()) // a missing file means no output
+	return string(text)
+}
+
+// HasLogged returns a function for s.Ready that succeeds once the output contains text.
+func (s *Server) HasLogged(text string) func(context.Context) error {
+	return func(context.Context) error {
+		if !strings.Contains(s.Output(), text) {
+			return fmt.Errorf("it has not logged %q", text)
+		}
+		return nil
+	}
 }
 
 // Close kills the server and deletes its directory.

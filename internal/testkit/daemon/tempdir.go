@@ -11,9 +11,9 @@ import (
 	"syscall"
 )
 
-// TempDir creates a broker directory whose name includes this process's id. It also
+// tempDir creates a server directory whose name includes this process's id. It also
 // removes directories that killed processes left behind.
-func TempDir() (string, error) {
+func tempDir() (string, error) {
 	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-broker-*-*")) // fails only for an invalid pattern
 	for _, dir := range old {
 		if ownerPID(dir).hasExited() {

@@ -16,7 +16,7 @@ public class Launcher {
                     .build()
                     .start()
                     .join();
-            System.out.println("ready");
+            System.out.println("HiveMQ is ready");
             System.in.read();
         } catch (Exception e) {
             e.printStackTrace();

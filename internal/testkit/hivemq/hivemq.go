@@ -6,22 +6,15 @@
 package hivemq
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
-
-// startTimeout limits the broker's startup. It is long enough for a busy machine.
-const startTimeout = 5 * time.Minute
 
 // config is the template of config.xml. It overrides HiveMQ's defaults of listening on
 // all interfaces and sending usage statistics.
@@ -50,59 +43,38 @@ type Broker struct {
 // Start starts a broker on loopback and stops it when the test ends.
 func Start(tb testing.TB) Broker {
 	tb.Helper()
+	var b Broker
+	daemon.Start(tb, b.setup)
+	return b
+}
+
+func (b *Broker) setup(s *daemon.Server) error {
 	root, err := programtest.ModuleRoot()
 	if err != nil {
-		tb.Fatal(err)
+		return err
 	}
 	jars, err := programtest.Install("jars.sh", "hivemq")
 	if err != nil {
-		tb.Fatal(err)
+		return err
 	}
-	dir, tcp, ws := tb.TempDir(), freeport.Hold(tb), freeport.Hold(tb)
-	if err := os.WriteFile(filepath.Join(dir, "config.xml"), fmt.Appendf(nil, config, tcp, ws), 0o600); err != nil {
-		tb.Fatal(err)
+	tcp, err := s.Port()
+	if err != nil {
+		return err
 	}
-	cmd := exec.Command("java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir="+dir,
-		"-cp", jars+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), dir)
-	cmd.Dir = dir
-	run(tb, cmd)
-	return Broker{fmt.Sprintf("127.0.0.1:%d", tcp), fmt.Sprintf("ws://127.0.0.1:%d/mqtt", ws)}
-}
-
-func run(tb testing.TB, cmd *exec.Cmd) {
-	tb.Helper()
-	_, inErr := cmd.StdinPipe() // the launcher exits when its stdin closes, so it cannot outlive the test process
-	stdout, outErr := cmd.StdoutPipe()
-	cmd.Stderr = cmd.Stdout
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		tb.Fatalf("start HiveMQ: %v; run make needs", err)
+	ws, err := s.Port()
+	if err != nil {
+		return err
 	}
-	var output strings.Builder
-	ready, exited := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(exited)
-		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			output.WriteString(lines.Text() + "\n")
-			if lines.Text() == "ready" {
-				close(ready)
-			}
-		}
-		_ = cmd.Wait() // the process is killed, so its exit status does not matter
-	}()
-	tb.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-exited
-		if tb.Failed() {
-			tb.Logf("HiveMQ's output:\n%s", &output)
-		}
-	})
-	timeout := time.NewTimer(startTimeout)
-	defer timeout.Stop()
-	select {
-	case <-ready:
-	case <-exited:
-		tb.Fatal("HiveMQ exited at startup; run make needs")
-	case <-timeout.C:
-		tb.Fatalf("HiveMQ did not start within %v", startTimeout)
+	b.Address = fmt.Sprintf("127.0.0.1:%d", tcp)
+	b.WebSocketURL = fmt.Sprintf("ws://127.0.0.1:%d/mqtt", ws)
+	if err := os.WriteFile(filepath.Join(s.Dir, "config.xml"), fmt.Appendf(nil, config, tcp, ws), 0o600); err != nil {
+		return err
 	}
+	cmd := exec.Command("java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir="+s.Dir,
+		"-cp", jars+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), s.Dir)
+	cmd.Dir = s.Dir
+	s.Command = func() *exec.Cmd { return cmd } // the broker is never restarted
+	s.Ready = s.HasLogged("HiveMQ is ready")
+	_, err = cmd.StdinPipe() // the launcher exits when its stdin closes, so it cannot outlive the test process
+	return err
 }

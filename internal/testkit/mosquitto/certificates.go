@@ -21,7 +21,7 @@ type certificates struct {
 // broker reads them when it starts.
 func (b *Broker) RenewCertificates() {
 	b.tb.Helper()
-	path := func(name string) string { return filepath.Join(b.dir, name+".pem") }
+	path := func(name string) string { return filepath.Join(b.server.Dir, name+".pem") }
 	c := &certificates{
 		ca: path("ca"), server: path("server"), serverKey: path("server-key"), client: path("client"), clientKey: path("client-key"),
 	}

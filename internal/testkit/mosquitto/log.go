@@ -5,8 +5,7 @@
 package mosquitto
 
 import (
-	"bufio"
-	"io"
+	"bytes"
 	"slices"
 	"strings"
 	"sync"
@@ -18,41 +17,41 @@ import (
 
 // log collects the output of one broker process.
 type log struct {
-	tb      testing.TB
+	tb     testing.TB
+	exited <-chan struct{} // closed once the process has exited and all its lines are added; nil on a shared broker
+
 	mu      sync.Mutex
 	lines   []string
 	changed chan struct{} // closed and replaced on every change
-	ended   bool
+}
+
+// logWriter splits a broker's output into lines and adds them to a log.
+type logWriter struct {
+	log     *log
+	divert  func(line string) bool // if set, lines for which it returns true are not added
+	partial []byte                 // the start of a line that is not complete yet
 }
 
 func newLog(tb testing.TB) *log { return &log{tb: tb, changed: make(chan struct{})} }
 
-// readFrom adds the lines that it reads to the log, except those for which divert
-// returns true. divert may be nil.
-func (l *log) readFrom(from io.Reader, divert func(line string) bool) {
-	for lines := bufio.NewScanner(from); lines.Scan(); {
-		if line := lines.Text(); divert == nil || !divert(line) {
-			l.add(line)
+func (w *logWriter) Write(p []byte) (int, error) {
+	w.partial = append(w.partial, p...)
+	for {
+		line, rest, complete := bytes.Cut(w.partial, []byte("\n"))
+		if !complete {
+			return len(p), nil
+		}
+		w.partial = rest
+		if text := string(line); w.divert == nil || !w.divert(text) {
+			w.log.add(text)
 		}
 	}
-	_, _ = io.Copy(io.Discard, from) // keep draining after an overlong line, or the broker would block
 }
 
 func (l *log) add(line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, line)
-	l.wake()
-}
-
-func (l *log) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ended = true
-	l.wake()
-}
-
-func (l *log) wake() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
@@ -97,20 +96,23 @@ func (l *log) Await(n int, words ...string) []string {
 func (l *log) wait(n int, words ...string) bool {
 	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
+	exited := false
 	for seen, got := 0, 0; ; {
 		l.mu.Lock()
-		added, more, over := l.lines[seen:], l.changed, l.ended
+		added, more := l.lines[seen:], l.changed
 		l.mu.Unlock()
 		seen += len(added)
 		got += len(linesContaining(added, words))
 		if got >= n {
 			return true
 		}
-		if over {
+		if exited {
 			return false
 		}
 		select {
 		case <-more:
+		case <-l.exited:
+			exited = true // the last lines still need to be checked
 		case <-timer.C:
 			return false
 		}

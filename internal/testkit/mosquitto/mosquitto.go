@@ -8,7 +8,6 @@
 package mosquitto
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -22,8 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/childproc"
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -66,10 +64,8 @@ type Broker struct {
 
 	tb        testing.TB
 	config    Config
-	dir       string
+	server    *daemon.Server
 	port      int
-	exited    chan struct{}
-	cmd       *exec.Cmd
 	tls       *certificates
 	nameCount atomic.Int64 // counter for the names that uniqueName generates
 
@@ -81,14 +77,40 @@ type Broker struct {
 // not installed.
 func Start(tb testing.TB, c Config) *Broker {
 	tb.Helper()
-	b := &Broker{tb: tb, dir: tb.TempDir(), port: freeport.Hold(tb)}
-	b.Configure(c)
-	b.Start()
+	b := &Broker{tb: tb, config: c}
+	b.launch()
 	tb.Cleanup(func() {
-		b.kill()
+		if err := b.server.Close(); err != nil {
+			tb.Error(err)
+		}
 		b.logIfFailed()
 	})
 	return b
+}
+
+// launch starts the broker for the first time. The caller must close b.server.
+func (b *Broker) launch() {
+	b.tb.Helper()
+	program := findProgram(b.tb, "mosquitto")
+	_, err := daemon.New(func(s *daemon.Server) (err error) {
+		b.server = s
+		if b.port, err = s.Port(); err != nil {
+			return err
+		}
+		b.Configure(b.config)
+		s.Command = func() *exec.Cmd {
+			b.log = newLog(b.tb)
+			cmd := exec.Command(program, "-c", filepath.Join(s.Dir, "mosquitto.conf"))
+			cmd.Stdout = &logWriter{log: b.log, divert: b.divert}
+			return cmd
+		}
+		s.Ready = s.HasLogged(" running\n") // the end of "mosquitto version X running"
+		return nil
+	})
+	if err != nil {
+		b.tb.Fatal(err)
+	}
+	b.exited = b.server.Process.Exited()
 }
 
 // Configure sets the configuration for the next [Broker.Start].
@@ -117,7 +139,7 @@ func findProgram(tb testing.TB, name string) string {
 func (b *Broker) configLines() []string {
 	lines := []string{
 		fmt.Sprintf("listener %d 127.0.0.1", b.port),
-		"user root", // otherwise a broker started by root drops privileges and cannot read dir
+		"user root", // otherwise a broker started by root drops privileges and cannot read its directory
 		"log_dest stderr", "log_timestamp false",
 		fmt.Sprintf("persistence %t", b.config.Persistent),
 	}
@@ -125,7 +147,7 @@ func (b *Broker) configLines() []string {
 		lines = append(lines, "max_inflight_messages 0", "max_queued_messages 0")
 	}
 	if b.config.Persistent {
-		lines = append(lines, "persistence_location "+b.dir+"/")
+		lines = append(lines, "persistence_location "+b.server.Dir+"/")
 	}
 	for _, kind := range b.logTypes() {
 		lines = append(lines, "log_type "+kind)
@@ -156,7 +178,7 @@ func (b *Broker) logTypes() []string {
 func (b *Broker) writePasswords() string {
 	users := map[string]string{kitUser: kitPassword}
 	maps.Copy(users, b.config.Users)
-	path := filepath.Join(b.dir, "passwords")
+	path := filepath.Join(b.server.Dir, "passwords")
 	args := []string{"-c", "-b", path}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		if out, err := exec.Command(findProgram(b.tb, "mosquitto_passwd"), append(args, name, users[name])...).CombinedOutput(); err != nil {
@@ -169,7 +191,7 @@ func (b *Broker) writePasswords() string {
 
 func (b *Broker) writeFile(name string, lines ...string) (path string) {
 	b.tb.Helper()
-	path = filepath.Join(b.dir, name)
+	path = filepath.Join(b.server.Dir, name)
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
 		b.tb.Fatal(err)
 	}
@@ -179,33 +201,10 @@ func (b *Broker) writeFile(name string, lines ...string) (path string) {
 // Start restarts a stopped broker with the same port and directory.
 func (b *Broker) Start() {
 	b.tb.Helper()
-	b.log = newLog(b.tb)
-	cmd := exec.Command(findProgram(b.tb, "mosquitto"), "-c", filepath.Join(b.dir, "mosquitto.conf"))
-	cmd.SysProcAttr = childproc.Attributes()
-	stderr, err := cmd.StderrPipe()
-	if err != nil {
+	if err := b.server.Start(); err != nil {
 		b.tb.Fatal(err)
 	}
-	started, ended := make(chan error, 1), make(chan struct{})
-	brokerLog := b.log
-	go func() {
-		defer close(ended)
-		defer childproc.Pin()()
-		err := cmd.Start()
-		started <- err
-		if err == nil {
-			brokerLog.readFrom(stderr, b.divert)
-			_ = cmd.Wait() // a signal ends it, so the status does not matter
-		}
-		brokerLog.end()
-	}()
-	if err := <-started; err != nil {
-		b.tb.Fatalf("start the broker: %v", err)
-	}
-	b.cmd, b.exited = cmd, ended
-	if !b.wait(1, "mosquitto version", "running") {
-		b.tb.Fatalf("the broker did not start:\n%s", b.log)
-	}
+	b.exited = b.server.Process.Exited()
 }
 
 // Stop shuts the broker down cleanly and waits for it to exit. It repeats the signal,
@@ -216,23 +215,16 @@ func (b *Broker) Stop() {
 	defer timer.Stop()
 	defer retry.Stop()
 	for {
-		if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			b.tb.Fatalf("signal the broker: %v", err)
-		}
+		b.server.Process.Signal(syscall.SIGTERM)
 		select {
 		case <-b.exited:
 			return
 		case <-retry.C:
 		case <-timer.C:
-			_ = b.cmd.Process.Kill()
+			b.server.Process.Kill()
 			b.tb.Fatalf("the broker did not exit:\n%s", b.log)
 		}
 	}
-}
-
-func (b *Broker) kill() {
-	_ = b.cmd.Process.Kill() // fails only if the process has already exited
-	<-b.exited
 }
 
 func (b *Broker) logIfFailed() {

@@ -6,13 +6,10 @@ package mosquitto
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
 // namespacePrefix is the prefix of each test's topics and client ids on a shared broker.
@@ -21,11 +18,10 @@ const namespacePrefix = "test-"
 // Shared is one broker with Mosquitto's default limits for all tests of a package.
 // The zero value is ready to use. TestMain must call Close.
 type Shared struct {
-	start   sync.Once
-	broker  *Broker
-	release func() error // frees the port
-	tests   atomic.Int64
-	logs    sync.Map // each test's *log, by the test's prefix
+	start  sync.Once
+	broker *Broker
+	tests  atomic.Int64
+	logs   sync.Map // each test's *log, by the test's prefix
 }
 
 // For returns a test's view of the broker, which is started on first use. The view
@@ -51,18 +47,10 @@ func (s *Shared) For(tb testing.TB) *Broker {
 
 func (s *Shared) launch(tb testing.TB) {
 	tb.Helper()
-	b := &Broker{tb: tb, divert: s.divert}
-	var err error
-	if b.port, s.release, err = freeport.Reserve(); err != nil {
-		tb.Fatal(err)
-	}
-	if b.dir, err = os.MkdirTemp("", "mosquitto"); err != nil {
-		tb.Fatal(err)
-	}
-	defer func() { _ = os.RemoveAll(b.dir) }() // the directory holds only the configuration, which the broker reads at startup
 	// Nagle's algorithm would add 40 ms to many round trips.
-	b.Configure(Config{DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}})
-	b.Start()
+	c := Config{DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}}
+	b := &Broker{tb: tb, config: c, divert: s.divert}
+	b.launch()
 	s.broker = b
 }
 
@@ -81,8 +69,7 @@ func (s *Shared) divert(line string) bool {
 // Close stops the broker if it was started.
 func (s *Shared) Close() {
 	if s.broker != nil {
-		s.broker.kill()
-		_ = s.release()
+		_ = s.broker.server.Close() // the next run removes a directory that is left
 	}
 }
 

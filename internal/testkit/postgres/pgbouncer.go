@@ -5,13 +5,16 @@
 package postgres
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
 // bouncerConfig is the template of PgBouncer's configuration. server_round_robin moves
@@ -33,27 +36,23 @@ server_round_robin = 1
 func (s *Shared) PgBouncer(tb testing.TB) string {
 	tb.Helper()
 	direct := s.Database(tb)
-	port, release, err := freeport.Reserve()
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { _ = release() })
-	config := filepath.Join(s.server.dir, fmt.Sprintf("pgbouncer-%d.ini", port))
-	if err := os.WriteFile(config, fmt.Appendf(nil, bouncerConfig, s.server.port, port), 0o600); err != nil {
-		tb.Fatal(err)
-	}
-	if os.Getuid() == 0 {
-		if err := os.Chown(config, nobodyUID, nobodyUID); err != nil {
-			tb.Fatal(err)
+	bouncer := daemon.Start(tb, func(d *daemon.Server) error {
+		program, err := findProgram("pgbouncer")
+		if err != nil {
+			return err
 		}
-	}
-	cmd := s.server.command(tb, "pgbouncer", config)
-	exited := s.server.launch(tb, cmd)
-	tb.Cleanup(func() {
-		_ = cmd.Process.Kill() // fails only if the process has already exited
-		<-exited
+		port, err := d.Port()
+		if err != nil {
+			return err
+		}
+		config := filepath.Join(d.Dir, "pgbouncer.ini")
+		if err := os.WriteFile(config, fmt.Appendf(nil, bouncerConfig, s.server.port, port), 0o600); err != nil {
+			return err
+		}
+		d.URL = strings.Replace(direct, fmt.Sprintf(":%d/", s.server.port), fmt.Sprintf(":%d/", port), 1)
+		d.Command = func() *exec.Cmd { return command(d.Dir, program, config) }
+		d.Ready = func(ctx context.Context) error { return execSQL(ctx, d.URL, "SELECT") }
+		return errors.Join(chownForServer(d.Dir), chownForServer(config))
 	})
-	url := strings.Replace(direct, fmt.Sprintf(":%d/", s.server.port), fmt.Sprintf(":%d/", port), 1)
-	s.server.awaitReady(tb, url)
-	return url
+	return bouncer.URL
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/internal/childproc"
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -34,12 +34,9 @@ const nobodyUID = 65534
 // Server is a PostgreSQL server. The superuser "postgres" needs no password, but other
 // roles do.
 type Server struct {
-	dir       string
+	daemon    *daemon.Server
 	port      int
-	release   func() error // frees the port
 	settings  []string
-	process   *exec.Cmd
-	exited    chan struct{}
 	databases atomic.Int64
 }
 
@@ -47,122 +44,85 @@ type Server struct {
 func New(tb testing.TB, settings ...string) *Server {
 	tb.Helper()
 	s := &Server{settings: settings}
-	tb.Cleanup(s.close)
-	s.create(tb)
+	s.daemon = daemon.Start(tb, s.setup)
+	tb.Cleanup(s.Stop) // runs before daemon's SIGKILL, which would leave shared memory behind
 	return s
 }
 
-func (s *Server) create(tb testing.TB) {
-	tb.Helper()
-	var err error
-	if s.port, s.release, err = freeport.Reserve(); err != nil {
-		tb.Fatal(err)
-	}
-	if s.dir, err = os.MkdirTemp("", "postgres"); err == nil && os.Getuid() == 0 {
-		err = os.Chown(s.dir, nobodyUID, nobodyUID)
-	}
+func (s *Server) setup(d *daemon.Server) error {
+	initdb, err := findProgram("initdb")
 	if err != nil {
-		tb.Fatal(err)
+		return err
 	}
-	if out, err := s.command(tb, "initdb", "-D", "data", "-U", "postgres", "-E", "UTF8", "--no-locale", "--no-sync").CombinedOutput(); err != nil {
-		tb.Fatalf("initdb: %v\n%s", err, out)
+	postgres, err := findProgram("postgres")
+	if err != nil {
+		return err
 	}
+	if s.port, err = d.Port(); err != nil {
+		return err
+	}
+	if err := chownForServer(d.Dir); err != nil {
+		return err
+	}
+	if out, err := command(d.Dir, initdb, "-D", "data", "-U", "postgres", "-E", "UTF8", "--no-locale", "--no-sync").CombinedOutput(); err != nil {
+		return fmt.Errorf("initdb: %w\n%s", err, out)
+	}
+	args := []string{"-D", "data", "-p", strconv.Itoa(s.port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="}
+	for _, setting := range s.settings {
+		args = append(args, "-c", setting)
+	}
+	d.Command = func() *exec.Cmd { return command(d.Dir, postgres, args...) }
+	d.Ready = func(ctx context.Context) error { return execSQL(ctx, s.URL("postgres"), "SELECT") }
 	const access = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
-	if err := os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(access), 0o600); err != nil {
-		tb.Fatal(err)
-	}
-	s.Start(tb)
+	return os.WriteFile(filepath.Join(d.Dir, "data", "pg_hba.conf"), []byte(access), 0o600)
 }
 
-// command returns a command that runs a program found on PATH or in Debian's
-// directories.
-func (s *Server) command(tb testing.TB, program string, args ...string) *exec.Cmd {
-	tb.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // fails only for an invalid pattern
-		found = slices.Concat([]string{"/usr/sbin/" + program}, found)
-		if !exists(found[len(found)-1]) {
-			tb.Fatalf("%s is missing: run make needs", program)
+// findProgram returns the path of a program on PATH or in Debian's directories.
+func findProgram(name string) (string, error) {
+	versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name) // fails only for an invalid pattern
+	slices.Reverse(versions)                                          // newest first
+	for _, candidate := range slices.Concat([]string{name}, versions, []string{"/usr/sbin/" + name}) {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path, nil
 		}
-		path = found[len(found)-1]
 	}
+	return "", fmt.Errorf("%s is missing: run make needs", name)
+}
+
+// command returns a command that runs in dir, as nobody if the tests run as root.
+func command(dir, path string, args ...string) *exec.Cmd {
 	cmd := exec.Command(path, args...)
-	cmd.Dir, cmd.SysProcAttr = s.dir, childproc.Attributes()
+	cmd.Dir, cmd.SysProcAttr = dir, childproc.Attributes()
 	if os.Getuid() == 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}
 	}
 	return cmd
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
-// launch starts cmd with its output in a log file, and returns a channel that closes when it exits.
-func (s *Server) launch(tb testing.TB, cmd *exec.Cmd) chan struct{} {
-	tb.Helper()
-	log, err := os.OpenFile(filepath.Join(s.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		tb.Fatal(err)
+// chownForServer gives a file or directory to the user that the server runs as.
+func chownForServer(path string) error {
+	if os.Getuid() != 0 {
+		return nil
 	}
-	defer func() { _ = log.Close() }()
-	cmd.Stdout, cmd.Stderr = log, log
-	started, exited := make(chan error), make(chan struct{})
-	go func() {
-		defer close(exited)
-		defer childproc.Pin()()
-		started <- cmd.Start()
-		_ = cmd.Wait() // a signal ends the process, so its exit status does not matter
-	}()
-	if err := <-started; err != nil {
-		tb.Fatal(err)
-	}
-	return exited
+	return os.Chown(path, nobodyUID, nobodyUID)
 }
 
 // Start starts a stopped server, and waits until it accepts connections.
 func (s *Server) Start(tb testing.TB) {
 	tb.Helper()
-	args := []string{"-D", "data", "-p", strconv.Itoa(s.port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="}
-	for _, setting := range s.settings {
-		args = append(args, "-c", setting)
-	}
-	s.process = s.command(tb, "postgres", args...)
-	s.exited = s.launch(tb, s.process)
-	s.awaitReady(tb, s.URL("postgres"))
-}
-
-func (s *Server) awaitReady(tb testing.TB, url string) {
-	tb.Helper()
-	if !waittest.Within(waittest.Timeout, func() bool { return execSQL(url, "SELECT") == nil }) {
-		tb.Fatalf("%s does not answer:\n%s", url, s.Log())
+	if err := s.daemon.Start(); err != nil {
+		tb.Fatal(err)
 	}
 }
 
 // Stop ends the server without a checkpoint, like a crash.
 func (s *Server) Stop() {
-	if s.process != nil && s.process.Process != nil {
-		_ = s.process.Process.Signal(syscall.SIGQUIT) // fails only if the process has already exited
-		<-s.exited
-	}
-	s.process = nil
+	s.daemon.Process.Signal(syscall.SIGQUIT)
+	<-s.daemon.Process.Exited()
 }
 
-func (s *Server) close() {
-	s.Stop()
-	if s.release != nil {
-		_ = s.release()
-		_ = os.RemoveAll(s.dir)
-	}
-}
-
-// Log returns what the server has logged.
-func (s *Server) Log() string {
-	b, _ := os.ReadFile(filepath.Join(s.dir, "log")) // a missing file gives an empty log
-	return string(b)
-}
+// Log returns what the server has logged since it last started.
+func (s *Server) Log() string { return s.daemon.Output() }
 
 // URL returns the superuser's URL for a database.
 func (s *Server) URL(database string) string {
@@ -173,14 +133,14 @@ func (s *Server) URL(database string) string {
 func (s *Server) Database(tb testing.TB) string {
 	tb.Helper()
 	name := fmt.Sprint("test", s.databases.Add(1))
-	if err := execSQL(s.URL("postgres"), "CREATE DATABASE "+name+" TEMPLATE template0"); err != nil {
+	if err := execSQL(context.Background(), s.URL("postgres"), "CREATE DATABASE "+name+" TEMPLATE template0"); err != nil {
 		tb.Fatal(err)
 	}
 	return s.URL(name)
 }
 
-func execSQL(url, sql string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
+func execSQL(ctx context.Context, url, sql string) error {
+	ctx, cancel := context.WithTimeout(ctx, waittest.Timeout)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
@@ -206,6 +166,7 @@ func Pool(tb testing.TB, url string) *pgxpool.Pool {
 type Shared struct {
 	start  sync.Once
 	server Server
+	err    error
 }
 
 // Database starts the server on first use, and returns the URL of a new, empty database.
@@ -213,10 +174,18 @@ func (s *Shared) Database(tb testing.TB) string {
 	tb.Helper()
 	s.start.Do(func() {
 		s.server.settings = []string{"fsync=off", "max_connections=300"}
-		s.server.create(tb)
+		s.server.daemon, s.err = daemon.New(s.server.setup)
 	})
+	if s.err != nil {
+		tb.Fatal(s.err)
+	}
 	return s.server.Database(tb)
 }
 
 // Close stops the server, if it was started.
-func (s *Shared) Close() { s.server.close() }
+func (s *Shared) Close() {
+	if s.server.daemon != nil {
+		s.server.Stop()
+		_ = s.server.daemon.Close() // the next run removes a directory that is left
+	}
+}

@@ -31,29 +31,9 @@ type Broker struct {
 // the test if Java or the jars are missing.
 func Start(tb testing.TB, c Config) *Broker {
 	tb.Helper()
-	s := testServer(tb, c)
-	if err := s.start(); err != nil {
-		tb.Fatal(err)
-	}
+	s := &server{config: c}
+	daemon.Start(tb, s.setup)
 	return &Broker{tb, s}
-}
-
-// testServer returns an unstarted server that ends with the test.
-func testServer(tb testing.TB, c Config) *server {
-	tb.Helper()
-	s, err := newServer(c, tb.TempDir())
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := s.close(); err != nil {
-			tb.Error(err)
-		}
-		if tb.Failed() {
-			tb.Logf("the broker's log:\n%s", s.process.Log())
-		}
-	})
-	return s
 }
 
 // Shared is one broker for all tests of a package, started on first use. The zero value
@@ -63,7 +43,6 @@ type Shared struct {
 
 	once sync.Once
 	s    *server
-	dir  string
 	err  error
 }
 
@@ -79,11 +58,8 @@ func (s *Shared) Run(m *testing.M) int {
 }
 
 func (s *Shared) close() {
-	if s.s != nil {
-		_ = s.s.close() // process exit frees the ports anyway
-	}
-	if s.dir != "" {
-		_ = os.RemoveAll(s.dir) // best effort: it is a temporary directory
+	if s.s != nil && s.err == nil {
+		_ = s.s.daemon.Close() // the next run removes a directory that is left
 	}
 }
 
@@ -91,12 +67,8 @@ func (s *Shared) close() {
 func (s *Shared) Broker(tb testing.TB) *Broker {
 	tb.Helper()
 	s.once.Do(func() {
-		if s.dir, s.err = daemon.TempDir(); s.err != nil {
-			return
-		}
-		if s.s, s.err = newServer(s.Config, s.dir); s.err == nil {
-			s.err = s.s.start()
-		}
+		s.s = &server{config: s.Config}
+		_, s.err = daemon.New(s.s.setup)
 	})
 	if s.err != nil {
 		tb.Fatal(s.err)
@@ -108,18 +80,18 @@ func (s *Shared) Broker(tb testing.TB) *Broker {
 // Unload a topic first to save them.
 func (b *Broker) Stop() {
 	b.tb.Helper()
-	if err := b.s.process.Stop(); err != nil {
+	if err := b.s.daemon.Process.Stop(); err != nil {
 		b.tb.Fatal(err)
 	}
 }
 
 // Kill kills the broker and waits for it to exit.
-func (b *Broker) Kill() { b.s.process.Kill() }
+func (b *Broker) Kill() { b.s.daemon.Process.Kill() }
 
 // Start restarts a stopped or killed broker with the same ports and directory.
 func (b *Broker) Start() {
 	b.tb.Helper()
-	if err := b.s.boot(); err != nil {
+	if err := b.s.daemon.Start(); err != nil {
 		b.tb.Fatal(err)
 	}
 }

@@ -8,49 +8,59 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
 // StartCluster starts ZooKeeper, a bookie (a BookKeeper storage server) and two
 // brokers.
 func StartCluster(tb testing.TB) (first, second *Broker) {
 	tb.Helper()
-	check := func(err error) {
-		if err != nil {
-			tb.Fatal(err)
-		}
-	}
-	zk := testServer(tb, Config{})
-	check(zk.reservePorts())
-	port := zk.servicePort
-	config := fmt.Appendf(nil, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nadmin.enableServer=false\nforceSync=no\n", zk.path("data"), port)
-	check(os.WriteFile(zk.path("zoo.cfg"), config, 0o600))
-	cmd, err := javaCommand(Config{}, zk.dir)
-	check(err)
-	cmd.Args = append(cmd.Args, "org.apache.zookeeper.server.ZooKeeperServerMain", zk.path("zoo.cfg"))
-	check(zk.launch(cmd))
-
-	metadata := fmt.Sprintf("zk:127.0.0.1:%d", port)
+	metadata := daemon.Start(tb, setupZooKeeper).URL
 	c := Config{Lines: []string{"metadataStoreUrl=" + metadata, "configurationMetadataStoreUrl=" + metadata}}
-	bookie := testServer(tb, c)
-	check(bookie.reservePorts())
-	cmd, err = bookie.command()
-	check(err)
-	cmd.Args = append(cmd.Args, "--no-broker", "--metadata-url", metadata)
-	check(bookie.launch(cmd))
-	waittest.Until(tb, "the bookie listens", func() bool {
-		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookiePort))
-		return err == nil && conn.Close() == nil
+	daemon.Start(tb, func(d *daemon.Server) error {
+		bookie := &server{config: c}
+		if err := bookie.prepare(d); err != nil {
+			return err
+		}
+		d.Ready = listensOn(bookie.bookiePort)
+		return setCommand(d, c, append(bookie.standaloneArgs(), "--no-broker", "--metadata-url", metadata)...)
 	})
 	start := func() *Broker {
-		s := testServer(tb, c)
-		s.brokerOnly = true
-		check(s.start())
+		s := &server{config: c, brokerOnly: true}
+		daemon.Start(tb, s.setup)
 		return &Broker{tb, s}
 	}
 	return start(), start()
+}
+
+// setupZooKeeper is a [daemon.Setup]. The URL has the form of Pulsar's metadataStoreUrl.
+func setupZooKeeper(d *daemon.Server) error {
+	port, err := d.Port()
+	if err != nil {
+		return err
+	}
+	const config = "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nadmin.enableServer=false\nforceSync=no\n"
+	file := filepath.Join(d.Dir, "zoo.cfg")
+	if err := os.WriteFile(file, fmt.Appendf(nil, config, filepath.Join(d.Dir, "data"), port), 0o600); err != nil {
+		return err
+	}
+	d.URL = fmt.Sprintf("zk:127.0.0.1:%d", port)
+	d.Ready = listensOn(port)
+	return setCommand(d, Config{}, "org.apache.zookeeper.server.ZooKeeperServerMain", file)
+}
+
+// listensOn returns a readiness check that connects to a port on loopback.
+func listensOn(port int) func(context.Context) error {
+	return func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
 }
 
 // createDefaults creates the cluster, tenant and default namespace, which only a

@@ -18,6 +18,9 @@ import (
 //go:embed pom.xml
 var pom []byte
 
+//go:embed log4j2.xml
+var logConfig []byte
+
 const installHint = "run make needs"
 
 // cacheDir returns the directory that tools/pulsar.sh fills. It holds the jars of
@@ -39,9 +42,9 @@ func cacheDir() (string, error) {
 	return dir, nil
 }
 
-// javaCommand returns a java command with Pulsar's class path and JVM flags. The caller
-// appends the main class and its arguments.
-func javaCommand(c Config, dir string) (*exec.Cmd, error) {
+// javaCommand returns a function that creates a java command with Pulsar's class path and JVM
+// flags. It writes the logging configuration to dir. main is the main class and its arguments.
+func javaCommand(c Config, dir string, main ...string) (func() *exec.Cmd, error) {
 	program, err := exec.LookPath("java")
 	if err != nil {
 		return nil, errors.New("java is missing: " + installHint)
@@ -65,8 +68,13 @@ func javaCommand(c Config, dir string) (*exec.Cmd, error) {
 	// A killed JVM leaves temporary files behind. Put them in dir, which is removed
 	// afterwards.
 	args = append(args, "-Djava.io.tmpdir="+dir)
-	args = append(args, "-Dlog4j.configurationFile="+filepath.Join(dir, "log4j2.xml"), "-cp", strings.Join(jars, ":"))
-	return exec.Command(program, args...), nil
+	logFile := filepath.Join(dir, "log4j2.xml")
+	if err := os.WriteFile(logFile, logConfig, 0o600); err != nil {
+		return nil, err
+	}
+	args = append(args, "-Dlog4j.configurationFile="+logFile, "-cp", strings.Join(jars, ":"))
+	args = append(args, main...)
+	return func() *exec.Cmd { return exec.Command(program, args...) }, nil
 }
 
 // jvmFlags apply to every broker. Pulsar and its libraries need reflective access to
@@ -85,12 +93,11 @@ var lightJVMFlags = []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX
 // RunJava runs a Java source file with Pulsar's jars on the class path.
 func RunJava(tb testing.TB, source string, args ...string) {
 	tb.Helper()
-	cmd, err := javaCommand(Config{}, testServer(tb, Config{}).dir)
+	command, err := javaCommand(Config{}, tb.TempDir(), append([]string{source}, args...)...)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	cmd.Args = append(append(cmd.Args, source), args...)
-	if out, err := cmd.CombinedOutput(); err != nil {
+	if out, err := command().CombinedOutput(); err != nil {
 		tb.Fatalf("run %s: %v\n%s", source, err, out)
 	}
 }

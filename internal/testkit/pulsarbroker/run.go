@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
@@ -16,20 +15,13 @@ import (
 // Run runs a broker outside a test, until ctx ends. Once the broker is ready, Run
 // prints its service URL and admin URL to out, one per line.
 func Run(ctx context.Context, c Config, out io.Writer) (err error) {
-	dir, err := daemon.TempDir()
+	s := &server{config: c}
+	d, err := daemon.New(s.setup)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s, err := newServer(c, dir)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	if err := s.start(); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.process.Stop()) }()
+	defer func() { err = errors.Join(err, d.Close()) }()
+	defer func() { err = errors.Join(err, d.Process.Stop()) }()
 	if c.Archive != "" {
 		return s.warmUp(ctx)
 	}
@@ -40,8 +32,8 @@ func Run(ctx context.Context, c Config, out io.Writer) (err error) {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-s.process.Exited():
-		return fmt.Errorf("the broker has ended:\n%s", s.process.Log())
+	case <-d.Process.Exited():
+		return fmt.Errorf("the broker has ended:\n%s", d.Process.Log())
 	}
 }
 

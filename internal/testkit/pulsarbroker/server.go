@@ -15,15 +15,13 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 //go:embed standalone.conf
 var baseConfig string
 
-//go:embed log4j2.xml
-var logConfig []byte
+const configFile = "standalone.conf"
 
 // Config configures a broker. The zero value admits every client.
 type Config struct {
@@ -44,99 +42,70 @@ type Config struct {
 	Archive string
 }
 
-// server is a broker's process, and the ports and directory that it keeps across
-// restarts.
+// server is a broker's process, and the ports and secrets that it keeps across restarts.
 type server struct {
-	config       Config
-	dir          string
-	servicePort  int
-	tlsPort      int
-	webPort      int
-	bookiePort   int
-	releasePorts []func() error
-	secrets      *secrets
-	process      *daemon.Process
-	client       *http.Client
+	config      Config
+	daemon      *daemon.Server
+	servicePort int
+	tlsPort     int
+	webPort     int
+	bookiePort  int
+	secrets     *secrets
+	client      *http.Client
 
 	brokerOnly bool // the process runs no storage server (bookie) of its own
 }
 
-// newServer prepares a broker in an existing directory, without starting it.
-func newServer(c Config, dir string) (*server, error) {
-	s := &server{config: c, dir: dir, client: &http.Client{Timeout: waittest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}}
-	var err error
-	if s.secrets, err = newSecrets(filepath.Join(dir, "secrets")); err != nil {
-		return nil, err
-	}
-	return s, os.WriteFile(filepath.Join(dir, "log4j2.xml"), logConfig, 0o600)
-}
-
-// start reserves ports and starts the broker for the first time.
-func (s *server) start() error {
-	if err := s.reservePorts(); err != nil {
+// setup is the [daemon.Setup] of a broker.
+func (s *server) setup(d *daemon.Server) error {
+	if err := s.prepare(d); err != nil {
 		return err
 	}
-	return s.boot()
+	args := s.standaloneArgs()
+	if s.brokerOnly {
+		args = []string{"org.apache.pulsar.PulsarBrokerStarter", "--broker-conf", s.path(configFile)}
+	}
+	d.Ready = s.ready
+	return setCommand(d, s.config, args...)
 }
 
-func (s *server) reservePorts() error {
+// prepare reserves the ports, and writes the secrets and the configuration file.
+func (s *server) prepare(d *daemon.Server) (err error) {
+	s.daemon = d
+	s.client = &http.Client{Timeout: waittest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, port := range []*int{&s.servicePort, &s.tlsPort, &s.webPort, &s.bookiePort} {
-		reserved, release, err := freeport.Reserve()
-		if err != nil {
+		if *port, err = d.Port(); err != nil {
 			return err
 		}
-		*port, s.releasePorts = reserved, append(s.releasePorts, release)
+	}
+	if s.secrets, err = newSecrets(s.path("secrets")); err != nil {
+		return err
+	}
+	return os.WriteFile(s.path(configFile), []byte(s.configuration()), 0o600)
+}
+
+// setCommand makes d run a Java class in its directory. main is the class and its arguments.
+func setCommand(d *daemon.Server, c Config, main ...string) error {
+	command, err := javaCommand(c, d.Dir, main...)
+	if err != nil {
+		return err
+	}
+	d.Command = func() *exec.Cmd {
+		cmd := command()
+		cmd.Dir = d.Dir
+		return cmd
 	}
 	return nil
 }
 
-func (s *server) close() error {
-	s.process.Kill()
-	var errs []error
-	for _, release := range s.releasePorts {
-		errs = append(errs, release())
-	}
-	s.releasePorts = nil
-	return errors.Join(errs...)
-}
+func (s *server) path(name string) string { return filepath.Join(s.daemon.Dir, name) }
 
-func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
-
-// boot starts the broker on its reserved ports and waits until it is ready.
-func (s *server) boot() error {
-	cmd, err := s.command()
-	if err != nil {
-		return err
+// standaloneArgs returns the main class and the arguments that run a broker with its own bookie.
+func (s *server) standaloneArgs() []string {
+	return []string{
+		"org.apache.pulsar.PulsarStandaloneStarter", "--config", s.path(configFile), "--no-functions-worker", "--no-stream-storage",
+		"--metadata-dir", s.path("metadata"), "--bookkeeper-dir", s.path("bookkeeper"), "--bookkeeper-port", strconv.Itoa(s.bookiePort),
 	}
-	if err := s.launch(cmd); err != nil {
-		return err
-	}
-	return s.process.Await(s.ready)
-}
-
-func (s *server) launch(cmd *exec.Cmd) (err error) {
-	s.process, err = daemon.Launch(cmd, s.path("log"))
-	return err
-}
-
-// command writes the configuration file and returns the command that runs the broker.
-func (s *server) command() (*exec.Cmd, error) {
-	path := s.path("standalone.conf")
-	if err := os.WriteFile(path, []byte(s.configuration()), 0o600); err != nil {
-		return nil, err
-	}
-	cmd, err := javaCommand(s.config, s.dir)
-	if err != nil {
-		return nil, err
-	}
-	cmd.Dir = s.dir
-	if s.brokerOnly {
-		cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarBrokerStarter", "--broker-conf", path)
-		return cmd, nil
-	}
-	cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarStandaloneStarter", "--config", path, "--no-functions-worker", "--no-stream-storage",
-		"--metadata-dir", s.path("metadata"), "--bookkeeper-dir", s.path("bookkeeper"), "--bookkeeper-port", strconv.Itoa(s.bookiePort))
-	return cmd, nil
 }
 
 func (s *server) configuration() string {

@@ -4,8 +4,6 @@
 package rabbitmqbroker
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,14 +47,8 @@ func (c Config) Setup(s *daemon.Server) error {
 	}
 	s.URL = fmt.Sprintf("amqp://127.0.0.1:%d", port)
 	s.Command = func() *exec.Cmd { return command(erl, plugins, s.Dir, epmdPort) }
-	s.Ready = func(context.Context) error {
-		// The broker takes connections before this, but does not yet tell consumers of a deleted queue.
-		log, err := os.ReadFile(filepath.Join(s.Dir, "server.log"))
-		if err == nil && !bytes.Contains(log, []byte("Server startup complete")) {
-			err = errors.New("startup is not complete")
-		}
-		return err
-	}
+	// The broker takes connections before this, but does not yet tell consumers of a deleted queue.
+	s.Ready = s.HasLogged("Server startup complete")
 	return nil
 }
 
