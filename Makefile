@@ -127,9 +127,9 @@ generate: ## regenerate protocol code and the service file schema
 	$(PURE) $(BUF) generate
 	$(PURE) $(GO) generate ./...
 
-.PHONY: image
-image: ## make the current protocol the baseline for compatibility checks
-	$(BUF) build --exclude-source-info -o $(IMAGE)
+.PHONY: baseline
+baseline: ## record the API, protocol and stored files of RELEASE, a tag or commit (needs PostgreSQL)
+	@GO='$(GO)' ./tools/baseline.sh $(BUF) '$(RELEASE)'
 
 RUNS ?= 50
 

@@ -4,5 +4,5 @@
 //
 // Every line of testdata/released.txt, the API of the latest release, must stay true.
 // testdata/added.txt lists the additions since, for review; rewrite it with
-// go test ./test/api -update. At a release, move its lines to released.txt.
+// go test ./test/api -update. make baseline moves a release's lines to released.txt.
 package api

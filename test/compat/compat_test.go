@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package compat_test checks that today's binaries read the files of earlier
-// releases. testdata/record.sh made testdata/releases with each release's own
-// binaries. The files in testdata/services are valid since commit 5efd7c5 and
-// must not be edited.
+// Package compat_test checks that today's code reads the files of earlier releases.
+//
+// Each directory in testdata/releases was written by that release's own code; see make
+// baseline. The files in testdata/services are valid since commit 5efd7c5. Neither may
+// be edited.
 package compat_test
 
 import (
@@ -172,7 +173,7 @@ func longshore(t *testing.T, stream, stdin string, args ...string) []byte {
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "STREAM=" + stream}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "STREAM=" + stream, "TZ=UTC"}
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), t.Output()
 	out, err := cmd.Output()
 	if err != nil {

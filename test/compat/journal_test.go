@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package compat_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+func TestSQLiteJournalsListAndRunTheirStoredWork(t *testing.T) {
+	each(t, "releases/*/sqlite.db", func(t *testing.T, path string) {
+		checkSQLite(t, filepath.Dir(path))
+	})
+}
+
+func checkSQLite(t *testing.T, release string) {
+	path := copySQLite(t, release)
+	listing := filepath.Join(release, "sqlite.json")
+	wantListing(t, path, listing)
+	migrated, _ := openSQLite(t, path)
+	check(t, migrated.Close())
+	wantListing(t, path, listing)
+
+	j, admin := openSQLite(t, path)
+	s := newShop(t, j, admin)
+	s.resume()
+	s.wantEmptyJournal()
+}
+
+func copySQLite(t *testing.T, release string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "sqlite.db")
+	check(t, os.WriteFile(path, read(t, filepath.Join(release, "sqlite.db")), 0o600))
+	return path
+}
+
+func openSQLite(t *testing.T, path string) (*journal.Journal, *journal.Admin) {
+	t.Helper()
+	j, err := journal.Open(path)
+	check(t, err)
+	t.Cleanup(func() { j.Close() })
+	admin, err := journal.OpenAdmin(path)
+	check(t, err)
+	t.Cleanup(func() { admin.Close() })
+	return j, admin
+}
+
+// resume starts the shop on a stored journal, and checks that it does the work that
+// the recorder left there.
+func (s *shop) resume() {
+	t := s.t
+	_, err := s.admin.RunNow(t.Context(), journal.Filter{})
+	check(t, err)
+	hosttest.Start(t, s.host)
+
+	retry := s.wantPublished("emails/retry", "email")[0]
+	wantSampleHeaders(t, retry.Headers)
+	if got := retry.Header(core.CountHeader); got != "1" {
+		t.Errorf("got the retry count %q, want 1", got)
+	}
+	parked := s.wantPublished("audits/dead", "audit")[0]
+	wantSampleHeaders(t, parked.Headers)
+	if got := parked.Header(core.ReasonHeader); got != errOutOfStock.Error() {
+		t.Errorf("got the dead letter's reason %q, want %q", got, errOutOfStock)
+	}
+	s.wantPublished("reminders", "reminder")
+	s.wantCalls("invoices", "invoice \x00\xff, attempt 2")
+	s.wantCalls("alice", "alice 1, attempt 2", "alice 2, attempt 1", "alice 3, attempt 1")
+	s.wantCalls("orders", "order 3, attempt 1") // the replay that was waiting for a host
+
+	// A stored dead letter holds this key, against new messages too.
+	s.deliver("accounts", sample("bob 4").With("partition-key", "bob"))
+	s.wantCalls("bob")
+
+	_, err = s.admin.RequestReplay(t.Context(), journal.DeadLetterFilter{}, dlq.ReplayOptions{})
+	check(t, err)
+	s.wantCalls("bob", "bob 1, attempt 1", "bob 2, attempt 1", "bob 3, attempt 1", "bob 4, attempt 1")
+	s.wantCalls("orders", "order 3, attempt 1", "order 1, attempt 1", "order 2 edited, attempt 1")
+}
+
+func (s *shop) wantEmptyJournal() {
+	s.t.Helper()
+	waittest.Until(s.t, "the journal is empty", func() bool {
+		keys, err := s.admin.HeldKeys(s.t.Context(), journal.Filter{}, 1)
+		check(s.t, err)
+		return len(keys) == 0 && len(s.retries()) == 0 && len(s.deadLetters()) == 0
+	})
+}
+
+// wantListing checks a journal, given by its path or URL, against a file that maps
+// commands to the JSON that the release printed for them.
+func wantListing(t *testing.T, location, file string) {
+	t.Helper()
+	var listing map[string]any
+	check(t, json.Unmarshal(read(t, file), &listing))
+	if len(listing) == 0 {
+		t.Fatalf("%s has no commands", file)
+	}
+	for command, want := range listing {
+		var got any
+		check(t, json.Unmarshal(inspect(t, location, command), &got))
+		dropNewFields(got, want)
+		if diff := cmp.Diff(got, want); diff != "" {
+			t.Errorf("longshore %s (-got +want):\n%s", command, diff)
+		}
+	}
+}
+
+// inspect runs a command such as "dlq show 3" on a journal, and returns its JSON output.
+func inspect(t *testing.T, location, command string) []byte {
+	t.Helper()
+	args := slices.Insert(strings.Fields(command), 2, location, "-o", "json")
+	return longshore(t, "", "", args...)
+}
+
+// dropNewFields deletes the fields of got that want lacks, because JSON output may grow.
+func dropNewFields(got, want any) {
+	switch got := got.(type) {
+	case map[string]any:
+		fields, _ := want.(map[string]any)
+		for name, value := range got {
+			if old, ok := fields[name]; ok {
+				dropNewFields(value, old)
+			} else {
+				delete(got, name)
+			}
+		}
+	case []any:
+		items, _ := want.([]any)
+		for i := range min(len(got), len(items)) {
+			dropNewFields(got[i], items[i])
+		}
+	}
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package compat_test
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+func TestPostgreSQLJournalsListAndRunTheirStoredWork(t *testing.T) {
+	server := postgres.New(t, "fsync=off")
+	each(t, "releases/*/postgres.sql", func(t *testing.T, path string) {
+		checkPostgres(t, server, filepath.Dir(path))
+	})
+}
+
+func checkPostgres(t *testing.T, server *postgres.Server, release string) {
+	url := restore(t, server, release)
+	listing := filepath.Join(release, "postgres.json")
+	wantListing(t, url, listing)
+	j := openPostgres(t, postgres.Pool(t, url))
+	wantListing(t, url, listing)
+
+	s := newShop(t, j, j.Admin())
+	payments := s.handlePayments()
+	s.resume()
+
+	for _, m := range s.wantPublished("shipments", "shipment 1", "shipment 2") {
+		if got := m.Header(core.IDHeader); got != m.Text() {
+			t.Errorf("got the message ID %q, want %q", got, m.Text())
+		}
+	}
+	// The relay turns a delayed outbox message into a stored copy.
+	waittest.Until(t, "the delayed outbox message is a stored copy", func() bool {
+		entries := s.retries()
+		return len(entries) == 1 && entries[0].Copy.To.Name == "surveys"
+	})
+	_, err := s.admin.RunNow(t.Context(), journal.Filter{})
+	check(t, err)
+	s.wantPublished("surveys", "survey")
+
+	if !payments.Paused() {
+		t.Error("the stored pause was lost")
+	}
+	check(t, payments.ResumeAll(t.Context()))
+	s.deliver("payments", sample("duplicate").With(core.IDHeader, "payment 1"))
+	s.deliver("payments", sample("payment 2").With(core.IDHeader, "payment 2"))
+	s.wantCalls("payments", "payment 2, attempt 1")
+	s.wantEmptyJournal()
+}
+
+// handlePayments adds the subscription that has an inbox.
+func (s *shop) handlePayments() *host.Subscription {
+	payments := s.bus.Subscription("payments")
+	host.Handle(payments, s.handle, host.Inbox(host.InboxRetention(century)), host.MaxAttempts(1), host.StoreDeadLetters())
+	return payments
+}
+
+// restore loads a release's dump into a new database, and returns its URL.
+func restore(t *testing.T, server *postgres.Server, release string) string {
+	t.Helper()
+	url := server.Database(t)
+	conn, err := pgx.Connect(t.Context(), url)
+	check(t, err)
+	defer conn.Close(t.Context())
+	_, err = conn.Exec(t.Context(), string(read(t, filepath.Join(release, "postgres.sql"))))
+	check(t, err)
+	return url
+}
+
+func openPostgres(t *testing.T, pool *pgxpool.Pool) *pgjournal.Journal {
+	t.Helper()
+	j, err := pgjournal.Open(t.Context(), pool, "shop")
+	check(t, err)
+	t.Cleanup(func() { j.Close(context.Background()) })
+	return j
+}

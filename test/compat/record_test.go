@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package compat_test
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+var recordDir = flag.String("record", "", "keep the recorded files in this new `directory`; make baseline sets it")
+
+// nonPortable matches the lines of a dump that name the machine's PostgreSQL build, that
+// only psql understands, or that PostgreSQL 14 refuses.
+var nonPortable = regexp.MustCompile(`(?m)^(-- Dumped |\\restrict |\\unrestrict |SET transaction_timeout ).*\n`)
+
+// This test is the recorder of make baseline. It also runs with the other tests, so
+// that it still works at the next release.
+func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
+	release := *recordDir
+	if release == "" {
+		release = filepath.Join(t.TempDir(), "release")
+	}
+	check(t, os.Mkdir(release, 0o755))
+	recordStream(t, release)
+	recordReport(t, release)
+	t.Run("SQLite", func(t *testing.T) {
+		recordSQLite(t, release)
+		checkSQLite(t, release)
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		server := postgres.New(t, "fsync=off")
+		recordPostgres(t, server, release)
+		checkPostgres(t, server, release)
+	})
+}
+
+func recordStream(t *testing.T, release string) {
+	stream := t.TempDir()
+	// Each run appends five records, so that the stream rotates between runs.
+	appendOrders := func(first, last int) {
+		for start := first; start <= last; start += 5 {
+			var lines strings.Builder
+			for n := start; n < start+5; n++ {
+				fmt.Fprintf(&lines, "[orders] order-%060d\n", n)
+			}
+			run(t, stream, "append", lines.String())
+		}
+	}
+	// Rotation deletes these records, so only the key index remembers their key.
+	run(t, stream, "append", "[retired] 1\n[retired] 2\n[retired] 3\n")
+	appendOrders(1, 50)
+	run(t, stream, "group", "")
+	appendOrders(51, 65)
+	run(t, stream, "append", "[bad] a record with headers\n")
+	check(t, os.CopyFS(filepath.Join(release, "stream"), os.DirFS(stream)))
+
+	for _, service := range []string{"replay", "seek", "group"} {
+		write(t, filepath.Join(release, service+".txt"), []byte(run(t, stream, service, "")))
+	}
+}
+
+func recordReport(t *testing.T, release string) {
+	settings := filepath.Join(t.TempDir(), "settings.yaml")
+	write(t, settings, []byte(`path: "{dir}/log.ss"`))
+	longshore(t, "", "", "conform", filepath.Join(bin, "longshore-transport-file"), "--settings", settings,
+		"--run", "^(describe|unsettled)/", "--card", filepath.Join(release, "report.json"))
+}
+
+func recordSQLite(t *testing.T, release string) {
+	path := filepath.Join(t.TempDir(), "sqlite.db")
+	j, admin := openSQLite(t, path)
+	s := newShop(t, j, admin)
+	s.leaveWork(func() {})
+	commands := s.listingCommands()
+	check(t, admin.Close())
+	check(t, j.Close()) // the last writer moves the write-ahead log into the file
+	write(t, filepath.Join(release, "sqlite.db"), read(t, path))
+	recordListing(t, path, commands, filepath.Join(release, "sqlite.json"))
+}
+
+func recordPostgres(t *testing.T, server *postgres.Server, release string) {
+	ctx := t.Context()
+	url := server.Database(t)
+	pool := postgres.Pool(t, url)
+	j := openPostgres(t, pool)
+	s := newShop(t, j, j.Admin())
+	payments := s.handlePayments()
+	s.leaveWork(func() {
+		s.deliver("payments", sample("payment 1").With(core.IDHeader, "payment 1"))
+		check(t, payments.PauseAll(ctx))
+		// A message that has been sent leaves the endpoint's relay row behind.
+		check(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			return host.PublishTx(ctx, j.Tx(tx), s.bus.To("receipts"), []byte("receipt"))
+		}))
+		s.wantPublished("receipts", "receipt")
+		waittest.Until(t, "the outbox is empty", func() bool {
+			var rows int
+			check(t, pool.QueryRow(ctx, "SELECT count(*) FROM longshore.outbox").Scan(&rows))
+			return rows == 0
+		})
+	})
+	check(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		for _, id := range []string{"shipment 1", "shipment 2"} {
+			if err := host.PublishTx(ctx, j.Tx(tx), s.bus.To("shipments"), []byte(id), host.WithHeader(core.IDHeader, id)); err != nil {
+				return err
+			}
+		}
+		return host.PublishTx(ctx, j.Tx(tx), s.bus.To("surveys"), []byte("survey"), host.WithDelay(century))
+	}))
+	commands := s.listingCommands()
+	check(t, j.Close(ctx))
+
+	dump := exec.CommandContext(ctx, "pg_dump", "--inserts", "--no-owner", "--no-privileges", url)
+	dump.Stderr = t.Output()
+	script, err := dump.Output()
+	if err != nil {
+		t.Fatalf("run pg_dump: %v; put the bin directory of PostgreSQL on PATH", err)
+	}
+	write(t, filepath.Join(release, "postgres.sql"), nonPortable.ReplaceAll(script, nil))
+	recordListing(t, url, commands, filepath.Join(release, "postgres.json"))
+}
+
+// leaveWork runs the shop with failing handlers, and stops it with work of every kind in
+// its journal. It calls beforeShutdown while the shop still runs.
+//
+// [shop.resume] expects this work in the journals of all releases. Record a new kind of
+// work in a journal of its own.
+func (s *shop) leaveWork(beforeShutdown func()) {
+	t := s.t
+	s.result = func(payload string) error {
+		switch payload {
+		case "payment 1":
+			return nil
+		case "bob 1":
+			return host.DeadLetter(errOutOfStock)
+		}
+		return errOutOfStock
+	}
+	s.broker.FailPublishes("audits/dead", hosttest.Refused, hosttest.Always)
+	service := hosttest.Start(t, s.host)
+
+	s.deliver("emails", sample("email"))              // a delayed copy
+	s.deliver("audits", sample("audit"))              // a parked dead letter
+	s.deliver("invoices", sample("invoice \x00\xff")) // a local retry
+	_, err := s.reminders.Publish(t.Context(), []byte("reminder"), host.WithDelay(century))
+	check(t, err)
+	// A retry holds the key alice, and a dead letter holds bob.
+	for _, key := range []string{"alice", "bob"} {
+		for n := 1; n <= 3; n++ {
+			s.deliver("accounts", sample(fmt.Sprint(key, " ", n)).With("partition-key", key))
+		}
+	}
+
+	failedAgain := s.storeDeadLetter("order 1")
+	edited := s.storeDeadLetter("order 2")
+	awaitingReplay := s.storeDeadLetter("order 3")
+	replayID := s.requestReplay(failedAgain)
+	waittest.Until(t, "the replay has failed", func() bool {
+		replay, err := s.admin.Replay(t.Context(), replayID)
+		check(t, err)
+		return replay.State == dlq.ReplayDone
+	})
+
+	beforeShutdown()
+	check(t, service.Stop())
+	check(t, s.admin.(journal.Editor).EditDeadLetter(t.Context(), edited, sampleHeaders, []byte("order 2 edited")))
+	check(t, s.admin.CancelReplay(t.Context(), s.requestReplay(edited)))
+	s.requestReplay(awaitingReplay)
+}
+
+// storeDeadLetter lets an order use up its attempts, and returns the ID of its dead letter.
+func (s *shop) storeDeadLetter(payload string) string {
+	before := len(s.deadLetters())
+	s.deliver("orders", sample(payload))
+	waittest.Until(s.t, payload+" is a dead letter", func() bool { return len(s.deadLetters()) > before })
+	return s.deadLetters()[before].ID
+}
+
+func (s *shop) requestReplay(letter string) (id string) {
+	replays, err := s.admin.RequestReplay(s.t.Context(), journal.DeadLetterFilter{IDs: []string{letter}}, dlq.ReplayOptions{})
+	check(s.t, err)
+	return replays[0].ID
+}
+
+// listingCommands returns the commands that print everything in the shop's journal.
+func (s *shop) listingCommands() []string {
+	commands := []string{"retries list", "dlq list", "dlq replays"}
+	for _, entry := range s.retries() {
+		commands = append(commands, "retries show "+entry.ID)
+	}
+	for _, letter := range s.deadLetters() {
+		commands = append(commands, "dlq show "+letter.ID)
+	}
+	return commands
+}
+
+func recordListing(t *testing.T, location string, commands []string, file string) {
+	listing := make(map[string]json.RawMessage)
+	for _, command := range commands {
+		listing[command] = inspect(t, location, command)
+	}
+	content, err := json.MarshalIndent(listing, "", "\t")
+	check(t, err)
+	write(t, file, append(content, '\n'))
+}
+
+func write(t *testing.T, path string, content []byte) {
+	t.Helper()
+	check(t, os.WriteFile(path, content, 0o644))
+}
