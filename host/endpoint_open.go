@@ -73,9 +73,9 @@ func (a *attachedEndpoint) openStreams(ctx context.Context, g *generation) error
 		return fmt.Errorf("open publish stream: %w", err)
 	}
 	a.run.retries.Restarted(a.config.name)
-	a.outbox.Attach(out, g.Generation.Generation(), cancel)
+	a.window.Attach(out, g.Generation.Generation(), cancel)
 	if err := a.subscribe(ctx, g); err != nil {
-		a.outbox.Detach(err)
+		a.window.Detach(err)
 		return err
 	}
 	return nil
@@ -243,7 +243,7 @@ func (s *servedSubscription) startStream(ctx context.Context, g *generation) (*s
 		return nil, &refusedError{found}
 	}
 	return &stream.Attachment{
-		Stream: sub, Profiles: profiles, Plugin: s.endpoint.plugin(), Number: g.Generation.Generation(), Copies: s.endpoint.outbox.Retries(),
+		Stream: sub, Profiles: profiles, Plugin: s.endpoint.plugin(), Number: g.Generation.Generation(), Copies: s.endpoint.window.Retries(),
 	}, nil
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
@@ -38,7 +38,7 @@ type attachedEndpoint struct {
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          optioncache.Cache           // message options that passed publishSchema
 
-	outbox          *outbox.Outbox
+	window          *publish.Window
 	requests        requestLimiter
 	dynamicRoutes   routeCache         // routes to destinations that are first named at run time
 	firstOpenResult chan error         // receives the result of the first attempt to open the endpoint

@@ -127,7 +127,7 @@ func (a *attachedEndpoint) detach(cause error) {
 	for _, s := range a.subs {
 		s.consumer.Detach(cause)
 	}
-	a.outbox.Detach(cause)
+	a.window.Detach(cause)
 	g.cancel()
 }
 
@@ -143,7 +143,7 @@ func (a *attachedEndpoint) onBreaker(open bool, cause error) {
 
 // onLink records that the plugin has gained or lost its broker connection.
 func (a *attachedEndpoint) onLink(g process.Generation, up bool, reason string) {
-	a.outbox.SetConnected(up)
+	a.window.SetConnected(up)
 	changed := false
 	a.updateStatus(func() {
 		changed = a.linkDown == up
@@ -244,7 +244,7 @@ func (e *EndpointError) add(s *servedSubscription) {
 // is optional, the host keeps running but is not ready.
 func (a *attachedEndpoint) failPermanently(e *EndpointError) {
 	a.setState(EndpointLost, e.Err)
-	a.outbox.Lose(!a.config.plugin.Optional)
+	a.window.Lose(!a.config.plugin.Optional)
 	if a.config.plugin.Optional {
 		a.log.Error("optional endpoint is lost", "error", e)
 		a.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/process"
 )
@@ -48,13 +48,13 @@ func (h *Host) Health() Health {
 }
 
 // retryProblem returns why retries cannot be scheduled, or "".
-func (r *run) retryProblem(status retry.Status) string {
+func (r *run) retryProblem(status copies.Status) string {
 	if status.Err != nil {
 		return truncateText("journal failed: " + status.Err.Error())
 	}
 	for _, s := range r.subs {
-		if r.retries.Full(r.retries.Origin(s.endpoint.config.name, s.config.name)) {
-			return fmt.Sprintf("subscription %s: %v", s.config.name, retry.ErrFull)
+		if r.retries.Full(r.retries.Sender(s.endpoint.config.name, s.config.name)) {
+			return fmt.Sprintf("subscription %s: %v", s.config.name, copies.ErrFull)
 		}
 		if reason := s.stallReason(s.consumer.Waiting()); reason != "" {
 			return fmt.Sprintf("subscription %s: %s", s.config.name, reason)
@@ -209,7 +209,7 @@ func (a *attachedEndpoint) health(host Health) EndpointHealth {
 	a.mu.Lock()
 	st := a.status
 	a.mu.Unlock()
-	p := a.outbox.Counts()
+	p := a.window.Counts()
 	out := EndpointHealth{
 		Name: a.config.name, Transport: a.plugin(), Optional: a.config.plugin.Optional,
 		State: st.state, Since: st.since, Reason: st.reason, Panic: st.lastPanic(),

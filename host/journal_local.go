@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -24,7 +24,7 @@ func (r *run) localStore() localretry.Store {
 }
 
 // retryStatus adds up the waiting copies and local retries.
-func (r *run) retryStatus() retry.Status {
+func (r *run) retryStatus() copies.Status {
 	status, local := r.retries.Status(), r.localRetries.Status()
 	status.Waiting += local.Waiting
 	status.Orphaned += local.Orphaned

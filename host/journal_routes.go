@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -24,8 +24,8 @@ type storedRoutes struct {
 	unansweredAt map[string]time.Time // when each endpoint last failed to answer; used only by the journal's loader
 }
 
-// routeOf implements retry.Options.Route.
-func (r *run) routeOf(record *retry.Record) core.Route {
+// routeOf implements copies.Options.Route.
+func (r *run) routeOf(record *copies.Record) core.Route {
 	key := routeKey{record.Destination(), transportpb.Purpose(record.Out.Purpose)}
 	a := r.byName[key.Endpoint]
 	if a == nil {
@@ -38,15 +38,15 @@ func (r *run) routeOf(record *retry.Record) core.Route {
 	return r.annotateRoute(route, key.purpose)
 }
 
-// readerOf implements retry.Options.Reader. If several subscriptions read the copy, it
+// readerOf implements copies.Options.Reader. If several subscriptions read the copy, it
 // prefers the one where the message failed.
-func (r *run) readerOf(record *retry.Record) retry.Reader {
+func (r *run) readerOf(record *copies.Record) copies.Reader {
 	readers := r.soleReaders(record.Destination())
-	i := slices.IndexFunc(readers, func(s *servedSubscription) bool { return s.config.name == record.Origin.Subscription })
+	i := slices.IndexFunc(readers, func(s *servedSubscription) bool { return s.config.name == record.Sender.Subscription })
 	return &copyReader{sub: readers[max(i, 0)]}
 }
 
-// copyReader implements retry.Reader.
+// copyReader implements copies.Reader.
 type copyReader struct {
 	sub                      *servedSubscription
 	polled                   bool
@@ -57,7 +57,7 @@ func (c *copyReader) Name() string { return c.sub.config.name }
 
 func (c *copyReader) RedeemQueued() { c.sub.consumer.RedeemQueued() }
 
-// Poll implements retry.Reader. It checks all subscriptions of the endpoint, because
+// Poll implements copies.Reader. It checks all subscriptions of the endpoint, because
 // they can share one queue at the broker.
 func (c *copyReader) Poll() (idle bool, passed uint64) {
 	before, readerWaiting := *c, false

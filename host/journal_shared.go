@@ -31,7 +31,7 @@ func (r *run) newRelay() *relay.Relay {
 	}
 	o := relay.Options{Store: r.shared, Log: r.log, Clock: r.clock, PublishTimeout: r.opts.publishLimit}
 	for _, a := range r.endpoints {
-		o.Endpoints = append(o.Endpoints, relay.Endpoint{Name: a.config.name, Outbox: a.outbox, Caps: convert.ToPublishing(a.spec.GetPublishing())})
+		o.Endpoints = append(o.Endpoints, relay.Endpoint{Name: a.config.name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing())})
 	}
 	return relay.New(o)
 }

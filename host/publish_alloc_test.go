@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -61,11 +61,11 @@ func confirmed[T any](tb testing.TB, opts ...PublisherOption) *Publisher[T] {
 	h := New()
 	d := core.Destination{Endpoint: "out", Name: "orders"}
 	p := To[T](h, d, opts...)
-	box := outbox.New(outbox.Options{Endpoint: "out"})
+	box := publish.New(publish.Options{Endpoint: "out"})
 	ctx, cancel := context.WithCancel(context.Background())
 	box.Attach(&confirming{more: make(chan struct{}, 1), done: ctx.Done()}, 1, cancel)
 	tb.Cleanup(box.Close)
-	p.p.bound.Store(&boundDestination{endpoint: &attachedEndpoint{outbox: box}, to: d, caps: core.Publishing{Headers: core.HeadersNativeBytes}})
+	p.p.bound.Store(&boundDestination{endpoint: &attachedEndpoint{window: box}, to: d, caps: core.Publishing{Headers: core.HeadersNativeBytes}})
 	return p
 }
 

@@ -5,19 +5,19 @@ package host
 import (
 	"encoding/json"
 
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // newDelayer returns the store for the endpoint's delayed publishes, or nil without a
 // journal.
-func (a *attachedEndpoint) newDelayer() outbox.Delayer {
+func (a *attachedEndpoint) newDelayer() publish.Delayer {
 	r := a.run
 	if r.opts.journal == nil {
 		return nil
 	}
-	return &retry.Delayer{Scheduler: r.retries, Endpoint: a.config.name}
+	return &copies.Delayer{Scheduler: r.retries, Endpoint: a.config.name}
 }
 
 // packedOptions is stored in Copy.Carry, which a delayed publish does not otherwise

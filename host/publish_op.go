@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -15,7 +15,7 @@ import (
 // or when the caller gives up. A message that was sent counts against the in-flight
 // limit until its receipt arrives, even if the publish has already completed.
 type publishOp struct {
-	entry     outbox.Publish
+	entry     publish.Item
 	publisher *publisher
 	dest      *boundDestination
 	size      int64
@@ -32,18 +32,18 @@ type publishOp struct {
 	// These fields are used with OrderedReceipts, and are guarded by receiptQueue.mu.
 	next       *publishOp
 	decided    bool // the result is known
-	outboxDone bool // the outbox no longer holds the publish
+	windowDone bool // the window no longer holds the publish
 	dequeued   bool // removed from the receiptQueue
 }
 
 // reset clears a synchronous publish for reuse.
 func (op *publishOp) reset() {
-	op.entry, op.publisher, op.dest = outbox.Publish{}, nil, nil
+	op.entry, op.publisher, op.dest = publish.Item{}, nil, nil
 	op.completed, op.receipt, op.err = false, Receipt{}, nil
-	op.decided, op.outboxDone, op.dequeued = false, false, false
+	op.decided, op.windowDone, op.dequeued = false, false, false
 }
 
-// Receive is called by the outbox with the publish's receipt.
+// Receive is called by the window with the publish's receipt.
 func (op *publishOp) Receive(_ uint64, r frame.Receipt) {
 	receipt, err := op.dest.receiptResult(r)
 	if op.publisher.ordered != nil {
@@ -87,7 +87,7 @@ func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Rece
 	case <-timeout:
 		err = &timeoutError{op.timeout}
 	}
-	sent := !op.dest.endpoint.outbox.Cancel(&op.entry)
+	sent := !op.dest.endpoint.window.Cancel(&op.entry)
 	op.mu.Lock()
 	if op.completed { // the receipt arrived concurrently
 		op.mu.Unlock()
@@ -102,9 +102,9 @@ func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Rece
 		op.publisher.capacity.release(op.size)
 	}
 	if sent {
-		// The caller may modify the bytes after we return, so wait until the outbox has
+		// The caller may modify the bytes after we return, so wait until the window has
 		// written them.
-		op.dest.endpoint.outbox.AwaitWritten(&op.entry)
+		op.dest.endpoint.window.AwaitWritten(&op.entry)
 	}
 	return Receipt{}, &PublishError{To: op.dest.to, MaybeSent: sent, Err: err}, false
 }
@@ -120,7 +120,7 @@ func (op *publishOp) startTimer(limit time.Duration) {
 
 // expire fails a publish that has timed out.
 func (op *publishOp) expire() {
-	sent := !op.dest.endpoint.outbox.Cancel(&op.entry)
+	sent := !op.dest.endpoint.window.Cancel(&op.entry)
 	err := &PublishError{To: op.dest.to, MaybeSent: sent, Err: &timeoutError{op.timeout}}
 	if op.publisher.ordered != nil {
 		op.publisher.ordered.decide(op, Receipt{}, err, !sent)
@@ -151,8 +151,8 @@ func (q *receiptQueue) push(op *publishOp) {
 
 // decide records op's result, if it has none yet, and completes the decided publishes
 // at the head of the queue. Capacity is released only when op is complete and the
-// outbox is done with it, which bounds the queue.
-func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, outboxDone bool) {
+// window is done with it, which bounds the queue.
+func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, windowDone bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !op.decided {
@@ -163,9 +163,9 @@ func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, outboxD
 		}
 		op.mu.Unlock()
 	}
-	op.outboxDone = op.outboxDone || outboxDone
+	op.windowDone = op.windowDone || windowDone
 	if op.dequeued {
-		if outboxDone {
+		if windowDone {
 			op.publisher.capacity.release(op.size)
 		}
 		return
@@ -177,7 +177,7 @@ func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, outboxD
 			q.last = nil
 		}
 		n.dequeued, n.next = true, nil
-		if n.outboxDone {
+		if n.windowDone {
 			n.publisher.capacity.release(n.size)
 		}
 		n.complete(n.receipt, n.err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -49,7 +49,7 @@ func (e *PublishError) Unwrap() error { return e.Err }
 
 // Is matches [ErrEndpointDown] if the publish failed because the endpoint was down.
 func (e *PublishError) Is(target error) bool {
-	return target == ErrEndpointDown && errors.Is(e.Err, outbox.ErrDown)
+	return target == ErrEndpointDown && errors.Is(e.Err, publish.ErrDown)
 }
 
 // notSentError returns a PublishError for a message that was certainly not sent.
@@ -86,7 +86,7 @@ func (dest *boundDestination) receiptResult(r frame.Receipt) (Receipt, error) {
 	}
 	e := &PublishError{To: dest.to, MaybeSent: r.Status != frame.ReceiptRefused}
 	switch {
-	case dest.endpoint.outbox.Down(r):
+	case dest.endpoint.window.Down(r):
 		e.Err = ErrEndpointDown
 	case r.Fault != nil:
 		e.Err = r.Fault

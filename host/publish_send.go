@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -161,8 +161,8 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
-// submit reserves capacity and passes the message to the outbox. If sent is false and
-// err is nil, the outbox refused the message and op.err is the reason.
+// submit reserves capacity and passes the message to the window. If sent is false and
+// err is nil, the window refused the message and op.err is the reason.
 func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, notSentError(dest.to, err)
@@ -182,8 +182,8 @@ func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *fra
 	if p.ordered != nil {
 		p.ordered.push(op)
 	}
-	op.entry = outbox.Publish{Out: *out, Caps: caps, Receiver: op}
-	return dest.endpoint.outbox.Send(&op.entry), nil
+	op.entry = publish.Item{Out: *out, Caps: caps, Receiver: op}
+	return dest.endpoint.window.Send(&op.entry), nil
 }
 
 // publishSync publishes out and waits for its receipt. reusable reports whether op can

@@ -164,7 +164,7 @@ func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *fr
 	if f := out.Check(); f != nil {
 		return f
 	}
-	if dest.endpoint.outbox.Unavailable() != nil {
+	if dest.endpoint.window.Unavailable() != nil {
 		return ErrEndpointDown
 	}
 	size := int64(frame.Weight(&out.Message))

@@ -13,13 +13,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/local"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/relay"
 	"github.com/longshore-go/longshore/host/internal/replay"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -33,7 +33,7 @@ type run struct {
 	byName       map[string]*attachedEndpoint
 	subs         []*servedSubscription
 	clock        *clock.Clock
-	retries      *retry.Scheduler
+	retries      *copies.Scheduler
 	localRetries *local.Feeder // nil unless the journal stores local retries; so is crashGuard
 	crashGuard   *crash.Guard
 	replays      *replay.Replayer
@@ -152,9 +152,9 @@ func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-func (r *run) outbox(name string) *outbox.Outbox {
+func (r *run) publishWindow(name string) *publish.Window {
 	if a := r.byName[name]; a != nil {
-		return a.outbox
+		return a.window
 	}
 	return nil
 }
@@ -308,7 +308,7 @@ func (r *run) sampleProgress() progress {
 		busy = busy || state.InWork > 0 || !ended && time.Since(state.Regained) < caughtUpGrace
 	}
 	for _, a := range r.endpoints {
-		busy = busy || a.outbox.Awaited() > 0
+		busy = busy || a.window.Awaited() > 0
 	}
 	if busy {
 		return sourcesDraining

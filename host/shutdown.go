@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -71,9 +71,9 @@ func (r *run) stop(cause error) error {
 		if n := a.requests.capacity.drain(ctx); n > 0 {
 			a.log.Warn("shutdown abandoned unanswered requests", "count", n)
 		}
-		if n := a.outbox.Drain(ctx); n > 0 {
+		if n := a.window.Drain(ctx); n > 0 {
 			a.log.Warn("shutdown abandoned unconfirmed publishes", "count", n)
-			unfinished.addPublishes(a, a.outbox.Awaited())
+			unfinished.addPublishes(a, a.window.Awaited())
 		}
 		return nil
 	})
@@ -132,7 +132,7 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 		if !a.close(drain) {
 			unfinished.addUnresponsive(a)
 		}
-		a.outbox.Close()
+		a.window.Close()
 		return nil
 	})
 	r.retries.Close(ctx)
@@ -247,7 +247,7 @@ func (w *unfinishedWork) addConsumer(left settlement.Abandoned) {
 }
 
 // addCopies adds delayed retries that were lost.
-func (w *unfinishedWork) addCopies(waiting retry.Count) {
+func (w *unfinishedWork) addCopies(waiting copies.Count) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.entry(waiting.Endpoint, waiting.Subscription).Copies += waiting.Count

@@ -56,7 +56,7 @@ func (r *run) logRemainingWork() {
 		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
 	}
 	for _, a := range r.endpoints {
-		add(uint64(max(a.outbox.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.config.name)
+		add(uint64(max(a.window.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.config.name)
 	}
 	if len(left) > 0 {
 		r.log.Info("shutdown is waiting", "for", strings.Join(left, ", "), "limit", r.drainLimitAttr())

@@ -12,13 +12,13 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/local"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
@@ -104,8 +104,8 @@ func (r *run) logStartup(found []Finding) {
 func (r *run) build() {
 	o := r.opts
 	r.clock = clock.New()
-	r.retries = retry.New(retry.Options{
-		Logger: o.logger, Clock: r.clock, Outboxes: r.outbox, PublishTimeout: o.publishLimit,
+	r.retries = copies.New(copies.Options{
+		Logger: o.logger, Clock: r.clock, PublishWindows: r.publishWindow, PublishTimeout: o.publishLimit,
 		Messages: o.maxWaitingMessages, Bytes: o.maxWaitingBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
 	})
 	if store := r.localStore(); store != nil {
@@ -114,7 +114,7 @@ func (r *run) build() {
 	for _, a := range r.endpoints {
 		a.firstOpenResult = make(chan error, 1)
 		a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
-		a.outbox = outbox.New(outbox.Options{
+		a.window = publish.New(publish.Options{
 			Endpoint: a.config.name, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes,
 			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: a.newDelayer(),
 		})
@@ -144,7 +144,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
 		Local: r.localRetries.Queue(at, rules.keepOrder, rules.holdOnDeadLetter), Crashes: r.crashGuard.Watch(at), HoldKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
-		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
+		PublishWindows: r.publishWindow, Copies: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
 		},

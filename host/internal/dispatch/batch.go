@@ -168,7 +168,7 @@ func (w *worker) handleBatch() {
 	n := d.c.Batch.Handle(d.ctx, b.deliveries, b.results)
 	w.call = callNone
 	if n >= 0 && n != len(b.members) {
-		lograte.Log(d.executor.Origin.Log, slog.LevelError, core.LogLength,
+		lograte.Log(d.executor.Sender.Log, slog.LevelError, core.LogLength,
 			"batch handler returned the wrong number of results; messages without one are retried and extra results are ignored",
 			"expected", len(b.members), "returned", n)
 	}

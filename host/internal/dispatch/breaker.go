@@ -110,7 +110,7 @@ func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
 func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	b, log := &d.breaker, d.executor.Origin.Log
+	b, log := &d.breaker, d.executor.Sender.Log
 	next := b.record(probe, r)
 	switch next {
 	case b.state:

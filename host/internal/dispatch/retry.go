@@ -37,7 +37,7 @@ func (d *Dispatcher) Redeliver(s *settlement.Settlement, item *stream.Item, dela
 	d.postpone(j, delay, true)
 	if time.Since(d.fullLogged) >= time.Minute && d.windowFull() {
 		d.fullLogged = time.Now()
-		d.mu.After(func() { lograte.Log(d.executor.Origin.Log, slog.LevelWarn, core.LogFull, WindowFull) })
+		d.mu.After(func() { lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogFull, WindowFull) })
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -52,7 +52,7 @@ func (s *quickStream) Recv(r *frame.SubscribeResponse) error {
 type quick struct {
 	s        *quickStream
 	consumer *Consumer
-	waiting  *retry.Scheduler
+	waiting  *copies.Scheduler
 	next     uint64
 	items    []frame.Delivery
 }
@@ -63,10 +63,10 @@ func newQuick(tb testing.TB, caps core.Capabilities, size int, change ...func(*O
 	ctx, cancel := context.WithCancel(context.Background())
 	q := &quick{
 		s:       &quickStream{ctx: ctx, frames: make(chan *frame.Deliveries, 8), acked: make(chan uint64, 1024)},
-		waiting: retry.New(retry.Options{Logger: log, Clock: timers}),
+		waiting: copies.New(copies.Options{Logger: log, Clock: timers}),
 	}
 	o := Options{Endpoint: "in", Subscription: "jobs", Clock: timers}
-	o.Retries = q.waiting
+	o.Copies = q.waiting
 	o.Handle = func(context.Context, *settlement.Delivery) settlement.HandlerResult {
 		return settlement.HandlerResult{Outcome: acked}
 	}
@@ -176,11 +176,11 @@ func (s *quickPublish) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 
 func BenchmarkSend(b *testing.B) {
 	ctx, cancel := context.WithCancel(context.Background())
-	box := outbox.New(outbox.Options{Endpoint: "in"})
+	box := publish.New(publish.Options{Endpoint: "in"})
 	box.Attach(&quickPublish{ctx: ctx, receipts: make(chan []frame.Receipt, 64)}, 1, cancel)
 	b.Cleanup(box.Close)
 	q := newQuick(b, kindA, 512, func(o *Options) {
-		o.Outboxes = func(string) *outbox.Outbox { return box }
+		o.PublishWindows = func(string) *publish.Window { return box }
 		o.Handle = func(_ context.Context, d *settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{
 				Outcome:   core.Outcome{Kind: core.OutcomeAck},

@@ -86,11 +86,11 @@ func (s *State) Withheld() bool { return s.Paused || s.Seeking || s.Circuit == d
 func NewConsumer(o Options) *Consumer {
 	c := &Consumer{o: o}
 	c.mu.OnChange = o.Changed
-	origin := o.Retries.Origin(o.Endpoint, o.Subscription)
+	sender := o.Copies.Sender(o.Endpoint, o.Subscription)
 	c.source = stream.NewSource(stream.Options{
-		Subscription: o.Subscription, Log: origin.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
+		Subscription: o.Subscription, Log: sender.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
 	})
-	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Origin: origin}, o.Options)
+	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Sender: sender}, o.Options)
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
 	if o.Local != nil {
 		o.Local.Target = local.Target{Injector: c.NewInjector(), Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.wake}

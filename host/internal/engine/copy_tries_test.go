@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -117,11 +117,11 @@ func TestTriesEnd(t *testing.T) {
 		receipt func(int) (frame.Receipt, bool)
 		within  time.Duration
 	}{
-		"limit":                  {kindA, busy, outbox.DefaultTimeout},
-		"limit, no receipt":      {kindA, silent, outbox.DefaultTimeout},
+		"limit":                  {kindA, busy, publish.DefaultTimeout},
+		"limit, no receipt":      {kindA, silent, publish.DefaultTimeout},
 		"lease":                  {lease, busy, 30 * time.Second},
 		"lease, no receipt":      {lease, silent, 30 * time.Second},
-		"lease that is extended": {extended, busy, outbox.DefaultTimeout},
+		"lease that is extended": {extended, busy, publish.DefaultTimeout},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -181,12 +181,12 @@ func TestTriesWaitForTheLastAnswer(t *testing.T) {
 					}
 				}, observe)
 				b.p.deliver(message("x"))
-				time.Sleep(2 * outbox.DefaultTimeout)
+				time.Sleep(2 * publish.DefaultTimeout)
 				synctest.Wait()
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
 					t.Error(diff)
 				}
-				if last > outbox.DefaultTimeout {
+				if last > publish.DefaultTimeout {
 					t.Errorf("the last try came after %v", last)
 				}
 				lines := b.logs.lines("L-LOST")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -26,7 +26,7 @@ func slowly(cancel context.CancelFunc) context.CancelFunc {
 // whoever sees it first.
 func TestDetachIsNoBreach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{}, nil)
+		b := newPost(t, publish.Options{}, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		s, err := b.now.link.Publish(ctx)
 		if err != nil {

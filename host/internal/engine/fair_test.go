@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
@@ -38,10 +38,10 @@ func TestOneLaneLeavesRoomToOthers(t *testing.T) {
 					t.Errorf("%d copies wait, want %d of 40", got, want)
 				}
 				for _, l := range second {
-					if !b.waiting.Reserve(l.executor.Origin, 1) {
+					if !b.waiting.Reserve(l.executor.Sender, 1) {
 						t.Error("the other one has no room")
 					}
-					b.waiting.Unreserve(l.executor.Origin, 1)
+					b.waiting.Unreserve(l.executor.Sender, 1)
 					if err := l.Close(t.Context()); err != nil {
 						t.Error(err)
 					}
@@ -62,7 +62,7 @@ func TestAFloodDoesNotStarveOthers(t *testing.T) {
 			return settlement.HandlerResult{Outcome: retryNow()}
 		}, func(s *setup) { s.o.Policy.MaxAttempts = 3; s.o.Workers = 16 }, fixedWindow)
 		calm := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
-			s.o.Outboxes = func(string) *outbox.Outbox { return flood.box } // of one endpoint
+			s.o.PublishWindows = func(string) *publish.Window { return flood.box } // of one endpoint
 			s.o.Policy.MaxAttempts = 3
 		}, fixedWindow)
 		for range 1000 {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 )
 
 // journal is one in memory whose calls can fail.
@@ -19,17 +19,17 @@ type journal struct {
 	failStore bool
 	failPark  bool
 	next      int
-	rows      map[string]*retry.Record
-	parked    map[string]*retry.Record
+	rows      map[string]*copies.Record
+	parked    map[string]*copies.Record
 	calls     []string
-	due       []*retry.Record
+	due       []*copies.Record
 }
 
 func newJournal() *journal {
-	return &journal{rows: make(map[string]*retry.Record), parked: make(map[string]*retry.Record)}
+	return &journal{rows: make(map[string]*copies.Record), parked: make(map[string]*copies.Record)}
 }
 
-func (j *journal) Store(_ context.Context, c *retry.Record) (string, error) {
+func (j *journal) Store(_ context.Context, c *copies.Record) (string, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.calls = append(j.calls, fmt.Sprintf("store %s %v", c.Out.Message.Name, time.Until(c.Due)))
@@ -50,7 +50,7 @@ func (j *journal) Forget(_ context.Context, row string) error {
 	return nil
 }
 
-func (j *journal) Park(_ context.Context, c *retry.Record, reason string) error {
+func (j *journal) Park(_ context.Context, c *copies.Record, reason string) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.calls = append(j.calls, "park "+c.ID)
@@ -66,7 +66,7 @@ func (j *journal) Park(_ context.Context, c *retry.Record, reason string) error 
 	return nil
 }
 
-func (j *journal) Due(_ context.Context, n int) ([]*retry.Record, error) {
+func (j *journal) Due(_ context.Context, n int) ([]*copies.Record, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	n = min(n, len(j.due))
@@ -84,7 +84,7 @@ func (j *journal) kept() (rows, parked int) {
 
 // seed adds a row of an earlier run.
 func (j *journal) seed(id, payload string, delay time.Duration) {
-	r := &retry.Record{ID: id, Origin: &retry.Origin{Endpoint: "in", Subscription: "former"}, Endpoint: "in", Due: time.Now().Add(delay)}
+	r := &copies.Record{ID: id, Sender: &copies.Sender{Endpoint: "in", Subscription: "former"}, Endpoint: "in", Due: time.Now().Add(delay)}
 	r.Out.Message = message(payload, core.CountHeader, "2").Message
 	j.rows[id], j.due = r, append(j.due, r)
 }

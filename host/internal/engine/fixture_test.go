@@ -15,8 +15,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
@@ -56,9 +56,9 @@ type fixture struct {
 	now      *life
 	gen      uint64
 	consumer *Consumer
-	box      *outbox.Outbox
-	boxes    map[string]*outbox.Outbox
-	waiting  *retry.Scheduler
+	box      *publish.Window
+	boxes    map[string]*publish.Window
+	waiting  *copies.Scheduler
 	logs     *logs
 	caps     []core.Capabilities
 
@@ -74,9 +74,9 @@ type fixture struct {
 // setup is what a test changes before the consumer is made.
 type setup struct {
 	o        Options
-	waiting  retry.Options
-	box      outbox.Options
-	journal  retry.Journal
+	waiting  copies.Options
+	box      publish.Options
+	journal  copies.Journal
 	caps     []core.Capabilities
 	plugin   func(p *plugin)
 	observed bool // see observe
@@ -114,7 +114,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 		b.failed = append(b.failed, err)
 	}
 	s.waiting.Logger = log
-	s.box = outbox.Options{Endpoint: "in"}
+	s.box = publish.Options{Endpoint: "in"}
 	for _, f := range change {
 		f(&s)
 	}
@@ -126,18 +126,18 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	if s.plugin != nil {
 		s.plugin(b.p)
 	}
-	b.box = outbox.New(s.box)
-	b.boxes = map[string]*outbox.Outbox{"in": b.box}
-	if s.o.Outboxes == nil {
-		s.o.Outboxes = func(name string) *outbox.Outbox { return b.boxes[name] }
+	b.box = publish.New(s.box)
+	b.boxes = map[string]*publish.Window{"in": b.box}
+	if s.o.PublishWindows == nil {
+		s.o.PublishWindows = func(name string) *publish.Window { return b.boxes[name] }
 	}
-	s.waiting.Clock, s.waiting.Outboxes, s.waiting.PublishTimeout = s.o.Clock, s.o.Outboxes, s.o.PublishTimeout
+	s.waiting.Clock, s.waiting.PublishWindows, s.waiting.PublishTimeout = s.o.Clock, s.o.PublishWindows, s.o.PublishTimeout
 	if s.journal != nil {
-		s.waiting.Store = retry.NewWriteThrough(s.journal, log)
+		s.waiting.Store = copies.NewWriteThrough(s.journal, log)
 	}
-	s.waiting.Route = func(*retry.Record) core.Route { return s.o.RetryTo }
-	b.waiting = retry.New(s.waiting)
-	s.o.Retries = b.waiting
+	s.waiting.Route = func(*copies.Record) core.Route { return s.o.RetryTo }
+	b.waiting = copies.New(s.waiting)
+	s.o.Copies = b.waiting
 	if s.observed {
 		s.o.Observe = func(c *core.Case, p *core.Plan, trace []core.Done) {
 			b.mu.Lock()
@@ -235,7 +235,7 @@ func (b *fixture) close() {
 }
 
 // stop is the host's stop of one consumer.
-func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []retry.Count, int) {
+func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []copies.Count, int) {
 	b.waiting.Stop(ctx)
 	b.consumer.StopIntake()
 	left := b.consumer.Drain(ctx)

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -152,7 +152,7 @@ func TestRestoreThenStop(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if diff := cmp.Diff([]retry.Count{{Endpoint: "in", Subscription: "former", Count: 1}}, b.waiting.List()); diff != "" {
+		if diff := cmp.Diff([]copies.Count{{Endpoint: "in", Subscription: "former", Count: 1}}, b.waiting.List()); diff != "" {
 			t.Error(diff)
 		}
 		start := time.Now()

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A copy that leaves at once is in its outbox before the consumer's next delivery
+// A copy that leaves at once is in its publish window before the consumer's next delivery
 // starts, and its receipt holds nobody up.
 func TestCopyHandedOverBeforeTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

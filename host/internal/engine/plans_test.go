@@ -85,7 +85,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	}, observe)
 	if c.Full {
 		for range 10 {
-			b.waiting.Reserve(b.consumer.executor.Origin, 1)
+			b.waiting.Reserve(b.consumer.executor.Sender, 1)
 		}
 	}
 	m := message("x")

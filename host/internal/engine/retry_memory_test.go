@@ -13,9 +13,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -54,7 +54,7 @@ func (s *answering) Recv(r *frame.SubscribeResponse) error {
 type filled struct {
 	stream   *answering
 	consumer *Consumer
-	waiting  *retry.Scheduler
+	waiting  *copies.Scheduler
 	sent     int
 	empty    int64 // heap
 }
@@ -68,10 +68,10 @@ func newFilled(o Options) *filled {
 			quickStream: quickStream{ctx: ctx, frames: make(chan *frame.Deliveries)},
 			answers:     make(chan []frame.SettleResult, 1024),
 		},
-		waiting: retry.New(retry.Options{Logger: log, Clock: o.Clock, Messages: math.MaxInt, Bytes: math.MaxInt64}),
+		waiting: copies.New(copies.Options{Logger: log, Clock: o.Clock, Messages: math.MaxInt, Bytes: math.MaxInt64}),
 	}
-	o.Endpoint, o.Subscription, o.Retries = "in", "jobs", f.waiting
-	o.Outboxes = func(string) *outbox.Outbox { return nil }
+	o.Endpoint, o.Subscription, o.Copies = "in", "jobs", f.waiting
+	o.PublishWindows = func(string) *publish.Window { return nil }
 	o.RetryTo = open("jobs", stored)
 	f.consumer = NewConsumer(o)
 	f.consumer.Attach(stream.Attachment{Stream: f.stream, Cancel: cancel, Profiles: []core.Capabilities{kindA}, Number: 1})

@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -126,7 +126,7 @@ func TestWaitingWhileDown(t *testing.T) {
 		b.p.deliver(message("x"), message("y"))
 		synctest.Wait()
 		b.crash()
-		time.Sleep(outbox.DefaultTimeout / 2)
+		time.Sleep(publish.DefaultTimeout / 2)
 		p := newPlugin()
 		b.attach(p)
 		synctest.Wait()
@@ -235,7 +235,7 @@ func TestStopCutsWaitingCopies(t *testing.T) {
 				if !left.Empty() || missing != 0 {
 					t.Errorf("left %+v, %d missing", left, missing)
 				}
-				if diff := cmp.Diff([]retry.Count{{Endpoint: "in", Subscription: "jobs", Count: 6}}, lost); diff != "" {
+				if diff := cmp.Diff([]copies.Count{{Endpoint: "in", Subscription: "jobs", Count: 6}}, lost); diff != "" {
 					t.Error(diff)
 				}
 				if diff := cmp.Diff(settlement.Counters{Received: 6, Dropped: 6, Lost: 6}, b.consumer.Counters()); diff != "" {
@@ -250,7 +250,7 @@ func TestStopCutsWaitingCopies(t *testing.T) {
 	}
 }
 
-func checkQuotaFree(t *testing.T, s *retry.Scheduler) {
+func checkQuotaFree(t *testing.T, s *copies.Scheduler) {
 	t.Helper()
 	if s.Len() != 0 || s.Bytes() != 0 {
 		t.Errorf("%d copies and %d bytes are still counted", s.Len(), s.Bytes())

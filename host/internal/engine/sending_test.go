@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -17,18 +17,18 @@ type answers chan frame.Receipt
 func (a answers) Receive(_ uint64, r frame.Receipt) { a <- r }
 
 // send sends o and waits for its receipt, as the host does.
-func send(ctx context.Context, b *outbox.Outbox, o frame.Outgoing) (frame.Receipt, error) {
+func send(ctx context.Context, b *publish.Window, o frame.Outgoing) (frame.Receipt, error) {
 	canceled := &core.Fault{Code: core.FaultCanceled, Message: "given up", Transient: true}
 	if err := ctx.Err(); err != nil {
 		return frame.Receipt{Status: frame.ReceiptRefused, Fault: canceled}, err
 	}
 	to := make(answers, 1)
-	s := &outbox.Publish{Out: o, Receiver: to}
+	s := &publish.Item{Out: o, Receiver: to}
 	b.Send(s)
 	select {
 	case r := <-to:
 		if b.Down(r) {
-			return r, fmt.Errorf("publish: %w", outbox.ErrDown)
+			return r, fmt.Errorf("publish: %w", publish.ErrDown)
 		}
 		return r, nil
 	case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -135,7 +135,7 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 				b := newFixture(t, kindA, sendsAll(func(err error) { failures = append(failures, err) }, tt.to...), func(s *setup) {
 					s.o.Policy.MaxAttempts = 3
 				}, observe)
-				down := outbox.New(outbox.Options{Endpoint: "down"})
+				down := publish.New(publish.Options{Endpoint: "down"})
 				defer down.Close()
 				down.Lose(false)
 				b.boxes["down"] = down
@@ -204,7 +204,7 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 			}
 		}, observe)
 		b.p.deliver(message("x"))
-		time.Sleep(outbox.DefaultTimeout + time.Second)
+		time.Sleep(publish.DefaultTimeout + time.Second)
 		synctest.Wait()
 		b.p.receipts <- frame.Receipt{ID: 2, Status: frame.ReceiptConfirmed}
 		synctest.Wait()

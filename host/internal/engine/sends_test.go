@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -128,13 +128,13 @@ func TestSendFromASourceWithoutAcksWaitsAtShutdown(t *testing.T) {
 		b := newFixture(t, kindU, sending(&failures))
 		b.box.Detach(nil)
 		b.p.deliver(message("x"))
-		time.Sleep(10*outbox.DefaultTimeout + time.Second)
+		time.Sleep(10*publish.DefaultTimeout + time.Second)
 		b.consumer.StopIntake()
 		synctest.Wait()
 		if c := b.consumer.Counters(); c.InWork != 1 {
 			t.Errorf("got %+v, want it to wait", c)
 		}
-		time.Sleep(outbox.DefaultTimeout)
+		time.Sleep(publish.DefaultTimeout)
 		synctest.Wait()
 		if len(failures) != 1 {
 			t.Errorf("failures %v, want one", failures)
@@ -181,7 +181,7 @@ func TestSendWithoutAReceipt(t *testing.T) {
 		m := message("x")
 		m.Attempt = 1
 		b.p.deliver(m)
-		time.Sleep(outbox.DefaultTimeout + time.Second)
+		time.Sleep(publish.DefaultTimeout + time.Second)
 		synctest.Wait()
 		if diff := cmp.Diff([]string{"WARN(L-ERR); REQUEUE"}, b.texts()); diff != "" {
 			t.Error(diff)

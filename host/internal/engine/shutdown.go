@@ -52,13 +52,13 @@ func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	c.flushLogs()
 	c.locked(func() { a.Lost = c.executor.TakeLost() })
 	if a.Lost > 0 {
-		c.executor.Origin.LogAbandoned(a.Lost)
+		c.executor.Sender.LogAbandoned(a.Lost)
 	}
 	return a
 }
 
 // Close abandons all work without sending a verdict, and waits for the consumer's
-// goroutines until ctx ends. Close the outboxes, scheduler and clock after it.
+// goroutines until ctx ends. Close the publish windows, scheduler and clock after it.
 func (c *Consumer) Close(ctx context.Context) error {
 	c.locked(func() {
 		c.source.Stop()

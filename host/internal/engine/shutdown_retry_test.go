@@ -22,7 +22,7 @@ func TestShutdownWithAHeldRetryThatWouldBeLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindU, returning(later(time.Hour)), func(s *setup) { s.waiting.Messages, s.o.RetryTo.Caps.Retains = 1, c.retains })
-				b.waiting.Reserve(b.consumer.executor.Origin, 1)
+				b.waiting.Reserve(b.consumer.executor.Sender, 1)
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				start := time.Now()

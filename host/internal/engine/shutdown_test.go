@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -78,9 +78,9 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 				if !left.Empty() || missing != 0 {
 					t.Errorf("left %+v, %d receipts", left, missing)
 				}
-				want := []retry.Count(nil)
+				want := []copies.Count(nil)
 				if tt.lost > 0 {
-					want = []retry.Count{{Endpoint: "in", Subscription: "jobs", Count: tt.lost}}
+					want = []copies.Count{{Endpoint: "in", Subscription: "jobs", Count: tt.lost}}
 				}
 				if diff := cmp.Diff(want, lost); diff != "" {
 					t.Error(diff)

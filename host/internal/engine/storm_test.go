@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -87,7 +87,7 @@ type shaky struct {
 	fails func() bool
 }
 
-func (j *shaky) Store(ctx context.Context, c *retry.Record) (string, error) {
+func (j *shaky) Store(ctx context.Context, c *copies.Record) (string, error) {
 	if j.fails() {
 		return "", io.ErrShortWrite
 	}
@@ -101,7 +101,7 @@ func (j *shaky) Forget(ctx context.Context, row string) error {
 	return j.journal.Forget(ctx, row)
 }
 
-func (j *shaky) Park(ctx context.Context, c *retry.Record, reason string) error {
+func (j *shaky) Park(ctx context.Context, c *copies.Record, reason string) error {
 	if j.fails() {
 		return io.ErrShortWrite
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -109,7 +109,7 @@ func (p *pump) round() (time.Duration, error) {
 		delete(p.busy, lane)
 	}
 	p.finished, p.done = nil, nil
-	if down, _ := p.Outbox.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
+	if down, _ := p.Window.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
 		return idleInterval, nil
 	}
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, slices.Collect(maps.Keys(p.busy)), maxLanes-len(p.busy))
@@ -125,7 +125,7 @@ func (p *pump) round() (time.Duration, error) {
 
 // publishLane publishes messages in order, and returns those that can leave the outbox.
 func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
-	ticker, outcome := time.NewTicker(idleInterval), make(chan outbox.Outcome, 1)
+	ticker, outcome := time.NewTicker(idleInterval), make(chan publish.Outcome, 1)
 	defer ticker.Stop()
 	for i := range messages {
 		m, began := &messages[i], time.Now()
@@ -139,7 +139,7 @@ func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
 			return messages[:i]
 		}
 		o := p.publish(m, ticker.C, outcome)
-		switch down, recovered := p.Outbox.Outage(); {
+		switch down, recovered := p.Window.Outage(); {
 		case o.Result == core.ResultDone:
 			m.Due = time.Time{}
 		case o.Result == core.ResultCut, down, recovered.After(began): // no fault of the message
@@ -154,10 +154,10 @@ func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
 }
 
 // publish tries m until the publish timeout, or until this replica is no longer the relay.
-func (p *pump) publish(m *shared.Outgoing, check <-chan time.Time, outcome chan outbox.Outcome) outbox.Outcome {
-	t := &outbox.Task{
-		Outbox: p.Outbox, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true,
-		Deadline: time.Now().Add(p.r.PublishTimeout), Done: func(o outbox.Outcome) { outcome <- o },
+func (p *pump) publish(m *shared.Outgoing, check <-chan time.Time, outcome chan publish.Outcome) publish.Outcome {
+	t := &publish.Task{
+		Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true,
+		Deadline: time.Now().Add(p.r.PublishTimeout), Done: func(o publish.Outcome) { outcome <- o },
 	}
 	t.Start()
 	for {

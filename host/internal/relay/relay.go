@@ -19,14 +19,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 // Endpoint is where a relay publishes.
 type Endpoint struct {
 	Name   string
-	Outbox *outbox.Outbox
+	Window *publish.Window
 	Caps   core.Publishing
 }
 
@@ -51,7 +51,7 @@ type Relay struct {
 
 // New returns a relay that has not started.
 func New(o Options) *Relay {
-	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
 	r := &Relay{Options: o}
 	r.open, r.close = context.WithCancel(context.Background())
 	r.running, r.stop = context.WithCancel(r.open)

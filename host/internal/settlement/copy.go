@@ -13,15 +13,15 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // newCopy builds the retry copy or dead letter of a step. It shares no memory with the
 // delivery.
-func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Record {
+func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *copies.Record {
 	e, route, m := s.e, s.decision.route(), s.Delivery.Message
 	purpose := transportpb.Purpose_PURPOSE_RETRY
 	if step.To == core.TargetDead {
@@ -41,21 +41,21 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Reco
 		}
 	}
 	m.Name = route.To.Name
-	r := &retry.Record{
-		Origin: e.Origin, Endpoint: route.To.Endpoint, Retains: route.Caps.Retains,
+	r := &copies.Record{
+		Sender: e.Sender, Endpoint: route.To.Endpoint, Retains: route.Caps.Retains,
 		Out:        frame.Outgoing{Message: m.Clone(), Purpose: uint8(purpose), Carry: bytes.Clone(s.item.Delivery().Carry)},
 		Generation: s.run.generation, Delivery: s.run.id, Attempt: s.Delivery.Number,
 	}
 	if route.Caps.Dedups {
 		r.Out.DedupID = e.ids.next(&s.Delivery, step.To, route.To)
 	}
-	if e.o.Retries.Offloads() {
+	if e.o.Copies.Offloads() {
 		r.Key = journalKey(s, r.Destination(), r.Out.Message.Payload)
 	}
 	return r
 }
 
-// journalKey returns retry.Record.Key, or "" if a redelivery cannot be recognised. It
+// journalKey returns copies.Record.Key, or "" if a redelivery cannot be recognised. It
 // covers the payload because a replaced stream can reuse identities.
 func journalKey(s *Settlement, to core.Destination, payload []byte) string {
 	var identity string
@@ -68,7 +68,7 @@ func journalKey(s *Settlement, to core.Destination, payload []byte) string {
 		return ""
 	}
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", s.e.Origin.Endpoint, s.e.Origin.Subscription, identity, to, s.Delivery.Attempt.Copies) // hashes do not fail
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", s.e.Sender.Endpoint, s.e.Sender.Subscription, identity, to, s.Delivery.Attempt.Copies) // hashes do not fail
 	h.Write(payload)
 	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
 	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
@@ -76,7 +76,7 @@ func journalKey(s *Settlement, to core.Destination, payload []byte) string {
 
 func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {
 	d := &core.DeadLetter{
-		Endpoint: s.e.Origin.Endpoint, Subscription: s.e.Origin.Subscription,
+		Endpoint: s.e.Sender.Endpoint, Subscription: s.e.Sender.Subscription,
 		Attempts: s.Delivery.Number, Time: time.Now(), Stack: s.run.result.Stack, FirstFailure: firstFailure,
 	}
 	if err := s.run.result.Err; err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -64,7 +64,7 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 	if s.retriesLocally() {
 		return AppendAttempt(l.History, attempt)
 	}
-	l.Endpoint, l.Subscription, l.MessageID, l.Attempts = e.Origin.Endpoint, e.Origin.Subscription, strings.Clone(in.ID()), in.Number
+	l.Endpoint, l.Subscription, l.MessageID, l.Attempts = e.Sender.Endpoint, e.Sender.Subscription, strings.Clone(in.ID()), in.Number
 	key := []byte(l.MessageID)
 	switch {
 	case e.o.Collect != nil:
@@ -89,7 +89,7 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 }
 
 // newLetterRecord completes l with the message. The result shares no memory with the delivery.
-func newLetterRecord(s *Settlement, l *dlq.Letter) *retry.Record {
+func newLetterRecord(s *Settlement, l *dlq.Letter) *copies.Record {
 	l.Message, l.Carry, l.Unreadable = s.Delivery.Message.Clone(), bytes.Clone(s.item.Delivery().Carry), s.Delivery.Undecodable != nil
 	if s.e.o.Inbox {
 		l.Identity = bytes.Clone(s.Delivery.Identity)
@@ -98,13 +98,13 @@ func newLetterRecord(s *Settlement, l *dlq.Letter) *retry.Record {
 		readCause(l, *from)
 	}
 	l.Message.Headers = l.Message.Headers.Without(core.CountHeader, core.FirstFailureHeader)
-	r := &retry.Record{Origin: s.e.Origin, Out: frame.Outgoing{Message: l.Message}, Letter: l}
+	r := &copies.Record{Sender: s.e.Sender, Out: frame.Outgoing{Message: l.Message}, Letter: l}
 	l.Key = journalKey(s, r.Destination(), l.Message.Payload)
 	return r
 }
 
 // letterOf returns the dead letter of a record from newLetterRecord.
-func letterOf(r *retry.Record) *dlq.Letter {
+func letterOf(r *copies.Record) *dlq.Letter {
 	r.Letter.Message = r.Out.Message
 	return r.Letter
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 )
 
 // decision is the input and the output of core.Decide. It outlives a delivery, since
@@ -24,7 +24,7 @@ type decision struct {
 func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	o := &e.o
 	d.profile = caps
-	d.Case = core.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Retries.Store() != nil, Outcome: plainAck}
+	d.Case = core.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.Store() != nil, Outcome: plainAck}
 	if o.RetryFunc != nil && d.Retry.State == core.RouteNone {
 		d.Retry.State = core.RouteOpen // until the function says otherwise
 	}
@@ -103,8 +103,8 @@ func (s *Settlement) decide() {
 		d.profile = nil
 		core.Decide(&e.o.Policy, &d.Case, &d.plan)
 	}
-	if d.schedules() && !e.o.Retries.Offloads() {
-		if size := retry.Size(&s.Delivery.Message, 0); e.o.Retries.Reserve(e.Origin, size) {
+	if d.schedules() && !e.o.Copies.Offloads() {
+		if size := copies.Size(&s.Delivery.Message, 0); e.o.Copies.Reserve(e.Sender, size) {
 			r.reserved = size
 		} else {
 			d.Full = true
@@ -115,7 +115,7 @@ func (s *Settlement) decide() {
 	var history []dlq.Attempt
 	if s.retriesLocally() {
 		s.notePast(firstFailure, s.noteFailure())
-	} else if d.Dead.Store || d.copyStep() != nil && e.o.Retries.Offloads() {
+	} else if d.Dead.Store || d.copyStep() != nil && e.o.Copies.Offloads() {
 		history = s.noteFailure()
 	}
 	if step := d.copyStep(); step != nil && !d.route().Store {

@@ -19,11 +19,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
@@ -57,9 +57,9 @@ type Options struct {
 	// Inbox keeps the transport's identity of a message through dead letters and replays.
 	Inbox bool
 
-	Outboxes func(endpoint string) *outbox.Outbox // nil for an unknown endpoint
-	Retries  *retry.Scheduler
-	// PublishTimeout bounds each publish. The default is outbox.DefaultTimeout.
+	PublishWindows func(endpoint string) *publish.Window // nil for an unknown endpoint
+	Copies         *copies.Scheduler
+	// PublishTimeout bounds each publish. The default is publish.DefaultTimeout.
 	PublishTimeout time.Duration
 
 	// These optional callbacks run on any goroutine, unlocked, and must not block.
@@ -80,7 +80,7 @@ type Env struct {
 	Lock   *monitor.Monitor
 	Clock  *clock.Clock
 	Source *stream.Source
-	Origin *retry.Origin
+	Sender *copies.Sender
 }
 
 // Dispatcher takes deliveries and ordering keys back from their settlements, with the lock held.
@@ -124,10 +124,10 @@ type Executor struct {
 
 // NewExecutor returns an executor. It starts no goroutine.
 func NewExecutor(env Env, o Options) *Executor {
-	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
-	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
+	e := &Executor{Env: env, o: o, log: newLogger(env.Sender, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
 	e.running, e.stop = context.WithCancel(context.Background())
-	e.history.o, e.history.log = &e.o, env.Origin.Log
+	e.history.o, e.history.log = &e.o, env.Sender.Log
 	e.attempts.limit = maxHistories
 	return e
 }
@@ -152,17 +152,17 @@ func (e *Executor) Idle() bool { return len(e.active) == 0 }
 func (e *Executor) Rewound() {
 	e.history.firstFailures.clear()
 	e.history.lastAttempts.clear()
-	if store := e.o.Retries.Store(); store != nil {
+	if store := e.o.Copies.Store(); store != nil {
 		store.Rewound()
 	}
 }
 
 // Redeem tells the scheduler that a loopback copy has arrived and returns its ticket. It
 // returns nil for any other item.
-func (e *Executor) Redeem(item *stream.Item) *retry.Ticket {
+func (e *Executor) Redeem(item *stream.Item) *copies.Ticket {
 	m := &item.Delivery().Message
 	token, _ := m.Headers.Get(core.JournalHeader)
-	return e.o.Retries.Redeem(token, core.Destination{Endpoint: e.Origin.Endpoint, Name: m.Name}, e.Origin.Subscription)
+	return e.o.Copies.Redeem(token, core.Destination{Endpoint: e.Sender.Endpoint, Name: m.Name}, e.Sender.Subscription)
 }
 
 // FlushLogs logs suppressed lines.

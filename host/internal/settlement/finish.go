@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -20,7 +20,7 @@ func (s *Settlement) finish() (reusable bool) {
 		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
 	}
 	if r.reserved > 0 {
-		e.o.Retries.Unreserve(e.Origin, r.reserved)
+		e.o.Copies.Unreserve(e.Sender, r.reserved)
 	}
 	s.returnTicket()
 	summary := s.summary()
@@ -65,7 +65,7 @@ func (s *Settlement) handOver() (reusable bool) {
 		d, h := &summary.Delivery, &summary.Handler
 		extra = finishedBytes + frame.Weight(&d.Message) + len(d.Scope) + len(d.Identity) + len(d.Position) + len(h.Stack) + len(h.Thrown)
 	}
-	record.Done = func(o retry.Outcome) {
+	record.Done = func(o copies.Outcome) {
 		observe(o)
 		e.onRetryDone(summary, o)
 	}
@@ -74,7 +74,7 @@ func (s *Settlement) handOver() (reusable bool) {
 	s.recycleItem()
 	e.tally.waiting++
 	e.Lock.Unlock()
-	e.o.Retries.Schedule(record, r.reserved, extra)
+	e.o.Copies.Schedule(record, r.reserved, extra)
 	e.Lock.Lock()
 	e.deactivate(s) // only now, so that shutdown finds the copy in one place or the other
 	e.Lock.Unlock()
@@ -82,7 +82,7 @@ func (s *Settlement) handOver() (reusable bool) {
 }
 
 // onRetryDone counts a delivery whose copy has left the scheduler.
-func (e *Executor) onRetryDone(summary *Finished, o retry.Outcome) {
+func (e *Executor) onRetryDone(summary *Finished, o copies.Outcome) {
 	result, isLost := ResultDropped, true
 	if o.Published() {
 		result, isLost = ResultRetried, o.Unrouted
@@ -101,13 +101,13 @@ func (e *Executor) onRetryDone(summary *Finished, o retry.Outcome) {
 
 // observer returns a function that completes the trace of a handed-over plan with the
 // steps planned for the scheduler's outcome. Tests compare those with what it did.
-func (s *Settlement) observer() func(retry.Outcome) {
+func (s *Settlement) observer() func(copies.Outcome) {
 	observe := s.e.o.Observe
 	if observe == nil {
-		return func(retry.Outcome) {}
+		return func(copies.Outcome) {}
 	}
 	d, r := s.decision, s.run
-	return func(o retry.Outcome) {
+	return func(o copies.Outcome) {
 		r.cursor = r.cursor.On(&d.plan)
 		r.recordResends(o.Resent, true)
 		for result, more := o.Result, true; more; result = core.ResultDone {
@@ -123,7 +123,7 @@ func (s *Settlement) returnTicket() {
 	if s.ticket != nil {
 		done := s.run.conclusive(&s.decision) && !s.run.effects.has(lost)
 		leftToBroker := s.run.effects.has(released) && s.ticket.Redelivers()
-		s.e.o.Retries.Return(s.ticket, done || leftToBroker)
+		s.e.o.Copies.Return(s.ticket, done || leftToBroker)
 	}
 }
 

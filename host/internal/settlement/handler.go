@@ -83,7 +83,7 @@ type HandlerResult struct {
 // Publish is a message that a HandlerResult depends on. It may point into the delivery.
 type Publish struct {
 	To           core.Destination
-	Caps         *core.Publishing // see outbox.Publish
+	Caps         *core.Publishing // see publish.Item
 	Message      core.Message
 	Purpose      uint8  // a transportpb.Purpose
 	Type         string // of the value, for the log

@@ -11,22 +11,22 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/retry"
 )
 
 // logger writes the log steps of plans.
 type logger struct {
-	origin      *retry.Origin
+	sender      *copies.Sender
 	noAcks      [core.OutcomeFailFast + 1]*lograte.Once // by outcome
 	unsupported *lograte.Limiter
 	unconfirmed *lograte.Limiter
 }
 
-func newLogger(o *retry.Origin, c *clock.Clock) logger {
+func newLogger(o *copies.Sender, c *clock.Clock) logger {
 	l := logger{
-		origin:      o,
+		sender:      o,
 		unsupported: lograte.NewLimiter(o.Log, c, core.LogUnsettled, 1),
 		unconfirmed: lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
 	}
@@ -46,14 +46,14 @@ func (l *logger) flush() {
 }
 
 func (l *logger) badCount(d *Delivery) {
-	lograte.Log(l.origin.Log, slog.LevelWarn, core.LogCount, "retry count header is not a number; using 0",
+	lograte.Log(l.sender.Log, slog.LevelWarn, core.LogCount, "retry count header is not a number; using 0",
 		"attempt", d.Number, "value", strings.Clone(errtext.Truncate(d.Message.Headers.Value(core.CountHeader), errtext.Short)))
 }
 
 // identify computes the ID of a failed message now, since its bytes may be gone when a
 // later step logs.
 func (l *logger) identify(d *Delivery) {
-	if l.origin.Log.Enabled(context.Background(), slog.LevelError) {
+	if l.sender.Log.Enabled(context.Background(), slog.LevelError) {
 		d.ID()
 	}
 }
@@ -80,11 +80,11 @@ func (l *logger) step(d *Delivery, c *decision, r *run) {
 }
 
 func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decision, r *run) {
-	if !l.origin.Log.Enabled(context.Background(), level) {
+	if !l.sender.Log.Enabled(context.Background(), level) {
 		return
 	}
 	var name []any
-	if n := d.Message.Name; n != "" && n != l.origin.Subscription { // as under a topic filter
+	if n := d.Message.Name; n != "" && n != l.sender.Subscription { // as under a topic filter
 		name = []any{"name", strings.Clone(errtext.Truncate(n, errtext.Short))}
 	}
 	text, attrs := describe(code, c, r)
@@ -95,7 +95,7 @@ func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decis
 	if parts := strings.Split(d.Span(), "-"); len(parts) == 4 { // version, trace, span, flags
 		ids = append(ids, "trace_id", parts[1], "span_id", parts[2])
 	}
-	lograte.Log(l.origin.Log, level, code, text,
+	lograte.Log(l.sender.Log, level, code, text,
 		slices.Concat(name, ids, []any{"attempt", d.Number}, attrs)...)
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 )
 
 var errNoReason = errors.New("the transport gave no reason")
@@ -37,7 +37,7 @@ func (e *PublishError) Error() string {
 func (e *PublishError) Reason() error {
 	switch {
 	case e.Down:
-		return outbox.ErrDown
+		return publish.ErrDown
 	case e.Fault != nil:
 		return e.Fault
 	default:
@@ -59,7 +59,7 @@ func (e *PublishError) Text() string {
 // Unwrap returns the reason and the fault.
 func (e *PublishError) Unwrap() []error {
 	if e.Down && e.Fault != nil {
-		return []error{outbox.ErrDown, e.Fault}
+		return []error{publish.ErrDown, e.Fault}
 	}
 	return []error{e.Reason()}
 }

@@ -4,8 +4,8 @@ package settlement
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -22,7 +22,7 @@ type run struct {
 	final   frame.VerdictRun // sent by finish, without awaiting the answer
 	trace   []core.Done      // only for Options.Observe
 
-	copy     *retry.Record
+	copy     *copies.Record
 	reserved int64 // of the scheduler's quota
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -28,8 +28,8 @@ type sends struct {
 }
 
 type send struct {
-	outbox.Publish
-	box      *outbox.Outbox
+	publish.Item
+	box      *publish.Window
 	answered bool
 	receipt  frame.Receipt
 }
@@ -63,7 +63,7 @@ func sendAll(s *Settlement) {
 	}
 	for i := range d.all {
 		d.all[i].More = more
-		d.all[i].box.Send(&d.all[i].Publish)
+		d.all[i].box.Send(&d.all[i].Item)
 	}
 	if release {
 		d.stopWaiting(returns)
@@ -78,7 +78,7 @@ func (s *Settlement) leaving() bool {
 // assumesSent reports whether an inconclusive receipt counts as sent. It does on a source
 // without acks, unless a journal makes the retry dependable.
 func (s *Settlement) assumesSent() bool {
-	return s.decision.Source.Ack == core.AckNone && !s.e.o.Retries.Offloads()
+	return s.decision.Source.Ack == core.AckNone && !s.e.o.Copies.Offloads()
 }
 
 // release stops the wait for an endpoint when the delivery is leaving. A message that neither
@@ -94,7 +94,7 @@ func (d *sends) release() {
 func (d *sends) stopWaiting(returns bool) {
 	stuck := false
 	for i := range d.all {
-		stuck = d.all[i].box.StopWaiting(&d.all[i].Publish) || stuck
+		stuck = d.all[i].box.StopWaiting(&d.all[i].Item) || stuck
 	}
 	if stuck && returns && d.s.claim(d.token) {
 		d.s.item.PinFrame() // sendAll may still be queueing
@@ -131,7 +131,7 @@ func (d *sends) lastOutage() (last time.Time) {
 // prepare fills in publish i and reports whether it can be sent.
 func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
-	one.Kind, one.Receiver, one.Token = outbox.KindHandler, d, uint64(i)
+	one.Kind, one.Receiver, one.Token = publish.KindHandler, d, uint64(i)
 	one.Waits, one.ResendUnknown = true, !d.s.assumesSent()
 	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter}
 	one.Out.Message.Name, one.Caps = p.To.Name, p.Caps
@@ -139,9 +139,9 @@ func (d *sends) prepare(i int, p *Publish) bool {
 		one.Out.Carry = d.s.item.Delivery().Carry
 	}
 	var fault *core.Fault
-	one.box = d.s.e.o.Outboxes(p.To.Endpoint)
+	one.box = d.s.e.o.PublishWindows(p.To.Endpoint)
 	if one.box == nil {
-		fault = outbox.NotConfigured(p.To.Endpoint)
+		fault = publish.NotConfigured(p.To.Endpoint)
 	} else {
 		fault = one.Check()
 	}
@@ -154,7 +154,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	return fault == nil
 }
 
-// Receive implements outbox.Receiver.
+// Receive implements publish.Receiver.
 func (d *sends) Receive(i uint64, r frame.Receipt) {
 	d.mu.Lock()
 	last := false
@@ -187,7 +187,7 @@ func (d *sends) cancel() {
 	defer d.mu.Unlock()
 	for i := range d.all {
 		if one := &d.all[i]; !one.answered {
-			one.answered, one.receipt = true, outbox.TimeoutReceipt(one.box.Cancel(&one.Publish))
+			one.answered, one.receipt = true, publish.TimeoutReceipt(one.box.Cancel(&one.Item))
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -32,7 +32,7 @@ type Settlement struct {
 	item        *stream.Item // nil once its verdict is answered; written with the lock held
 	index       int          // in Executor.active
 	detached    bool         // no worker owns it any more
-	ticket      *retry.Ticket
+	ticket      *copies.Ticket
 	lastAttempt bool // by the broker's count; see correctCount
 
 	decision decision

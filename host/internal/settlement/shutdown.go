@@ -72,7 +72,7 @@ func (e *Executor) Enter(p Phase) {
 func (e *Executor) Abandon() Abandoned {
 	a := e.abandoned
 	e.abandoned = Abandoned{Lost: a.Lost}
-	a.Endpoint, a.Subscription = e.Origin.Endpoint, e.Origin.Subscription
+	a.Endpoint, a.Subscription = e.Sender.Endpoint, e.Sender.Subscription
 	for _, s := range e.active {
 		if s.detached {
 			a.Settlements++

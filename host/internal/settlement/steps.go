@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -97,7 +97,7 @@ func (s *Settlement) store() (waits bool) {
 }
 
 // offloaded reports whether the copy is in a store that publishes it by itself.
-func (s *Settlement) offloaded() bool { return s.run.effects.has(saved) && s.e.o.Retries.Offloads() }
+func (s *Settlement) offloaded() bool { return s.run.effects.has(saved) && s.e.o.Copies.Offloads() }
 
 // sendVerdict reports whether it waits, which it does only if something depends on the
 // answer.
@@ -153,17 +153,17 @@ func (s *Settlement) publish() {
 	if r.step.Do == core.ActPublish {
 		timeout := s.e.o.PublishTimeout
 		if c := &s.decision.Source; c.MaxHold > 0 && !c.Extend {
-			timeout = min(timeout, max(UsableHold(c)-time.Since(s.Delivery.Received), outbox.MinTry))
+			timeout = min(timeout, max(UsableHold(c)-time.Since(s.Delivery.Received), publish.MinTry))
 		}
 		deadline = time.Now().Add(timeout)
 	}
-	task := s.e.o.Retries.NewTask(r.copy, deadline, s.onPublished)
+	task := s.e.o.Copies.NewTask(r.copy, deadline, s.onPublished)
 	task.Message.DeliverAfter, task.ResendUnknown = r.step.Delay, r.step.Again
 	s.await(waitCopy, time.Time{}, task)
 	task.Start()
 }
 
-func (s *Settlement) onPublished(o outbox.Outcome) {
+func (s *Settlement) onPublished(o publish.Outcome) {
 	s.e.Lock.Lock()
 	s.endWait()
 	s.e.Lock.Unlock()
@@ -193,7 +193,7 @@ func (s *Settlement) onPublished(o outbox.Outcome) {
 }
 
 func (s *Settlement) writeJournal() {
-	store, action, record := s.e.o.Retries.Store(), s.run.step.Do, s.run.copy
+	store, action, record := s.e.o.Copies.Store(), s.run.step.Do, s.run.copy
 	reason := errtext.Fault(s.run.fault)
 	if action == core.ActStore {
 		record.Due = time.Now().Add(s.run.step.Delay)
@@ -202,7 +202,7 @@ func (s *Settlement) writeJournal() {
 	done := func(err error) {
 		switch {
 		case !s.claim(token):
-		case errors.Is(err, retry.ErrWithdrawn):
+		case errors.Is(err, copies.ErrWithdrawn):
 			s.resume(core.ResultStaleReturns)
 		case err != nil && action == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
 			s.resume(core.ResultCut) // the plan's last resort may be an ack, which shutdown must not cause

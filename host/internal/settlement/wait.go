@@ -7,7 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 )
 
 // wait is what a detached settlement waits for. Several events can race to end it: the
@@ -16,9 +16,9 @@ type wait struct {
 	kind  waitKind
 	token uint64 // never repeats, so a late event cannot end a newer wait
 	alarm clock.Alarm
-	due   time.Time    // zero if the alarm is not set
-	task  *outbox.Task // of waitCopy; only its Done ends that wait
-	sends *sends       // of waitSends
+	due   time.Time     // zero if the alarm is not set
+	task  *publish.Task // of waitCopy; only its Done ends that wait
+	sends *sends        // of waitSends
 }
 
 type waitKind uint8
@@ -34,7 +34,7 @@ const (
 )
 
 // await starts a wait and applies the events that came before it.
-func (s *Settlement) await(kind waitKind, due time.Time, task *outbox.Task) (token uint64) {
+func (s *Settlement) await(kind waitKind, due time.Time, task *publish.Task) (token uint64) {
 	s.e.Lock.Lock()
 	defer s.e.Lock.Unlock()
 	token = s.startWait(kind, due)

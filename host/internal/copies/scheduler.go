@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package retry publishes delayed retries. A plan hands a Record to Scheduler.Schedule
-// and ends. When the record is due, the scheduler feeds it to the outbox and then
-// removes it from the Store, if there is one.
-package retry
+// Package copies keeps messages that must be published later: retry copies, dead letters
+// and delayed publishes. A plan hands a Record to Scheduler.Schedule and ends. When the
+// record is due, the scheduler publishes it and then removes it from the Store, if there
+// is one.
+package copies
 
 import (
 	"cmp"
@@ -18,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -29,9 +30,9 @@ const dueBatch = 256
 type Options struct {
 	Logger *slog.Logger
 	Clock  *clock.Clock
-	// Outboxes returns the outbox of an endpoint, or nil if there is no such endpoint.
-	Outboxes func(endpoint string) *outbox.Outbox
-	// PublishTimeout bounds the tries of one record. The default is outbox.DefaultTimeout.
+	// PublishWindows returns the publish window of an endpoint, or nil if there is no such endpoint.
+	PublishWindows func(endpoint string) *publish.Window
+	// PublishTimeout bounds the tries of one record. The default is publish.DefaultTimeout.
 	PublishTimeout time.Duration
 	// Messages and Bytes bound the records in memory; the defaults are 100,000 and 256 MiB.
 	Messages int
@@ -57,9 +58,9 @@ type Scheduler struct {
 	mu      monitor.Monitor
 	phase   phase
 	quota   quota
-	origins map[[2]string]*Origin
+	senders map[[2]string]*Sender
 	waiting queue
-	tasks   map[*Record]*outbox.Task
+	tasks   map[*Record]*publish.Task
 	seq     uint64
 	pending int // scheduled and not finished
 	unsaved int // of those, the ones that only memory has
@@ -68,10 +69,10 @@ type Scheduler struct {
 
 // New returns an empty scheduler.
 func New(o Options) *Scheduler {
-	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
 	s := &Scheduler{
 		o: o, started: time.Now(), quota: quota{limit: usage{cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)}},
-		origins: make(map[[2]string]*Origin), tasks: make(map[*Record]*outbox.Task),
+		senders: make(map[[2]string]*Sender), tasks: make(map[*Record]*publish.Task),
 	}
 	s.alarm.Fire, s.flush.Fire = s.publishDue, s.publishEarly
 	s.pacer.init(s)
@@ -84,20 +85,20 @@ func (s *Scheduler) Store() Store { return s.o.Store }
 // Offloads reports whether there is a store that offloads.
 func (s *Scheduler) Offloads() bool { return s.o.Store != nil && s.o.Store.Offloads() }
 
-// Origin returns the origin of a subscription's records.
-func (s *Scheduler) Origin(endpoint, subscription string) *Origin {
+// Sender returns the Sender of a subscription, and creates it on the first call.
+func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
 	log := s.o.Logger
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := [2]string{endpoint, subscription}
-	if s.origins[key] == nil {
+	if s.senders[key] == nil {
 		log = log.With("endpoint", endpoint, "subscription", subscription)
-		s.origins[key] = &Origin{
+		s.senders[key] = &Sender{
 			Endpoint: endpoint, Subscription: subscription, Log: log,
 			unrouted: lograte.NewLimiter(log, s.o.Clock, core.LogUnrouted, 1),
 		}
 	}
-	return s.origins[key]
+	return s.senders[key]
 }
 
 // Schedule takes over r until r.Done. reserved is the size passed to Reserve, or 0.
@@ -107,7 +108,7 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reserved > 0 {
-		s.quota.add(r.Origin, -1, -reserved)
+		s.quota.add(r.Sender, -1, -reserved)
 	}
 	s.count(r, 1)
 	if s.abandons(r) {
@@ -127,7 +128,7 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 
 // Restore implements Loader.
 func (s *Scheduler) Restore(r *Record) {
-	r.Origin = s.Origin(r.Origin.Endpoint, r.Origin.Subscription)
+	r.Sender = s.Sender(r.Sender.Endpoint, r.Sender.Subscription)
 	route := s.o.Route(r)
 	if route.State != core.RouteOpen {
 		fault := &core.Fault{Code: core.FaultNotFound, Message: fmt.Sprintf("%s is no longer a valid destination", r.Destination())}
@@ -171,7 +172,7 @@ func (s *Scheduler) Busy() bool {
 }
 
 // List returns the number of records in memory by subscription.
-func (s *Scheduler) List() []Count { return s.counts(func(o *Origin) int { return o.pending }) }
+func (s *Scheduler) List() []Count { return s.counts(func(o *Sender) int { return o.pending }) }
 
 func (s *Scheduler) publishDue() {
 	s.mu.Lock()
@@ -179,7 +180,7 @@ func (s *Scheduler) publishDue() {
 	now := time.Now()
 	for n := 0; n < dueBatch && s.canStart() && !s.waiting[0].Due.After(now); n++ {
 		r := heap.Pop(&s.waiting).(*Record)
-		t := s.NewTask(r, now.Add(s.o.PublishTimeout), func(o outbox.Outcome) { s.onPublished(r, o) })
+		t := s.NewTask(r, now.Add(s.o.PublishTimeout), func(o publish.Outcome) { s.onPublished(r, o) })
 		s.tasks[r] = t
 		s.mu.After(t.Start)
 	}
@@ -188,9 +189,9 @@ func (s *Scheduler) publishDue() {
 
 // NewTask returns an unstarted task that publishes r. Plans use it directly for copies
 // that do not wait.
-func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outcome)) *outbox.Task {
-	t := &outbox.Task{
-		Outbox: s.o.Outboxes(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
+func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Outcome)) *publish.Task {
+	t := &publish.Task{
+		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
 		// A store that tries again can keep the message until its reader is back.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
@@ -202,7 +203,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outc
 }
 
 // onPublished does what core.Decide plans after a delayed publish.
-func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
+func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
 	o.Kept = saved && !o.Published()
 	if o.Unrouted {
@@ -225,7 +226,7 @@ func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
 func (s *Scheduler) remove(r *Record, then func()) {
 	s.o.Store.Remove(r, func(err error) {
 		if err != nil {
-			lograte.Log(r.Origin.Log, slog.LevelWarn, core.LogDouble,
+			lograte.Log(r.Sender.Log, slog.LevelWarn, core.LogDouble,
 				"journal row was not removed; its copy is published again after a restart", "row", r.ID, "error", err)
 		}
 		then()
@@ -247,16 +248,16 @@ func (s *Scheduler) finish(r *Record, o Outcome) {
 	delete(s.tasks, r)
 	s.count(r, -1)
 	if o.Result == core.ResultCut && !o.Kept {
-		r.Origin.lost++
+		r.Sender.lost++
 	}
 	s.setAlarm()
 	s.mu.Notify()
 }
 
-func (s *Scheduler) counts(of func(*Origin) int) (counts []Count) {
+func (s *Scheduler) counts(of func(*Sender) int) (counts []Count) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, o := range s.origins {
+	for _, o := range s.senders {
 		if n := of(o); n > 0 {
 			counts = append(counts, Count{o.Endpoint, o.Subscription, n})
 		}
@@ -271,9 +272,9 @@ func (s *Scheduler) counts(of func(*Origin) int) (counts []Count) {
 
 // count adds r to the totals, or subtracts it if sign is -1.
 func (s *Scheduler) count(r *Record, sign int) {
-	s.quota.add(r.Origin, sign, int64(sign)*r.size)
+	s.quota.add(r.Sender, sign, int64(sign)*r.size)
 	s.pending += sign
-	r.Origin.pending += sign
+	r.Sender.pending += sign
 	if r.ID == "" {
 		s.unsaved += sign
 	} else if r.Failures > 0 && r.Due.After(s.started) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 import (
 	"time"
@@ -36,7 +36,7 @@ const (
 // Task publishes one copy or dead letter, trying again after transient failures.
 // Set the exported fields, then call Start.
 type Task struct {
-	Outbox   *Outbox // nil if Endpoint is not configured
+	Window   *Window // nil if Endpoint is not configured
 	Endpoint string
 	Clock    *clock.Clock
 	Message  frame.Outgoing
@@ -55,10 +55,10 @@ type Task struct {
 	alarm     clock.Alarm
 	due       time.Time // of the alarm; zero if it is not set
 	tries     uint64
-	current   *Publish
+	current   *Item
 	interrupt core.Result // ResultDone if not interrupted
 	outcome   Outcome
-	expected  bool // it is in Outbox.Retries
+	expected  bool // it is in Window.Retries
 }
 
 // Outcome is how a Task ended.
@@ -97,7 +97,7 @@ func (t *Task) Interrupt(r core.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.interrupt = r
-	if t.state == taskIdle || t.state == taskSending && t.Outbox.Cancel(t.current) {
+	if t.state == taskIdle || t.state == taskSending && t.Window.Cancel(t.current) {
 		t.finish(r)
 	}
 }
@@ -107,7 +107,7 @@ func (t *Task) Abandon() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.state == taskSending {
-		t.Outbox.Cancel(t.current)
+		t.Window.Cancel(t.current)
 	}
 	if t.state != taskDone {
 		t.finish(core.ResultCut)
@@ -125,22 +125,22 @@ func (t *Task) Receive(try uint64, r frame.Receipt) {
 
 func (t *Task) try() {
 	t.tries++
-	if t.Outbox == nil {
+	if t.Window == nil {
 		t.onReceipt(frame.Receipt{Status: frame.ReceiptRefused, Fault: NotConfigured(t.Endpoint)})
 		return
 	}
 	if m := &t.Message; t.tries == 1 && m.Purpose == uint8(transportpb.Purpose_PURPOSE_RETRY) && m.DeliverAfter == 0 {
 		t.expected = true // before it is sent, because the delivery can precede the receipt
-		t.Outbox.retries.Add(expected.KeyOf(m.Message.Payload), time.Now())
+		t.Window.retries.Add(expected.KeyOf(m.Message.Payload), time.Now())
 	}
 	due := t.Deadline
 	if least := time.Now().Add(minReceiptWait); !t.ResendUnknown && due.Before(least) {
 		due = least
 	}
-	p := &Publish{Out: t.Message, Kind: KindCopy, Receiver: t, Token: t.tries}
+	p := &Item{Out: t.Message, Kind: KindCopy, Receiver: t, Token: t.tries}
 	t.current = p
 	t.enter(taskSending, due)
-	t.mu.After(func() { t.Outbox.Send(p) })
+	t.mu.After(func() { t.Window.Send(p) })
 }
 
 func (t *Task) onReceipt(r frame.Receipt) {
@@ -204,7 +204,7 @@ func (t *Task) fire() {
 // onTimeout handles a missing receipt. For an unsent message the previous try's
 // fault is the better explanation.
 func (t *Task) onTimeout() {
-	unsent := t.Outbox.Cancel(t.current)
+	unsent := t.Window.Cancel(t.current)
 	if !unsent || t.outcome.Fault == nil {
 		t.outcome.Fault = TimeoutReceipt(unsent).Fault
 	}
@@ -231,7 +231,7 @@ func (t *Task) finish(r core.Result) {
 	t.enter(taskDone, time.Time{})
 	t.outcome.Result = r
 	if sent := r == core.ResultDone && !t.outcome.Unrouted || r == core.ResultUnknown; t.expected && !sent {
-		t.Outbox.retries.Remove(expected.KeyOf(t.Message.Message.Payload))
+		t.Window.retries.Remove(expected.KeyOf(t.Message.Message.Payload))
 	}
 	t.mu.After(func() { t.Done(t.outcome) })
 }
@@ -245,7 +245,7 @@ func TimeoutReceipt(unsent bool) frame.Receipt {
 	return frame.Receipt{Status: status, Fault: &core.Fault{Code: core.FaultTimeout, Transient: true, Message: text}}
 }
 
-// NotConfigured is the fault of a publish to an endpoint that has no outbox.
+// NotConfigured is the fault of a publish to an endpoint that does not exist.
 func NotConfigured(endpoint string) *core.Fault {
 	return &core.Fault{Code: core.FaultNotFound, Message: "endpoint " + endpoint + " is not attached"}
 }

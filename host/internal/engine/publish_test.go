@@ -14,15 +14,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// post is an outbox with a scripted plugin.
+// post is a publish window with a scripted plugin.
 type post struct {
 	t   *testing.T
-	box *outbox.Outbox
+	box *publish.Window
 	p   *plugin
 	now *life
 	gen uint64
@@ -31,7 +31,7 @@ type post struct {
 	broken []error
 }
 
-func newPost(t *testing.T, o outbox.Options, receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) *post {
+func newPost(t *testing.T, o publish.Options, receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) *post {
 	b := &post{t: t}
 	o.Endpoint = "out"
 	o.Broken = func(_ uint64, cause error) {
@@ -39,7 +39,7 @@ func newPost(t *testing.T, o outbox.Options, receipt func(*frame.Outgoing, int) 
 		defer b.mu.Unlock()
 		b.broken = append(b.broken, cause)
 	}
-	b.box = outbox.New(o)
+	b.box = publish.New(o)
 	b.attach(receipt)
 	t.Cleanup(func() {
 		b.box.Close()
@@ -122,7 +122,7 @@ func TestPublish(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newPost(t, outbox.Options{}, tt.receipt)
+				b := newPost(t, publish.Options{}, tt.receipt)
 				got, err := send(t.Context(), b.box, outgoing("x"))
 				if err != nil || got.Status != tt.want {
 					t.Errorf("receipt %+v, %v", got, err)
@@ -137,15 +137,15 @@ func TestPublish(t *testing.T) {
 
 func TestPublishWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{}, nil)
+		b := newPost(t, publish.Options{}, nil)
 		b.crash()
 		r, err := send(t.Context(), b.box, outgoing("x"))
-		if !errors.Is(err, outbox.ErrDown) || r.Status != frame.ReceiptRefused {
+		if !errors.Is(err, publish.ErrDown) || r.Status != frame.ReceiptRefused {
 			t.Errorf("receipt %+v, %v; want ErrDown at once", r, err)
 		}
 		// A copy waits for the next generation.
 		var c collector
-		b.box.Send(&outbox.Publish{Out: outgoing("copy"), Kind: outbox.KindCopy, Receiver: &c, Token: 1})
+		b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: 1})
 		synctest.Wait()
 		if got := c.statuses(); len(got) != 0 {
 			t.Errorf("receipts %v while down", got)
@@ -160,7 +160,7 @@ func TestPublishWhileDown(t *testing.T) {
 
 func TestPublishTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{}, nil)
+		b := newPost(t, publish.Options{}, nil)
 		o := frame.Outgoing{Message: core.Message{Name: "q", Payload: make([]byte, frame.MaxPayload+1)}}
 		r, err := send(t.Context(), b.box, o)
 		if err != nil || r.Status != frame.ReceiptRefused || r.Fault.Code != core.FaultTooLarge || r.Fault.Transient {
@@ -175,7 +175,7 @@ func TestPublishTooLarge(t *testing.T) {
 // The window bounds missing receipts; a quarter of it is for copies.
 func TestPublishWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{Messages: 8}, none)
+		b := newPost(t, publish.Options{Messages: 8}, none)
 		errs := make(chan error, 20)
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range 20 {
@@ -190,7 +190,7 @@ func TestPublishWindow(t *testing.T) {
 		}
 		var c collector
 		for i := range uint64(5) {
-			b.box.Send(&outbox.Publish{Out: outgoing("copy"), Kind: outbox.KindCopy, Receiver: &c, Token: i})
+			b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
 		synctest.Wait()
 		if got := len(b.p.outgoing()); got != 8 {
@@ -218,11 +218,11 @@ func TestPublishWindow(t *testing.T) {
 
 func TestPublishWindowOfBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{Bytes: 1000}, none)
+		b := newPost(t, publish.Options{Bytes: 1000}, none)
 		var c collector
 		for i := range uint64(10) {
 			o := frame.Outgoing{Message: core.Message{Name: "q", Payload: make([]byte, 300)}}
-			b.box.Send(&outbox.Publish{Out: o, Kind: outbox.KindCopy, Receiver: &c, Token: i})
+			b.box.Send(&publish.Item{Out: o, Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
 		synctest.Wait()
 		if got := len(b.p.outgoing()); got != 4 { // overdrawn by one at most
@@ -235,7 +235,7 @@ func TestPublishWindowOfBytes(t *testing.T) {
 // sent is refused; copies that were not sent go with the next generation.
 func TestPublishStreamBreaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{Messages: 4}, none)
+		b := newPost(t, publish.Options{Messages: 4}, none)
 		got := make(chan frame.Receipt, 10)
 		for i := range 5 {
 			go func() {
@@ -246,7 +246,7 @@ func TestPublishStreamBreaks(t *testing.T) {
 		synctest.Wait() // three are out
 		var c collector
 		for i := range uint64(3) {
-			b.box.Send(&outbox.Publish{Out: outgoing("copy"), Kind: outbox.KindCopy, Receiver: &c, Token: i})
+			b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
 		synctest.Wait() // one copy is out
 		b.crash()
@@ -276,7 +276,7 @@ func TestPublishStreamBreaks(t *testing.T) {
 
 func TestPublishBreach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{}, nil)
+		b := newPost(t, publish.Options{}, nil)
 		b.p.receipts <- frame.Receipt{ID: 77, Status: frame.ReceiptConfirmed}
 		synctest.Wait()
 		b.mu.Lock()
@@ -290,10 +290,10 @@ func TestPublishBreach(t *testing.T) {
 
 func TestPublishTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{Messages: 1}, none)
+		b := newPost(t, publish.Options{Messages: 1}, none)
 		var c collector
-		first := &outbox.Publish{Out: outgoing("1"), Kind: outbox.KindCopy, Receiver: &c, Token: 1}
-		second := &outbox.Publish{Out: outgoing("2"), Kind: outbox.KindCopy, Receiver: &c, Token: 2}
+		first := &publish.Item{Out: outgoing("1"), Kind: publish.KindCopy, Receiver: &c, Token: 1}
+		second := &publish.Item{Out: outgoing("2"), Kind: publish.KindCopy, Receiver: &c, Token: 2}
 		b.box.Send(first)
 		b.box.Send(second)
 		synctest.Wait()
@@ -306,7 +306,7 @@ func TestPublishTakenBack(t *testing.T) {
 		if n := b.box.Missing(); n != 1 {
 			t.Errorf("%d missing, want 1", n)
 		}
-		early := &outbox.Publish{Out: outgoing("3"), Kind: outbox.KindCopy, Receiver: &c, Token: 3}
+		early := &publish.Item{Out: outgoing("3"), Kind: publish.KindCopy, Receiver: &c, Token: 3}
 		if !b.box.Cancel(early) {
 			t.Error("what was not handed over was not taken back")
 		}
@@ -316,7 +316,7 @@ func TestPublishTakenBack(t *testing.T) {
 		if diff := cmp.Diff(want, c.statuses()); diff != "" {
 			t.Error(diff)
 		}
-		b.box.Send(&outbox.Publish{Out: outgoing("4"), Kind: outbox.KindCopy, Receiver: &c, Token: 4})
+		b.box.Send(&publish.Item{Out: outgoing("4"), Kind: publish.KindCopy, Receiver: &c, Token: 4})
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if f := c.receipts[4].Fault; f == nil || f.Code != core.FaultClosed || f.Transient {
@@ -325,12 +325,12 @@ func TestPublishTakenBack(t *testing.T) {
 	})
 }
 
-func TestOutboxDrain(t *testing.T) {
+func TestPublishWindowDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, outbox.Options{}, none)
+		b := newPost(t, publish.Options{}, none)
 		var c collector
 		for i := range uint64(3) {
-			b.box.Send(&outbox.Publish{Out: outgoing("copy"), Kind: outbox.KindCopy, Receiver: &c, Token: i})
+			b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

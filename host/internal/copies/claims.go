@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"time"
@@ -19,7 +19,7 @@ const (
 	maxKeys     = 16 << 10
 )
 
-// claims are the records that a Durable has taken from its journal.
+// claims are the records that a BatchStore has taken from its journal.
 type claims struct {
 	records map[string]*Record // by ID, until they are removed or rescheduled
 	used    map[string]usage   // by endpoint

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 import (
 	"bytes"
@@ -27,35 +27,35 @@ type delayed struct {
 
 // diverts reports whether p goes to the Delayer. If so, it copies the message, which
 // outlives the caller's memory.
-func (b *Outbox) diverts(p *Publish) bool {
+func (w *Window) diverts(p *Item) bool {
 	out := &p.Out
-	if out.DeliverAfter <= 0 || p.Caps == nil || b.o.Delayer == nil || out.DeliverAfter < p.Caps.MaxDelay {
+	if out.DeliverAfter <= 0 || p.Caps == nil || w.o.Delayer == nil || out.DeliverAfter < p.Caps.MaxDelay {
 		return false
 	}
 	out.Message, out.Options, out.DedupID = out.Message.Clone(), bytes.Clone(out.Options), strings.Clone(out.DedupID)
 	return true
 }
 
-func (b *Outbox) onStored(p *Publish, r frame.Receipt) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed { // Close has answered it
+func (w *Window) onStored(p *Item, r frame.Receipt) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed { // Close has answered it
 		return
 	}
 	if r.Status == frame.ReceiptConfirmed { // counted and metered later, when it is published
-		b.remove(p)
-		b.mu.After(func() { p.Receiver.Receive(p.Token, r) })
+		w.remove(p)
+		w.mu.After(func() { p.Receiver.Receive(p.Token, r) })
 	} else {
-		b.fail(p, r)
+		w.fail(p, r)
 	}
-	b.admitDelayed()
+	w.admitDelayed()
 }
 
 // The remaining methods need the lock.
 
-func (b *Outbox) admitDelayed() {
-	d := &b.delayed
-	for d.queued.first != nil && d.messages < b.o.Messages && d.bytes < b.o.Bytes {
+func (w *Window) admitDelayed() {
+	d := &w.delayed
+	for d.queued.first != nil && d.messages < w.o.Messages && d.bytes < w.o.Bytes {
 		p := d.queued.first
 		d.queued.remove(p)
 		d.storing.push(p)
@@ -63,14 +63,14 @@ func (b *Outbox) admitDelayed() {
 		d.bytes += p.size
 		p.stage = stageStoring
 		out, retains := p.Out, p.Caps.Retains
-		b.mu.After(func() { b.o.Delayer.Store(out, retains, func(r frame.Receipt) { b.onStored(p, r) }) })
+		w.mu.After(func() { w.o.Delayer.Store(out, retains, func(r frame.Receipt) { w.onStored(p, r) }) })
 	}
 }
 
-func (b *Outbox) closeDelayed() {
-	b.refuseAll(&b.delayed.queued)
-	for b.delayed.storing.first != nil {
-		b.fail(b.delayed.storing.first, frame.Receipt{
+func (w *Window) closeDelayed() {
+	w.refuseAll(&w.delayed.queued)
+	for w.delayed.storing.first != nil {
+		w.fail(w.delayed.storing.first, frame.Receipt{
 			Status: frame.ReceiptUnknown,
 			Fault:  &core.Fault{Code: core.FaultClosed, Message: "the host shut down before the journal confirmed the message"},
 		})

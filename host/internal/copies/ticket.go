@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"crypto/rand"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 )
 
 // sentBeforeShutdown, followed by a token, is the Reason of a row whose copy waits at the
@@ -95,7 +95,7 @@ func (s *Scheduler) Restarted(endpoint string) {
 }
 
 // track adds a token to the task's message.
-func (p *pacer) track(r *Record, task *outbox.Task) {
+func (p *pacer) track(r *Record, task *publish.Task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := r.ticket
@@ -104,7 +104,7 @@ func (p *pacer) track(r *Record, task *outbox.Task) {
 	}
 	m, done := &task.Message.Message, task.Done
 	m.Headers = append(slices.Clip(m.Headers), core.Header{Name: core.JournalHeader, Value: []byte(t.token)})
-	task.Done = func(o outbox.Outcome) {
+	task.Done = func(o publish.Outcome) {
 		p.mu.Lock()
 		t.sent = (Outcome{Outcome: o}).Published() && !o.Unrouted
 		if !t.sent {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
-// write is a queued change to a Durable's journal.
+// write is a queued change to a BatchStore's journal.
 type write struct {
 	op op
 	Entry
@@ -27,7 +27,7 @@ const (
 	opAddLetter
 )
 
-func (d *Durable) enqueue(w write) {
+func (d *BatchStore) enqueue(w write) {
 	switch r := w.Record; {
 	case d.o.NewKey == nil:
 	case w.op == opAdd && r.Key == "":
@@ -48,7 +48,7 @@ func (d *Durable) enqueue(w write) {
 
 // takeQueued empties the queue. It answers withdrawn saves by itself, and those for
 // redelivered messages whose retry has already gone out.
-func (d *Durable) takeQueued() []write {
+func (d *BatchStore) takeQueued() []write {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	writes := slices.DeleteFunc(d.queued, func(w write) bool {
@@ -73,7 +73,7 @@ func (d *Durable) takeQueued() []write {
 }
 
 // commit writes everything that is queued in one transaction.
-func (d *Durable) commit(ctx context.Context) error {
+func (d *BatchStore) commit(ctx context.Context) error {
 	writes := d.takeQueued()
 	err := d.apply(ctx, writes)
 	if err == nil {
@@ -95,7 +95,7 @@ func (d *Durable) commit(ctx context.Context) error {
 }
 
 // apply writes a batch, and completes its writes if that succeeds.
-func (d *Durable) apply(ctx context.Context, writes []write) error {
+func (d *BatchStore) apply(ctx context.Context, writes []write) error {
 	if len(writes) == 0 {
 		return nil
 	}
@@ -142,14 +142,14 @@ func (d *Durable) apply(ctx context.Context, writes []write) error {
 	return nil
 }
 
-func (d *Durable) fail(writes []write, err error) {
+func (d *BatchStore) fail(writes []write, err error) {
 	for _, w := range writes {
 		w.done("", err)
 	}
 	d.finished(len(writes))
 }
 
-func (d *Durable) finished(n int) {
+func (d *BatchStore) finished(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.unfinished -= n

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
 
@@ -69,8 +69,8 @@ type Stats struct {
 	NextDue  time.Time
 }
 
-// DurableOptions configure a Durable.
-type DurableOptions struct {
+// BatchOptions configure a BatchStore.
+type BatchOptions struct {
 	Journal        BatchJournal
 	Logger         *slog.Logger
 	PublishTimeout time.Duration
@@ -80,13 +80,13 @@ type DurableOptions struct {
 	NewKey func() string
 }
 
-// Durable is a Store whose records wait on disk. One goroutine commits the writes that
+// BatchStore is a Store whose records wait on disk. One goroutine commits the writes that
 // queued up during its previous commit, and claims due records for the scheduler.
 //
 // Failed writes are tried again until shutdown, while their deliveries stay unsettled.
 // The credit windows therefore bound the queue.
-type Durable struct {
-	o      DurableOptions
+type BatchStore struct {
+	o      BatchOptions
 	health health
 	wake   chan struct{}
 	open   context.Context
@@ -101,19 +101,19 @@ type Durable struct {
 	status     Status
 }
 
-// NewDurable returns a store. Load starts its goroutine.
-func NewDurable(o DurableOptions) *Durable {
-	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
-	d := &Durable{o: o, health: health{log: o.Logger}, wake: make(chan struct{}, 1), claims: newClaims()}
+// NewBatchStore returns a store. Load starts its goroutine.
+func NewBatchStore(o BatchOptions) *BatchStore {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
+	d := &BatchStore{o: o, health: health{log: o.Logger}, wake: make(chan struct{}, 1), claims: newClaims()}
 	d.open, d.close = context.WithCancel(context.Background())
 	return d
 }
 
 // Offloads implements Store.
-func (*Durable) Offloads() bool { return true }
+func (*BatchStore) Offloads() bool { return true }
 
 // Load implements Store.
-func (d *Durable) Load(ctx context.Context, to Loader) error {
+func (d *BatchStore) Load(ctx context.Context, to Loader) error {
 	stats, err := d.o.Journal.Stats(ctx)
 	if err != nil {
 		return fmt.Errorf("read stored retries: %w", err)
@@ -131,7 +131,7 @@ func (d *Durable) Load(ctx context.Context, to Loader) error {
 }
 
 // Save implements Store.
-func (d *Durable) Save(r *Record, done func(string, error)) {
+func (d *BatchStore) Save(r *Record, done func(string, error)) {
 	w := write{opAdd, Entry{Record: r, Due: r.Due}, done}
 	if r.Letter != nil {
 		w.op = opAddLetter
@@ -140,7 +140,7 @@ func (d *Durable) Save(r *Record, done func(string, error)) {
 }
 
 // Park implements Store. The record is tried again after a growing delay.
-func (d *Durable) Park(r *Record, reason string, done func(error)) {
+func (d *BatchStore) Park(r *Record, reason string, done func(error)) {
 	due := time.Now().Add(backoff.Jitter(backoff.Delay(firstParkDelay, maxParkDelay, r.Failures), parkJitter))
 	w := write{opReschedule, Entry{r, due, r.Failures + 1, reason}, func(_ string, err error) { done(err) }}
 	if r.ID == "" {
@@ -150,24 +150,24 @@ func (d *Durable) Park(r *Record, reason string, done func(error)) {
 }
 
 // Remove implements Store.
-func (d *Durable) Remove(r *Record, done func(error)) {
+func (d *BatchStore) Remove(r *Record, done func(error)) {
 	d.enqueue(write{opRemove, Entry{Record: r}, func(_ string, err error) { done(err) }})
 }
 
 // Release implements Store.
-func (d *Durable) Release(r *Record) {
+func (d *BatchStore) Release(r *Record) {
 	d.enqueue(write{opReschedule, Entry{r, r.Due, r.Failures, r.Reason}, func(string, error) {}})
 }
 
 // Rewound implements Store.
-func (d *Durable) Rewound() {
+func (d *BatchStore) Rewound() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.claims.forgetKeys()
 }
 
 // Status implements Store.
-func (d *Durable) Status() Status {
+func (d *BatchStore) Status() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.status
@@ -176,14 +176,14 @@ func (d *Durable) Status() Status {
 }
 
 // Stop implements Store.
-func (d *Durable) Stop() {
+func (d *BatchStore) Stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.phase = max(d.phase, phaseDraining)
 }
 
 // Drain implements Store. It also ends the leases of unpublished records.
-func (d *Durable) Drain(ctx context.Context) {
+func (d *BatchStore) Drain(ctx context.Context) {
 	var claimed []*Record
 	idle := func() bool {
 		claimed = slices.Collect(maps.Values(d.claims.records))
@@ -199,7 +199,7 @@ func (d *Durable) Drain(ctx context.Context) {
 }
 
 // Close implements Store.
-func (d *Durable) Close(ctx context.Context) {
+func (d *BatchStore) Close(ctx context.Context) {
 	d.mu.Lock()
 	d.phase = phaseAborted
 	d.mu.Unlock()
@@ -208,7 +208,7 @@ func (d *Durable) Close(ctx context.Context) {
 	d.fail(d.takeQueued(), errClosed)
 }
 
-func (d *Durable) run(to Loader) {
+func (d *BatchStore) run(to Loader) {
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
 	for d.open.Err() == nil {
@@ -235,7 +235,7 @@ func (d *Durable) run(to Loader) {
 
 // claimDue passes due records to the scheduler and returns when to look again. Each
 // endpoint has its own window, so one that is down does not hold up the others.
-func (d *Durable) claimDue(ctx context.Context, to Loader) (wait time.Duration, err error) {
+func (d *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duration, err error) {
 	stats, err := d.o.Journal.Stats(ctx)
 	if err != nil {
 		return 0, err
@@ -264,7 +264,7 @@ func (d *Durable) claimDue(ctx context.Context, to Loader) (wait time.Duration, 
 	return wait, err
 }
 
-func (d *Durable) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
+func (d *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
 	d.mu.Lock()
 	room, running := d.claims.room(endpoint), d.phase == phaseRunning
 	d.mu.Unlock()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"context"
@@ -49,7 +49,7 @@ type quota struct{ limit, used usage }
 
 // admits reports whether o may add a record. In a shared quota a failing subscription
 // leaves a quarter to the others.
-func (q *quota) admits(o *Origin, shared bool) bool {
+func (q *quota) admits(o *Sender, shared bool) bool {
 	share := usage{q.limit.messages - q.limit.messages/4, q.limit.bytes - q.limit.bytes/4}
 	return q.used.below(q.limit) && (!shared || o.used.below(share))
 }
@@ -58,7 +58,7 @@ func (q *quota) admitsTask(running int) bool {
 	return running < minTasks || q.used.bytes+int64(running+1)*taskBytes <= q.limit.bytes
 }
 
-func (q *quota) add(o *Origin, messages int, size int64) {
+func (q *quota) add(o *Sender, messages int, size int64) {
 	q.used.add(messages, size)
 	o.used.add(messages, size)
 }
@@ -72,10 +72,10 @@ func Size(m *core.Message, extra int) int64 {
 
 // Reserve takes room for one record, so that a plan knows before it acks whether the
 // retry can wait in memory. Pass the same size to Schedule or Unreserve.
-func (s *Scheduler) Reserve(o *Origin, size int64) bool {
+func (s *Scheduler) Reserve(o *Sender, size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.quota.admits(o, len(s.origins) > 1) {
+	if !s.quota.admits(o, len(s.senders) > 1) {
 		if time.Since(o.refused) >= fullLogInterval {
 			o.refused = time.Now()
 			s.mu.After(func() {
@@ -89,7 +89,7 @@ func (s *Scheduler) Reserve(o *Origin, size int64) bool {
 }
 
 // Unreserve returns the room that Reserve took.
-func (s *Scheduler) Unreserve(o *Origin, size int64) {
+func (s *Scheduler) Unreserve(o *Sender, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.quota.add(o, -1, -size)
@@ -113,8 +113,8 @@ func (s *Scheduler) Bytes() int64 {
 }
 
 // Full reports whether a subscription has been refused room and still has none.
-func (s *Scheduler) Full(o *Origin) bool {
+func (s *Scheduler) Full(o *Sender) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !o.refused.IsZero() && !s.quota.admits(o, len(s.origins) > 1)
+	return !o.refused.IsZero() && !s.quota.admits(o, len(s.senders) > 1)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 import (
 	"context"
@@ -18,16 +18,16 @@ import (
 )
 
 // conn is the publish stream of one plugin generation, with a writer and a reader
-// goroutine. The outbox's lock guards it.
+// goroutine. The window's lock guards it.
 type conn struct {
-	b          *Outbox
+	w          *Window
 	stream     link.PublishStream
 	generation uint64
 	cancel     context.CancelFunc
 
 	state  connState
 	ready  queue
-	sent   map[uint64]*Publish
+	sent   map[uint64]*Item
 	lastID uint64
 	early  []answer // receipts of publishes that the writer is still reading
 
@@ -45,7 +45,7 @@ const (
 )
 
 func (c *conn) write() {
-	batch := make([]*Publish, 0, frame.MaxItems)
+	batch := make([]*Item, 0, frame.MaxItems)
 	var answers []answer
 	for {
 		var state connState
@@ -60,7 +60,7 @@ func (c *conn) write() {
 				c.awaitReader(err)
 			}
 			answers = c.written(batch, answers[:0])
-			c.b.deliver(answers...)
+			c.w.deliver(answers...)
 		case state == connDetached:
 			return
 		case state == connClosing:
@@ -75,9 +75,9 @@ func (c *conn) write() {
 }
 
 // nextFrame takes as many ready publishes as fit in a frame.
-func (c *conn) nextFrame(batch []*Publish) ([]*Publish, connState) {
-	c.b.mu.Lock()
-	defer c.b.mu.Unlock()
+func (c *conn) nextFrame(batch []*Item) ([]*Item, connState) {
+	c.w.mu.Lock()
+	defer c.w.mu.Unlock()
 	var size int64
 	for p := c.ready.first; p != nil && len(batch) < frame.MaxItems; p = c.ready.first {
 		size += p.size
@@ -103,10 +103,10 @@ func (c *conn) awaitReader(err error) {
 
 // written ends the writer's use of a batch and returns the receipts that were held
 // back for it: a receiver may reuse a message's memory once it has the receipt.
-func (c *conn) written(batch []*Publish, answers []answer) []answer {
-	b := c.b
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (c *conn) written(batch []*Item, answers []answer) []answer {
+	w := c.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, p := range batch {
 		if p.written != nil {
 			close(p.written)
@@ -116,17 +116,17 @@ func (c *conn) written(batch []*Publish, answers []answer) []answer {
 		case p.stage != stageSending:
 		case c.state == connDetached:
 			delete(c.sent, p.Out.ID)
-			answers = b.answer(answers, p, lostReceipt(ErrDown))
+			answers = w.answer(answers, p, lostReceipt(ErrDown))
 		default:
 			p.stage = stageSent
 		}
 	}
 	for _, a := range c.early {
-		answers = b.answer(answers, a.p, a.r)
+		answers = w.answer(answers, a.p, a.r)
 	}
 	clear(c.early)
 	c.early = c.early[:0]
-	b.admit()
+	w.admit()
 	return answers
 }
 
@@ -141,22 +141,22 @@ func (c *conn) read() {
 		if err != nil {
 			c.onEnd(errtext.Sanitize(err))
 		}
-		c.b.deliver(answers...)
+		c.w.deliver(answers...)
 		clear(receipts)
 	}
 }
 
 // match pairs receipts with their publishes.
 func (c *conn) match(receipts []frame.Receipt, answers []answer) ([]answer, error) {
-	b := c.b
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	w := c.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, r := range receipts {
 		p := c.sent[r.ID]
 		if p == nil {
 			return answers, &core.Fault{
 				Code:    core.FaultInternal,
-				Message: fmt.Sprintf("plugin of endpoint %q sent a receipt for publish %d, which is not awaiting one", b.o.Endpoint, r.ID),
+				Message: fmt.Sprintf("plugin of endpoint %q sent a receipt for publish %d, which is not awaiting one", w.o.Endpoint, r.ID),
 			}
 		}
 		delete(c.sent, r.ID)
@@ -165,18 +165,18 @@ func (c *conn) match(receipts []frame.Receipt, answers []answer) ([]answer, erro
 			p.stage = stageEarly
 			c.early = append(c.early, answer{p, r})
 		} else {
-			answers = b.answer(answers, p, r)
+			answers = w.answer(answers, p, r)
 		}
 	}
-	b.admit()
+	w.admit()
 	return answers, nil
 }
 
 // onEnd detaches a stream that has ended, and reports it unless that was expected.
 func (c *conn) onEnd(err error) {
-	b := c.b
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	w := c.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if c.state == connDetached {
 		return
 	}
@@ -186,36 +186,36 @@ func (c *conn) onEnd(err error) {
 		err = &link.LostError{Cause: io.ErrUnexpectedEOF}
 	}
 	c.detach(err)
-	if !expected && b.o.Broken != nil {
-		b.mu.After(func() { b.o.Broken(c.generation, err) })
+	if !expected && w.o.Broken != nil {
+		w.mu.After(func() { w.o.Broken(c.generation, err) })
 	}
 }
 
-// detach implements Outbox.Detach. The lock is held.
+// detach implements Window.Detach. The lock is held.
 func (c *conn) detach(cause error) {
-	b := c.b
-	c.state, b.conn = connDetached, nil
-	b.mu.After(c.cancel)
+	w := c.w
+	c.state, w.conn = connDetached, nil
+	w.mu.After(c.cancel)
 	monitor.Signal(c.wake)
 	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
 		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer answers it
 			delete(c.sent, id)
-			if r := lostReceipt(cause); !b.park(p, r) {
-				b.fail(p, r)
+			if r := lostReceipt(cause); !w.park(p, r) {
+				w.fail(p, r)
 			}
 		}
 	}
 	for p := c.ready.last; p != nil; p = c.ready.last {
-		b.unlink(p)
+		w.unlink(p)
 		p.stage = stageQueued
 		if p.Kind == KindCopy {
-			b.copies.unshift(p)
+			w.copies.unshift(p)
 		} else {
-			b.others.unshift(p)
+			w.others.unshift(p)
 		}
 	}
-	b.parkQueued()
-	b.refuseAll(&b.others)
+	w.parkQueued()
+	w.refuseAll(&w.others)
 }
 
 func lostReceipt(cause error) frame.Receipt {

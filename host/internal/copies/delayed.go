@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"context"
@@ -11,23 +11,23 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Delayer is the outbox.Delayer of one endpoint. It stores the application's delayed
+// Delayer is the publish.Delayer of one endpoint. It stores the application's delayed
 // publishes as records, which are then published like retries.
 type Delayer struct {
 	Scheduler *Scheduler // must have a Store
 	Endpoint  string
 }
 
-// Store implements outbox.Delayer.
+// Store implements publish.Delayer.
 func (d *Delayer) Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt)) {
 	s := d.Scheduler
 	r := &Record{
-		Origin: s.Origin(d.Endpoint, ""), Endpoint: d.Endpoint, Out: out, Due: time.Now().Add(out.DeliverAfter),
+		Sender: s.Sender(d.Endpoint, ""), Endpoint: d.Endpoint, Out: out, Due: time.Now().Add(out.DeliverAfter),
 		Retains: retains, ResendUnknown: true,
 	}
 	r.Out.DeliverAfter = 0
 	inMemory, size := !s.Offloads(), Size(&out.Message, len(out.Options))
-	if inMemory && !s.Reserve(r.Origin, size) {
+	if inMemory && !s.Reserve(r.Sender, size) {
 		done(frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{
 			Code: core.FaultExhausted, Transient: true,
 			Message: "too many delayed messages are waiting in memory; raise WithWaitingLimits, or pass the result of journal.Open to WithJournal",
@@ -38,7 +38,7 @@ func (d *Delayer) Store(out frame.Outgoing, retains core.Retention, done func(fr
 		switch {
 		case !inMemory:
 		case err != nil:
-			s.Unreserve(r.Origin, size)
+			s.Unreserve(r.Sender, size)
 		default:
 			r.ID = id
 			s.Schedule(r, size, len(out.Options))

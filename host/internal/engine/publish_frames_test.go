@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -18,15 +18,15 @@ import (
 // alone.
 func TestPublishFrames(t *testing.T) {
 	s := &framing{ended: make(chan struct{}), sizes: make(chan int, 100)}
-	b := outbox.New(outbox.Options{Endpoint: "out"})
+	b := publish.New(publish.Options{Endpoint: "out"})
 	defer b.Close()
 	var c collector
 	for i := range uint64(600) {
-		b.Send(&outbox.Publish{Out: outgoing("x"), Kind: outbox.KindCopy, Receiver: &c, Token: i})
+		b.Send(&publish.Item{Out: outgoing("x"), Kind: publish.KindCopy, Receiver: &c, Token: i})
 	}
 	big := frame.Outgoing{Message: core.Message{Name: "q", Payload: make([]byte, 2*frame.MaxBytes)}}
-	b.Send(&outbox.Publish{Out: big, Kind: outbox.KindCopy, Receiver: &c, Token: 600})
-	b.Send(&outbox.Publish{Out: outgoing("x"), Kind: outbox.KindCopy, Receiver: &c, Token: 601})
+	b.Send(&publish.Item{Out: big, Kind: publish.KindCopy, Receiver: &c, Token: 600})
+	b.Send(&publish.Item{Out: outgoing("x"), Kind: publish.KindCopy, Receiver: &c, Token: 601})
 	b.Attach(s, 1, sync.OnceFunc(func() { close(s.ended) }))
 	var got []int
 	for n := 0; n < 602; {

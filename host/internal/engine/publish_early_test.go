@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -82,14 +82,14 @@ func TestReceiptBeforeTheEndOfSend(t *testing.T) {
 					}
 				})
 				broken := make(chan error, 8)
-				b := outbox.New(outbox.Options{
+				b := publish.New(publish.Options{
 					Endpoint: "out",
 					Broken:   func(_ uint64, err error) { broken <- err },
 				})
 				defer b.Close()
 				var c collector
 				for i := range uint64(2) {
-					b.Send(&outbox.Publish{Out: outgoing("x"), Kind: outbox.KindCopy, Receiver: &c, Token: i + 1})
+					b.Send(&publish.Item{Out: outgoing("x"), Kind: publish.KindCopy, Receiver: &c, Token: i + 1})
 				}
 				b.Attach(s, 1, cancel)
 				synctest.Wait()
@@ -123,11 +123,11 @@ func TestReceiptBeforeTheEndOfSend(t *testing.T) {
 func TestRoomOfAnEarlyReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &slow{ended: make(chan struct{}), sent: make(chan error, 2), receipts: make(chan frame.Receipt)}
-		b := outbox.New(outbox.Options{Endpoint: "out", Messages: 1})
+		b := publish.New(publish.Options{Endpoint: "out", Messages: 1})
 		defer b.Close()
 		var c collector
 		for i := range uint64(2) {
-			b.Send(&outbox.Publish{Out: outgoing("x"), Kind: outbox.KindCopy, Receiver: &c, Token: i + 1})
+			b.Send(&publish.Item{Out: outgoing("x"), Kind: publish.KindCopy, Receiver: &c, Token: i + 1})
 		}
 		b.Attach(s, 1, sync.OnceFunc(func() { close(s.ended) }))
 		synctest.Wait()
@@ -142,9 +142,9 @@ func TestRoomOfAnEarlyReceipt(t *testing.T) {
 		if diff := cmp.Diff(want, c.statuses()); diff != "" {
 			t.Error(diff)
 		}
-		next := make([]outbox.Publish, 2)
+		next := make([]publish.Item, 2)
 		for i := range next {
-			next[i] = outbox.Publish{Out: outgoing("x"), Kind: outbox.KindCopy, Receiver: &c, Token: uint64(i) + 3}
+			next[i] = publish.Item{Out: outgoing("x"), Kind: publish.KindCopy, Receiver: &c, Token: uint64(i) + 3}
 			s.sent <- nil
 			b.Send(&next[i])
 		}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"container/heap"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 )
 
 // How long before the shutdown deadline waiting records are published early.
@@ -125,10 +125,10 @@ func (s *Scheduler) abandons(r *Record) bool {
 	return s.phase == phaseAborted || s.phase >= phaseDraining && (r.ID != "" || r.Loopback())
 }
 
-func (s *Scheduler) abandon(r *Record) { s.onPublished(r, outbox.Outcome{Result: core.ResultCut}) }
+func (s *Scheduler) abandon(r *Record) { s.onPublished(r, publish.Outcome{Result: core.ResultCut}) }
 
 func (s *Scheduler) reportLost() []Count {
-	return s.counts(func(o *Origin) int {
+	return s.counts(func(o *Sender) int {
 		n := o.lost
 		o.lost = 0
 		s.mu.After(o.unrouted.Flush)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 import (
 	"time"
@@ -31,116 +31,116 @@ type outage struct {
 }
 
 // SetConnected notes the state of the plugin's connection to its broker.
-func (b *Outbox) SetConnected(up bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch o := &b.outage; {
+func (w *Window) SetConnected(up bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch o := &w.outage; {
 	case up && o.disconnected:
-		b.endOutage()
+		w.endOutage()
 	case !up:
 		o.disconnected = true
-		b.parkQueued()
+		w.parkQueued()
 	}
-	b.admit()
+	w.admit()
 }
 
 // Lose refuses the publishes that wait for an endpoint that has failed permanently, and all
 // later ones. If the host shuts down because of it, the refusals count as Closed.
-func (b *Outbox) Lose(shutdown bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.outage.lost = b.downFault
+func (w *Window) Lose(shutdown bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.outage.lost = w.downFault
 	if shutdown {
-		b.outage.lost = b.closedFault
+		w.outage.lost = w.closedFault
 	}
-	b.refuseAll(&b.outage.parked)
+	w.refuseAll(&w.outage.parked)
 }
 
 // StopWaiting clears p.Waits, and refuses p if it is waiting. It reports whether p is left with
 // a plugin that has no connection.
-func (b *Outbox) StopWaiting(p *Publish) (stuck bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (w *Window) StopWaiting(p *Item) (stuck bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	p.Waits = false
-	if p.list == &b.outage.parked {
-		b.fail(p, refusal(b.downFault))
+	if p.list == &w.outage.parked {
+		w.fail(p, refusal(w.downFault))
 	}
-	return b.outage.disconnected && p.stage != stageDone
+	return w.outage.disconnected && p.stage != stageDone
 }
 
 // Outage returns whether the plugin is down or disconnected, and when it last recovered.
-func (b *Outbox) Outage() (now bool, ended time.Time) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.interrupted(), b.outage.ended
+func (w *Window) Outage() (now bool, ended time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.interrupted(), w.outage.ended
 }
 
 // The remaining methods need the lock.
 
-func (b *Outbox) interrupted() bool {
-	return b.conn == nil || b.outage.disconnected || b.outage.lag != nil
+func (w *Window) interrupted() bool {
+	return w.conn == nil || w.outage.disconnected || w.outage.lag != nil
 }
 
-func (b *Outbox) endOutage() {
-	o := &b.outage
+func (w *Window) endOutage() {
+	o := &w.outage
 	o.disconnected, o.stalled, o.ended = false, false, time.Now()
 }
 
 // parkQueued makes the queued publishes that can wait do so.
-func (b *Outbox) parkQueued() {
-	for p := b.others.first; p != nil; {
+func (w *Window) parkQueued() {
+	for p := w.others.first; p != nil; {
 		next := p.next
-		if p.Waits && b.ended() == nil {
-			b.others.remove(p)
-			b.outage.parked.insert(p)
+		if p.Waits && w.ended() == nil {
+			w.others.remove(p)
+			w.outage.parked.insert(p)
 		}
 		p = next
 	}
 }
 
 // park keeps a sent publish for another try if an outage explains its receipt.
-func (b *Outbox) park(p *Publish, r frame.Receipt) bool {
-	f, o := r.Fault, &b.outage
-	if !p.Waits || r.Status == frame.ReceiptConfirmed || f == nil || !f.Transient || b.ended() != nil {
+func (w *Window) park(p *Item, r frame.Receipt) bool {
+	f, o := r.Fault, &w.outage
+	if !p.Waits || r.Status == frame.ReceiptConfirmed || f == nil || !f.Transient || w.ended() != nil {
 		return false
 	}
 	maybeSent := r.Status != frame.ReceiptRefused
 	switch {
 	case maybeSent && (!p.ResendUnknown || p.resends == maxResends):
 		return false
-	case b.interrupted() && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout):
+	case w.interrupted() && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout):
 		o.stalled = o.disconnected
 	case maybeSent && f.Code == core.FaultUnavailable:
-		o.lag = time.AfterFunc(linkLag, b.endLag)
-		b.parkQueued()
+		o.lag = time.AfterFunc(linkLag, w.endLag)
+		w.parkQueued()
 	default:
 		return false
 	}
 	if maybeSent {
 		p.resends++
 	}
-	b.unlink(p)
+	w.unlink(p)
 	p.stage = stageQueued
 	o.parked.insert(p)
 	return true
 }
 
-func (b *Outbox) endLag() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.outage.lag = nil
-	b.admit()
+func (w *Window) endLag() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.outage.lag = nil
+	w.admit()
 }
 
 // unpark queues the parked publishes that may be sent now, ahead of the others.
-func (b *Outbox) unpark() {
-	switch o := &b.outage; {
-	case !b.interrupted():
+func (w *Window) unpark() {
+	switch o := &w.outage; {
+	case !w.interrupted():
 		for p := o.parked.last; p != nil; p = o.parked.last {
 			o.parked.remove(p)
-			b.others.unshift(p)
+			w.others.unshift(p)
 		}
 	case o.lag == nil && !o.stalled:
-		b.admitFrom(&o.parked, 1, b.o.Bytes)
+		w.admitFrom(&o.parked, 1, w.o.Bytes)
 	}
 }

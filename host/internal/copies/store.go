@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"context"
@@ -49,7 +49,7 @@ type Status struct {
 type Loader interface {
 	// Room waits until records fit in memory and returns how many.
 	Room(ctx context.Context) (int, error)
-	// Restore schedules a stored record. Its Origin needs only the names.
+	// Restore schedules a stored record. Its Sender needs only the names.
 	Restore(r *Record)
 	// Crowded reports that an endpoint has due records, and no room to claim them.
 	Crowded(endpoint string)

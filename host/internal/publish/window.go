@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outbox is the publish side of an endpoint. It queues messages, sends them
-// to the plugin within a window, and returns one receipt for each.
-package outbox
+// Package publish is the publish side of an endpoint. A Window queues messages, limits
+// how many are in flight to the plugin, and returns one receipt for each.
+package publish
 
 import (
 	"cmp"
@@ -30,7 +30,7 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
-// Options configure an Outbox.
+// Options configure a Window.
 type Options struct {
 	Endpoint string
 	// Messages and Bytes bound the publishes that await a receipt; the defaults are
@@ -45,12 +45,12 @@ type Options struct {
 	Delayer Delayer
 }
 
-// Outbox publishes to one endpoint across plugin restarts. It is safe for concurrent
+// Window publishes to one endpoint across plugin restarts. It is safe for concurrent
 // use.
 //
 // Its queues are bounded by their producers: every publish belongs to a waiting
 // caller, to a delivery that holds credit, or to the retry scheduler's quota.
-type Outbox struct {
+type Window struct {
 	o           Options
 	created     time.Time
 	goroutines  sync.WaitGroup
@@ -73,14 +73,14 @@ type Outbox struct {
 
 // answer is a receipt to deliver once the lock is released.
 type answer struct {
-	p *Publish
+	p *Item
 	r frame.Receipt
 }
 
-// New returns an outbox with no stream attached.
-func New(o Options) *Outbox {
+// New returns a window with no stream attached.
+func New(o Options) *Window {
 	o.Messages, o.Bytes = cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)
-	return &Outbox{
+	return &Window{
 		o: o, created: time.Now(),
 		downFault:   &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf("endpoint %q is down", o.Endpoint)},
 		closedFault: &core.Fault{Code: core.FaultClosed, Message: fmt.Sprintf("endpoint %q has ended", o.Endpoint)},
@@ -89,61 +89,61 @@ func New(o Options) *Outbox {
 
 // Send queues p without blocking. p must not change before its receipt. Send returns
 // false if it refused p and has already delivered that receipt.
-func (b *Outbox) Send(p *Publish) bool {
+func (w *Window) Send(p *Item) bool {
 	p.size = int64(frame.Weight(&p.Out.Message))
-	if b.o.Answered != nil {
-		p.queuedAt = time.Since(b.created)
+	if w.o.Answered != nil {
+		p.queuedAt = time.Since(w.created)
 	}
 	fault := p.Check()
-	diverted := fault == nil && b.diverts(p)
-	b.mu.Lock()
+	diverted := fault == nil && w.diverts(p)
+	w.mu.Lock()
 	if p.stage == stageDone { // cancelled before it was queued
-		b.mu.Unlock()
+		w.mu.Unlock()
 		return true
 	}
 	switch {
 	case fault != nil:
 	case p.Waits:
-		fault = b.ended()
-	case b.closed || p.Kind != KindCopy:
-		fault = b.unavailable()
+		fault = w.ended()
+	case w.closed || p.Kind != KindCopy:
+		fault = w.unavailable()
 	}
 	if fault != nil {
 		p.stage = stageDone
-		b.counts.Refused++
-		b.mu.Unlock()
-		b.deliver(answer{p, refusal(fault)})
+		w.counts.Refused++
+		w.mu.Unlock()
+		w.deliver(answer{p, refusal(fault)})
 		return false
 	}
-	b.counts.Missing++
-	b.lastSeq++
-	p.stage, p.seq = stageQueued, b.lastSeq
+	w.counts.Missing++
+	w.lastSeq++
+	p.stage, p.seq = stageQueued, w.lastSeq
 	switch {
 	case diverted:
-		b.delayed.queued.push(p)
-		b.admitDelayed()
+		w.delayed.queued.push(p)
+		w.admitDelayed()
 	case p.Kind == KindCopy:
-		b.copies.push(p)
-	case p.Waits && b.interrupted():
-		b.outage.parked.push(p)
+		w.copies.push(p)
+	case p.Waits && w.interrupted():
+		w.outage.parked.push(p)
 	default:
-		b.others.push(p)
+		w.others.push(p)
 	}
-	b.admit()
-	b.mu.Unlock()
+	w.admit()
+	w.mu.Unlock()
 	return true
 }
 
 // Cancel withdraws p and reports whether it was still unsent. If so, p gets no receipt.
-func (b *Outbox) Cancel(p *Publish) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (w *Window) Cancel(p *Item) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch p.stage {
 	case stageNew:
 		p.stage = stageDone
 	case stageQueued, stageReady:
-		b.remove(p)
-		b.admit()
+		w.remove(p)
+		w.admit()
 	default:
 		p.abandoned, p.Waits = true, false
 		return false
@@ -153,67 +153,67 @@ func (b *Outbox) Cancel(p *Publish) bool {
 
 // AwaitWritten waits until the stream no longer reads p's memory. An in-process
 // transport may still read it until the receipt.
-func (b *Outbox) AwaitWritten(p *Publish) {
-	b.mu.Lock()
+func (w *Window) AwaitWritten(p *Item) {
+	w.mu.Lock()
 	if p.stage != stageSending && p.stage != stageEarly {
-		b.mu.Unlock()
+		w.mu.Unlock()
 		return
 	}
 	written := make(chan struct{})
 	p.written = written
-	b.mu.Unlock()
+	w.mu.Unlock()
 	<-written
 }
 
 // Unavailable returns why Send would refuse even a publish that waits, or nil.
-func (b *Outbox) Unavailable() *core.Fault {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.ended()
+func (w *Window) Unavailable() *core.Fault {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ended()
 }
 
 // Down reports whether r is a refusal because the endpoint was down or closed.
-func (b *Outbox) Down(r frame.Receipt) bool {
-	return r.Fault == b.downFault || r.Fault == b.closedFault
+func (w *Window) Down(r frame.Receipt) bool {
+	return r.Fault == w.downFault || r.Fault == w.closedFault
 }
 
 // Closed reports whether r is a refusal because the host is shutting down.
-func (b *Outbox) Closed(r frame.Receipt) bool { return r.Fault == b.closedFault }
+func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault }
 
 // Retries returns the retry copies that were published, for subscriptions to check off.
-func (b *Outbox) Retries() *expected.Set { return &b.retries }
+func (w *Window) Retries() *expected.Set { return &w.retries }
 
 // Counts returns the publish counters.
-func (b *Outbox) Counts() Counts {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.counts
+func (w *Window) Counts() Counts {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.counts
 }
 
 // Missing returns the number of publishes without a receipt, queued ones included.
-func (b *Outbox) Missing() int { return int(b.Counts().Missing) }
+func (w *Window) Missing() int { return int(w.Counts().Missing) }
 
 // Awaited returns how many application publishes still have a caller waiting for
 // their receipt.
-func (b *Outbox) Awaited() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (w *Window) Awaited() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	n := 0
-	count := func(p *Publish) {
+	count := func(p *Item) {
 		if p.Kind == KindApplication && !p.abandoned {
 			n++
 		}
 	}
-	for _, q := range []*queue{&b.others, &b.delayed.queued, &b.delayed.storing} {
+	for _, q := range []*queue{&w.others, &w.delayed.queued, &w.delayed.storing} {
 		for p := q.first; p != nil; p = p.next {
 			count(p)
 		}
 	}
-	if b.conn != nil {
-		for p := b.conn.ready.first; p != nil; p = p.next {
+	if w.conn != nil {
+		for p := w.conn.ready.first; p != nil; p = p.next {
 			count(p)
 		}
-		for _, p := range b.conn.sent {
+		for _, p := range w.conn.sent {
 			count(p)
 		}
 	}
@@ -221,45 +221,45 @@ func (b *Outbox) Awaited() int {
 }
 
 // Attach takes over the publish stream of a plugin generation. cancel ends the stream.
-func (b *Outbox) Attach(s link.PublishStream, generation uint64, cancel context.CancelFunc) {
-	b.Detach(ErrDown)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed {
+func (w *Window) Attach(s link.PublishStream, generation uint64, cancel context.CancelFunc) {
+	w.Detach(ErrDown)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
 		cancel()
 		return
 	}
-	b.conn = &conn{
-		b: b, stream: s, generation: generation, cancel: cancel,
-		wake: make(chan struct{}, 1), ended: make(chan struct{}), sent: make(map[uint64]*Publish),
+	w.conn = &conn{
+		w: w, stream: s, generation: generation, cancel: cancel,
+		wake: make(chan struct{}, 1), ended: make(chan struct{}), sent: make(map[uint64]*Item),
 	}
-	b.endOutage()
-	b.goroutines.Go(b.conn.write)
-	b.goroutines.Go(b.conn.read)
-	b.admit()
+	w.endOutage()
+	w.goroutines.Go(w.conn.write)
+	w.goroutines.Go(w.conn.read)
+	w.admit()
 }
 
 // Detach drops the stream. Unsent copies and publishes with Waits set wait for the next one.
 // Of the others, sent ones get an unknown receipt and unsent ones are refused.
-func (b *Outbox) Detach(cause error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.conn != nil {
-		b.conn.detach(errtext.Sanitize(cause))
+func (w *Window) Detach(cause error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.conn != nil {
+		w.conn.detach(errtext.Sanitize(cause))
 	}
 }
 
 // Drain waits for all receipts, half-closes the stream and waits for its end. It
 // returns the number of receipts still missing when ctx ended.
-func (b *Outbox) Drain(ctx context.Context) int {
+func (w *Window) Drain(ctx context.Context) int {
 	var c *conn
-	err := b.mu.Wait(ctx, func() bool {
-		c = b.conn
-		if c != nil && b.counts.Missing == 0 {
+	err := w.mu.Wait(ctx, func() bool {
+		c = w.conn
+		if c != nil && w.counts.Missing == 0 {
 			c.state = connClosing
 			monitor.Signal(c.wake)
 		}
-		return b.counts.Missing == 0
+		return w.counts.Missing == 0
 	})
 	if err == nil && c != nil {
 		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
@@ -269,31 +269,31 @@ func (b *Outbox) Drain(ctx context.Context) int {
 		case <-ctx.Done():
 		}
 	}
-	return b.Missing()
+	return w.Missing()
 }
 
 // Close detaches, permanently refuses unsent copies and waits for the goroutines.
-func (b *Outbox) Close() {
-	b.mu.Lock()
-	b.closed = true
-	if b.conn != nil {
-		b.conn.detach(ErrDown)
+func (w *Window) Close() {
+	w.mu.Lock()
+	w.closed = true
+	if w.conn != nil {
+		w.conn.detach(ErrDown)
 	}
-	b.refuseAll(&b.copies)
-	b.refuseAll(&b.outage.parked)
-	if b.outage.lag != nil {
-		b.outage.lag.Stop()
+	w.refuseAll(&w.copies)
+	w.refuseAll(&w.outage.parked)
+	if w.outage.lag != nil {
+		w.outage.lag.Stop()
 	}
-	b.closeDelayed()
-	b.mu.Unlock()
-	b.goroutines.Wait()
+	w.closeDelayed()
+	w.mu.Unlock()
+	w.goroutines.Wait()
 }
 
 // deliver passes receipts to their receivers. The lock must not be held.
-func (b *Outbox) deliver(answers ...answer) {
+func (w *Window) deliver(answers ...answer) {
 	for i, a := range answers {
-		if b.o.Answered != nil {
-			b.o.Answered(&a.p.Out, a.r, time.Since(b.created)-a.p.queuedAt)
+		if w.o.Answered != nil {
+			w.o.Answered(&a.p.Out, a.r, time.Since(w.created)-a.p.queuedAt)
 		}
 		a.p.Receiver.Receive(a.p.Token, a.r)
 		answers[i] = answer{}
@@ -303,94 +303,94 @@ func (b *Outbox) deliver(answers ...answer) {
 // The remaining methods need the lock.
 
 // ended returns why the endpoint will never publish again, or nil.
-func (b *Outbox) ended() *core.Fault {
-	if b.closed || b.conn != nil && b.conn.state == connClosing {
-		return b.closedFault
+func (w *Window) ended() *core.Fault {
+	if w.closed || w.conn != nil && w.conn.state == connClosing {
+		return w.closedFault
 	}
-	return b.outage.lost
+	return w.outage.lost
 }
 
-func (b *Outbox) unavailable() *core.Fault {
-	if f := b.ended(); f != nil || b.conn != nil {
+func (w *Window) unavailable() *core.Fault {
+	if f := w.ended(); f != nil || w.conn != nil {
 		return f
 	}
-	return b.downFault
+	return w.downFault
 }
 
 // admit passes queued publishes to the writer while the window has room.
-func (b *Outbox) admit() {
-	if b.conn != nil {
-		b.admitFrom(&b.copies, b.o.Messages, b.o.Bytes)
-		if b.outage.parked.first != nil {
-			b.unpark()
+func (w *Window) admit() {
+	if w.conn != nil {
+		w.admitFrom(&w.copies, w.o.Messages, w.o.Bytes)
+		if w.outage.parked.first != nil {
+			w.unpark()
 		}
-		b.admitFrom(&b.others, b.o.Messages-b.o.Messages/4, b.o.Bytes-b.o.Bytes/4)
+		w.admitFrom(&w.others, w.o.Messages-w.o.Messages/4, w.o.Bytes-w.o.Bytes/4)
 	}
 }
 
-func (b *Outbox) admitFrom(q *queue, messages int, size int64) {
-	for p := q.first; p != nil && b.usedMessages < messages && b.usedBytes < size; p = q.first {
+func (w *Window) admitFrom(q *queue, messages int, size int64) {
+	for p := q.first; p != nil && w.usedMessages < messages && w.usedBytes < size; p = q.first {
 		q.remove(p)
-		b.usedMessages++
-		b.usedBytes += p.size
+		w.usedMessages++
+		w.usedBytes += p.size
 		p.stage = stageReady
-		b.conn.ready.push(p)
+		w.conn.ready.push(p)
 		if p.More {
-			b.conn.linger.Signal(b.conn.wake)
+			w.conn.linger.Signal(w.conn.wake)
 		} else {
-			monitor.Signal(b.conn.wake)
+			monitor.Signal(w.conn.wake)
 		}
 	}
 }
 
 // unlink takes p out of its queue and out of the window.
-func (b *Outbox) unlink(p *Publish) {
+func (w *Window) unlink(p *Item) {
 	if p.list != nil {
 		p.list.remove(p)
 	}
 	switch p.stage {
 	case stageQueued:
 	case stageStoring:
-		b.delayed.messages--
-		b.delayed.bytes -= p.size
+		w.delayed.messages--
+		w.delayed.bytes -= p.size
 	default:
-		b.usedMessages--
-		b.usedBytes -= p.size
+		w.usedMessages--
+		w.usedBytes -= p.size
 	}
 }
 
-func (b *Outbox) remove(p *Publish) {
-	b.unlink(p)
+func (w *Window) remove(p *Item) {
+	w.unlink(p)
 	p.stage = stageDone
-	b.counts.Missing--
-	if b.counts.Missing == 0 {
-		b.mu.Notify()
+	w.counts.Missing--
+	if w.counts.Missing == 0 {
+		w.mu.Notify()
 	}
 }
 
 // complete removes p and counts its receipt, which the caller must deliver.
-func (b *Outbox) complete(p *Publish, r frame.Receipt) answer {
-	b.remove(p)
-	b.counts.add(r.Status)
+func (w *Window) complete(p *Item, r frame.Receipt) answer {
+	w.remove(p)
+	w.counts.add(r.Status)
 	return answer{p, r}
 }
 
 // answer appends the receipt of a sent publish, unless that waits to be sent again.
-func (b *Outbox) answer(answers []answer, p *Publish, r frame.Receipt) []answer {
-	if b.park(p, r) {
+func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
+	if w.park(p, r) {
 		return answers
 	}
-	return append(answers, b.complete(p, r))
+	return append(answers, w.complete(p, r))
 }
 
-func (b *Outbox) fail(p *Publish, r frame.Receipt) {
-	a := b.complete(p, r)
-	b.mu.After(func() { b.deliver(a) })
+func (w *Window) fail(p *Item, r frame.Receipt) {
+	a := w.complete(p, r)
+	w.mu.After(func() { w.deliver(a) })
 }
 
-func (b *Outbox) refuseAll(q *queue) {
+func (w *Window) refuseAll(q *queue) {
 	for q.first != nil {
-		b.fail(q.first, refusal(b.unavailable()))
+		w.fail(q.first, refusal(w.unavailable()))
 	}
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 import (
 	"time"
@@ -9,10 +9,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Publish is one message on its way through an Outbox. It may be overwritten and
+// Item is one message on its way through a Window. It may be overwritten and
 // sent again once it has its receipt or was cancelled.
-type Publish struct {
-	Out      frame.Outgoing   // the outbox sets ID
+type Item struct {
+	Out      frame.Outgoing   // the window sets ID
 	Caps     *core.Publishing // of the destination; if nil, the Delayer is not used
 	Kind     Kind
 	More     bool // others are about to follow, so it may wait briefly to share their frame
@@ -28,10 +28,10 @@ type Publish struct {
 	resends    uint8
 	seq        uint64 // orders the publishes that wait
 	size       int64
-	queuedAt   time.Duration // since the outbox was created; only set for Options.Answered
+	queuedAt   time.Duration // since the window was created; only set for Options.Answered
 	written    chan struct{} // closed when the writer is done with Out; nil unless awaited
 	list       *queue
-	next, prev *Publish
+	next, prev *Item
 }
 
 // Kind says who publishes.
@@ -44,7 +44,7 @@ const (
 	KindCopy                    // a retry or dead letter: may fill the window, and waits for a plugin restart
 )
 
-// Receiver gets the receipt of a Publish exactly once, on any goroutine, with no
+// Receiver gets the receipt of an Item exactly once, on any goroutine, with no
 // lock held. It must not block.
 type Receiver interface {
 	Receive(token uint64, r frame.Receipt)
@@ -64,7 +64,7 @@ const (
 )
 
 // Check returns why the protocol cannot carry the message, or nil.
-func (p *Publish) Check() *core.Fault {
+func (p *Item) Check() *core.Fault {
 	if p.checked {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (p *Publish) Check() *core.Fault {
 }
 
 // Resent reports whether an earlier try may have been sent. It is valid after the receipt or Cancel.
-func (p *Publish) Resent() bool { return p.resends > 0 }
+func (p *Item) Resent() bool { return p.resends > 0 }
 
 // Counts tallies publishes by receipt. Cancelled publishes are not counted.
 type Counts struct {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package outbox
+package publish
 
 // queue is an intrusive doubly linked list, so queueing does not allocate.
-type queue struct{ first, last *Publish }
+type queue struct{ first, last *Item }
 
-func (q *queue) push(p *Publish) {
+func (q *queue) push(p *Item) {
 	p.list, p.prev, p.next = q, q.last, nil
 	if q.last == nil {
 		q.first = p
@@ -15,7 +15,7 @@ func (q *queue) push(p *Publish) {
 	q.last = p
 }
 
-func (q *queue) unshift(p *Publish) {
+func (q *queue) unshift(p *Item) {
 	p.list, p.prev, p.next = q, nil, q.first
 	if q.first == nil {
 		q.last = p
@@ -26,7 +26,7 @@ func (q *queue) unshift(p *Publish) {
 }
 
 // insert adds p to a queue that is in the order of Send.
-func (q *queue) insert(p *Publish) {
+func (q *queue) insert(p *Item) {
 	if q.first != nil && p.seq < q.first.seq {
 		q.unshift(p)
 		return
@@ -43,7 +43,7 @@ func (q *queue) insert(p *Publish) {
 	p.prev.next, p.next.prev = p, p
 }
 
-func (q *queue) remove(p *Publish) {
+func (q *queue) remove(p *Item) {
 	if p.prev == nil {
 		q.first = p.next
 	} else {

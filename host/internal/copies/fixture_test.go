@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -66,10 +66,10 @@ type world struct {
 	broker    brokerState
 	rows      []*row
 	lastID    int
-	published []publish
+	published []published
 }
 
-type publish struct {
+type published struct {
 	core.Message
 	at time.Time
 }
@@ -116,11 +116,11 @@ func (w *world) start(t *testing.T) *process {
 	ended, end := context.WithCancel(context.Background())
 	p := &process{world: w, receipts: make(chan []frame.Receipt), ended: ended}
 	log, timers := slog.New(slog.DiscardHandler), clock.New()
-	boxes := map[string]*outbox.Outbox{"up": outbox.New(outbox.Options{}), "down": outbox.New(outbox.Options{})}
+	boxes := map[string]*publish.Window{"up": publish.New(publish.Options{}), "down": publish.New(publish.Options{})}
 	boxes["up"].Attach(p, 1, end)
-	store := NewDurable(DurableOptions{Journal: p, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
+	store := NewBatchStore(BatchOptions{Journal: p, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
 	p.Scheduler = New(Options{
-		Logger: log, Clock: timers, Store: store, Outboxes: func(e string) *outbox.Outbox { return boxes[e] },
+		Logger: log, Clock: timers, Store: store, PublishWindows: func(e string) *publish.Window { return boxes[e] },
 		Reader: func(*Record) Reader { return &p.reader },
 		Route: func(r *Record) core.Route {
 			switch r.Out.Message.Name {
@@ -214,7 +214,7 @@ func (p *process) Claim(_ context.Context, c Claim) (records []*Record, err erro
 			r.leased = c.Now.Add(c.Lease)
 			c.Bytes -= int64(len(r.payload))
 			records = append(records, &Record{
-				Origin: &Origin{}, ID: r.id, Key: r.key, Endpoint: r.endpoint, Due: r.due, Failures: r.failures, Reason: r.reason,
+				Sender: &Sender{}, ID: r.id, Key: r.key, Endpoint: r.endpoint, Due: r.due, Failures: r.failures, Reason: r.reason,
 				Out: frame.Outgoing{Message: core.Message{Name: r.name, Payload: r.payload}, Purpose: r.purpose},
 			})
 		}
@@ -256,7 +256,7 @@ func (p *process) Send(f *frame.Publishes) error {
 		case w.broker == brokerRefuses:
 			receipts = append(receipts, frame.Receipt{ID: out.ID, Status: frame.ReceiptRefused, Fault: &core.Fault{Code: core.FaultInvalid}})
 		default:
-			w.published = append(w.published, publish{out.Message.Clone(), time.Now()})
+			w.published = append(w.published, published{out.Message.Clone(), time.Now()})
 			receipts = append(receipts, frame.Receipt{ID: out.ID, Status: frame.ReceiptConfirmed})
 		}
 	}

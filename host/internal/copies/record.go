@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package retry
+package copies
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -21,7 +21,7 @@ import (
 // Record is a self-contained message to publish later: a retry copy or a dead letter.
 // It refers to neither the delivery nor the plan that produced it.
 type Record struct {
-	Origin   *Origin
+	Sender   *Sender
 	Endpoint string // of the destination; its name is Out.Message.Name
 	Out      frame.Outgoing
 	Due      time.Time
@@ -40,7 +40,7 @@ type Record struct {
 	Generation, Delivery, Attempt uint64
 	// History lists the failed attempts for operators. Only a Store that offloads keeps it.
 	History []dlq.Attempt
-	// Letter, if set, makes Durable.Save add it to the dead-letter store with Out.Message.
+	// Letter, if set, makes BatchStore.Save add it to the dead-letter store with Out.Message.
 	// Nothing is published.
 	Letter *dlq.Letter
 	// Done, if set, is called once when the record leaves the scheduler. It must not block.
@@ -55,7 +55,7 @@ type Record struct {
 
 // Outcome is what became of a Record.
 type Outcome struct {
-	outbox.Outcome
+	publish.Outcome
 	Kept bool // it was not published, and the store has it
 }
 
@@ -87,12 +87,12 @@ func (r *Record) LogUnrouted() {
 	if r.Out.Purpose == uint8(transportpb.Purpose_PURPOSE_DEAD_LETTER) {
 		what = "dead letter"
 	}
-	r.Origin.unrouted.Warn(what+" is lost: nobody subscribes to its destination",
+	r.Sender.unrouted.Warn(what+" is lost: nobody subscribes to its destination",
 		"message_id", r.Out.Message.ID(), "attempt", r.Attempt, "destination", r.Destination().String())
 }
 
 func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault, more ...any) {
-	lograte.Log(r.Origin.Log, level, code, text, append([]any{
+	lograte.Log(r.Sender.Log, level, code, text, append([]any{
 		"message_id", r.Out.Message.ID(), "generation", r.Generation, "delivery", r.Delivery, "attempt", r.Attempt,
 		"destination", r.Destination().String(), "error", errtext.Fault(f),
 	}, more...)...)
@@ -103,8 +103,8 @@ func (r *Record) LogLost(f *core.Fault) {
 	r.logFailure(slog.LevelError, core.LogLost, "copy could not be published; the message is lost", f)
 }
 
-// Origin is the subscription that records come from.
-type Origin struct {
+// Sender is the subscription that records come from.
+type Sender struct {
 	Endpoint     string
 	Subscription string
 	Log          *slog.Logger
@@ -118,8 +118,8 @@ type Origin struct {
 	lost    int       // abandoned at shutdown and not yet reported
 }
 
-// LogAbandoned logs that shutdown lost n of the origin's copies.
-func (o *Origin) LogAbandoned(n int) {
+// LogAbandoned logs that shutdown lost n of the sender's copies.
+func (o *Sender) LogAbandoned(n int) {
 	lograte.Log(o.Log, slog.LevelWarn, core.LogAbandoned, fmt.Sprintf("shutdown abandoned %d retries or dead letters", n), "count", n)
 }
 
