@@ -105,7 +105,7 @@ func (r *run) startReplays() *replay.Replayer {
 	targets := make(map[core.Destination]replay.Target)
 	for _, s := range r.subs {
 		if s.rules().collectFor == nil {
-			targets[s.endpoint.config.To(s.config.name)] = replay.Target{NewInjector: s.consumer.NewInjector, Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
+			targets[s.endpoint.config.To(s.config.name)] = replay.Target{NewInjector: s.consumer.NewReplayInjector, Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
 		}
 	}
 	return replay.Start(replay.Options{Store: guardedStore{store}, Log: r.log, Targets: targets, Retention: r.opts.retention})

@@ -202,7 +202,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 		return job{}, false
 	}
 	j, ok := d.queue.pop(keys)
-	for ok && d.c.KeepOrder && j.item.Local != nil && !j.holdsKey && d.discard(j) { // its line has stopped
+	for ok && d.c.KeepOrder && j.item.Origin != stream.FromPlugin && !j.holdsKey && d.discard(j) { // its line has stopped
 		d.queue.release(keys)
 		j, ok = d.queue.pop(keys)
 	}
@@ -216,7 +216,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 	}
 	if s.HoldsKey {
 		d.queue.pin(keys)
-		j.held = j.item.Local == nil && !j.holdsKey && d.executor.Held(s.Key, j.lookup)
+		j.held = j.item.Origin == stream.FromPlugin && !j.holdsKey && d.executor.Held(s.Key, j.lookup)
 	}
 	if !j.held {
 		d.limiter.permits = max(d.limiter.permits-1, 0)

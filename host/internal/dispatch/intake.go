@@ -50,8 +50,8 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	for i, item := range items {
 		j := job{item: item}
 		switch {
-		case item.Local != nil && item.Local.Line != nil:
-			j.key = keyFor(&in.queue, item.Local.Line.Key)
+		case item.Line() != nil:
+			j.key = keyFor(&in.queue, item.Line().Key)
 		case in.c.KeyHeader == "" && in.c.Key == nil, item.Delivery().Undecodable != nil:
 		case in.c.KeyHeader != "":
 			name, _ := item.Delivery().Message.Headers.Get(in.c.KeyHeader)
@@ -63,11 +63,11 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		}
 		if in.c.KeepOrder && j.key != nil {
 			item.OrderKey = j.key.name
-			if item.Local == nil {
+			if item.Origin == stream.FromPlugin {
 				j.lookup = in.executor.Ask(j.key.name)
 			}
 		}
-		if item.Past != nil {
+		if item.Origin == stream.FromStoredRetry {
 			in.queue.pushDue(j)
 		} else {
 			in.queue.arrived.push(j)

@@ -83,7 +83,7 @@ func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.firs
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {
 	q.due.push(j)
-	if j.item.Local != nil {
+	if j.item.Origin != stream.FromPlugin {
 		q.stored++
 	}
 }
@@ -96,7 +96,7 @@ func (q *queue) next() job {
 	}
 	j := q.due.pop()
 	q.dueNext = false
-	if j.item.Local != nil {
+	if j.item.Origin != stream.FromPlugin {
 		q.stored--
 	}
 	return j
@@ -180,7 +180,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 	}
 	q.arrived.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
-		stored := j.item.Local != nil
+		stored := j.item.Origin != stream.FromPlugin
 		removed := remove(j)
 		if removed && stored {
 			q.stored--

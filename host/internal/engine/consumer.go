@@ -93,7 +93,8 @@ func NewConsumer(o Options) *Consumer {
 	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Sender: sender}, o.Options)
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
 	if o.Local != nil {
-		o.Local.Target = local.Target{Injector: c.NewInjector(), Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.wake}
+		injector := c.source.NewInjector(stream.FromStoredRetry, c.dispatcher.NewSink())
+		o.Local.Target = local.Target{Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.wake}
 	}
 	return c
 }

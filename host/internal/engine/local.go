@@ -7,9 +7,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
-// NewInjector returns a way to hand messages from the journal to this consumer's workers.
-func (c *Consumer) NewInjector() *stream.Injector {
-	return c.source.NewInjector(c.dispatcher.NewSink())
+// NewReplayInjector returns a way to hand stored dead letters to this consumer's workers.
+func (c *Consumer) NewReplayInjector() *stream.Injector {
+	return c.source.NewInjector(stream.FromDeadLetter, c.dispatcher.NewSink())
 }
 
 // Waiting counts the local retries and held messages, in the journal and in memory.

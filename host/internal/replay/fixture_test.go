@@ -62,7 +62,7 @@ func newFixture(letters, size int, o dlq.ReplayOptions, handle func(letter, atte
 func (f *fixture) start(t *testing.T, retention time.Duration) (r *Replayer, stop func()) {
 	log := slog.New(slog.DiscardHandler)
 	source := stream.NewSource(stream.Options{Log: log, Lock: &f.mu})
-	injector := func() *stream.Injector { return source.NewInjector(f) }
+	injector := func() *stream.Injector { return source.NewInjector(stream.FromDeadLetter, f) }
 	r = Start(Options{Store: f, Log: log, Retention: retention, Targets: map[core.Destination]Target{{Endpoint: "in", Name: "orders"}: {injector, 10}}})
 	stop = sync.OnceFunc(func() { r.Close(context.Background()) })
 	t.Cleanup(stop)

@@ -40,8 +40,7 @@ func (s *Settlement) Isolate() (leave func(), run bool) {
 
 // takenOver reports whether another replica may have claimed the delivery since this one did.
 func (s *Settlement) takenOver() bool {
-	l := s.item.Local
-	return l != nil && l.Leased != nil && !l.Leased()
+	return s.stored() && s.item.Local.Leased != nil && !s.item.Local.Leased()
 }
 
 // suspect reports whether the previous run may have been handling the message. A broker can
@@ -50,7 +49,7 @@ func (s *Settlement) suspect(watch *crash.Watch) bool {
 	if !s.item.Returns() && s.ticket == nil || s.replayed() { // replays count their own crashes
 		return false
 	}
-	if l := s.item.Local; l != nil && l.Recovered {
+	if s.stored() && s.item.Local.Recovered {
 		watch.Recovered()
 		return true
 	}

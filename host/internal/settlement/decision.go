@@ -79,7 +79,7 @@ func (s *Settlement) decide() {
 	d.Outcome, d.Void, d.Spent = r.result.Outcome, s.item.Void(), r.result.Spent
 	d.Held, d.Floor, d.Full = 0, 0, false
 	policy := &e.o.Policy
-	if s.item.Local != nil {
+	if !s.fromPlugin() {
 		d.Retry = core.Route{} // the journal is its source, and requeues it
 	}
 	if r.effects.has(crashed) {

@@ -53,11 +53,14 @@ func (s *Settlement) Hold() (reusable bool) {
 	return s.advance(core.ResultDone)
 }
 
+// fromPlugin reports whether the transport delivered the message.
+func (s *Settlement) fromPlugin() bool { return s.item.Origin == stream.FromPlugin }
+
 // stored reports whether the delivery is a local retry from the journal.
-func (s *Settlement) stored() bool { return s.item.Local != nil && s.item.Local.Past != nil }
+func (s *Settlement) stored() bool { return s.item.Origin == stream.FromStoredRetry }
 
 // replayed reports whether the delivery is a stored dead letter.
-func (s *Settlement) replayed() bool { return s.item.Local != nil && s.item.Local.Past == nil }
+func (s *Settlement) replayed() bool { return s.item.Origin == stream.FromDeadLetter }
 
 // retriesLocally reports whether the plan ends in a local retry.
 func (s *Settlement) retriesLocally() bool {

@@ -90,7 +90,7 @@ func (s *Settlement) Open() bool {
 	e.history.recallSpan(d)
 	if past := s.item.Past; past != nil {
 		s.recallPast(past)
-	} else if c.Source.Counts == core.CountNative && s.item.Local == nil && (e.o.Crashes != nil || s.mayBeOvercounted()) {
+	} else if c.Source.Counts == core.CountNative && s.fromPlugin() && (e.o.Crashes != nil || s.mayBeOvercounted()) {
 		s.correctCount()
 	}
 	c.Attempt = d.Attempt

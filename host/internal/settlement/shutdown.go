@@ -95,7 +95,7 @@ func (e *Executor) TakeLost() int {
 
 // Unwanted reports whether a queued item must not be started.
 func (e *Executor) Unwanted(item *stream.Item) bool {
-	if l := item.Local; l != nil && l.Line != nil && l.Line.Stopped {
+	if line := item.Line(); line != nil && line.Stopped {
 		return true
 	}
 	phase := e.Phase()

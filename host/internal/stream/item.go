@@ -24,9 +24,12 @@ type Item struct {
 	Caps *core.Capabilities
 	// Watcher, if set, hears what happens to the item.
 	Watcher Watcher
-	// Local is nil unless an Injector made the item.
+	// Origin says where the delivery comes from.
+	Origin Origin
+	// Local is the journal's side of a delivery whose Origin is not FromPlugin.
 	Local *Local
-	// Past is nil unless the item is a local retry.
+	// Past describes the failed attempts of a local retry, stored or in place. It is nil
+	// for other deliveries.
 	Past *Past
 	// OrderKey is empty unless the order of its key is kept.
 	OrderKey string
@@ -45,6 +48,16 @@ type Item struct {
 	extensions int           // unanswered
 	prev, next *Item
 }
+
+// Origin is where a delivery comes from.
+type Origin uint8
+
+// The origins of a delivery. A message that is retried in place keeps its origin.
+const (
+	FromPlugin      Origin = iota // the transport delivered it
+	FromStoredRetry               // it waited in the journal as a local retry
+	FromDeadLetter                // it is a stored dead letter that is being replayed
+)
 
 // Watcher receives an item's events, with the lock held.
 type Watcher interface {
@@ -89,7 +102,7 @@ func (i *Item) String() string {
 func (i *Item) Settle(v frame.VerdictRun) bool {
 	switch i.Void() {
 	case core.VoidLive:
-		if i.Local != nil {
+		if i.Origin != FromPlugin {
 			i.Local.Verdict = v
 			break
 		}
@@ -114,7 +127,7 @@ func (i *Item) Ask(v frame.VerdictRun) (r core.Result, sent bool) {
 	if i.Void() != core.VoidLive {
 		return i.staleResult(), false
 	}
-	if i.Local != nil {
+	if i.Origin != FromPlugin {
 		i.Settle(v)
 		return core.ResultDone, false
 	}
@@ -171,9 +184,9 @@ func (i *Item) Redeliver() {
 func (i *Item) Recycle() {
 	c := i.conn
 	i.DropFrame()
-	if i.Local != nil {
+	if i.Origin != FromPlugin {
 		i.Local.Done()
-		i.Local = nil
+		i.Origin, i.Local = FromPlugin, nil
 		c.source.injected--
 	}
 	c.window.remove(i)

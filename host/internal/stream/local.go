@@ -55,8 +55,16 @@ type Line struct {
 	Stopped bool
 }
 
+// Line returns the line of a stored retry, or nil if the item is in none.
+func (i *Item) Line() *Line {
+	if i.Origin != FromStoredRetry {
+		return nil
+	}
+	return i.Local.Line
+}
+
 // Counted reports whether the item is in Status.Received.
-func (i *Item) Counted() bool { return i.Local == nil || !i.Local.Follower }
+func (i *Item) Counted() bool { return i.Origin != FromStoredRetry || !i.Local.Follower }
 
 // Begin notes that a worker has taken the item.
 func (i *Item) Begin() {
@@ -67,16 +75,20 @@ func (i *Item) Begin() {
 }
 
 // Injector adds local deliveries to a subscription. One goroutine uses it, without the lock.
-type Injector struct{ conn *conn }
+type Injector struct {
+	conn   *conn
+	origin Origin
+}
 
 // NewInjector returns an injector. Its deliveries are settled like those of a broker that
 // counts and delays retries itself, so no copy of them is ever published.
-func (s *Source) NewInjector(sink Sink) *Injector {
+func (s *Source) NewInjector(origin Origin, sink Sink) *Injector {
 	caps := core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
 		Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true,
 	}
-	return &Injector{&conn{Attachment: Attachment{Profiles: []core.Capabilities{caps}}, source: s, mu: s.o.Lock, sink: sink}}
+	c := &conn{Attachment: Attachment{Profiles: []core.Capabilities{caps}}, source: s, mu: s.o.Lock, sink: sink}
+	return &Injector{conn: c, origin: origin}
 }
 
 // Inject queues deliveries, in order.
@@ -104,7 +116,7 @@ func (in *Injector) injectFrame(locals []*Local) {
 	defer c.mu.Unlock()
 	for i, l := range locals {
 		items[i] = c.admit(f, i, now)
-		items[i].Local, items[i].Past = l, l.Past
+		items[i].Origin, items[i].Local, items[i].Past = in.origin, l, l.Past
 		if !l.Follower {
 			c.source.status.Received++
 		}
