@@ -232,7 +232,7 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 	out := SubscriptionHealth{
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
 		Since: latest(consumer.Since, endpoint.Since, host.Since), Paused: consumer.Paused,
-		LocalRetries: waiting.Retries, HeldKeys: waiting.HeldKeys, Held: waiting.Held,
+		LocalRetries: waiting.Retries, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked,
 	}
 	if stats := s.stats.Load(); stats != nil {
 		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))

@@ -39,7 +39,7 @@ func (j *sharedJournal) WriteLocal(ctx context.Context, b localretry.Batch) erro
 	return j.Journal.WriteLocal(ctx, b)
 }
 
-func (j *sharedJournal) HeldAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error) {
+func (j *sharedJournal) BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error) {
 	if j.lookupsFail.Load() {
 		return nil, errBroken
 	}

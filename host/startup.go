@@ -143,7 +143,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
-		Local: r.localRetries.Queue(at, rules.keepOrder, rules.holdOnDeadLetter), Crashes: r.crashGuard.Watch(at), HoldKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
+		Local: r.localRetries.Queue(at, rules.keepOrder, rules.holdOnDeadLetter), Crashes: r.crashGuard.Watch(at), LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
 		PublishWindows: r.publishWindow, Copies: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})

@@ -292,7 +292,7 @@ func TestServicesCannotSeeOrChangeEachOthersRows(t *testing.T) {
 		return []any{
 			must(a.List(ctx, anyEntry, "", 9)), must(a.Stats(ctx)), must(a.LocalStats(ctx)), must(a.HeldKeys(ctx, anyEntry, 9)),
 			must(a.DeadLetters(ctx, anyLetter, journal.Page{Limit: 9})), must(a.DeadLetterGroups(ctx, journal.DeadLetterFilter{Group: "1"})), must(a.Replays(ctx, 9)),
-			must(j.Shared().HeldAmong(ctx, core.Destination{Endpoint: "bus", Name: "orders"}, []string{"k", "free"})),
+			must(j.Shared().BlockedAmong(ctx, core.Destination{Endpoint: "bus", Name: "orders"}, []string{"k", "free"})),
 		}
 	}
 	empty := contents(other)

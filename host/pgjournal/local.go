@@ -120,8 +120,8 @@ func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, e
 		[]any{j.db.localQueueID(endpoint, subscription)}, []any{scanText(&key), &length}, func() { each(key, length) }))
 }
 
-// HeldAmong implements shared.Store.
-func (s sharedStore) HeldAmong(ctx context.Context, at core.Destination, keys []string) (held []string, err error) {
+// BlockedAmong implements shared.Store.
+func (s sharedStore) BlockedAmong(ctx context.Context, at core.Destination, keys []string) (held []string, err error) {
 	d, lines := s.j.db, make([]int64, len(keys))
 	for i, key := range keys {
 		lines[i] = d.lineID(at.Endpoint, at.Name, key)

@@ -26,7 +26,7 @@ const (
 )
 
 // Reader is a subscription of this host that receives every copy sent to a destination. Its
-// methods are called with no lock held.
+// methods are called with no lock paced.
 type Reader interface {
 	// Name returns the subscription's name.
 	Name() string
@@ -125,6 +125,6 @@ func (p *pacer) resend(l *lane) {
 			again = append(again, r)
 		}
 	}
-	p.held.Add(int64(len(again)))
+	p.paced.Add(int64(len(again)))
 	l.waiting = slices.Insert(l.waiting, 0, again...)
 }

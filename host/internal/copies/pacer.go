@@ -40,7 +40,7 @@ type pacer struct {
 	s       *Scheduler
 	advance clock.Alarm
 	watch   clock.Alarm
-	held    atomic.Int64 // records in lanes, or on their way from there to the scheduler
+	paced   atomic.Int64 // records in lanes, or on their way from there to the scheduler
 
 	mu       monitor.Monitor
 	stopped  bool
@@ -115,7 +115,7 @@ func (p *pacer) add(r *Record, route *core.Route) bool {
 	} else {
 		r.claimed = time.Now()
 		l.waiting = append(l.waiting, r)
-		p.held.Add(1)
+		p.paced.Add(1)
 	}
 	if reader != nil && !p.watching {
 		p.watching = true
@@ -139,7 +139,7 @@ func (p *pacer) scheduleNext() {
 				if enters {
 					p.s.Schedule(r, 0, 0)
 				}
-				p.held.Add(-1)
+				p.paced.Add(-1)
 			})
 		}
 		if len(l.waiting)+l.inWindow+l.tickets == 0 && !l.next.After(now) {
@@ -164,7 +164,7 @@ func (s *Scheduler) Crowded(endpoint string) {
 				return false
 			}
 			r.Due = now
-			p.held.Add(-1)
+			p.paced.Add(-1)
 			p.mu.After(func() { s.o.Store.Release(r) })
 			return true
 		})

@@ -165,10 +165,10 @@ func (s *Scheduler) Status() (status Status) {
 // Busy reports whether a host whose sources have ended still has retries to publish.
 // A parked record keeps it running only if it was due at startup, for that one try.
 func (s *Scheduler) Busy() bool {
-	status, held := s.Status(), s.pacer.held.Load()
+	status, paced := s.Status(), s.pacer.paced.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return status.Waiting > 0 || status.Writes > 0 || held > 0 || s.pending > s.parked
+	return status.Waiting > 0 || status.Writes > 0 || paced > 0 || s.pending > s.parked
 }
 
 // List returns the number of records in memory by subscription.

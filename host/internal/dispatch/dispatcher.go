@@ -35,7 +35,7 @@ type Config struct {
 	Key func(m *core.Message) (string, error)
 	// KeyHeader, if set, takes the key from a header without allocating.
 	KeyHeader string
-	// KeepOrder holds a key until its delivery is settled, and through snoozes and retries.
+	// KeepOrder makes a delivery own its key until it is settled, through snoozes and retries.
 	KeepOrder bool
 
 	// Pace, if set, is asked before each delivery, unlocked. It returns 0 to allow one, or
@@ -195,14 +195,14 @@ func (d *Dispatcher) blocked() bool {
 	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running()
 }
 
-// take begins the next delivery on s, for the worker that holds keys. It may release
+// take begins the next delivery on s, for the worker that owns keys. It may release
 // the lock to ask the rate limit.
-func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) {
+func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool) {
 	if d.blocked() || d.c.Pace != nil && !d.permit(keys) {
 		return job{}, false
 	}
 	j, ok := d.queue.pop(keys)
-	for ok && d.c.KeepOrder && j.item.Origin != stream.FromPlugin && !j.holdsKey && d.discard(j) { // its line has stopped
+	for ok && d.c.KeepOrder && j.item.Origin != stream.FromPlugin && !j.ownsKey && d.discard(j) { // its line has stopped
 		d.queue.release(keys)
 		j, ok = d.queue.pop(keys)
 	}
@@ -212,13 +212,13 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 	s.Begin(j.item)
 	s.Key = ""
 	if j.key != nil {
-		s.Key, s.HoldsKey = j.key.name, d.c.KeepOrder
+		s.Key, s.OwnsKey = j.key.name, d.c.KeepOrder
 	}
-	if s.HoldsKey {
+	if s.OwnsKey {
 		d.queue.pin(keys)
-		j.held = j.item.Origin == stream.FromPlugin && !j.holdsKey && d.executor.Held(s.Key, j.lookup)
+		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}
-	if !j.held {
+	if !j.diverted {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
 		d.breaker.startProbe(s)
 	}

@@ -16,7 +16,7 @@ type limiter struct {
 }
 
 // permit reports whether the rate limit allows a delivery to start now.
-func (d *Dispatcher) permit(keys *heldKeys) bool {
+func (d *Dispatcher) permit(keys *ownedKeys) bool {
 	l := &d.limiter
 	if l.permits == 0 && (d.queue.ready() || keys.hasBacklog()) {
 		d.mu.Unlock()

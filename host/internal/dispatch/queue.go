@@ -21,12 +21,12 @@ type job struct {
 	item  *stream.Item
 	key   *key      // nil if it has none
 	extra *jobExtra // nil for most jobs
-	// lookup, if set, asks a shared journal whether the key is held. The job waits for the answer.
+	// lookup, if set, asks a shared journal whether the key is blocked. The job waits for the answer.
 	lookup *local.Lookup
-	// holdsKey means that the job has run before and kept its key, under Config.KeepOrder.
-	holdsKey bool
-	// held means that the job goes to the journal unhandled, behind an earlier one of its key.
-	held bool
+	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
+	ownsKey bool
+	// diverted means that the job goes to the journal unhandled, behind an earlier one of its key.
+	diverted bool
 }
 
 type jobExtra struct {
@@ -45,27 +45,27 @@ func (j job) snoozes() int {
 // key is an ordering key. The credit window bounds the number in use.
 type key struct {
 	name    string
-	refs    int       // jobs that are queued or snoozed, plus one while held or in queue.freed
-	holder  *heldKeys // nil if no worker has it
-	backlog fifo[job] // jobs that came up while it was held
+	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
+	owner   *ownedKeys // nil if no worker has it
+	backlog fifo[job]  // jobs that came up while it had an owner
 }
 
-// heldKeys are the keys of the delivery or batch that a worker is running.
-type heldKeys struct{ keys []*key }
+// ownedKeys are the keys of the delivery or batch that a worker is running.
+type ownedKeys struct{ keys []*key }
 
 // hasBacklog reports whether the newest key has jobs, which a batch must take first.
-func (h *heldKeys) hasBacklog() bool {
-	return len(h.keys) > 0 && h.keys[len(h.keys)-1].backlog.len() > 0
+func (o *ownedKeys) hasBacklog() bool {
+	return len(o.keys) > 0 && o.keys[len(o.keys)-1].backlog.len() > 0
 }
 
-// queue hands out jobs in arrival order, skipping those whose key is held elsewhere. Due
+// queue hands out jobs in arrival order, skipping those whose key has another owner. Due
 // retries take turns with new arrivals.
 type queue struct {
 	arrived  fifo[job]
 	due      fifo[job]
 	dueNext  bool
 	stored   int        // jobs in due that come from the journal
-	pinned   heldKeys   // stands in as the holder of keys that outlast their worker
+	pinned   ownedKeys  // stands in as the owner of keys that outlast their worker
 	freed    fifo[*key] // released keys with a backlog
 	keys     map[string]*key
 	idleKeys int
@@ -103,16 +103,16 @@ func (q *queue) next() job {
 }
 
 // pop returns the next job for a worker and adds its key to the worker's.
-func (q *queue) pop(h *heldKeys) (job, bool) {
-	for !h.hasBacklog() && q.freed.len() > 0 {
+func (q *queue) pop(o *ownedKeys) (job, bool) {
+	for !o.hasBacklog() && q.freed.len() > 0 {
 		if k := q.freed.pop(); k.backlog.len() > 0 {
-			k.holder, h.keys = h, append(h.keys, k)
+			k.owner, o.keys = o, append(o.keys, k)
 		} else {
 			q.unref(k) // its jobs were removed
 		}
 	}
-	if h.hasBacklog() {
-		k := h.keys[len(h.keys)-1]
+	if o.hasBacklog() {
+		k := o.keys[len(o.keys)-1]
 		q.backlog--
 		k.refs--
 		return k.backlog.pop(), true
@@ -120,10 +120,10 @@ func (q *queue) pop(h *heldKeys) (job, bool) {
 	for q.hasArrival() || q.due.len() > 0 {
 		j := q.next()
 		switch k := j.key; {
-		case k == nil, j.holdsKey:
-		case k.holder == nil:
-			k.holder, h.keys = h, append(h.keys, k) // takes over the job's reference
-		case k.holder == h:
+		case k == nil, j.ownsKey:
+		case k.owner == nil:
+			k.owner, o.keys = o, append(o.keys, k) // takes over the job's reference
+		case k.owner == o:
 			k.refs--
 		default:
 			k.backlog.push(j)
@@ -136,24 +136,24 @@ func (q *queue) pop(h *heldKeys) (job, bool) {
 }
 
 // release frees a worker's keys.
-func (q *queue) release(h *heldKeys) {
-	for i, k := range h.keys {
+func (q *queue) release(o *ownedKeys) {
+	for i, k := range o.keys {
 		q.free(k)
-		h.keys[i] = nil
+		o.keys[i] = nil
 	}
-	h.keys = h.keys[:0]
+	o.keys = o.keys[:0]
 }
 
-// pin takes a worker's keys from it. They stay held until free.
-func (q *queue) pin(h *heldKeys) {
-	for i, k := range h.keys {
-		k.holder, h.keys[i] = &q.pinned, nil
+// pin takes a worker's keys from it. They stay owned until free is called.
+func (q *queue) pin(o *ownedKeys) {
+	for i, k := range o.keys {
+		k.owner, o.keys[i] = &q.pinned, nil
 	}
-	h.keys = h.keys[:0]
+	o.keys = o.keys[:0]
 }
 
 func (q *queue) free(k *key) {
-	k.holder = nil
+	k.owner = nil
 	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {
@@ -163,7 +163,7 @@ func (q *queue) free(k *key) {
 
 // drop gives up the key of a job that will not run.
 func (q *queue) drop(j job) {
-	if j.holdsKey {
+	if j.ownsKey {
 		q.free(j.key)
 	} else {
 		q.unref(j.key)

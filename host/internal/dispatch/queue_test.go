@@ -45,7 +45,7 @@ func TestIdleKeysAreBounded(t *testing.T) {
 func TestQueueKeepsKeyOrderAndLeaksNoKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q queue
-		var workers [3]heldKeys
+		var workers [3]ownedKeys
 		var id uint64
 		last := make(map[string]uint64)
 		t.Repeat(map[string]func(*rapid.T){
@@ -58,7 +58,7 @@ func TestQueueKeepsKeyOrderAndLeaksNoKey(t *testing.T) {
 				q.release(w)
 				for range rapid.IntRange(1, 3).Draw(t, "batch") {
 					if j, ok := q.pop(w); ok {
-						if j.item.ID <= last[j.key.name] || j.key.holder != w {
+						if j.item.ID <= last[j.key.name] || j.key.owner != w {
 							t.Fatalf("delivery %d ran out of order or without its key", j.item.ID)
 						}
 						last[j.key.name] = j.item.ID

@@ -17,10 +17,10 @@ const WindowFull = "waiting retries fill the window, so no new messages arrive; 
 
 // Waiting counts the deliveries that wait for a local retry without a journal.
 type Waiting struct {
-	Retries  int
-	HeldKeys int  // ordering keys that wait for a retry or a snooze
-	Held     int  // deliveries behind those
-	Full     bool // see WindowFull
+	Retries     int
+	BlockedKeys int  // ordering keys that wait for a retry or a snooze
+	Blocked     int  // deliveries behind those
+	Full        bool // see WindowFull
 }
 
 // Redeliver implements settlement.Dispatcher.
@@ -29,8 +29,8 @@ func (d *Dispatcher) Redeliver(s *settlement.Settlement, item *stream.Item, dela
 	if keyErr != nil {
 		j.extra = &jobExtra{keyErr: keyErr}
 	}
-	if s.HoldsKey {
-		j.key, j.holdsKey = d.queue.keys[s.Key], true
+	if s.OwnsKey {
+		j.key, j.ownsKey = d.queue.keys[s.Key], true
 	} else {
 		j.key = keyFor(&d.queue, s.Key)
 	}
@@ -59,9 +59,9 @@ func (d *Dispatcher) Retrying() int { return d.retrying }
 func (d *Dispatcher) Waiting() Waiting {
 	w := Waiting{Retries: d.retrying, Full: d.windowFull()}
 	for z := range d.snoozed {
-		if z.job.holdsKey {
-			w.HeldKeys++
-			w.Held += z.job.key.backlog.len()
+		if z.job.ownsKey {
+			w.BlockedKeys++
+			w.Blocked += z.job.key.backlog.len()
 		}
 	}
 	return w

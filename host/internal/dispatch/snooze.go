@@ -39,8 +39,8 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	j.extra.snoozedFor += delay
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	j.holdsKey, s.HoldsKey = s.HoldsKey, false
-	if j.key != nil && !j.holdsKey {
+	j.ownsKey, s.OwnsKey = s.OwnsKey, false
+	if j.key != nil && !j.ownsKey {
 		j.key.refs++
 	}
 	s.Suspend()

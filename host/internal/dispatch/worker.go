@@ -19,7 +19,7 @@ type worker struct {
 	d     *Dispatcher
 	s     *settlement.Settlement // the current one, or unused
 	job   job
-	keys  heldKeys
+	keys  ownedKeys
 	batch batch
 	call  userCall
 	watch stopwatch
@@ -51,8 +51,8 @@ func (w *worker) run() {
 		return
 	}
 	for w.next() {
-		if w.job.held {
-			if !w.s.Hold() {
+		if w.job.diverted {
+			if !w.s.Divert() {
 				w.s = w.d.executor.Get()
 			}
 			continue

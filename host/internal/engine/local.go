@@ -12,14 +12,14 @@ func (c *Consumer) NewReplayInjector() *stream.Injector {
 	return c.source.NewInjector(stream.FromDeadLetter, c.dispatcher.NewSink())
 }
 
-// Waiting counts the local retries and held messages, in the journal and in memory.
+// Waiting counts the local retries and the messages that they block, in the journal and in memory.
 func (c *Consumer) Waiting() dispatch.Waiting {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w, stored := c.dispatcher.Waiting(), c.o.Local.Stats()
 	w.Retries += stored.Waiting - stored.Held
-	w.HeldKeys = max(w.HeldKeys, stored.HeldKeys) // a snoozed entry is in both
-	w.Held += stored.Held
+	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed entry is in both
+	w.Blocked += stored.Held
 	return w
 }
 

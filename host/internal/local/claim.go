@@ -163,7 +163,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // its source does not identify redeliveries
 			w.letter.Key = ""
 		}
-		if q.holdKey {
+		if q.letterReservesKey {
 			w.letter.HoldKey = e.OrderKey
 		} else {
 			w.frees = e.OrderKey

@@ -22,9 +22,9 @@ type write struct {
 	letter *localretry.DeadLetter
 	// holds is counted when the write is queued, and frees when it is committed. So a key
 	// looks free only once the journal has nothing left of it.
-	holds, frees string
-	done         func(error) // nil unless a delivery waits for it
-	canWait      bool        // the write may wait for linger to share a commit
+	blocks, frees string
+	done          func(error) // nil unless a delivery waits for it
+	canWait       bool        // the write may wait for linger to share a commit
 }
 
 type op uint8

@@ -17,10 +17,10 @@ type Queue struct {
 	// Target must be set before Feeder.Start.
 	Target Target
 
-	f         *Feeder
-	at        core.Destination
-	keepOrder bool
-	holdKey   bool // a stored dead letter holds its key
+	f                 *Feeder
+	at                core.Destination
+	keepOrder         bool
+	letterReservesKey bool // a stored dead letter holds its key
 
 	// Used by the feeder's goroutine alone.
 	nextClaim, nextCorrection time.Time
@@ -38,11 +38,11 @@ type Queue struct {
 }
 
 // Queue adds a subscription. It returns nil if f is nil.
-func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
+func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *Queue {
 	if f == nil {
 		return nil
 	}
-	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, holdKey: holdKey, keys: newKeyCounts(), claimed: make(map[string]struct{})}
+	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, letterReservesKey: letterReservesKey, keys: newKeyCounts(), claimed: make(map[string]struct{})}
 	return f.queues[at]
 }
 
@@ -52,13 +52,13 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
 func (q *Queue) Add(e localretry.Entry, canWait bool, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
-	q.add(write{op: opAdd, entry: e, holds: e.OrderKey, done: done, canWait: canWait})
+	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, done: done, canWait: canWait})
 }
 
 // AddDeadLetter is like Add for a dead letter that holds an ordering key.
 func (q *Queue) AddDeadLetter(l dlq.Letter, key string, done func(error)) {
 	key, l.Key = orderKey(key), q.f.keyOr(l.Key)
-	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, holds: key, done: done})
+	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, done: done})
 }
 
 func (q *Queue) add(w write) {
@@ -66,20 +66,20 @@ func (q *Queue) add(w write) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	if q.f.shared == nil {
-		q.keys.add(w.holds, 1)
-	} else if w.holds != "" {
-		q.lookups.noteAdd(w.holds)
+		q.keys.add(w.blocks, 1)
+	} else if w.blocks != "" {
+		q.lookups.noteAdd(w.blocks)
 	}
 	q.f.enqueue(w)
 }
 
 // Holds reports whether a new message with the ordering key must go to the journal, because
 // earlier ones may wait there. l is the message's result of Ask.
-func (q *Queue) Holds(key string, l *Lookup) bool {
+func (q *Queue) Blocked(key string, l *Lookup) bool {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	if l != nil {
-		return !q.f.leased(l.lease) || q.lookups.holds(l, orderKey(key))
+		return !q.f.leased(l.lease) || q.lookups.blocked(l, orderKey(key))
 	}
 	return len(q.keys.buckets) > 0 && q.keys.has(orderKey(key))
 }
@@ -107,7 +107,7 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 	defer q.f.mu.Unlock()
 	for i := range q.f.writes {
 		if w := &q.f.writes[i]; w.queue == q {
-			keys.add(w.holds, 1)
+			keys.add(w.blocks, 1)
 		}
 	}
 	q.keys = keys

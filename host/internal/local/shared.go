@@ -46,7 +46,7 @@ func (s *lookups) noteAdd(key string) {
 	s.added[maphash.String(s.seed, key)%addBuckets] = s.round
 }
 
-func (s *lookups) holds(l *Lookup, key string) bool {
+func (s *lookups) blocked(l *Lookup, key string) bool {
 	return l.keys[key] || s.added != nil && s.added[maphash.String(s.seed, key)%addBuckets] > l.round
 }
 
@@ -94,15 +94,15 @@ func (f *Feeder) lookUpAlone() bool {
 // lookUp answers lookups. After an error, also an earlier one, the rest fail.
 func (f *Feeder) lookUp(ctx context.Context, taken []*Lookup, err error) error {
 	for _, l := range taken {
-		var held []string
+		var blocked []string
 		lease := f.lease()
 		if err == nil {
-			held, err = f.shared.HeldAmong(ctx, l.queue.at, slices.Collect(maps.Keys(l.keys)))
+			blocked, err = f.shared.BlockedAmong(ctx, l.queue.at, slices.Collect(maps.Keys(l.keys)))
 		}
 		if err == nil {
 			l.lease = lease
 		}
-		for _, key := range held {
+		for _, key := range blocked {
 			l.keys[key] = true
 		}
 		l.done.Store(true)

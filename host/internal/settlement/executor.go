@@ -52,8 +52,9 @@ type Options struct {
 	// Local and Crashes are nil unless the journal keeps local retries.
 	Local   *local.Queue
 	Crashes *crash.Watch
-	// HoldKey makes a stored dead letter hold its ordering key.
-	HoldKey bool
+	// LetterReservesKey makes a stored dead letter reserve its ordering key, which then stays
+	// blocked until the letter is replayed or deleted.
+	LetterReservesKey bool
 	// Inbox keeps the transport's identity of a message through dead letters and replays.
 	Inbox bool
 
@@ -85,7 +86,7 @@ type Env struct {
 
 // Dispatcher takes deliveries and ordering keys back from their settlements, with the lock held.
 type Dispatcher interface {
-	// Redeliver runs the item of s again after a delay, and takes over its key if s holds that.
+	// Redeliver runs the item of s again after a delay, and takes over its key if s owns it.
 	Redeliver(s *Settlement, item *stream.Item, delay time.Duration, keyErr error)
 	// ReleaseKey lets the next delivery of a key start. wake is false if the caller is a worker.
 	ReleaseKey(key string, wake bool)
@@ -177,8 +178,8 @@ func (e *Executor) deactivate(s *Settlement) {
 	}
 	e.active[n] = nil
 	e.active = e.active[:n]
-	if s.HoldsKey {
-		s.HoldsKey = false
+	if s.OwnsKey {
+		s.OwnsKey = false
 		e.Dispatcher.ReleaseKey(s.Key, s.detached)
 	}
 	if probe := s.Probe; probe != 0 {

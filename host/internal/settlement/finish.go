@@ -129,7 +129,7 @@ func (s *Settlement) returnTicket() {
 
 // summary returns the start of the argument for Options.Finished, or nil if that is unset.
 func (s *Settlement) summary() *Finished {
-	if s.e.o.Finished == nil || s.run.effects.has(held) {
+	if s.e.o.Finished == nil || s.run.effects.has(diverted) {
 		return nil
 	}
 	s.dropBorrowed()

@@ -24,13 +24,13 @@ func LocalRoute(stored bool) core.Route {
 	}
 }
 
-// Held reports whether a new message with the ordering key must wait in the journal, behind an
+// KeyBlocked reports whether a new message with the ordering key must wait in the journal, behind an
 // earlier one. The caller holds the lock.
-func (e *Executor) Held(key string, l *local.Lookup) bool {
-	return e.o.Local != nil && e.o.Local.Holds(key, l)
+func (e *Executor) KeyBlocked(key string, l *local.Lookup) bool {
+	return e.o.Local != nil && e.o.Local.Blocked(key, l)
 }
 
-// Ask starts the lookup that Held needs with a shared journal, and otherwise returns nil. The
+// Ask starts the lookup that KeyBlocked needs with a shared journal, and otherwise returns nil. The
 // caller holds the lock.
 func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
 
@@ -38,11 +38,12 @@ func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
 // holds the lock.
 func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 
-// Hold settles a delivery whose key is held, in place of its handler. It returns what Settle does.
-func (s *Settlement) Hold() (reusable bool) {
+// Divert stores a delivery whose key is blocked, without running its handler. Its result is
+// that of Settle.
+func (s *Settlement) Divert() (reusable bool) {
 	s.Open()
 	d, r := &s.decision, &s.run
-	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, held|planned
+	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, diverted|planned
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, s.item.Void(), false
 	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
 	s.item.Past = new(stream.Past)
@@ -99,7 +100,7 @@ func (s *Settlement) notePast(firstFailure time.Time, history []dlq.Attempt) {
 func (s *Settlement) storeLocally() (handled, waits bool) {
 	e, r := s.e, &s.run
 	var key string
-	if s.HoldsKey {
+	if s.OwnsKey {
 		key = s.Key
 	}
 	var add func(done func(error))
@@ -107,15 +108,15 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	case dead && s.stored():
 		s.item.Local.Letter = letterOf(r.copy) // it replaces the entry when that is acked
 		return true, false
-	case dead && e.o.HoldKey && key != "" && r.copy != nil:
+	case dead && e.o.LetterReservesKey && key != "" && r.copy != nil:
 		letter := letterOf(r.copy)
 		add = func(done func(error)) { e.o.Local.AddDeadLetter(*letter, key, done) }
 	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
 		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key)
 		entry.Due = time.Now().Add(r.step.Delay)
-		// A redelivered run of held messages repeats in full. Skipping those that are still stored
+		// A redelivered run of diverted messages repeats in full. Skipping those that are still stored
 		// could make an older one the key's last.
-		if !r.effects.has(held) {
+		if !r.effects.has(diverted) {
 			entry.Key = journalKey(s, s.decision.Retry.To, entry.Message.Payload)
 		}
 		e.Lock.Lock()
@@ -125,9 +126,9 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	default:
 		return false, false
 	}
-	// Once the write is queued, the journal holds the key. The next message can follow it there
+	// Once the write is queued, the journal blocks the key. The next message can follow it there
 	// without waiting for the commit.
-	s.HoldsKey = false
+	s.OwnsKey = false
 	token := s.await(waitLocal, time.Time{}, nil)
 	add(func(err error) {
 		e.Lock.Lock()
@@ -175,7 +176,7 @@ func (s *Settlement) redeliver() (reusable bool) {
 		e.report(summary, ResultRetried, false)
 	}
 	e.Dispatcher.Redeliver(s, item, r.step.Delay, keyErr)
-	s.HoldsKey = false
+	s.OwnsKey = false
 	e.deactivate(s)
 	e.Lock.Unlock()
 	return s.reset()

@@ -44,7 +44,7 @@ const (
 	stale                // the broker took the delivery back
 	interrupted          // by shutdown
 	yielded              // left to the broker without a verdict
-	held                 // it goes to the journal unhandled, behind an earlier message of its key
+	diverted             // it goes to the journal unhandled, behind an earlier message of its key
 	crashed              // it is known to crash the host
 
 	published = republished | deadLettered

@@ -23,10 +23,10 @@ type Settlement struct {
 	Delivery Delivery
 	// Probe, if not 0, is passed to Executor.OnResult.
 	Probe uint64
-	// Key is the delivery's ordering key. If HoldsKey is set, the settlement passes it to
+	// Key is the delivery's ordering key. If OwnsKey is set, the settlement passes it to
 	// Dispatcher.ReleaseKey once the next delivery of that key may start.
-	Key      string
-	HoldsKey bool
+	Key     string
+	OwnsKey bool
 
 	e           *Executor
 	item        *stream.Item // nil once its verdict is answered; written with the lock held

@@ -73,7 +73,7 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return s.handOver()
 		case core.ActStop:
-			if s.HoldsKey { // the next message of the key must not overtake this one
+			if s.OwnsKey { // the next message of the key must not overtake this one
 				s.e.Lock.Lock()
 				s.e.Dispatcher.Halt()
 				s.e.Lock.Unlock()

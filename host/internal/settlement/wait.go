@@ -121,10 +121,10 @@ func (s *Settlement) drain() {
 	case waitSends:
 		s.wait.sends.release()
 	case waitHold:
-		switch held := s.run.copy; {
-		case s.item != nil && s.item.Returns(), held != nil && held.Loopback() && !s.decision.Journal:
+		switch waiting := s.run.copy; {
+		case s.item != nil && s.item.Returns(), waiting != nil && waiting.Loopback() && !s.decision.Journal:
 			s.interrupt(core.ResultCut)
-		case held != nil && (held.Loopback() || held.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
+		case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
 			s.interrupt(core.ResultDone) // storing or publishing it early beats losing it
 		}
 	case waitCopy:

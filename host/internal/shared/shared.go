@@ -27,8 +27,8 @@ type Journal interface{ Shared() Store }
 type Store interface {
 	Membership
 	Outbox
-	// HeldAmong returns those of a subscription's order keys that have a line in the journal.
-	HeldAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
+	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
+	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts a mark. It waits for any other transaction with
 	// the same mark, and returns nil if the mark is already committed.
 	BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (InboxTx, error)

@@ -93,7 +93,7 @@ func (c *conn) detach(cause error) {
 	for i := c.window.first; i != nil; i = i.next {
 		switch {
 		case !i.awaited:
-		case i.Void() == core.VoidLive && !c.out.holdsVerdict(i.ID) && i.Watcher.AssumeSettled():
+		case i.Void() == core.VoidLive && !c.out.hasVerdict(i.ID) && i.Watcher.AssumeSettled():
 			assumed++
 		default:
 			i.Watcher.Answered(i.staleResult(), nil)

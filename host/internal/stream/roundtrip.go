@@ -31,7 +31,7 @@ func (s *Source) RoundTrip() time.Duration {
 // probe times a fence behind the queued acks, if the window is automatic and one is due.
 func (c *conn) probe() {
 	r := &c.roundTrip
-	if c.window.workers == 0 || r.pending || c.state != connOpen || !c.out.holdsAck() {
+	if c.window.workers == 0 || r.pending || c.state != connOpen || !c.out.hasAck() {
 		return
 	}
 	now := time.Now()

@@ -42,11 +42,11 @@ func (q *requests) add(r frame.VerdictRun) {
 	q.runs = append(q.runs, r)
 }
 
-func (q *requests) holdsAck() bool {
+func (q *requests) hasAck() bool {
 	return slices.ContainsFunc(q.runs, func(r frame.VerdictRun) bool { return r.Kind == core.VerdictAck })
 }
 
-func (q *requests) holdsVerdict(id uint64) bool {
+func (q *requests) hasVerdict(id uint64) bool {
 	return slices.ContainsFunc(q.runs, func(r frame.VerdictRun) bool {
 		return r.Kind != core.VerdictExtend && id-r.First < r.Count
 	})
