@@ -5,16 +5,15 @@ package copies
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
@@ -23,9 +22,6 @@ import (
 )
 
 const (
-	// pollInterval is how soon changes by other processes are noticed, and how often a
-	// failing journal is tried again.
-	pollInterval = time.Second
 	// leaseMargin is how much longer than the publish timeout a claim lasts.
 	leaseMargin = time.Minute
 
@@ -34,8 +30,6 @@ const (
 	maxParkDelay   = 5 * time.Minute
 	parkJitter     = 0.25
 )
-
-var errClosed = errors.New("journal is closed")
 
 // BatchJournal is host.BatchJournal in the scheduler's terms.
 type BatchJournal interface {
@@ -87,163 +81,132 @@ type BatchOptions struct {
 // The credit windows therefore bound the queue.
 type BatchStore struct {
 	o      BatchOptions
-	health health
-	wake   chan struct{}
-	open   context.Context
-	close  context.CancelFunc
-	worker sync.WaitGroup
+	health *batch.Health
 
-	mu         monitor.Monitor
-	phase      phase
-	queued     []write
-	unfinished int // queued or being committed
-	claims     claims
-	status     Status
+	mu     monitor.Monitor
+	writer *batch.Writer[write]
+	claims claims
+	status Status
 }
 
 // NewBatchStore returns a store. Load starts its goroutine.
 func NewBatchStore(o BatchOptions) *BatchStore {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
-	d := &BatchStore{o: o, health: health{log: o.Logger}, wake: make(chan struct{}, 1), claims: newClaims()}
-	d.open, d.close = context.WithCancel(context.Background())
-	return d
+	b := &BatchStore{o: o, health: newHealth(o.Logger), claims: newClaims()}
+	b.writer = batch.NewWriter(batch.Options[write]{
+		Lock: &b.mu, Health: b.health,
+		Apply: b.apply, Refuse: write.refuse, IsRemoval: write.isRemoval, Skip: b.skip,
+	})
+	return b
 }
 
 // Offloads implements Store.
 func (*BatchStore) Offloads() bool { return true }
 
 // Load implements Store.
-func (d *BatchStore) Load(ctx context.Context, to Loader) error {
-	stats, err := d.o.Journal.Stats(ctx)
+func (b *BatchStore) Load(ctx context.Context, to Loader) error {
+	stats, err := b.o.Journal.Stats(ctx)
 	if err != nil {
 		return fmt.Errorf("read stored retries: %w", err)
 	}
 	for _, s := range stats {
-		if !d.o.Configured(s.Endpoint) {
-			lograte.Log(d.o.Logger, slog.LevelWarn, core.LogJournal, "journal holds retries for an endpoint that is not configured; they are kept",
+		if !b.o.Configured(s.Endpoint) {
+			lograte.Log(b.o.Logger, slog.LevelWarn, core.LogJournal, "journal holds retries for an endpoint that is not configured; they are kept",
 				"endpoint", s.Endpoint, "count", s.Waiting+s.Parked, "fix", "add the endpoint again, or remove them with longshore retries cancel")
 		}
 	}
-	_, err = d.claimDue(ctx, to)
-	d.health.set(err)
-	d.worker.Go(func() { d.run(to) })
+	_, err = b.claimDue(ctx, to)
+	b.health.Set(err)
+	b.writer.Start(func(ctx context.Context) (time.Duration, error) {
+		writeErr := b.writer.Commit(ctx)
+		wait, claimErr := b.claimDue(ctx, to)
+		return wait, cmp.Or(writeErr, claimErr)
+	})
 	return nil
 }
 
 // Save implements Store.
-func (d *BatchStore) Save(r *Record, done func(string, error)) {
+func (b *BatchStore) Save(r *Record, done func(string, error)) {
 	w := write{opAdd, Entry{Record: r, Due: r.Due}, done}
 	if r.Letter != nil {
 		w.op = opAddLetter
 	}
-	d.enqueue(w)
+	b.enqueue(w)
 }
 
 // Park implements Store. The record is tried again after a growing delay.
-func (d *BatchStore) Park(r *Record, reason string, done func(error)) {
+func (b *BatchStore) Park(r *Record, reason string, done func(error)) {
 	due := time.Now().Add(backoff.Jitter(backoff.Delay(firstParkDelay, maxParkDelay, r.Failures), parkJitter))
 	w := write{opReschedule, Entry{r, due, r.Failures + 1, reason}, func(_ string, err error) { done(err) }}
 	if r.ID == "" {
 		w.op = opAdd
 	}
-	d.enqueue(w)
+	b.enqueue(w)
 }
 
 // Remove implements Store.
-func (d *BatchStore) Remove(r *Record, done func(error)) {
-	d.enqueue(write{opRemove, Entry{Record: r}, func(_ string, err error) { done(err) }})
+func (b *BatchStore) Remove(r *Record, done func(error)) {
+	b.enqueue(write{opRemove, Entry{Record: r}, func(_ string, err error) { done(err) }})
 }
 
 // Release implements Store.
-func (d *BatchStore) Release(r *Record) {
-	d.enqueue(write{opReschedule, Entry{r, r.Due, r.Failures, r.Reason}, func(string, error) {}})
+func (b *BatchStore) Release(r *Record) {
+	b.enqueue(write{opReschedule, Entry{r, r.Due, r.Failures, r.Reason}, func(string, error) {}})
 }
 
 // Rewound implements Store.
-func (d *BatchStore) Rewound() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.claims.forgetKeys()
+func (b *BatchStore) Rewound() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.claims.forgetKeys()
 }
 
 // Status implements Store.
-func (d *BatchStore) Status() Status {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	s := d.status
-	s.Err, s.Writes = d.health.get(), d.unfinished
+func (b *BatchStore) Status() Status {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.status
+	s.Err, s.Writes = b.health.Err(), b.writer.Pending()
 	return s
 }
 
 // Stop implements Store.
-func (d *BatchStore) Stop() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.phase = max(d.phase, phaseDraining)
+func (b *BatchStore) Stop() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.writer.Stop()
 }
 
 // Drain implements Store. It also ends the leases of unpublished records.
-func (d *BatchStore) Drain(ctx context.Context) {
+func (b *BatchStore) Drain(ctx context.Context) {
 	var claimed []*Record
 	idle := func() bool {
-		claimed = slices.Collect(maps.Values(d.claims.records))
-		return d.unfinished == 0
+		claimed = slices.Collect(maps.Values(b.claims.records))
+		return b.writer.Pending() == 0
 	}
-	if d.mu.Wait(ctx, idle) != nil {
+	if b.mu.Wait(ctx, idle) != nil {
 		return
 	}
 	for _, r := range claimed {
-		d.Release(r)
+		b.Release(r)
 	}
-	_ = d.mu.Wait(ctx, idle) // otherwise the leases expire
+	_ = b.mu.Wait(ctx, idle) // otherwise the leases expire
 }
 
 // Close implements Store.
-func (d *BatchStore) Close(ctx context.Context) {
-	d.mu.Lock()
-	d.phase = phaseAborted
-	d.mu.Unlock()
-	d.close()
-	_ = monitor.Join(ctx, &d.worker) // a journal that ignores its context is left behind
-	d.fail(d.takeQueued(), errClosed)
-}
-
-func (d *BatchStore) run(to Loader) {
-	timer := time.NewTimer(pollInterval)
-	defer timer.Stop()
-	for d.open.Err() == nil {
-		ctx, cancel := context.WithTimeout(d.open, journalTimeout)
-		writeErr := d.commit(ctx)
-		wait, claimErr := d.claimDue(ctx, to)
-		cancel()
-		if d.open.Err() != nil {
-			return
-		}
-		wake, err := d.wake, cmp.Or(writeErr, claimErr)
-		d.health.set(err)
-		if err != nil {
-			wake, wait = nil, pollInterval
-		}
-		timer.Reset(wait)
-		select {
-		case <-wake:
-		case <-timer.C:
-		case <-d.open.Done():
-		}
-	}
-}
+func (b *BatchStore) Close(ctx context.Context) { b.writer.Close(ctx) }
 
 // claimDue passes due records to the scheduler and returns when to look again. Each
 // endpoint has its own window, so one that is down does not hold up the others.
-func (d *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duration, err error) {
-	stats, err := d.o.Journal.Stats(ctx)
+func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duration, err error) {
+	stats, err := b.o.Journal.Stats(ctx)
 	if err != nil {
 		return 0, err
 	}
 	var status Status
-	wait = pollInterval
+	wait = batch.PollInterval
 	for _, s := range stats {
-		if !d.o.Configured(s.Endpoint) {
+		if !b.o.Configured(s.Endpoint) {
 			status.Orphaned += s.Waiting + s.Parked
 			continue
 		}
@@ -252,22 +215,22 @@ func (d *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 		status.NextDue = clock.Earliest(status.NextDue, s.NextDue)
 		if until := time.Until(s.NextDue); until > 0 {
 			wait = min(wait, until)
-		} else if n, claimErr := d.claim(ctx, s.Endpoint, to); claimErr != nil {
+		} else if n, claimErr := b.claim(ctx, s.Endpoint, to); claimErr != nil {
 			err = claimErr
 		} else if n > 0 {
 			wait = 0
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.status = status
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.status = status
 	return wait, err
 }
 
-func (d *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
-	d.mu.Lock()
-	room, running := d.claims.room(endpoint), d.phase == phaseRunning
-	d.mu.Unlock()
+func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
+	b.mu.Lock()
+	room, running := b.claims.room(endpoint), !b.writer.Stopped()
+	b.mu.Unlock()
 	if !running {
 		return 0, nil
 	}
@@ -275,15 +238,15 @@ func (d *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int
 		to.Crowded(endpoint)
 		return 0, nil
 	}
-	records, err := d.o.Journal.Claim(ctx, Claim{endpoint, time.Now(), d.o.PublishTimeout + leaseMargin, room.messages, room.bytes})
+	records, err := b.o.Journal.Claim(ctx, Claim{endpoint, time.Now(), b.o.PublishTimeout + leaseMargin, room.messages, room.bytes})
 	if err != nil {
 		return 0, err
 	}
 	n := len(records)
-	d.mu.Lock()
+	b.mu.Lock()
 	// A record that outlived its lease here has just had it renewed.
-	records = slices.DeleteFunc(records, func(r *Record) bool { return !d.claims.add(r) })
-	d.mu.Unlock()
+	records = slices.DeleteFunc(records, func(r *Record) bool { return !b.claims.add(r) })
+	b.mu.Unlock()
 	for _, r := range records {
 		to.Restore(r)
 	}

@@ -4,7 +4,10 @@ package copies
 
 import (
 	"context"
+	"log/slog"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/batch"
 )
 
 // Store keeps records across restarts. Writes do not block: each calls done exactly
@@ -53,4 +56,8 @@ type Loader interface {
 	Restore(r *Record)
 	// Crowded reports that an endpoint has due records, and no room to claim them.
 	Crowded(endpoint string)
+}
+
+func newHealth(log *slog.Logger) *batch.Health {
+	return &batch.Health{Log: log, Failed: "journal failed; messages that need it stay unacked", Recovered: "journal works again"}
 }

@@ -7,17 +7,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
-const (
-	journalTimeout = 30 * time.Second // of one call
-	loadBatch      = 256
-)
+const loadBatch = 256
 
 // Journal is host.Journal in the scheduler's terms.
 type Journal interface {
@@ -32,7 +29,7 @@ type Journal interface {
 // read only after a restart. Each write runs on its own goroutine.
 type WriteThrough struct {
 	journal Journal
-	health  health
+	health  *batch.Health
 
 	open, loading      context.Context
 	close, stopLoading context.CancelFunc
@@ -43,7 +40,7 @@ type WriteThrough struct {
 
 // NewWriteThrough returns a store on j.
 func NewWriteThrough(j Journal, log *slog.Logger) *WriteThrough {
-	w := &WriteThrough{journal: j, health: health{log: log}}
+	w := &WriteThrough{journal: j, health: newHealth(log)}
 	w.open, w.close = context.WithCancel(context.Background())
 	w.loading, w.stopLoading = context.WithCancel(w.open)
 	return w
@@ -56,7 +53,7 @@ func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
 		for more {
 			var err error
 			if more, err = w.loadBatch(w.loading, to); err != nil && w.loading.Err() == nil {
-				lograte.Log(w.health.log, slog.LevelError, core.LogJournal, "stored retries cannot be read; they are published after the next restart", "error", err)
+				lograte.Log(w.health.Log, slog.LevelError, core.LogJournal, "stored retries cannot be read; they are published after the next restart", "error", err)
 			}
 		}
 	})
@@ -91,7 +88,7 @@ func (*WriteThrough) Release(*Record) {}
 func (*WriteThrough) Rewound() {}
 
 // Status implements Store. A failure lasts until a record is stored again.
-func (w *WriteThrough) Status() Status { return Status{Err: w.health.get()} }
+func (w *WriteThrough) Status() Status { return Status{Err: w.health.Err()} }
 
 // Stop implements Store.
 func (w *WriteThrough) Stop() { w.stopLoading() }
@@ -125,14 +122,14 @@ func (w *WriteThrough) loadBatch(ctx context.Context, to Loader) (more bool, err
 
 func (w *WriteThrough) note(err error) error {
 	if w.open.Err() == nil {
-		w.health.set(err)
+		w.health.Set(err)
 	}
 	return err
 }
 
 func (w *WriteThrough) call(f func(context.Context)) {
 	w.spawn(func() {
-		ctx, cancel := context.WithTimeout(w.open, journalTimeout)
+		ctx, cancel := context.WithTimeout(w.open, batch.Timeout)
 		defer cancel()
 		f(ctx)
 	})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -76,10 +76,10 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	q.inject(entries, lease, full)
 	switch {
 	case len(entries) == 0:
-		return linger, nil // the journal's clock may be behind ours
+		return batch.Linger, nil // the journal's clock may be behind ours
 	case !full && ahead >= busyPace:
-		q.nextClaim = now.Add(linger)
-		return linger, nil
+		q.nextClaim = now.Add(batch.Linger)
+		return batch.Linger, nil
 	default:
 		return 0, nil
 	}
@@ -138,8 +138,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	q.f.enqueue(w)
 	hungry := q.starved && len(q.claimed) <= q.Target.Capacity+q.pace.get(now)/2
 	unblocks := w.frees != "" && q.stats.Held > 0 && len(q.claimed) == 0
-	if hungry || unblocks || w.op == opReschedule && w.entry.Due.Sub(now) < linger {
-		monitor.Signal(q.f.now)
+	if hungry || unblocks || w.op == opReschedule && w.entry.Due.Sub(now) < batch.Linger {
+		q.f.writer.Wake()
 	}
 }
 
@@ -151,7 +151,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 		w.op, w.entry = opReschedule, *e
 		w.entry.Due = time.Now().Add(l.Verdict.Delay)
 		setPast(&w.entry, &l.Delivery, l.Past)
-	case kind == core.VerdictRelease && !q.f.stopped:
+	case kind == core.VerdictRelease && !q.f.writer.Stopped():
 		w.op, w.entry = opReschedule, *e
 		w.entry.Due = time.Now().Add(leftDelay)
 	case kind != core.VerdictAck && kind != core.VerdictReject:

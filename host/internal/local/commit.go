@@ -4,14 +4,9 @@ package local
 
 import (
 	"context"
-	"errors"
-	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/localretry"
 )
-
-var errClosed = errors.New("journal is closed")
 
 // write is a queued change. The claim window bounds those of claimed entries, and each
 // subscription bounds its new ones.
@@ -37,54 +32,27 @@ const (
 	opDeadLetter
 )
 
-// enqueue needs the lock.
+func (w write) isRemoval() bool { return w.op == opRemove }
+
+// finish reports the write's result to the delivery that waits for it, if there is one.
+func (w write) finish(err error) {
+	if w.done != nil {
+		w.done(err)
+	}
+}
+
+// enqueue queues a write. The caller holds the lock.
 func (f *Feeder) enqueue(w write) {
-	if err := f.refusal; err != nil && w.done != nil {
-		f.mu.After(func() { w.done(err) })
-		return
-	}
-	f.writes = append(f.writes, w)
-	f.unseen++
+	f.writer.Add(w)
 	if w.done != nil && !w.canWait {
-		monitor.Signal(f.now)
+		f.writer.Wake()
 	} else {
-		monitor.Signal(f.soon)
+		f.writer.WakeSoon()
 	}
 }
 
-// commit writes everything that is queued in one transaction, and returns how many writes
-// are over. Failed writes stay queued, in order, until shutdown.
-func (f *Feeder) commit(ctx context.Context) (int, error) {
-	f.mu.Lock()
-	writes := f.writes
-	f.writes = nil
-	f.mu.Unlock()
-	total := len(writes)
-	err := f.apply(ctx, writes)
-	if err == nil {
-		return total, nil
-	}
-	// On a full disk the removals alone may work, and they make room.
-	removals := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return w.op != opRemove })
-	if len(removals) < total && f.apply(ctx, removals) == nil {
-		writes = slices.DeleteFunc(writes, func(w write) bool { return w.op == opRemove })
-	}
-	f.mu.Lock()
-	stopped := f.stopped
-	if !stopped {
-		f.writes = append(writes, f.writes...)
-	}
-	f.mu.Unlock()
-	if stopped {
-		f.refuse(writes, err)
-	}
-	return total - len(writes), err
-}
-
+// apply stores writes in one transaction, and finishes them if that succeeds.
 func (f *Feeder) apply(ctx context.Context, writes []write) error {
-	if len(writes) == 0 {
-		return nil
-	}
 	var b localretry.Batch
 	for i := range writes {
 		switch w := &writes[i]; w.op {
@@ -104,6 +72,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		return err
 	}
 	f.mu.Lock()
+	f.staleStats = true
 	for i := range writes {
 		if w := &writes[i]; w.frees != "" {
 			w.queue.keys.add(w.frees, -1)
@@ -113,24 +82,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 	}
 	f.mu.Unlock()
 	for i := range writes {
-		if done := writes[i].done; done != nil {
-			done(nil)
-		}
+		writes[i].finish(nil)
 	}
 	return nil
-}
-
-// refuse fails the given writes, the queued ones and all later entries. A later message must
-// not be stored while an earlier one of its key goes back to the broker.
-func (f *Feeder) refuse(writes []write, err error) {
-	f.mu.Lock()
-	writes = append(writes, f.writes...)
-	f.writes, f.refusal = nil, err
-	f.mu.Notify()
-	f.mu.Unlock()
-	for _, w := range writes {
-		if w.done != nil {
-			w.done(err)
-		}
-	}
 }

@@ -10,25 +10,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
-)
-
-const (
-	// pollInterval is how soon changes by other processes are noticed, and how often a
-	// failing journal is tried again.
-	pollInterval = time.Second
-	// linger lets writes and claims that nothing waits for share a transaction.
-	linger = 10 * time.Millisecond
-	// journalTimeout bounds one round of calls.
-	journalTimeout = 30 * time.Second
 )
 
 // Feeder is the one goroutine that writes and claims a host's local retries. A nil Feeder
@@ -38,24 +28,18 @@ const (
 //  2. Stop ends the claims.
 //  3. Close writes the last results.
 type Feeder struct {
-	store     localretry.Store
-	shared    shared.Store  // nil unless replicas share the journal
-	newKey    func() string // likewise
-	log       *slog.Logger
-	queues    map[core.Destination]*Queue
-	now, soon chan struct{} // wake the goroutine, at once or after linger
-	ask       chan struct{} // wakes it for lookups
-	open      context.Context
-	close     context.CancelFunc
-	worker    sync.WaitGroup
+	store  localretry.Store
+	shared shared.Store  // nil unless replicas share the journal
+	newKey func() string // likewise
+	log    *slog.Logger
+	queues map[core.Destination]*Queue
+	health *batch.Health
 
-	mu       monitor.Monitor // also guards the queues
-	writes   []write
-	unseen   int // writes that the queues' stats do not include yet
-	stopped  bool
-	refusal  error // of all further entries
-	err      error
-	orphaned int
+	mu     monitor.Monitor // also guards the queues
+	writer *batch.Writer[write]
+	// staleStats is set from a commit until the stats are read again.
+	staleStats bool
+	orphaned   int
 }
 
 // Status describes a Feeder.
@@ -69,14 +53,21 @@ type Status struct {
 
 // NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
 func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) *Feeder {
-	f := &Feeder{
-		store: store, log: log, queues: make(map[core.Destination]*Queue),
-		now: make(chan struct{}, 1), soon: make(chan struct{}, 1), ask: make(chan struct{}, 1),
+	f := &Feeder{store: store, log: log, queues: make(map[core.Destination]*Queue)}
+	f.health = &batch.Health{
+		Log:       log,
+		Failed:    "journal failed; local retries wait, and failed messages stay unacked",
+		Recovered: "journal stores local retries again",
 	}
+	f.writer = batch.NewWriter(batch.Options[write]{
+		Lock: &f.mu, Health: f.health,
+		Apply: f.apply, Refuse: write.finish, IsRemoval: write.isRemoval, Read: f.lookUpAlone,
+		// If an earlier message of a key goes back to the broker, a later one must not be stored.
+		NoGaps: true,
+	})
 	if replicas != nil {
 		f.shared, f.newKey = replicas, shared.NewKeys()
 	}
-	f.open, f.close = context.WithCancel(context.Background())
 	return f
 }
 
@@ -104,7 +95,7 @@ func (f *Feeder) Load(ctx context.Context) error {
 // Start begins to write and claim.
 func (f *Feeder) Start() {
 	if f != nil {
-		f.worker.Go(f.run)
+		f.writer.Start(f.round)
 	}
 }
 
@@ -115,7 +106,7 @@ func (f *Feeder) Status() (s Status) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s = Status{Orphaned: f.orphaned, Busy: f.unseen > 0, Err: f.err}
+	s = Status{Orphaned: f.orphaned, Busy: f.writing(), Err: f.health.Err()}
 	for _, q := range f.queues {
 		s.Waiting += q.stats.Waiting
 		s.Busy = s.Busy || len(q.claimed) > 0 || !q.stats.NextDue.IsZero()
@@ -129,8 +120,8 @@ func (f *Feeder) Stop() {
 	if f != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.stopped = true
-		monitor.Signal(f.now)
+		f.writer.Stop()
+		f.writer.Wake()
 	}
 }
 
@@ -149,64 +140,28 @@ func (f *Feeder) Close(ctx context.Context) {
 	}
 	f.mu.Unlock()
 	f.Stop()
-	_ = f.mu.Wait(ctx, func() bool { return f.unseen == 0 || f.refusal != nil })
-	f.close()
-	_ = monitor.Join(ctx, &f.worker) // a journal that ignores its context is left behind
-	f.refuse(nil, errClosed)
+	_ = f.mu.Wait(ctx, func() bool { return !f.writing() })
+	f.writer.Close(ctx)
 }
 
-func (f *Feeder) run() {
-	timer := time.NewTimer(pollInterval)
-	defer timer.Stop()
-	for f.open.Err() == nil {
-		wait, err := f.round()
-		f.report(err)
-		if err != nil {
-			f.sleep(timer, pollInterval, nil, nil, nil)
-		} else {
-			f.sleep(timer, wait, f.now, f.soon, f.ask)
-		}
-	}
-}
-
-// sleep waits for the next round. It answers lookups meanwhile, if they need no commit.
-func (f *Feeder) sleep(timer *time.Timer, wait time.Duration, now, soon, ask <-chan struct{}) {
-	deadline := time.Now().Add(wait)
-	timer.Reset(wait)
-	for {
-		select {
-		case <-soon:
-			timer.Reset(min(time.Until(deadline), linger))
-			soon = nil
-			continue
-		case <-ask:
-			if f.lookUpAlone() {
-				continue
-			}
-		case <-now:
-		case <-timer.C:
-		case <-f.open.Done():
-		}
-		return
-	}
-}
+// writing reports whether there are writes that the queues' stats do not include yet. The caller
+// holds the lock.
+func (f *Feeder) writing() bool { return f.writer.Pending() > 0 || f.staleStats }
 
 // round commits the queued writes, feeds the queues, and returns when to look again.
-func (f *Feeder) round() (wait time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(f.open, journalTimeout)
-	defer cancel()
+func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 	f.mu.Lock()
 	lookups := f.takeLookups()
 	f.mu.Unlock()
-	written, writeErr := f.commit(ctx)
+	writeErr := f.writer.Commit(ctx)
 	writeErr = f.lookUp(ctx, lookups, writeErr)
 	stats, err := f.readStats(ctx)
 	f.mu.Lock()
-	f.unseen -= written
-	stopped := f.stopped
+	f.staleStats = false
+	stopped := f.writer.Stopped()
 	f.mu.Notify()
 	f.mu.Unlock()
-	wait = pollInterval
+	wait = batch.PollInterval
 	if err != nil || stopped || f.shared != nil && !f.leased(f.lease()) {
 		return wait, cmp.Or(writeErr, err)
 	}
@@ -245,19 +200,4 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 
 func (f *Feeder) queueOf(s *localretry.Stats) *Queue {
 	return f.queues[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}]
-}
-
-// report remembers whether the journal works, and logs each change.
-func (f *Feeder) report(err error) {
-	f.mu.Lock()
-	failed := f.err != nil
-	f.err = err
-	f.mu.Unlock()
-	switch {
-	case f.open.Err() != nil, failed == (err != nil):
-	case failed:
-		lograte.Log(f.log, slog.LevelInfo, core.LogJournal, "journal stores local retries again")
-	default:
-		lograte.Log(f.log, slog.LevelError, core.LogJournal, "journal failed; local retries wait, and failed messages stay unacked", "error", err)
-	}
 }

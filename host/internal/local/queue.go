@@ -105,8 +105,8 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 	}
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
-	for i := range q.f.writes {
-		if w := &q.f.writes[i]; w.queue == q {
+	for _, w := range q.f.writer.Queued() {
+		if w.queue == q {
 			keys.add(w.blocks, 1)
 		}
 	}
@@ -119,7 +119,7 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 func (q *Queue) correctKeys(ctx context.Context) error {
 	const restPerLoad = 20 // keeps loading to a twentieth of the feeder's time
 	q.f.mu.Lock()
-	stale := len(q.keys.buckets) > q.stats.HeldKeys+len(q.f.writes)
+	stale := len(q.keys.buckets) > q.stats.HeldKeys+len(q.f.writer.Queued())
 	q.f.mu.Unlock()
 	if !stale || time.Now().Before(q.nextCorrection) {
 		return nil

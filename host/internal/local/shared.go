@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -60,7 +59,7 @@ func (q *Queue) Ask(key string) *Lookup {
 	s := &q.lookups
 	if s.open == nil {
 		s.open = &Lookup{queue: q, round: s.round, keys: make(map[string]bool)}
-		monitor.Signal(q.f.ask)
+		q.f.writer.WakeToRead()
 	}
 	s.open.keys[orderKey(key)] = false
 	return s.open
@@ -78,16 +77,14 @@ func (f *Feeder) takeLookups() (taken []*Lookup) {
 }
 
 // lookUpAlone answers the lookups and returns true, unless a whole round is needed.
-func (f *Feeder) lookUpAlone() bool {
+func (f *Feeder) lookUpAlone(ctx context.Context) bool {
 	f.mu.Lock()
-	if len(f.writes) > 0 {
+	if len(f.writer.Queued()) > 0 {
 		f.mu.Unlock()
 		return false
 	}
 	taken := f.takeLookups()
 	f.mu.Unlock()
-	ctx, cancel := context.WithTimeout(f.open, journalTimeout)
-	defer cancel()
 	return f.lookUp(ctx, taken, nil) == nil
 }
 
