@@ -128,7 +128,7 @@ func (h *Host) Run(ctx context.Context) error {
 
 // notifyTestKit passes the in-process transports to hosttest, if it supplied ctx.
 func (h *Host) notifyTestKit(ctx context.Context) {
-	notify := kit.Asked(ctx)
+	notify := kit.Observer(ctx)
 	if notify == nil {
 		return
 	}

@@ -77,7 +77,7 @@ func run(h *host.Host, brokers []*Broker) *Service {
 	var inProcess []pluginapi.Transport
 	reported := false
 	notified := make(chan struct{})
-	ctx = kit.Ask(ctx, func(ts []pluginapi.Transport) {
+	ctx = kit.WithObserver(ctx, func(ts []pluginapi.Transport) {
 		inProcess, reported = ts, true
 		close(notified)
 	})

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package crash finds a message that crashes the host. After a run that did not shut down, the
-// messages that it may have been handling run one at a time, each behind a mark in the journal.
-// A mark that is still there at the next startup counts a crash against that message.
+// Package crash finds a message that crashes the host.
 //
-// With a shared journal, the marks of every dead replica count, and a retry that is taken over
-// from one is a suspect too.
+// After a crash, the messages that the host may have been handling are suspects. Suspects run one
+// at a time. The host writes a mark to the journal before it handles a suspect, and deletes the
+// mark afterwards. If the next startup finds the mark, it counts one crash against that message.
 //
-// One crash must not stall a service with slow handlers, so a message waits only briefly for
-// its turn, and then runs beside others. Once it has a crash against it, it always runs alone.
+// With a shared journal, the marks of all dead replicas count. A retry that is taken over from a
+// dead replica is a suspect too.
+//
+// One crash must not stall a service whose handlers are slow. A suspect therefore waits only
+// briefly for its turn, and then runs alongside other messages. A message that already has a
+// crash counted against it always runs alone.
 package crash
 
 import (
@@ -24,30 +27,31 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// Limit is how many crashes count against a message before it is given up. Fewer could be a
-// coincidence with kills from outside.
+// Limit is the number of crashes after which a message is dead-lettered. With a lower limit,
+// kills from outside could be blamed on a healthy message.
 const Limit = 3
 
 const (
-	// running is the mark of the host itself.
+	// running is the key of the mark that shows that a host has started and not shut down.
 	running     = "running"
 	markTimeout = 10 * time.Second
 )
 
-// Store is the part of localretry.Store that keeps marks.
+// Store is the part of localretry.Store that stores crash marks.
 type Store interface {
 	CrashMarks(ctx context.Context) (map[string]int, error)
 	SetCrashMark(ctx context.Context, key string, count int) error
 }
 
-// Guard lets one suspect of the whole host run at a time. A nil Guard does nothing.
+// Guard makes suspects run one at a time, across all subscriptions of a host. A nil Guard does
+// nothing.
 type Guard struct {
 	store    Store
 	replicas shared.Membership // nil unless the journal is shared
 	log      *slog.Logger
 	turn     chan struct{} // holds a token while a suspect runs alone
-	// accused counts the messages with a crash against them that run or wait for the turn. No
-	// other handler starts meanwhile. It changes with mu held.
+	// accused counts the running or waiting messages that already have a crash counted against
+	// them. While it is not zero, no other handler starts. It is changed with mu held.
 	accused atomic.Int32
 	mu      monitor.Monitor
 
@@ -77,7 +81,7 @@ func (g *Guard) Load(ctx context.Context) (err error) {
 	return nil
 }
 
-// count returns how many crashes have left a mark.
+// count returns the number of crashes that are counted against a key.
 func (g *Guard) count(key string) int {
 	if g.replicas != nil {
 		return g.replicas.View().Crashes[key]
@@ -85,19 +89,21 @@ func (g *Guard) count(key string) int {
 	return g.marks[key]
 }
 
-// Close deletes all marks, because the host is shutting down in order. A replica's own marks go
-// when it leaves, and the others still need the rest.
+// Close deletes all marks, because a graceful shutdown is not a crash. With a shared journal it
+// does nothing: leaving deletes the replica's own marks, and the other replicas still need the
+// rest.
 func (g *Guard) Close(ctx context.Context) {
 	if g == nil || !g.loaded || g.replicas != nil {
 		return
 	}
-	marks, _ := g.store.CrashMarks(ctx) // leftover marks only make the next startup careful
+	marks, _ := g.store.CrashMarks(ctx) // leftover marks only slow down the next startup
 	for key := range marks {
 		g.mark(ctx, key, 0)
 	}
 }
 
-// mark ignores a failure, because a full disk must not stop messages that need no journal.
+// mark sets the crash count of a key. A count of 0 deletes the mark. Errors are only logged,
+// because a full disk must not stop messages that do not need the journal.
 func (g *Guard) mark(ctx context.Context, key string, count int) {
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()

@@ -13,14 +13,15 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// A subscription's first deliveries are suspects, up to a window of them or for this long. If
-// the culprit comes later, the next run has fewer messages ahead of it.
+// After a crash, the first maxSuspects deliveries of a subscription are suspects, for at most
+// maxPeriod. If the faulty message comes later, it crashes the host again, and the next run has
+// fewer messages ahead of it.
 const (
 	maxSuspects = 1024
 	maxPeriod   = 10 * time.Second
 )
 
-// Watch is a Guard as one subscription sees it.
+// Watch finds and isolates the suspects of one subscription.
 type Watch struct {
 	g      *Guard
 	prefix string
@@ -29,7 +30,7 @@ type Watch struct {
 	mu        sync.Mutex
 	suspects  int
 	until     time.Time
-	recovered time.Time // the latest call of Recovered
+	recovered time.Time // when Recovered was last called
 }
 
 // Watch returns the watch of a subscription, or nil if g is nil.
@@ -40,10 +41,12 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
 }
 
-// Alert reports whether there can be suspects.
+// Alert reports whether any message can be a suspect. That is so after a crash, and always with a
+// shared journal.
 func (w *Watch) Alert() bool { return w != nil && (w.g.crashed || w.g.replicas != nil) }
 
-// Recovered notes a suspect that was taken over from a dead replica. A takeover starts a new period.
+// Recovered records that a suspect was taken over from a dead replica. The first suspect of a
+// takeover starts a new period in which suspects wait for their turn.
 func (w *Watch) Recovered() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,7 +57,8 @@ func (w *Watch) Recovered() {
 	w.recovered = now
 }
 
-// Suspect reports whether the next delivery that survives crashes is among the first ones.
+// Suspect counts a delivery, and reports whether it is one of the first after a crash. Call it
+// only for messages that are delivered again after a crash.
 func (w *Watch) Suspect() bool {
 	if !w.g.crashed || w.over.Load() {
 		return false
@@ -69,10 +73,10 @@ func (w *Watch) Suspect() bool {
 	return !w.over.Load()
 }
 
-// Guilty reports whether a message has reached the Limit.
+// Guilty reports whether a message has crashed the host Limit times.
 func (w *Watch) Guilty(messageID string) bool { return w.g.count(w.prefix+messageID) >= Limit }
 
-// Pass waits until a message that is no suspect may run, or ctx ends.
+// Pass waits until a message that is not a suspect may run, or until ctx ends.
 func (w *Watch) Pass(ctx context.Context) error {
 	if w.g.accused.Load() == 0 {
 		return nil
@@ -80,8 +84,8 @@ func (w *Watch) Pass(ctx context.Context) error {
 	return w.g.mu.Wait(ctx, func() bool { return w.g.accused.Load() == 0 })
 }
 
-// Enter waits until a suspect may run, or ctx ends, and marks it. Call leave when its handler
-// has returned.
+// Enter waits until a suspect may run, and writes its mark. It returns an error if ctx ends
+// first. Call leave when the handler has returned.
 func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err error) {
 	g, key := w.g, w.prefix+messageID
 	crashes := g.count(key)
@@ -101,7 +105,8 @@ func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err 
 	}, nil
 }
 
-// awaitTurn waits for the turn, and keeps every other handler from starting.
+// awaitTurn waits until no other suspect has the turn. No other handler starts from the call
+// until release.
 func (w *Watch) awaitTurn(ctx context.Context) (release func(), err error) {
 	g := w.g
 	g.accuse(1)
@@ -114,7 +119,8 @@ func (w *Watch) awaitTurn(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// tryTurn waits for the turn until the end of the period, and then goes without it.
+// tryTurn waits until no other suspect has the turn. If the period ends first, the message runs
+// without the turn.
 func (w *Watch) tryTurn(ctx context.Context) (release func(), err error) {
 	w.mu.Lock()
 	period, cancel := context.WithDeadline(ctx, w.until)

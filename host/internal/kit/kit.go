@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kit is what a host tells the kit for tests, host/hosttest, and nobody
-// else.
+// Package kit connects package host to its test kit, host/hosttest, without adding to the public
+// API of either.
 package kit
 
 import (
@@ -12,21 +12,21 @@ import (
 
 type key struct{}
 
-// Ask returns a context with which a host's Run calls told, once and before it
-// starts anything, with the transports of its endpoints that run in process.
-func Ask(ctx context.Context, told func(inProcess []pluginapi.Transport)) context.Context {
-	return context.WithValue(ctx, key{}, told)
+// WithObserver returns a context that makes Host.Run call observe with the host's in-process
+// transports. Run calls it once, before it starts anything.
+func WithObserver(ctx context.Context, observe func(inProcess []pluginapi.Transport)) context.Context {
+	return context.WithValue(ctx, key{}, observe)
 }
 
-// Asked returns what Ask put into ctx, nil without.
-func Asked(ctx context.Context) func(inProcess []pluginapi.Transport) {
-	told, _ := ctx.Value(key{}).(func([]pluginapi.Transport))
-	return told
+// Observer returns the function that was passed to WithObserver, or nil.
+func Observer(ctx context.Context) func(inProcess []pluginapi.Transport) {
+	observe, _ := ctx.Value(key{}).(func([]pluginapi.Transport))
+	return observe
 }
 
-// Repeatable is a transport whose subscriptions get a fixed default window, so that the
-// order of deliveries does not depend on the speed of the machine.
+// Repeatable marks a transport whose subscriptions get a fixed window by default. The order of
+// deliveries then does not depend on the speed of the machine.
 type Repeatable interface{ Repeatable(Token) }
 
-// Token keeps transports outside this module from implementing Repeatable.
+// Token prevents transports outside this module from implementing Repeatable.
 type Token struct{}

@@ -15,14 +15,17 @@ import (
 )
 
 const (
-	// readAhead is how much work is claimed beyond what the workers hold. It covers a commit.
+	// readAhead is how much work, in handler time, is claimed before the workers need it. It
+	// keeps them busy during a commit.
 	readAhead = 100 * time.Millisecond
-	// The limits of one subscription's claimed entries. A crash can repeat that many.
+	// maxClaimed and maxBytes limit the claimed entries of one subscription. After a crash, that
+	// many messages may run again.
 	maxClaimed = 2048
 	maxBytes   = 16 << 20
-	// busyPace is the pace from which due entries wait for linger, to be claimed together.
+	// busyPace is the pace at which claims start to wait for batch.Linger, so that each one
+	// returns more entries.
 	busyPace = 16
-	// leftDelay is when an entry runs again if its handler leaves it unsettled.
+	// leftDelay is the delay before an entry runs again after its handler has left it unsettled.
 	leftDelay = 5 * time.Second
 )
 
@@ -31,7 +34,8 @@ type Target struct {
 	*stream.Injector
 	// Capacity is how many messages the workers handle at a time.
 	Capacity int
-	// Queued returns how many injected entries wait for a worker, and whether any can start.
+	// Queued returns how many injected entries wait for a worker, and whether the workers may
+	// start any. They may not during a pause, for example.
 	Queued func() (n int, running bool)
 	// Answered is called when a Lookup is done.
 	Answered func()
@@ -50,7 +54,8 @@ func (p *pace) get(now time.Time) int {
 	return min(max(p.current, p.previous), maxClaimed/2)
 }
 
-// feed injects due entries as far as the subscription has room, and returns when to look again.
+// feed claims and injects as many due entries as the subscription has room for. It returns how
+// long to wait before the next call.
 func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
 	now := time.Now()
 	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 {
@@ -62,7 +67,7 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
 	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
 	c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
-	q.starved = true // until the claim shows otherwise, since an entry may finish meanwhile
+	q.starved = true // assume so during the claim, so that an entry that finishes meanwhile wakes the feeder
 	q.f.mu.Unlock()
 	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
 		return readAhead, nil
@@ -114,7 +119,8 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 	q.Target.Inject(injected...)
 }
 
-// settle queues the write for the result of an attempt. The subscription's lock is held.
+// settle queues the write that records the result of an attempt. The caller holds the
+// subscription's lock.
 func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
@@ -143,7 +149,7 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	}
 }
 
-// result returns the write for an entry's verdict.
+// result returns the write that applies a verdict to its entry.
 func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 	w := write{queue: q, entry: localretry.Entry{ID: e.ID}}
 	switch kind := l.Verdict.Kind; {
@@ -160,7 +166,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 		w.op, w.frees = opRemove, e.OrderKey
 	default:
 		w.op, w.letter = opDeadLetter, &localretry.DeadLetter{Letter: *l.Letter, Replaces: e.ID}
-		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // its source does not identify redeliveries
+		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // the transport does not identify redeliveries
 			w.letter.Key = ""
 		}
 		if q.letterReservesKey {

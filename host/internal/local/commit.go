@@ -8,18 +8,19 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// write is a queued change. The claim window bounds those of claimed entries, and each
-// subscription bounds its new ones.
+// write is a queued change to the journal. The number of writes is bounded: maxClaimed limits the
+// results of claimed entries, and each subscription limits its new entries.
 type write struct {
 	op     op
 	queue  *Queue
 	entry  localretry.Entry
 	letter *localretry.DeadLetter
-	// holds is counted when the write is queued, and frees when it is committed. So a key
-	// looks free only once the journal has nothing left of it.
+	// blocks is the ordering key that this write blocks as soon as it is queued. frees is the key
+	// that it frees once it is committed. A key therefore never looks free while the journal
+	// still has one of its entries.
 	blocks, frees string
-	done          func(error) // nil unless a delivery waits for it
-	canWait       bool        // the write may wait for linger to share a commit
+	done          func(error) // nil unless a delivery waits for the result
+	canWait       bool        // the write may wait for batch.Linger, to share a commit
 }
 
 type op uint8
@@ -77,7 +78,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		if w := &writes[i]; w.frees != "" {
 			w.queue.keys.add(w.frees, -1)
 		} else if w.op == opAdd {
-			w.queue.stats.Waiting++ // until the next stats, so that the host never looks idle in between
+			w.queue.stats.Waiting++ // count it now, or the host would look idle until the stats are read
 		}
 	}
 	f.mu.Unlock()

@@ -18,10 +18,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// maxOrderKey bounds an ordering key in the journal, where it is indexed.
+// maxOrderKey is the longest ordering key, in bytes, that is stored unchanged. The journal
+// indexes the keys, so they must be short.
 const maxOrderKey = 256
 
-// orderKey returns the journal's name for an ordering key.
+// orderKey returns an ordering key as the journal stores it. A long key is shortened and gets a
+// hash of the whole.
 func orderKey(key string) string {
 	if len(key) <= maxOrderKey {
 		return key
@@ -29,8 +31,8 @@ func orderKey(key string) string {
 	return fmt.Sprintf("%s...%x", strings.ToValidUTF8(key[:maxOrderKey/2], ""), sha256.Sum256([]byte(key)))
 }
 
-// NewEntry returns the entry of a delivery, with no memory in common. key is its ordering
-// key, or "" if order is not kept.
+// NewEntry returns the journal entry for a delivery. The entry shares no memory with d. key is
+// the delivery's ordering key, or "" if order is not kept.
 func NewEntry(d *frame.Delivery, past *stream.Past, key string) localretry.Entry {
 	m := d.Message
 	m.Headers = m.Headers.Without(core.JournalHeader)
@@ -39,8 +41,8 @@ func NewEntry(d *frame.Delivery, past *stream.Past, key string) localretry.Entry
 	return e
 }
 
-// setPast updates an entry after an attempt. State is a stored format: two varints and then
-// length-prefixed fields. New fields go at the end.
+// setPast records a delivery's attempts and metadata in its entry. Entry.State is a stored
+// format: two varints, followed by length-prefixed fields. Add new fields at the end.
 func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 	var firstFailure int64
 	if !past.FirstFailure.IsZero() {
@@ -62,7 +64,7 @@ func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 	e.Attempts, e.History, e.State = past.Attempts, past.History, b
 }
 
-// restore reverses NewEntry. A field that is missing from State is empty.
+// restore rebuilds the delivery that NewEntry stored. Fields that State lacks are left empty.
 func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
 	rest := e.State
 	number := func() int64 {

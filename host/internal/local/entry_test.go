@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// storedState is in journals, so it must always decode.
+// storedState is the format that existing journals contain, so it must always decode.
 const storedState = "\x07\x09\x01i\x01p\x01c\x01s\x04span\x04!bad"
 
 func TestStateKeepsItsStoredFormat(t *testing.T) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package local keeps local retries in the journal, and feeds them back to their subscriptions
-// through a stream.Injector when they are due. An entry stays stored until an attempt has
-// settled it.
+// Package local stores local retries in the journal. When an entry is due, the package passes it
+// back to its subscription through a stream.Injector. The entry stays in the journal until an
+// attempt has settled it, so a crash does not lose it.
 package local
 
 import (
@@ -21,16 +21,17 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// Feeder is the one goroutine that writes and claims a host's local retries. A nil Feeder
-// does nothing.
+// Feeder writes and claims the local retries of all subscriptions of a host, on one goroutine. A
+// nil Feeder does nothing.
 //
-//  1. Queue adds the subscriptions, Load reads their state, and Start begins to feed them.
-//  2. Stop ends the claims.
-//  3. Close writes the last results.
+//  1. Queue adds each subscription, and Load reads their state from the journal.
+//  2. Start begins to write entries and to claim the due ones.
+//  3. Stop ends the claiming. Writes continue.
+//  4. Close writes the remaining results.
 type Feeder struct {
 	store  localretry.Store
 	shared shared.Store  // nil unless replicas share the journal
-	newKey func() string // likewise
+	newKey func() string // nil unless replicas share the journal
 	log    *slog.Logger
 	queues map[core.Destination]*Queue
 	health *batch.Health
@@ -47,7 +48,7 @@ type Status struct {
 	Waiting  int       // entries of the host's subscriptions
 	Orphaned int       // entries of other subscriptions
 	NextDue  time.Time // the earliest due time of an unclaimed entry, or zero
-	Busy     bool      // some entry will run without an operator's help
+	Busy     bool      // a write is pending, or an entry is running or scheduled to run
 	Err      error     // why the journal does not work, or nil
 }
 
@@ -71,7 +72,7 @@ func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) 
 	return f
 }
 
-// Load reads the held keys. It must return before the first message is handled.
+// Load reads which ordering keys are blocked. It must return before the first message is handled.
 func (f *Feeder) Load(ctx context.Context) error {
 	if f == nil {
 		return nil
@@ -92,7 +93,7 @@ func (f *Feeder) Load(ctx context.Context) error {
 	return nil
 }
 
-// Start begins to write and claim.
+// Start begins to write entries and to claim the due ones.
 func (f *Feeder) Start() {
 	if f != nil {
 		f.writer.Start(f.round)
@@ -115,7 +116,7 @@ func (f *Feeder) Status() (s Status) {
 	return s
 }
 
-// Stop ends the claims. Writes go on.
+// Stop ends the claiming of due entries. Writes continue.
 func (f *Feeder) Stop() {
 	if f != nil {
 		f.mu.Lock()
@@ -125,8 +126,8 @@ func (f *Feeder) Stop() {
 	}
 }
 
-// Close writes the results so far and ends the remaining claims, unless ctx ends first. An
-// entry whose result is not written runs again after a restart.
+// Close writes the queued results and releases the entries that are still claimed. It gives up
+// when ctx ends. An entry whose result was not written runs again after a restart.
 func (f *Feeder) Close(ctx context.Context) {
 	if f == nil {
 		return
@@ -148,7 +149,8 @@ func (f *Feeder) Close(ctx context.Context) {
 // holds the lock.
 func (f *Feeder) writing() bool { return f.writer.Pending() > 0 || f.staleStats }
 
-// round commits the queued writes, feeds the queues, and returns when to look again.
+// round commits the queued writes, answers the lookups and feeds due entries to their
+// subscriptions. It implements batch.Round.
 func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 	f.mu.Lock()
 	lookups := f.takeLookups()

@@ -4,11 +4,11 @@ package local
 
 import "hash/maphash"
 
-// keyBuckets bounds a keyCounts at about 10 MB.
+// keyBuckets limits the memory of a keyCounts to about 10 MB.
 const keyBuckets = 1 << 19
 
-// keyCounts counts the journal's entries by the hash of their ordering key. A count that is
-// too high is harmless: a message then goes to the journal, where it is due at once.
+// keyCounts counts the journal's entries by the hash of their ordering key. A hash collision is
+// harmless: the new message is stored although it need not be, and is due at once.
 type keyCounts struct {
 	seed    maphash.Seed
 	buckets map[uint32]int32

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// Queue is the local retries of one subscription. Its methods do not block, and may be called
-// with the subscription's lock held.
+// Queue stores and feeds the local retries of one subscription. Its methods do not block, so
+// callers may hold the subscription's lock.
 type Queue struct {
 	// Target must be set before Feeder.Start.
 	Target Target
@@ -20,20 +20,22 @@ type Queue struct {
 	f                 *Feeder
 	at                core.Destination
 	keepOrder         bool
-	letterReservesKey bool // a stored dead letter holds its key
+	letterReservesKey bool // a stored dead letter keeps its key blocked
 
-	// Used by the feeder's goroutine alone.
+	// Only the feeder's goroutine uses these fields.
 	nextClaim, nextCorrection time.Time
 
 	// Guarded by the feeder's lock.
 	keys    keyCounts
 	stats   localretry.Stats
-	claimed map[string]struct{} // injected and not yet settled
+	claimed map[string]struct{} // the IDs of entries that are injected and not yet settled
 	lookups lookups
-	bytes   int64 // of those
+	bytes   int64 // the total size of the claimed messages
 	starved bool  // more entries were due than the subscription had room for
 	pace    pace
-	// followers grows as lines advance and shrinks as they stop, so that little is read in vain.
+	// followers is how many entries a claim may read behind the first ones of their keys. It
+	// grows with each success and shrinks with each failure, because a failure sends the entries
+	// behind it back to the journal.
 	followers int
 }
 
@@ -46,16 +48,16 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *
 	return f.queues[at]
 }
 
-// Add stores an entry. It calls done once, on any goroutine, when the entry is durable or
-// shutdown has given up on it. Entries are stored in the order of the calls. If canWait is set,
-// the entry waits a moment for others to share its commit.
+// Add stores an entry. Entries are stored in the order of the calls. Add calls done once, on any
+// goroutine, when the entry is durable or when shutdown has refused it. If canWait is set, the
+// write waits briefly so that others can share its commit.
 func (q *Queue) Add(e localretry.Entry, canWait bool, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
 	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, done: done, canWait: canWait})
 }
 
-// AddDeadLetter is like Add for a dead letter that holds an ordering key.
+// AddDeadLetter is like Add, for a dead letter that reserves an ordering key.
 func (q *Queue) AddDeadLetter(l dlq.Letter, key string, done func(error)) {
 	key, l.Key = orderKey(key), q.f.keyOr(l.Key)
 	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, done: done})
@@ -73,8 +75,9 @@ func (q *Queue) add(w write) {
 	q.f.enqueue(w)
 }
 
-// Holds reports whether a new message with the ordering key must go to the journal, because
-// earlier ones may wait there. l is the message's result of Ask.
+// Blocked reports whether the journal may have earlier messages with this ordering key. A new
+// message with that key must then be stored behind them. l is the Lookup that Ask returned for
+// the message.
 func (q *Queue) Blocked(key string, l *Lookup) bool {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
@@ -94,7 +97,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// loadKeys replaces the key counts. No commit may run meanwhile.
+// loadKeys rebuilds the key counts from the journal and the queued writes. It must not run during
+// a commit, whose writes would be in neither.
 func (q *Queue) loadKeys(ctx context.Context) error {
 	if !q.keepOrder || q.f.shared != nil {
 		return nil
@@ -114,10 +118,11 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 	return nil
 }
 
-// correctKeys forgets keys that were freed elsewhere, by a cancelled retry or a replayed dead
-// letter. Their messages would otherwise keep taking the slow way through the journal.
+// correctKeys reloads the key counts if they include keys that are no longer blocked. That
+// happens when an operator cancels a retry or replays a dead letter. New messages of those keys
+// would otherwise keep going through the journal, which is slower.
 func (q *Queue) correctKeys(ctx context.Context) error {
-	const restPerLoad = 20 // keeps loading to a twentieth of the feeder's time
+	const restPerLoad = 20 // reloading takes at most about a twentieth of the feeder's time
 	q.f.mu.Lock()
 	stale := len(q.keys.buckets) > q.stats.HeldKeys+len(q.f.writer.Queued())
 	q.f.mu.Unlock()

@@ -12,30 +12,31 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// Lookup asks a shared journal which ordering keys of some new messages are held. No replica can
-// know that by itself, because a key can move between them.
+// Lookup asks a shared journal which of the ordering keys of new messages are blocked. A replica
+// cannot track that in memory, because the broker can move a key from one replica to another.
 type Lookup struct {
 	queue *Queue
 	round uint64
-	keys  map[string]bool // whether each is held
-	lease shared.Lease    // zero if the lookup failed, which holds all keys
+	keys  map[string]bool // true if the key is blocked
+	lease shared.Lease    // zero if the lookup failed; all keys then count as blocked
 	done  atomic.Bool
 }
 
-// Done reports whether the answer is in. It is true for a nil Lookup.
+// Done reports whether the lookup has finished. It returns true for a nil Lookup.
 func (l *Lookup) Done() bool { return l == nil || l.done.Load() }
 
-// addBuckets bounds a lookups at 128 KB. Keys that share a bucket can only send a message
-// through the journal needlessly.
+// addBuckets limits the memory of lookups.added to 128 KB. A hash collision is harmless: a
+// message is stored although it need not be.
 const addBuckets = 1 << 14
 
-// lookups is a queue's state for its Lookups. A lookup runs after the queued writes have
-// committed, so it misses only those that this host adds later.
+// lookups tracks the Lookups of one queue. A lookup runs after the queued writes are committed,
+// so its answer includes them. It misses the entries that this host adds later, and the field
+// added covers those.
 type lookups struct {
 	open  *Lookup // collects keys until the feeder takes it
-	round uint64  // of open
+	round uint64  // the number of the open lookup
 	seed  maphash.Seed
-	added []uint64 // the round of the latest add, by the hash of its key
+	added []uint64 // for each key hash, the round in which an entry was last added
 }
 
 func (s *lookups) noteAdd(key string) {
@@ -65,7 +66,8 @@ func (q *Queue) Ask(key string) *Lookup {
 	return s.open
 }
 
-// takeLookups needs the lock.
+// takeLookups returns the open lookups of all queues, and starts their next round. The caller
+// holds the lock.
 func (f *Feeder) takeLookups() (taken []*Lookup) {
 	for _, q := range f.queues {
 		if s := &q.lookups; s.open != nil {
@@ -76,7 +78,8 @@ func (f *Feeder) takeLookups() (taken []*Lookup) {
 	return taken
 }
 
-// lookUpAlone answers the lookups and returns true, unless a whole round is needed.
+// lookUpAlone answers the open lookups between rounds. It returns false if queued writes must be
+// committed first, or if a lookup failed.
 func (f *Feeder) lookUpAlone(ctx context.Context) bool {
 	f.mu.Lock()
 	if len(f.writer.Queued()) > 0 {
@@ -88,7 +91,8 @@ func (f *Feeder) lookUpAlone(ctx context.Context) bool {
 	return f.lookUp(ctx, taken, nil) == nil
 }
 
-// lookUp answers lookups. After an error, also an earlier one, the rest fail.
+// lookUp answers the lookups. err is the result of the preceding commit. If that or one of the
+// lookups fails, the remaining lookups fail too.
 func (f *Feeder) lookUp(ctx context.Context, taken []*Lookup, err error) error {
 	for _, l := range taken {
 		var blocked []string
@@ -116,10 +120,12 @@ func (f *Feeder) lease() shared.Lease {
 	return f.shared.View().Lease
 }
 
-// leased reports whether what was learned under an earlier lease still holds.
+// leased reports whether claims and lookups that were made under an earlier lease are still
+// valid.
 func (f *Feeder) leased(earlier shared.Lease) bool { return f.lease().Covers(earlier) }
 
-// keyOr returns key, or a new one if it is empty and the journal is shared.
+// keyOr returns key, or generates one if key is empty and the journal is shared. See
+// shared.NewKeys for the reason.
 func (f *Feeder) keyOr(key string) string {
 	if key == "" && f.newKey != nil {
 		return f.newKey()
