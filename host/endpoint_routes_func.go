@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -33,23 +34,17 @@ func (r *retryFuncRoutes) route(d *settlement.Delivery) (route core.Route, err e
 // call runs the user's function on its own goroutine, so that a panic or
 // runtime.Goexit becomes an error.
 func (r *retryFuncRoutes) call(d *settlement.Delivery) (to core.Destination, err error) {
-	err = errors.New("RetryToFunc ended its goroutine with runtime.Goexit")
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer func() {
-			if recovered := recover(); recovered != nil {
-				err = fmt.Errorf("RetryToFunc: %w", &PanicError{Value: recovered})
-			}
-		}()
-		to, err = r.sub.rules().retryFunc(d.Message, d.Number)
-	}()
-	<-done
-	if err == nil && to.Name == "" {
-		err = fmt.Errorf("RetryToFunc returned no destination")
+	panicked, exited := guard.Isolate(func() { to, err = r.sub.rules().retryFunc(d.Message, d.Number) })
+	switch {
+	case panicked != nil:
+		err = fmt.Errorf("RetryToFunc: %w", &PanicError{Value: panicked.Value})
+	case exited:
+		err = errors.New("RetryToFunc ended its goroutine with runtime.Goexit")
+	case err == nil && to.Name == "":
+		err = errors.New("RetryToFunc returned no destination")
 	}
 	if err != nil {
-		return core.Destination{}, printable(err)
+		return core.Destination{}, guard.Printable(err)
 	}
 	return to, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // maxQueuedHooks is the number of queued hook calls at which dispatch pauses. It absorbs
@@ -170,13 +171,9 @@ func (h *hooks) work() {
 }
 
 func (h *hooks) call(rule string, f func()) {
-	defer func() {
-		if v := recover(); v != nil {
-			e := newPanicError(v)
-			h.log.Error("hook panicked", "rule", rule, "panic", e.Value, "stack", e.Stack)
-		}
-	}()
-	f()
+	if p := guard.Call(f); p != nil {
+		h.log.Error("hook panicked", "rule", rule, "panic", p.Value, "stack", p.Stack)
+	}
 }
 
 // drain waits until the queue is empty or ctx is done, then cancels the hooks' context.

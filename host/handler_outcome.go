@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -47,13 +48,13 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 		case recovered != nil:
 			return om.panicked(ctx, d, recovered)
 		case matched:
-			result.Err = printable(result.Err)
+			result.Err = guard.Printable(result.Err)
 			return om.applyBackoff(d, result)
 		}
 	}
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
-	result.Err = printable(result.Err)
+	result.Err = guard.Printable(result.Err)
 	if explicit == nil && om.isRestartError(err) {
 		result.Snooze, result.SnoozeFor = true, restartSnooze
 	}
@@ -76,7 +77,7 @@ func (om *outcomeMapper) isRestartError(err error) bool {
 }
 
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
-	result := om.rules.onPanic.handlerResult(core.CausePanic, printable(e))
+	result := om.rules.onPanic.handlerResult(core.CausePanic, guard.Printable(e))
 	result.Thrown, result.Stack = fmt.Sprint(e.Value), e.Stack
 	if ctx.Err() != nil {
 		result.Outcome.Kind = core.OutcomeLeave
@@ -85,7 +86,7 @@ func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e
 }
 
 func (om *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
-	return om.applyBackoff(d, om.rules.onUndecodable.handlerResult(core.CauseUndecodable, printable(err)))
+	return om.applyBackoff(d, om.rules.onUndecodable.handlerResult(core.CauseUndecodable, guard.Printable(err)))
 }
 
 // exited returns the outcome of runtime.Goexit in a handler.

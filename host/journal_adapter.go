@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -114,7 +115,7 @@ func callJournal[T any](f func() (T, error)) (result T, err error) {
 			}
 		}()
 		result, err = f()
-		err = printable(err)
+		err = guard.Printable(err)
 	}()
 	<-done
 	return result, err

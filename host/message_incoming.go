@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // Incoming is an untyped view of a delivery, used by middleware and tracers.
@@ -82,19 +83,10 @@ func (e *envelope) runUndo(why error) { runUndo(e.subscription, e.undo, why) }
 // and runtime.Goexit.
 func runUndo(from *Subscription, undo []func(error), why error) {
 	for _, f := range undo {
-		done := make(chan struct{})
-		go func() { // f may call runtime.Goexit
-			defer close(done)
-			defer func() {
-				if v := recover(); v != nil {
-					e := newPanicError(v)
-					from.endpoint.host.options.logger.Error("OnNotAcked callback panicked", "endpoint", from.endpoint.name,
-						"subscription", from.name, "panic", e.Value, "stack", e.Stack)
-				}
-			}()
-			f(why)
-		}()
-		<-done
+		if p, _ := guard.Isolate(func() { f(why) }); p != nil {
+			from.endpoint.host.options.logger.Error("OnNotAcked callback panicked", "endpoint", from.endpoint.name,
+				"subscription", from.name, "panic", p.Value, "stack", p.Stack)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -49,12 +50,8 @@ func Publishes(targets ...Target) Rule {
 
 // destinationOf returns t's destination. ok is false if t panics, as a nil Target does.
 func destinationOf(t Target) (d core.Destination, ok bool) {
-	defer func() {
-		if recover() != nil {
-			ok = false
-		}
-	}()
-	return t.Destination(), true
+	panicked := guard.Call(func() { d = t.Destination() })
+	return d, panicked == nil
 }
 
 // PublishWith encodes v and buffers it until the handler, or batch handler, returns

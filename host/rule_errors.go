@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // ErrorMatch selects errors for [OnError]. Create one with [Is], [As] or [When].
@@ -32,7 +33,7 @@ func Is(errs ...error) ErrorMatch {
 			m.invalid = &problem{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
 			return m
 		}
-		texts = append(texts, printable(e).Error())
+		texts = append(texts, guard.Printable(e).Error())
 	}
 	if len(errs) == 0 {
 		m.invalid = &problem{"Is names no error", "name one, such as sql.ErrNoRows"}
@@ -127,7 +128,7 @@ func (c *errorClass) overlap(other *errorClass) string {
 			continue
 		}
 		if slices.ContainsFunc(other.targets, func(o error) bool { return reflect.TypeOf(o).Comparable() && o == e }) { //nolint:errorlint // identity is intended, not errors.Is
-			return "Is(" + printable(e).Error() + ")"
+			return "Is(" + guard.Printable(e).Error() + ")"
 		}
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -172,7 +173,7 @@ func (s *server) configure(d *description, r *transportpb.ConfigureRequest) *cor
 		endpoint Endpoint
 		err      error
 	)
-	if f := recoverPanic(s.log, "Configure", func() { endpoint, err = s.transport.Configure(settings) }); f != nil {
+	if f := guard.Transport(s.log, "Configure", func() { endpoint, err = s.transport.Configure(settings) }); f != nil {
 		return f
 	}
 	if err != nil {
@@ -216,7 +217,7 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		conn Conn
 		err  error
 	)
-	if f := recoverPanic(s.log, "Connect", func() { conn, err = endpoint.Connect(ctx, resume) }); f != nil {
+	if f := guard.Transport(s.log, "Connect", func() { conn, err = endpoint.Connect(ctx, resume) }); f != nil {
 		return nil, f
 	}
 	switch {
@@ -249,7 +250,7 @@ func (s *server) addresses(conn Conn) []string {
 		return nil
 	}
 	var all []string
-	_ = recoverPanic(s.log, "Addresses", func() { all = a.Addresses() }) // ignore a panic, which recoverPanic has logged
+	_ = guard.Transport(s.log, "Addresses", func() { all = a.Addresses() }) // ignore a panic, which the guard has logged
 	kept, omitted := convert.Addresses(all)
 	if omitted > 0 {
 		s.log.Error("omitted transport addresses that exceed the limits or are not printable", "addresses", omitted, "kept", len(kept))
@@ -261,10 +262,10 @@ func (s *server) addresses(conn Conn) []string {
 // and the state that the next plugin process resumes from (see [Resumer]).
 func (s *server) registerCallbacks(d *description, conn Conn) {
 	if l, ok := conn.(LinkReporter); ok && d.spec.LinkStates {
-		_ = recoverPanic(s.log, "ReportLink", func() { l.ReportLink(s.supervision.reportLinkState) }) // ignore a panic, which recoverPanic has logged
+		_ = guard.Transport(s.log, "ReportLink", func() { l.ReportLink(s.supervision.reportLinkState) }) // ignore a panic, which the guard has logged
 	}
 	if p, ok := conn.(Resumer); ok {
-		_ = recoverPanic(s.log, "ReportResume", func() { p.ReportResume(s.supervision.reportResumeState) })
+		_ = guard.Transport(s.log, "ReportResume", func() { p.ReportResume(s.supervision.reportResumeState) })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -149,7 +150,7 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 	done := make(chan closeResult, 1)
 	go func() {
 		var res closeResult
-		if f := recoverPanic(s.log, "Close", func() { res.resume, res.err = conn.Close(ctx) }); f != nil {
+		if f := guard.Transport(s.log, "Close", func() { res.resume, res.err = conn.Close(ctx) }); f != nil {
 			res.err = f
 		}
 		done <- res
@@ -226,10 +227,10 @@ func (sub *subscription) close(graceful bool) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(sub.ctx), sub.server.options.AbandonTimeout)
 		defer cancel()
 		if graceful && sub.features.finisher != nil {
-			_ = recoverPanic(sub.log, "Finish", func() { sub.features.finisher.Finish(ctx, nil) })
+			_ = guard.Transport(sub.log, "Finish", func() { sub.features.finisher.Finish(ctx, nil) })
 		}
 		var err error
-		if f := recoverPanic(sub.log, "Close", func() { err = sub.source.Close(ctx) }); f != nil {
+		if f := guard.Transport(sub.log, "Close", func() { err = sub.source.Close(ctx) }); f != nil {
 			return
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -18,7 +19,7 @@ type description struct {
 
 func describe(log *slog.Logger, t Transport) (*description, error) {
 	var spec Spec
-	if f := recoverPanic(log, "Describe", func() { spec = t.Describe() }); f != nil {
+	if f := guard.Transport(log, "Describe", func() { spec = t.Describe() }); f != nil {
 		return nil, f
 	}
 	if spec.Name == "" {

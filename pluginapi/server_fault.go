@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"runtime/debug"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
@@ -106,17 +104,4 @@ func contractFault(subject, path, problem, fix string) *core.Fault {
 		Message:     subject + " breaks the transport contract",
 		Diagnostics: []core.Diagnostic{{Path: path, Message: problem, Fix: fix}},
 	}
-}
-
-// recoverPanic calls transport code and converts a panic to a fault, so that the panic
-// fails one call or stream instead of the process.
-func recoverPanic(log *slog.Logger, op string, call func()) (fault *core.Fault) {
-	defer func() {
-		if v := recover(); v != nil {
-			log.Error("transport panicked", "in", op, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-			fault = newFault(core.FaultInternal, "%s panicked: %v; the plugin's log has the stack", op, v)
-		}
-	}()
-	call()
-	return nil
 }

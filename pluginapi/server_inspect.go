@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -39,7 +40,7 @@ func (s *server) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*t
 	}
 	call := newInspectCall(d, r)
 	var inspection Inspection
-	if f := recoverPanic(s.log, "Inspect", func() { inspection = endpoint.Inspect(call.usage) }); f != nil {
+	if f := guard.Transport(s.log, "Inspect", func() { inspection = endpoint.Inspect(call.usage) }); f != nil {
 		return nil, f
 	}
 	c := inspectionValidator{subject: "Inspect of transport " + d.spec.Name, spec: &d.spec}

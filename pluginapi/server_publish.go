@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -268,7 +269,7 @@ func (p *publisher) dispatch() {
 		p.dispatching = true
 		done, epoch, messages := p.startCall(call), call.epoch, call.messages
 		p.mu.Unlock()
-		fault := recoverPanic(p.log, "Publish", func() { p.conn.Publish(p.server.ctx, messages, done) })
+		fault := guard.Transport(p.log, "Publish", func() { p.conn.Publish(p.server.ctx, messages, done) })
 		if fault != nil {
 			p.abort(call, epoch, fault)
 		}

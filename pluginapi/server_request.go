@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -37,7 +38,7 @@ func (s *server) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 		DedupID: out.DedupID, Options: Options{raw: out.Options, typ: d.spec.Publish.typ},
 	}
 	var reply core.Message
-	if f := recoverPanic(s.log, "Request", func() { reply, err = requester.Request(ctx, m) }); f != nil {
+	if f := guard.Transport(s.log, "Request", func() { reply, err = requester.Request(ctx, m) }); f != nil {
 		return nil, f
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -212,7 +213,7 @@ func (s *server) unregister(id uint32, sub *subscription) {
 // the subscription has started.
 func (sub *subscription) start(d *description, conn Conn, reg Registration) error {
 	var err error
-	if f := recoverPanic(sub.log, "Subscribe", func() { sub.source, err = conn.Subscribe(sub.ctx, reg) }); f != nil {
+	if f := guard.Transport(sub.log, "Subscribe", func() { sub.source, err = conn.Subscribe(sub.ctx, reg) }); f != nil {
 		return f
 	}
 	switch {
@@ -240,7 +241,7 @@ func (sub *subscription) start(d *description, conn Conn, reg Registration) erro
 // against [Spec.Ceilings] if the registration was not inspected.
 func (sub *subscription) checkProfiles(d *description, reg Registration) *core.Fault {
 	var profiles []core.Capabilities
-	if f := recoverPanic(sub.log, "Profiles", func() { profiles = sub.source.Profiles() }); f != nil {
+	if f := guard.Transport(sub.log, "Profiles", func() { profiles = sub.source.Profiles() }); f != nil {
 		return f
 	}
 	if len(profiles) == 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -170,7 +171,7 @@ func (r *receiver) receive(room Room) {
 		batch Batch
 		err   error
 	)
-	panicFault := recoverPanic(sub.log, "Receive", func() { batch, err = sub.source.Receive(r.ctx, room) })
+	panicFault := guard.Transport(sub.log, "Receive", func() { batch, err = sub.source.Receive(r.ctx, room) })
 	sub.mu.Lock()
 	sub.cancelReceive = nil
 	hasEnded := sub.hasEnded
@@ -307,7 +308,7 @@ func (r *receiver) notifyIntakeStopped() {
 		return
 	}
 	r.stopNotified = true
-	_ = recoverPanic(r.sub.log, "StopIntake", r.sub.features.stopper.StopIntake)
+	_ = guard.Transport(r.sub.log, "StopIntake", r.sub.features.stopper.StopIntake)
 }
 
 // seek runs the oldest queued seek. On success it voids all outstanding deliveries.
@@ -361,7 +362,7 @@ func (r *receiver) seekSource(to Position, hasEnded bool) (f *core.Fault, partly
 	ctx, cancel := context.WithTimeout(sub.ctx, seekTimeout)
 	defer cancel()
 	var err error
-	if f := recoverPanic(sub.log, "Seek", func() { err = sub.features.seeker.Seek(ctx, to) }); f != nil {
+	if f := guard.Transport(sub.log, "Seek", func() { err = sub.features.seeker.Seek(ctx, to) }); f != nil {
 		return f, true
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -41,7 +42,7 @@ func (b *frameBuilder) retain(ref *memoryRef) {
 // reference is never dropped, the memory is never released.
 func (sub *subscription) releaseMemory(ref *memoryRef) {
 	if ref != nil && ref.count.Add(-1) == 0 {
-		_ = recoverPanic(sub.log, "Release", ref.memory.Release)
+		_ = guard.Transport(sub.log, "Release", ref.memory.Release)
 	}
 }
 

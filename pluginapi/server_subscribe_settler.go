@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -222,19 +223,19 @@ func (s *settler) applyBatch() {
 	var settled, lateResults []Result
 	if len(s.verdicts) > 0 {
 		n := len(s.verdicts)
-		if f := recoverPanic(sub.log, "Settle", func() { settled = sub.source.Settle(sub.ctx, s.verdicts) }); f != nil {
+		if f := guard.Transport(sub.log, "Settle", func() { settled = sub.source.Settle(sub.ctx, s.verdicts) }); f != nil {
 			settled = failedResults(n, f)
 		} else if len(settled) != n {
 			sub.log.Error("transport returned the wrong number of results from Settle", "verdicts", n, "results", len(settled))
 		}
 	}
 	if len(s.lateAcks) > 0 {
-		if f := recoverPanic(sub.log, "AckLate", func() { lateResults = s.lateAcker.AckLate(sub.ctx, s.lateAcks) }); f != nil {
+		if f := guard.Transport(sub.log, "AckLate", func() { lateResults = s.lateAcker.AckLate(sub.ctx, s.lateAcks) }); f != nil {
 			lateResults = failedResults(len(s.lateAcks), f)
 		}
 	}
 	if len(s.toRelease) > 0 {
-		_ = recoverPanic(sub.log, "Release", func() { s.releaser.Release(s.toRelease) })
+		_ = guard.Transport(sub.log, "Release", func() { s.releaser.Release(s.toRelease) })
 	}
 	s.collectResults(settled, lateResults)
 	clear(s.verdicts)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -106,7 +107,7 @@ func (s *supervision) watchStats(ctx context.Context, registration uint32, sourc
 	for {
 		select {
 		case <-ticker.C:
-			_ = recoverPanic(s.log, "Stats", func() { report(source.Stats()) }) // ignore a panic, which recoverPanic has logged
+			_ = guard.Transport(s.log, "Stats", func() { report(source.Stats()) }) // ignore a panic, which the guard has logged
 		case <-ctx.Done():
 			report(Stats{})
 			return

@@ -4,11 +4,10 @@ package driver
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
-	"runtime/debug"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -60,14 +59,10 @@ func invalidFault(err error) *core.Fault {
 	return &core.Fault{Code: core.FaultInvalid, Message: err.Error()}
 }
 
-// recoverPanic turns a panic in the driver's code into a fault. The SDK does the same for calls
-// on its own goroutines.
-func recoverPanic(log *slog.Logger, method string, call func() error) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			log.Error("transport panicked", "in", method, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-			err = &core.Fault{Code: core.FaultInternal, Message: fmt.Sprintf("%s panicked: %v; the plugin's log has the stack", method, v)}
-		}
-	}()
-	return call()
+// callDriver calls a method of the driver, and returns its error or its panic as a fault.
+func callDriver(log *slog.Logger, method string, call func() error) (err error) {
+	if fault := guard.Transport(log, method, func() { err = call() }); fault != nil {
+		return fault
+	}
+	return err
 }

@@ -57,7 +57,7 @@ func connect(ctx context.Context, log *slog.Logger, dial func(context.Context) (
 
 func (l *link) open(ctx context.Context) (*session, error) {
 	var dialed Session
-	err := recoverPanic(l.log, "Dial", func() (err error) {
+	err := callDriver(l.log, "Dial", func() (err error) {
 		dialed, err = l.dial(ctx)
 		return err
 	})
@@ -99,7 +99,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 	pinger, ok := s.Session.(Pinger)
 	for ok && backoff.Sleep(ctx, pingInterval) {
 		limited, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := recoverPanic(l.log, "Ping", func() error { return pinger.Ping(limited) })
+		err := callDriver(l.log, "Ping", func() error { return pinger.Ping(limited) })
 		cancel()
 		switch {
 		case ctx.Err() != nil:

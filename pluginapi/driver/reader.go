@@ -75,7 +75,7 @@ func (r *reader) read(s *session) error {
 	sub.ctx, sub.cancel = context.WithCancelCause(r.ctx)
 	defer sub.cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { sub.cancel(context.Cause(s.ctx)) })()
-	err := recoverPanic(r.link.log, "Read", func() error { return s.Read(sub.ctx, sub) })
+	err := callDriver(r.link.log, "Read", func() error { return s.Read(sub.ctx, sub) })
 	if cause := context.Cause(sub.ctx); cause != nil && !errors.Is(cause, errFetchFailed) {
 		err = cause // Read's own error is only an effect of the cancellation
 	} else if err == nil {

@@ -46,7 +46,7 @@ func (s *session) send(msgs []pluginapi.Outgoing, done func(int, pluginapi.Recei
 	s.mu.Lock()
 	s.sends[call] = struct{}{}
 	s.mu.Unlock()
-	if err := recoverPanic(s.log, "Send", func() error {
+	if err := callDriver(s.log, "Send", func() error {
 		s.Send(s.ctx, msgs, func(i int, r pluginapi.Receipt) { s.receive(call, i, r) })
 		return nil
 	}); err != nil {
@@ -107,7 +107,7 @@ func (s *session) flush(ctx context.Context) {
 // order matters, because the SDK reuses a message's memory after its receipt.
 func (s *session) close(ctx context.Context) error {
 	s.fail(errors.New("the connection was closed"))
-	err := recoverPanic(s.log, "Close", func() error { return s.Close(ctx) })
+	err := callDriver(s.log, "Close", func() error { return s.Close(ctx) })
 	// If ctx ends first, this goes on in the background.
 	if !wait(ctx, func() { s.calls.Wait(); s.abandonSends() }) {
 		return cmp.Or(err, ctx.Err())

@@ -94,7 +94,7 @@ func (s *stream) apply(ctx context.Context) {
 			s.recoverFrom(err, session)
 		}
 	}
-	if err := recoverPanic(s.link.log, "Settle", func() error { session.Settle(ctx, s.verdicts, fail); return nil }); err != nil {
+	if err := callDriver(s.link.log, "Settle", func() error { session.Settle(ctx, s.verdicts, fail); return nil }); err != nil {
 		for i := range s.verdicts {
 			fail(i, errors.New(err.Error()))
 		}

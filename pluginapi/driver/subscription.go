@@ -75,7 +75,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 			return context.Cause(s.ctx)
 		}
 		began := time.Now()
-		err := recoverPanic(r.link.log, "Read", func() error { return fetch(ctx, room) })
+		err := callDriver(r.link.log, "Read", func() error { return fetch(ctx, room) })
 		canceled := ctx.Err() != nil
 		switch found := buf.endFetch(); {
 		case canceled:
@@ -149,7 +149,7 @@ func (s *Subscription) watchBacklog() {
 	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
 		var n int
-		err := recoverPanic(log, "OnBacklog", func() (err error) {
+		err := callDriver(log, "OnBacklog", func() (err error) {
 			n, err = s.countBacklog(ctx)
 			return err
 		})

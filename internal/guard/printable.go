@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host
+package guard
 
 import "fmt"
 
@@ -15,18 +15,12 @@ func (e *unprintableError) Error() string { return e.text }
 // Unwrap returns the error itself, for errors.Is and errors.As.
 func (e *unprintableError) Unwrap() error { return e.error }
 
-// printable returns err, or a safe wrapper if its Error method panics, for example on a
+// Printable returns err, or a safe wrapper if its Error method panics, for example on a
 // nil pointer. The engine and loggers call Error without recovering from panics.
-func printable(err error) (out error) {
-	if err == nil {
-		return nil
+func Printable(err error) error {
+	if err == nil || Call(func() { _ = err.Error() }) == nil {
+		return err
 	}
-	defer func() {
-		if v := recover(); v != nil {
-			// fmt recovers from the panic, and prints a nil pointer as <nil>.
-			out = &unprintableError{err, fmt.Sprintf("%T whose Error method panicked: %v", err, err)}
-		}
-	}()
-	_ = err.Error()
-	return err
+	// fmt recovers from the panic, and prints a nil pointer as <nil>.
+	return &unprintableError{err, fmt.Sprintf("%T whose Error method panicked: %v", err, err)}
 }
