@@ -72,7 +72,7 @@ func (a *attachedEndpoint) openStreams(ctx context.Context, g *generation) error
 		cancel()
 		return fmt.Errorf("open publish stream: %w", err)
 	}
-	a.run.retries.Restarted(a.config.name)
+	a.run.durable.Copies().Restarted(a.config.name)
 	a.window.Attach(out, g.Generation.Generation(), cancel)
 	if err := a.subscribe(ctx, g); err != nil {
 		a.window.Detach(err)

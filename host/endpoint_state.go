@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/optioncache"
@@ -91,6 +92,8 @@ type servedSubscription struct {
 }
 
 func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }
+
+func (s *servedSubscription) journal() *durable.Journal { return &s.endpoint.run.opts.journal }
 
 func (s *servedSubscription) newFinding() Finding {
 	return Finding{Endpoint: s.endpoint.config.name, Subscription: s.config.name}

@@ -52,7 +52,7 @@ func (om *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.In
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	for {
-		tx, err := r.shared.BeginInbox(ctx, mark, om.rules.inbox.retention)
+		tx, err := r.opts.journal.BeginInbox(ctx, mark, om.rules.inbox.retention)
 		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
 			return tx, err
 		}
@@ -117,7 +117,7 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	if len(messages) > 0 {
-		defer om.served.endpoint.run.relay.Expect()
+		defer om.served.endpoint.run.durable.ExpectOutbox()
 	}
 	return tx.Commit(ctx, messages)
 }

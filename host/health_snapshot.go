@@ -26,19 +26,16 @@ func (h *Host) Health() Health {
 	switch {
 	case r != nil:
 		now.Ready = now.State == StateServing && r.ready()
-		retries := r.retryStatus()
-		now.Waiting, now.Parked, now.Orphaned = retries.Waiting, retries.Parked, retries.Orphaned
-		if retries.NextDue.Before(time.Now()) {
-			now.OverdueSince = retries.NextDue
-		}
-		r.addReplicas(&now)
+		stored := r.durable.Status()
+		now.addStored(&stored)
+		now.Waiting += r.retryingInPlace()
 		if now.State == StateServing {
-			now.Reason = r.retryProblem(retries)
+			now.Reason = r.retryProblem(stored.Err)
 		}
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
-		r.addDeadLetters(&now)
+		now.addDeadLetters(stored.DeadLetters)
 	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
 			now.Endpoints = append(now.Endpoints, e.unopenedHealth(now))
@@ -47,13 +44,22 @@ func (h *Host) Health() Health {
 	return now
 }
 
-// retryProblem returns why retries cannot be scheduled, or "".
-func (r *run) retryProblem(status copies.Status) string {
-	if status.Err != nil {
-		return truncateText("journal failed: " + status.Err.Error())
-	}
+// retryingInPlace counts the local retries that wait in memory.
+func (r *run) retryingInPlace() (n int) {
 	for _, s := range r.subs {
-		if r.retries.Full(r.retries.Sender(s.endpoint.config.name, s.config.name)) {
+		n += s.consumer.Retrying()
+	}
+	return n
+}
+
+// retryProblem returns why retries cannot be scheduled, or "".
+func (r *run) retryProblem(journalErr error) string {
+	if journalErr != nil {
+		return truncateText("journal failed: " + journalErr.Error())
+	}
+	waiting := r.durable.Copies()
+	for _, s := range r.subs {
+		if waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
 			return fmt.Sprintf("subscription %s: %v", s.config.name, copies.ErrFull)
 		}
 		if reason := s.stallReason(s.consumer.Waiting()); reason != "" {

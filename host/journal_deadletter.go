@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
@@ -61,18 +59,11 @@ func WithDeadLetterRetention(d time.Duration) Option {
 	}}
 }
 
-// deadLetterJournal is a journal with a dead-letter store.
-type deadLetterJournal interface {
-	BatchJournal
-	dlq.Store
-}
-
 // checkStore returns an error for each subscription that uses StoreDeadLetters, if the
 // journal has no dead-letter store.
 func (r *run) checkStore() (found []Finding) {
-	_, ok := r.opts.journal.(deadLetterJournal)
 	for _, s := range r.subs {
-		if !ok && s.rules().storeDeadLetters {
+		if s.rules().storeDeadLetters && !s.journal().StoresDeadLetters() {
 			f := s.newFinding()
 			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", locationStrings(s.locationOf("StoreDeadLetters"))
 			f.Fix = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
@@ -93,40 +84,4 @@ func (s *servedSubscription) deadLetterName() string {
 		return s.formatDestination(rules.deadLetter)
 	}
 	return settlement.StoreRoute().To.String()
-}
-
-// startReplays starts the component that replays stored dead letters. It returns nil
-// without a dead-letter store.
-func (r *run) startReplays() *replay.Replayer {
-	store, ok := r.opts.journal.(deadLetterJournal)
-	if !ok {
-		return nil
-	}
-	targets := make(map[core.Destination]replay.Target)
-	for _, s := range r.subs {
-		if s.rules().collectFor == nil {
-			targets[s.endpoint.config.To(s.config.name)] = replay.Target{NewInjector: s.consumer.NewReplayInjector, Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
-		}
-	}
-	return replay.Start(replay.Options{Store: guardedStore{store}, Log: r.log, Targets: targets, Retention: r.opts.retention})
-}
-
-// guardedStore turns a store's panics into errors.
-type guardedStore struct{ store dlq.Store }
-
-func (g guardedStore) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
-	return callJournal(func() ([]dlq.Replay, error) { return g.store.RunningReplays(ctx) })
-}
-
-func (g guardedStore) ReadReplay(ctx context.Context, id, after string, n, size int) ([]dlq.Letter, error) {
-	return callJournal(func() ([]dlq.Letter, error) { return g.store.ReadReplay(ctx, id, after, n, size) })
-}
-
-func (g guardedStore) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
-	_, err := callJournal(func() (any, error) { return nil, g.store.RecordReplay(ctx, id, p) })
-	return err
-}
-
-func (g guardedStore) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
-	return callJournal(func() (int, error) { return g.store.ExpireDeadLetters(ctx, t) })
 }

@@ -18,14 +18,16 @@ import (
 // time before it asks that plugin again.
 const storedRouteTimeout = 5 * time.Second
 
-// storedRoutes caches the destinations of journal rows that were unknown at startup.
+// storedRoutes finds the routes and the readers of copies that come from the journal.
 type storedRoutes struct {
-	cache        routeCache
+	run          *run
+	cache        routeCache           // destinations that were unknown at startup
 	unansweredAt map[string]time.Time // when each endpoint last failed to answer; used only by the journal's loader
 }
 
 // routeOf implements copies.Options.Route.
-func (r *run) routeOf(record *copies.Record) core.Route {
+func (s *storedRoutes) routeOf(record *copies.Record) core.Route {
+	r := s.run
 	key := routeKey{record.Destination(), transportpb.Purpose(record.Out.Purpose)}
 	a := r.byName[key.Endpoint]
 	if a == nil {
@@ -34,15 +36,15 @@ func (r *run) routeOf(record *copies.Record) core.Route {
 	if t := r.targetReport(key.Destination, key.purpose); t != nil {
 		return r.annotateRoute(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
 	}
-	route, _ := r.storedRoutes.cache.get(key, func() (core.Route, bool, error) { return r.storedRoutes.inspect(a, key) }) // on error, the route is marked as refused
+	route, _ := s.cache.get(key, func() (core.Route, bool, error) { return s.inspect(a, key) }) // on error, the route is marked as refused
 	return r.annotateRoute(route, key.purpose)
 }
 
 // readerOf implements copies.Options.Reader. If several subscriptions read the copy, it
 // prefers the one where the message failed.
-func (r *run) readerOf(record *copies.Record) copies.Reader {
-	readers := r.soleReaders(record.Destination())
-	i := slices.IndexFunc(readers, func(s *servedSubscription) bool { return s.config.name == record.Sender.Subscription })
+func (s *storedRoutes) readerOf(record *copies.Record) copies.Reader {
+	readers := s.run.soleReaders(record.Destination())
+	i := slices.IndexFunc(readers, func(reader *servedSubscription) bool { return reader.config.name == record.Sender.Subscription })
 	return &copyReader{sub: readers[max(i, 0)]}
 }
 
@@ -90,7 +92,7 @@ func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Ro
 	route, cacheable, err = a.inspectRoute(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
 	// With a plain Journal, return the route even if its capabilities are a guess.
 	// Otherwise the row would be parked, and a plain Journal never retries parked rows.
-	if cacheable || !a.run.retries.Offloads() {
+	if cacheable || !s.run.opts.journal.Offloads() {
 		return route, cacheable, err
 	}
 	if s.unansweredAt == nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
@@ -22,7 +23,7 @@ type Option struct {
 // that read them.
 type options struct {
 	logger                *slog.Logger
-	journal               Journal
+	journal               durable.Journal
 	retention             time.Duration // how long stored dead letters are kept
 	lock                  *lockfile.File
 	lockErr               error // the error from reading the lock file
@@ -81,10 +82,10 @@ func WithLogger(l *slog.Logger) Option {
 //     and the host is not ready.
 func WithJournal(j Journal) Option {
 	return Option{name: "WithJournal", location: caller(), set: func(o *options) *problem {
-		o.journal = j
 		if j == nil {
 			return &problem{"is nil", "pass a journal, or omit the option"}
 		}
+		o.journal = resolveJournal(j)
 		return nil
 	}}
 }

@@ -125,7 +125,7 @@ func (dest *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 // canDelayInJournal reports whether a journal can provide delays that the destination does not
 // support.
 func (dest *boundDestination) canDelayInJournal() bool {
-	return dest.forPublisher && dest.endpoint.run.opts.journal != nil
+	return dest.forPublisher && dest.endpoint.run.opts.journal.Exists()
 }
 
 func (dest *boundDestination) delayFault(out *frame.Outgoing) *core.Fault {

@@ -46,7 +46,7 @@ func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOp
 		if fault := dest.validate(out); fault != nil {
 			return notSentError(dest.to, fault)
 		}
-		dest.endpoint.run.relay.Expect()
+		dest.endpoint.run.durable.ExpectOutbox()
 		return enqueue(ctx, tx, dest.to, out, limit)
 	}
 	if p.p.chain == nil {

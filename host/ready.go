@@ -52,7 +52,7 @@ func (h *Host) WaitReady(ctx context.Context) error {
 			if r.ready() {
 				return nil
 			}
-			if r.opts.journal != nil {
+			if r.opts.journal.Exists() {
 				tick = recheck.C
 			}
 		}

@@ -66,7 +66,7 @@ func InboxRetention(d time.Duration) InboxOption {
 
 // inboxFindings reports an Inbox rule without a PostgreSQL journal.
 func (s *servedSubscription) inboxFindings() []Finding {
-	if s.rules().inbox == nil || s.endpoint.run.shared != nil {
+	if s.rules().inbox == nil || s.journal().IsShared() {
 		return nil
 	}
 	f := s.newFinding()

@@ -82,10 +82,10 @@ func (s *servedSubscription) retriesLocally() bool {
 	}
 	// Replicas avoid copies, because a copy can be stranded in the broker session of a
 	// replica that never returns.
-	if s.endpoint.run.shared != nil && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
+	if s.journal().IsShared() && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
 		return true
 	}
-	if s.endpoint.run.localStore() == nil || s.config.handler.funcName == "HandleReply" || !s.ownAddress().IsZero() {
+	if !s.journal().StoresLocalRetries() || s.config.handler.funcName == "HandleReply" || !s.ownAddress().IsZero() {
 		return false
 	}
 	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.deadLetterRoute, s.declared),
@@ -104,7 +104,6 @@ func (s *servedSubscription) avoidsRequeues() bool {
 // orderFindings reports a KeepOrder rule whose requirements are not met.
 func (s *servedSubscription) orderFindings() []Finding {
 	f, rules := s.newFinding(), s.rules()
-	_, journaled := s.endpoint.run.opts.journal.(deadLetterJournal)
 	switch {
 	case !rules.keepOrder:
 		return nil
@@ -114,7 +113,7 @@ func (s *servedSubscription) orderFindings() []Finding {
 		f.Message, f.Fix = "needs a key", "add ByKey or ByKeyFunc"
 	case rules.holdOnDeadLetter && !rules.storeDeadLetters:
 		f.Message, f.Fix = "only a stored dead letter can hold its key", "add StoreDeadLetters, or remove HoldOnDeadLetter"
-	case rules.holdOnDeadLetter && journaled && s.endpoint.run.localStore() == nil:
+	case rules.holdOnDeadLetter && s.journal().StoresDeadLetters() && !s.journal().StoresLocalRetries():
 		f.Message, f.Fix = "this journal cannot hold keys", "use journal.Open or another localretry.Store, or remove HoldOnDeadLetter"
 	default:
 		return nil

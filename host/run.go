@@ -11,39 +11,23 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/crash"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/local"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/relay"
-	"github.com/longshore-go/longshore/host/internal/replay"
-	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // run holds the state of one call of Run or Explain.
 type run struct {
-	host         *Host
-	opts         *options
-	log          *slog.Logger
-	endpoints    []*attachedEndpoint
-	byName       map[string]*attachedEndpoint
-	subs         []*servedSubscription
-	clock        *clock.Clock
-	retries      *copies.Scheduler
-	localRetries *local.Feeder // nil unless the journal stores local retries; so is crashGuard
-	crashGuard   *crash.Guard
-	replays      *replay.Replayer
-	shared       shared.Store // nil unless replicas share the journal; so is relay
-	relay        *relay.Relay
-	joined       bool                        // the host has registered as a replica
-	storedRoutes storedRoutes                // destinations of journal rows
-	deadLetters  atomic.Pointer[[]dlq.Stats] // nil until they have been counted
-	counting     sync.WaitGroup              // the goroutine that counts them
-	warnings     []Finding                   // the warnings of the startup checks
+	host      *Host
+	opts      *options
+	log       *slog.Logger
+	endpoints []*attachedEndpoint
+	byName    map[string]*attachedEndpoint
+	subs      []*servedSubscription
+	clock     *clock.Clock
+	durable   *durable.Runtime
+	warnings  []Finding // the warnings of the startup checks
 
 	// When the host last became idle, and the delivery count at that time. Only serve
 	// uses them.
@@ -82,7 +66,7 @@ const caughtUpGrace = time.Second
 
 func newRun(h *Host) *run {
 	r := &run{
-		host: h, opts: &h.options, log: h.options.logger, shared: h.options.sharedStore(),
+		host: h, opts: &h.options, log: h.options.logger,
 		byName:  make(map[string]*attachedEndpoint),
 		changed: make(chan struct{}, 1),
 		failed:  make(chan error, 1),
@@ -152,19 +136,12 @@ func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-func (r *run) publishWindow(name string) *publish.Window {
-	if a := r.byName[name]; a != nil {
-		return a.window
-	}
-	return nil
-}
-
 func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether the journal works, all endpoints are connected and all
 // subscriptions are open or have reached their end.
 func (r *run) ready() bool {
-	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.localRetries.Status().Err != nil || r.relay.Err() != nil {
+	if r.state.Load() != stateServing || r.durable.Err() != nil {
 		return false
 	}
 	for _, a := range r.endpoints {
@@ -298,7 +275,7 @@ func (r *run) expectsRetries() bool {
 
 // sampleProgress takes one snapshot of the sources' progress.
 func (r *run) sampleProgress() progress {
-	busy := r.retries.Busy() || r.localRetries.Status().Busy || r.replays.Busy() || r.relay.Busy()
+	busy := r.durable.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isPermanentlyLost()

@@ -12,7 +12,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -42,7 +41,7 @@ func (r *run) stop(cause error) error {
 	r.state.Store(stateStopping)
 	r.host.setState(StateStopping, cause)
 	attrs := []any{"limit", r.drainLimitAttr()}
-	if n := r.retryStatus().Waiting; n > 0 {
+	if n := r.durable.Status().Waiting + r.retryingInPlace(); n > 0 {
 		attrs = append(attrs, "waiting_retries", n)
 	}
 	r.log.Info("host is shutting down", attrs...)
@@ -50,18 +49,15 @@ func (r *run) stop(cause error) error {
 	defer cancel()
 	stopLogging := r.logShutdownProgress()
 	var unfinished unfinishedWork
-	r.replays.Stop()
-	r.localRetries.Stop()
-	r.retries.Stop(ctx)
+	r.durable.Stop(ctx)
 	for _, s := range r.subs {
 		s.endedBeforeShutdown.Store(s.reachedEnd())
 		s.consumer.StopIntake()
 	}
 	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx)) })
-	for _, w := range r.retries.Drain(ctx) {
+	for _, w := range r.durable.Drain(ctx) {
 		unfinished.addCopies(w)
 	}
-	r.relay.Stop(ctx)
 	r.eachSubscription(func(s *servedSubscription) { // hooks may publish, so they drain before the endpoints
 		if s.hooks != nil {
 			unfinished.addHooks(s, s.hooks.drain(ctx))
@@ -113,15 +109,12 @@ func (r *run) eachSubscription(f func(s *servedSubscription)) {
 	all.Wait()
 }
 
-// close closes the consumers, then the endpoints and their plugins, then the retry
-// scheduler. Its timeouts derive from drain, the context from drainContext.
+// close closes the consumers, then the endpoints and their plugins, then the journal's
+// components. Its timeouts derive from drain, the context from drainContext.
 func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, minCloseTimeout))
 	defer cancel()
-	r.relay.Close()
-	r.replays.Close(ctx)
-	r.localRetries.Close(ctx)
-	r.crashGuard.Close(ctx)
+	r.durable.Release(ctx)
 	r.eachSubscription(func(s *servedSubscription) {
 		s.config.pauseState.clearConsumer()
 		if err := s.consumer.Close(ctx); err != nil {
@@ -135,11 +128,13 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 		a.window.Close()
 		return nil
 	})
-	r.retries.Close(ctx)
-	r.leave(drain)
+	r.durable.Close(ctx)
+	// Slow plugins may have used up ctx, and the other replicas should not wait for the lease.
+	leaving, cancelLeave := context.WithTimeout(context.Background(), closeTimeout(drain, minCloseTimeout))
+	defer cancelLeave()
+	r.durable.Leave(leaving)
 	r.clock.Close()
 	r.stopGoroutines()
-	_ = monitor.Join(ctx, &r.counting) // a journal that ignores its context is left behind
 }
 
 // abandonStart cleans up after a startup that failed once the engine was built.

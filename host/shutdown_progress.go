@@ -52,7 +52,7 @@ func (r *run) logRemainingWork() {
 			add(s.hooks.pending(), "hook calls", name.String())
 		}
 	}
-	for _, w := range r.retries.List() {
+	for _, w := range r.durable.Copies().List() {
 		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
 	}
 	for _, a := range r.endpoints {

@@ -12,14 +12,15 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 )
 
 // start validates the configuration, connects the endpoints, opens the subscriptions
@@ -43,13 +44,12 @@ func (r *run) start(ctx context.Context) error {
 		r.abandonStart()
 		return startError(ctx, refused)
 	}
-	if err := r.restore(ctx); err != nil {
+	if err := r.durable.Load(ctx); err != nil {
 		r.abandonStart()
 		return startError(ctx, []Finding{{
 			Option: "WithJournal", Message: err.Error(), Err: err, Fix: "repair the journal, or start without it",
 		}})
 	}
-	r.countDeadLetters(ctx)
 	r.host.run.Store(r)
 	r.bindPublishers() // before the host reports ready, and before any handler runs
 	r.state.Store(stateServing)
@@ -58,9 +58,7 @@ func (r *run) start(ctx context.Context) error {
 		s.consumer.Grant()
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
-	r.localRetries.Start()
-	r.relay.Start()
-	r.replays = r.startReplays()
+	r.durable.Start()
 	return nil
 }
 
@@ -104,22 +102,24 @@ func (r *run) logStartup(found []Finding) {
 func (r *run) build() {
 	o := r.opts
 	r.clock = clock.New()
-	r.retries = copies.New(copies.Options{
-		Logger: o.logger, Clock: r.clock, PublishWindows: r.publishWindow, PublishTimeout: o.publishLimit,
-		Messages: o.maxWaitingMessages, Bytes: o.maxWaitingBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
+	routes := &storedRoutes{run: r}
+	r.durable = durable.New(durable.Options{
+		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
+		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,
+		Retention: o.retention, Changed: r.notifyChanged,
 	})
-	if store := r.localStore(); store != nil {
-		r.localRetries, r.crashGuard = local.NewFeeder(store, r.shared, o.logger), crash.NewGuard(store, r.shared, o.logger)
-	}
 	for _, a := range r.endpoints {
 		a.firstOpenResult = make(chan error, 1)
 		a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 		a.window = publish.New(publish.Options{
 			Endpoint: a.config.name, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes,
-			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: a.newDelayer(),
+			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: r.durable.Delayer(a.config.name),
+		})
+		r.durable.AddEndpoint(durable.Endpoint{
+			Name: a.config.name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
+			Ready: a.ready, Lost: a.isPermanentlyLost,
 		})
 	}
-	r.relay = r.newRelay()
 	for _, s := range r.subs {
 		s.hooks = newHooks(s)
 		s.config.handler.runner.bind(s)
@@ -129,7 +129,7 @@ func (r *run) build() {
 }
 
 func (s *servedSubscription) consumerOptions() engine.Options {
-	r, rules, at := s.endpoint.run, s.rules(), s.endpoint.config.To(s.config.name)
+	r, rules := s.endpoint.run, s.rules()
 	o := engine.Options{
 		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
 		Window: s.declaredWindow(), Broken: s.endpoint.onStreamBroken, Changed: r.notifyChanged,
@@ -143,12 +143,20 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
-		Local: r.localRetries.Queue(at, rules.keepOrder, rules.holdOnDeadLetter), Crashes: r.crashGuard.Watch(at), LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
-		PublishWindows: r.publishWindow, Copies: r.retries, PublishTimeout: r.opts.publishLimit,
+		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
+		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
 		},
 	}
+	o.Local, o.Crashes = r.durable.AddSubscription(durable.Subscription{
+		At: s.endpoint.config.To(s.config.name), KeepOrder: rules.keepOrder, LetterReservesKey: rules.holdOnDeadLetter,
+		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log,
+		Replays: replay.Target{
+			NewInjector: func() *stream.Injector { return s.consumer.NewReplayInjector() },
+			Capacity:    o.Concurrency(),
+		},
+	})
 	if s.hooks != nil {
 		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
 	}
@@ -222,21 +230,4 @@ func (a *attachedEndpoint) openFindings(err error) []Finding {
 		found[i].Subscription, found[i].Places = one.sub.config.name, locationStrings(one.sub.config.location)
 	}
 	return found
-}
-
-// restore loads the retries and crash marks that previous runs left in the journal.
-func (r *run) restore(ctx context.Context) error {
-	if err := r.join(ctx); err != nil {
-		return err
-	}
-	if err := r.localRetries.Load(ctx); err != nil {
-		return err
-	}
-	if err := r.crashGuard.Load(ctx); err != nil {
-		return err
-	}
-	if store := r.retries.Store(); store != nil {
-		return store.Load(ctx, r.retries)
-	}
-	return nil
 }

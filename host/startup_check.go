@@ -50,7 +50,6 @@ func (s *servedSubscription) resolvePolicy() bool {
 		Elapsed:     rules.maxElapsed > 0,
 		Local:       s.localByRule(),
 	}
-	_, batched := s.endpoint.run.opts.journal.(BatchJournal)
 	s.declared = core.Declared{
 		Cap:            hasLimit,
 		RetryTo:        rules.redirectsRetries(),
@@ -61,13 +60,13 @@ func (s *servedSubscription) resolvePolicy() bool {
 		Undecodable:    rules.onUndecodable.declared(),
 		Errors:         rules.errorClasses(),
 		Floor:          floor,
-		Journal:        s.endpoint.run.opts.journal != nil,
-		BatchJournal:   batched,
+		Journal:        s.journal().Exists(),
+		BatchJournal:   s.journal().Offloads(),
 		Workers:        rules.workers,
 		ByKey:          rules.keyed(),
 		KeepOrder:      rules.keepOrder,
 		HoldKey:        rules.holdOnDeadLetter,
-		SharedJournal:  s.endpoint.run.shared != nil,
+		SharedJournal:  s.journal().IsShared(),
 		Inbox:          rules.inbox != nil,
 		Batch:          s.config.handler.batchSize,
 	}
@@ -122,7 +121,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 		s.deadLetterRoute = settlement.StoreRoute()
 	}
 	if s.retriesLocally() {
-		s.retryRoute = settlement.LocalRoute(s.endpoint.run.localStore() != nil)
+		s.retryRoute = settlement.LocalRoute(s.journal().StoresLocalRetries())
 		// If the source can requeue, keep using that where it is safe. Otherwise retry
 		// locally even without a retry policy, so that failed messages are not discarded.
 		s.policy.Local = s.avoidsRequeues() || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })

@@ -27,8 +27,7 @@ func (r *run) annotateRoute(route core.Route, purpose transportpb.Purpose) core.
 	if !route.Drops || route.Caps.Headers == core.HeadersNone { // the host recognizes a copy by a header
 		return route
 	}
-	_, batched := r.opts.journal.(BatchJournal)
-	route.Returns = batched && purpose == transportpb.Purpose_PURPOSE_RETRY && len(r.soleReaders(route.To)) > 0
+	route.Returns = a.run.opts.journal.Offloads() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(r.soleReaders(route.To)) > 0
 	return route
 }
 

@@ -55,11 +55,7 @@ func (s *Subscription) ResumeAll(ctx context.Context) error {
 
 func (s *Subscription) pauseAll(ctx context.Context, on bool) error {
 	s.pause(on)
-	store := s.endpoint.host.options.sharedStore()
-	if store == nil {
-		return nil
-	}
-	if err := store.SetPaused(ctx, s.endpoint.To(s.name), on); err != nil {
+	if err := s.endpoint.host.options.journal.SetPaused(ctx, s.endpoint.To(s.name), on); err != nil {
 		return fmt.Errorf("subscription %s has changed on this replica, but perhaps not on the others: %w", s.name, err)
 	}
 	return nil

@@ -36,7 +36,6 @@ type Options struct {
 	Log            *slog.Logger
 	Clock          *clock.Clock
 	PublishTimeout time.Duration
-	Endpoints      []Endpoint
 }
 
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.
@@ -56,10 +55,14 @@ func New(o Options) *Relay {
 	r.open, r.close = context.WithCancel(context.Background())
 	r.running, r.stop = context.WithCancel(r.open)
 	r.expected.Store(new(time.Time))
-	for _, e := range o.Endpoints {
+	return r
+}
+
+// Add adds an endpoint. It must be called before Start.
+func (r *Relay) Add(e Endpoint) {
+	if r != nil {
 		r.pumps = append(r.pumps, newPump(r, e))
 	}
-	return r
 }
 
 // Start begins to publish.
@@ -84,7 +87,7 @@ func (r *Relay) Busy() bool {
 		return false
 	}
 	view := r.Store.View()
-	return !view.At.After(*r.expected.Load()) || slices.ContainsFunc(r.Endpoints, func(e Endpoint) bool { return view.Outbox[e.Name] > 0 })
+	return !view.At.After(*r.expected.Load()) || slices.ContainsFunc(r.pumps, func(p *pump) bool { return view.Outbox[p.Name] > 0 })
 }
 
 // Err returns why the replica's heartbeat or the outbox does not work, or nil.

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/durable"
+)
+
+// addStored adds the journal's counts and replicas to a snapshot that has its State.
+func (h *Health) addStored(s *durable.Status) {
+	h.Waiting, h.Parked, h.Orphaned, h.Outbox = s.Waiting, s.Parked, s.Orphaned, s.Outbox
+	if s.NextDue.Before(time.Now()) {
+		h.OverdueSince = s.NextDue
+	}
+	if h.Outbox == 0 && h.State == StateServing && s.OutboxBusy { // a message was stored since the last heartbeat
+		h.Outbox = 1
+	}
+	for _, r := range s.Replicas {
+		h.Replicas = append(h.Replicas, Replica{Name: r.Name, Started: r.Started, Seen: r.Seen, Self: r.ID == s.Self})
+	}
+}
+
+// addDeadLetters adds the counts of stored dead letters to a snapshot that has its endpoints.
+func (h *Health) addDeadLetters(all []dlq.Stats) {
+	for _, stats := range all {
+		h.DeadLetters += stats.Count
+		h.OldestDeadLetter = clock.Earliest(h.OldestDeadLetter, stats.Oldest)
+		for _, e := range h.Endpoints {
+			for i, s := range e.Subscriptions {
+				if e.Name == stats.Endpoint && s.Name == stats.Subscription {
+					e.Subscriptions[i].DeadLetters, e.Subscriptions[i].OldestDeadLetter = stats.Count, stats.Oldest
+				}
+			}
+		}
+	}
+}

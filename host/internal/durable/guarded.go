@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/guard"
+)
+
+// Call calls a method of a user's journal. A panic or runtime.Goexit becomes an error.
+func Call(method func() error) (err error) {
+	panicked, exited := guard.Isolate(func() { err = guard.Printable(method()) })
+	switch {
+	case panicked != nil:
+		return fmt.Errorf("journal panicked: %v", panicked.Value)
+	case exited:
+		return errors.New("journal ended its goroutine with runtime.Goexit")
+	}
+	return err
+}
+
+// Query is like Call, for a method that has a result.
+func Query[T any](method func() (T, error)) (T, error) {
+	var result T
+	err := Call(func() (err error) {
+		result, err = method()
+		return err
+	})
+	return result, err
+}
+
+// guardedLetters turns the panics of a dead-letter store into errors.
+type guardedLetters struct{ store dlq.Store }
+
+func (g guardedLetters) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
+	return Query(func() ([]dlq.Replay, error) { return g.store.RunningReplays(ctx) })
+}
+
+func (g guardedLetters) ReadReplay(ctx context.Context, id, after string, n, size int) ([]dlq.Letter, error) {
+	return Query(func() ([]dlq.Letter, error) { return g.store.ReadReplay(ctx, id, after, n, size) })
+}
+
+func (g guardedLetters) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
+	return Call(func() error { return g.store.RecordReplay(ctx, id, p) })
+}
+
+func (g guardedLetters) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
+	return Query(func() (int, error) { return g.store.ExpireDeadLetters(ctx, t) })
+}
+
+// guardedLocal turns the panics of a store of local retries into errors.
+type guardedLocal struct{ store localretry.Store }
+
+func (g guardedLocal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	return Call(func() error { return g.store.WriteLocal(ctx, b) })
+}
+
+func (g guardedLocal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	return Query(func() ([]localretry.Entry, error) { return g.store.ClaimLocal(ctx, c) })
+}
+
+func (g guardedLocal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
+	return Query(func() ([]localretry.Stats, error) { return g.store.LocalStats(ctx) })
+}
+
+func (g guardedLocal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(string, int)) error {
+	return Call(func() error { return g.store.HeldKeys(ctx, endpoint, subscription, each) })
+}
+
+func (g guardedLocal) CrashMarks(ctx context.Context) (map[string]int, error) {
+	return Query(func() (map[string]int, error) { return g.store.CrashMarks(ctx) })
+}
+
+func (g guardedLocal) SetCrashMark(ctx context.Context, key string, count int) error {
+	return Call(func() error { return g.store.SetCrashMark(ctx, key, count) })
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// membership registers a host as a replica, and acts on what its heartbeats find. A nil
+// membership does nothing.
+type membership struct {
+	store     shared.Membership
+	log       *slog.Logger
+	endpoints map[string]Endpoint
+	changed   func()
+
+	self          shared.Member
+	subscriptions []Subscription
+	joined        bool
+	previous      shared.View // only onHeartbeat uses it
+}
+
+func (m *membership) addEndpoint(name string) {
+	if m != nil {
+		m.self.Endpoints = append(m.self.Endpoints, name)
+	}
+}
+
+func (m *membership) addSubscription(s Subscription) {
+	if m == nil {
+		return
+	}
+	m.subscriptions = append(m.subscriptions, s)
+	if !s.Collects {
+		m.self.Subscriptions = append(m.self.Subscriptions, s.At)
+	}
+}
+
+func (m *membership) join(ctx context.Context) error {
+	if m == nil {
+		return nil
+	}
+	m.self.Connected = func(endpoint string) bool { return m.endpoints[endpoint].Ready() }
+	m.self.Changed = m.onHeartbeat
+	err := m.store.Join(ctx, m.self)
+	m.joined = err == nil
+	return err
+}
+
+func (m *membership) leave(ctx context.Context) {
+	if m != nil && m.joined {
+		m.store.Leave(ctx)
+	}
+}
+
+func (m *membership) onHeartbeat(current *shared.View) {
+	first := m.previous.Lease.Owner == 0
+	m.applyPauses(current, first)
+	if !first && current.Lease.Owner != m.previous.Lease.Owner {
+		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
+			"fix", "check for long pauses of the process or the network")
+	}
+	if current.Err == nil {
+		m.logDepartures(current)
+	}
+	m.previous = *current
+	m.changed()
+}
+
+// applyPauses applies the PauseAll and ResumeAll requests since the previous heartbeat. On the
+// first heartbeat it ignores a stored resume request, which is old and must not undo a call of
+// Pause before Run.
+func (m *membership) applyPauses(current *shared.View, first bool) {
+	for _, s := range m.subscriptions {
+		if p := current.Pauses[s.At]; p.Version > m.previous.Pauses[s.At].Version && (p.Paused || !first) {
+			s.SetPaused(p.Paused)
+			s.Log.Info("subscription was paused or resumed for all replicas", "subscription", s.At.Name, "paused", p.Paused)
+		}
+	}
+}
+
+// logDepartures logs the other replicas that were live at the previous heartbeat and are not now.
+func (m *membership) logDepartures(current *shared.View) {
+	for _, replica := range m.previous.Replicas {
+		live := slices.ContainsFunc(current.Replicas, func(r shared.Replica) bool { return r.ID == replica.ID })
+		if !live && replica.ID != m.previous.Lease.Owner {
+			m.log.Info("replica has left or is silent", "replica", replica.Name)
+		}
+	}
+}

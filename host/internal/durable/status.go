@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
+type Status struct {
+	Waiting  int       // copies and stored local retries
+	Parked   int       // copies whose publish has failed
+	Orphaned int       // messages for endpoints or subscriptions that are not configured
+	NextDue  time.Time // the earliest due time of a stored retry that has not started, or zero
+	Err      error     // see Runtime.Err
+
+	DeadLetters []dlq.Stats
+
+	Outbox int // messages in the outbox at the latest heartbeat
+	// OutboxBusy reports that the outbox may have messages for this host, even if Outbox is 0.
+	OutboxBusy bool
+	Replicas   []shared.Replica
+	Self       int64 // the ID of this host in Replicas
+}
+
+// Status returns a snapshot, without I/O.
+func (r *Runtime) Status() Status {
+	copied, local := r.copies.Status(), r.feeder.Status()
+	s := Status{
+		Waiting:     copied.Waiting + local.Waiting,
+		Parked:      copied.Parked,
+		Orphaned:    copied.Orphaned + local.Orphaned,
+		NextDue:     clock.Earliest(copied.NextDue, local.NextDue),
+		Err:         r.Err(),
+		DeadLetters: r.letters.latest(),
+	}
+	if j := &r.o.Journal; j.IsShared() {
+		s.addView(j.shared.View())
+		s.OutboxBusy = r.relay.Busy()
+	}
+	return s
+}
+
+func (s *Status) addView(view *shared.View) {
+	s.Replicas, s.Self = view.Replicas, view.Lease.Owner
+	for endpoint, n := range view.Outbox {
+		if slices.ContainsFunc(view.Replicas, func(r shared.Replica) bool { return slices.Contains(r.Endpoints, endpoint) }) {
+			s.Outbox += n
+		} else {
+			s.Orphaned += n
+		}
+	}
+}
+
+// Err returns why the journal does not work, or nil.
+func (r *Runtime) Err() error {
+	return cmp.Or(r.relay.Err(), r.copies.Status().Err, r.feeder.Status().Err)
+}
+
+// Busy reports whether there is work that will run without an operator's help.
+func (r *Runtime) Busy() bool {
+	return r.copies.Busy() || r.feeder.Status().Busy || r.replayer.Busy() || r.relay.Busy()
+}
