@@ -128,11 +128,11 @@ func (e *Endpoint) Addresses() []string {
 	if a == nil || a.config != e {
 		return nil
 	}
-	g := a.current()
+	g := a.supervisor.Current()
 	if g == nil {
 		return nil
 	}
-	return slices.Clone(g.addresses)
+	return slices.Clone(g.Addresses)
 }
 
 // To returns the destination for a topic, key or queue on this endpoint.

@@ -94,13 +94,13 @@ func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb
 		Caps:  convert.ToPublishing(a.spec.GetPublishing()),
 		State: core.RouteOpen, Restarts: a.restarts(),
 	}
-	g := a.current()
+	g := a.supervisor.Current()
 	if g == nil {
 		return route, false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startTimeout)
 	defer cancel()
-	defer context.AfterFunc(g.ctx, cancel)()
+	defer context.AfterFunc(g.Context, cancel)()
 	r, err := g.Link().Inspect(ctx, &transportpb.InspectRequest{
 		Registrations: a.usage.request.Registrations, Destinations: []*transportpb.Target{target},
 	})

@@ -3,26 +3,22 @@
 package host
 
 import (
-	"context"
 	"log/slog"
-	"runtime/debug"
-	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
-	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
-	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
-// attachedEndpoint is the runtime state of an endpoint. It outlives plugin restarts.
+// attachedEndpoint is what startup has learned about an endpoint, and the parts that run it.
 type attachedEndpoint struct {
 	run    *run
 	config *Endpoint
@@ -30,6 +26,7 @@ type attachedEndpoint struct {
 	subs   []*servedSubscription
 
 	// These fields are set during startup, before other goroutines read them.
+	created               time.Time
 	settings              []byte
 	spec                  *transportpb.DescribeResponse
 	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it
@@ -39,33 +36,13 @@ type attachedEndpoint struct {
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          optioncache.Cache           // message options that passed publishSchema
 
-	window          *publish.Window
-	requests        requestLimiter
-	dynamicRoutes   routeCache         // routes to destinations that are first named at run time
-	firstOpenResult chan error         // receives the result of the first attempt to open the endpoint
-	stopSupervisor  context.CancelFunc // cancels the supervisor's context
-	cancelExitWait  context.CancelFunc // ends the supervisor's wait for the plugin to exit
-	supervisorDone  chan struct{}      // closed when the supervisor has returned
-
-	mu              sync.Mutex
-	live            *generation // nil while the endpoint is down
-	opening         *generation // the generation that is connected but still opening its streams
-	resumeState     []byte
-	linkDown        bool
-	permanentlyLost bool  // the endpoint is optional and has failed permanently
-	killReason      error // why the host killed the last generation, if it did
-	status          endpointStatus
+	supervisor    *endpoint.Supervisor // nil until the engine is built; so is window
+	window        *publish.Window
+	requests      requestLimiter
+	dynamicRoutes routeCache // routes to destinations that are first named at run time
 }
 
-// generation is one connected instance of a plugin.
-type generation struct {
-	process.Generation
-	ctx       context.Context // parent of its streams' contexts
-	cancel    context.CancelFunc
-	addresses []string // listen addresses; set before the generation goes live
-}
-
-// servedSubscription is the runtime state of a subscription.
+// servedSubscription is what startup has learned about a subscription, and the parts that run it.
 type servedSubscription struct {
 	config   *Subscription
 	endpoint *attachedEndpoint
@@ -83,12 +60,9 @@ type servedSubscription struct {
 	forwardOptions []byte
 
 	consumer            *engine.Consumer
-	hooks               *hooks // nil without AfterSettle and OnFinalFailure
-	reopening           atomic.Bool
-	endedBeforeShutdown atomic.Bool                                   // the subscription had reached its end when shutdown began
-	fatalErr            error                                         // why it failed permanently; guarded by the endpoint's mu
-	stats               atomic.Pointer[transportpb.SubscriptionStats] // as last reported by the plugin, or nil
-	staleBefore         atomic.Uint64                                 // the value of Counters.Stale when the current generation came up
+	stream              *endpoint.Subscription // keeps consumer attached to the plugin
+	hooks               *hooks                 // nil without AfterSettle and OnFinalFailure
+	endedBeforeShutdown atomic.Bool            // the subscription had reached its end when shutdown began
 }
 
 func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }
@@ -113,125 +87,24 @@ func (a *attachedEndpoint) plugin() string {
 	return a.config.plugin.Name
 }
 
-func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Generation, error) {
-	p := a.config.plugin
-	if p.InProcess != nil {
-		return a.spawnInProcess(number)
-	}
-	if err := a.run.opts.lockErr; err != nil {
-		return nil, err
-	}
-	o := process.Options{
-		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env, Lock: a.run.opts.lock,
-		Endpoint:     a.config.name,
-		Host:         version(),
-		Logger:       a.run.opts.logger,
-		StartTimeout: a.run.opts.startTimeout,
-		Heartbeat:    a.run.opts.heartbeat,
-		MaxMissed:    a.run.opts.missedHeartbeats,
-	}
-	if p.Stdio != nil {
-		in, out := p.Stdio.files()
-		o.Stdio = &process.Stdio{In: in, Out: out}
-	}
-	g, err := process.Start(ctx, number, o)
-	if err != nil {
-		return nil, err // returning g would wrap a nil *Process in a non-nil interface
-	}
-	return g, nil
-}
-
-func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, error) {
-	p := a.config.plugin
-	o := inproc.Options{Endpoint: a.config.name, Generation: number, Logger: a.log.With("generation", number)}
-	if p.Stdio != nil {
-		stdio, err := pluginapi.NewStdio(p.Stdio.files())
-		if err != nil {
-			return nil, err
-		}
-		o.Stdio = stdio
-	}
-	g, err := inproc.New(p.InProcess, o)
-	if err != nil {
-		closeStdio(o.Stdio)
-		return nil, err
-	}
-	if o.Stdio != nil {
-		a.run.goroutines.Go(func() {
-			select {
-			case <-g.Done():
-			case <-a.run.lifetime.Done(): // the transport did not stop, but the host has
-			}
-			closeStdio(o.Stdio)
+func (a *attachedEndpoint) onStateChanged(st endpoint.Status) {
+	if m := a.run.opts.meter; m != nil {
+		m.EndpointChanged(EndpointEvent{
+			Endpoint: a.config.name, State: EndpointState(st.State), Since: st.Since, Reason: st.Reason, Generation: st.Generation,
 		})
 	}
-	return g, nil
 }
 
-func closeStdio(s *pluginapi.Stdio) {
-	if s != nil {
-		_ = s.Close() // nothing is buffered, so no data can be lost
+// onFailure shuts down the host. If the endpoint is optional, the host keeps running but is
+// not ready.
+func (a *attachedEndpoint) onFailure(f endpoint.Failure) {
+	err := new(EndpointError(f))
+	switch {
+	case !a.config.plugin.Optional:
+		a.run.fail(err)
+	case f.Subscription == "":
+		a.log.Error("optional endpoint is lost", "error", err)
+	default:
+		a.log.Error("subscription of an optional endpoint is lost", "subscription", f.Subscription, "error", err)
 	}
-}
-
-// version returns the host's name and version, for plugin logs.
-func version() string {
-	const name, path = "longshore", "github.com/longshore-go/longshore"
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return name
-	}
-	for _, m := range append(info.Deps, &info.Main) {
-		if m.Path == path {
-			return name + " " + m.Version
-		}
-	}
-	return name
-}
-
-// configure sends the settings to the plugin and returns the problems it reports.
-func (a *attachedEndpoint) configure(ctx context.Context, g process.Generation) ([]Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startTimeout)
-	defer cancel()
-	r, err := g.Link().Configure(ctx, &transportpb.ConfigureRequest{
-		Endpoint:   a.config.name,
-		Generation: g.Generation(),
-		Settings:   a.settings,
-		Stdio:      a.config.plugin.Stdio != nil,
-	})
-	if err != nil {
-		return nil, err
-	}
-	f := convert.ToFault(r.GetFault())
-	if f == nil {
-		return nil, nil
-	}
-	at := a.newFinding()
-	at.Places, at.Err = locationStrings(a.config.location), f
-	if len(f.Diagnostics) == 0 {
-		at.Option, at.Message = "settings", truncateText(f.Message)
-		return []Finding{at}, nil
-	}
-	return settingFindings(at, "settings", f.Diagnostics), nil
-}
-
-// current returns the live generation, or nil if the endpoint is down.
-func (a *attachedEndpoint) current() *generation {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.live
-}
-
-// isPermanentlyLost reports whether an optional endpoint has failed permanently.
-func (a *attachedEndpoint) isPermanentlyLost() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.permanentlyLost
-}
-
-// ready reports whether the plugin is running and connected.
-func (a *attachedEndpoint) ready() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.live != nil && !a.linkDown && !a.permanentlyLost
 }

@@ -18,7 +18,7 @@ func (h *Host) RunUntil(ctx context.Context, caught <-chan os.Signal) error {
 // Crash kills the plugin of an endpoint that is up.
 func (h *Host) Crash(endpoint string) {
 	if r := h.run.Load(); r != nil {
-		if g := r.byName[endpoint].current(); g != nil {
+		if g := r.byName[endpoint].supervisor.Current(); g != nil {
 			g.Kill()
 		}
 	}
@@ -27,7 +27,7 @@ func (h *Host) Crash(endpoint string) {
 // Generation returns the number of an endpoint's live generation, or 0 if it is down.
 func (h *Host) Generation(endpoint string) uint64 {
 	if r := h.run.Load(); r != nil {
-		if g := r.byName[endpoint].current(); g != nil {
+		if g := r.byName[endpoint].supervisor.Current(); g != nil {
 			return g.Generation.Generation()
 		}
 	}

@@ -73,7 +73,7 @@ func (om *outcomeMapper) isRestartError(err error) bool {
 		return false
 	}
 	a := om.served.endpoint.run.byName[e.To.Endpoint]
-	return a != nil && !a.isPermanentlyLost()
+	return a != nil && !a.supervisor.Lost()
 }
 
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {

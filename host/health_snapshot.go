@@ -5,13 +5,13 @@ package host
 import (
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/stream"
-	"github.com/longshore-go/longshore/internal/process"
 )
 
 // Health returns a snapshot of the status of the host, its endpoints and its
@@ -55,7 +55,7 @@ func (r *run) retryingInPlace() (n int) {
 // retryProblem returns why retries cannot be scheduled, or "".
 func (r *run) retryProblem(journalErr error) string {
 	if journalErr != nil {
-		return truncateText("journal failed: " + journalErr.Error())
+		return errtext.Screenful("journal failed: " + journalErr.Error())
 	}
 	waiting := r.durable.Copies()
 	for _, s := range r.subs {
@@ -125,122 +125,31 @@ func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 	return out
 }
 
-type endpointStatus struct {
-	state        EndpointState
-	since        time.Time
-	downSince    time.Time // when the endpoint went down; valid while it is not up
-	reason       string
-	generation   uint64             // the last generation that was up
-	starts       uint64             // attempts to start the plugin
-	last         process.Generation // the last plugin started, kept for its stderr
-	earlierPanic string             // the first line of an earlier plugin process's panic
-	losses       pluginLosses
-}
-
-// lastPanic returns the first line of the latest panic since the endpoint was up, or "".
-func (st *endpointStatus) lastPanic() string {
-	if st.last != nil && st.state != EndpointUp {
-		// Stderr puts a panic before all other lines.
-		if lines := st.last.Stderr(); len(lines) > 0 && (strings.HasPrefix(lines[0], "panic: ") || strings.HasPrefix(lines[0], "fatal error: ")) {
-			return truncateText(lines[0])
-		}
-	}
-	return st.earlierPanic
-}
-
-// set changes the state. cause explains why the endpoint is not up.
-func (st *endpointStatus) set(s EndpointState, cause string) {
-	if st.state != s {
-		now := time.Now()
-		if st.state == EndpointUp {
-			st.downSince = now
-		}
-		st.state, st.since = s, now
-	}
-	st.reason = truncateText(cause)
-}
-
-// setState sets the endpoint's state. EndpointLost is final.
-func (a *attachedEndpoint) setState(s EndpointState, cause error) {
-	text := ""
-	if cause != nil {
-		text = cause.Error()
-	}
-	a.updateStatus(func() {
-		if a.status.state != EndpointLost {
-			a.status.set(s, text)
-		}
-	})
-}
-
-func (a *attachedEndpoint) markUp(g process.Generation) {
-	a.updateStatus(func() {
-		a.status.generation, a.status.earlierPanic = g.Generation(), ""
-		a.status.set(EndpointUp, "")
-	})
-}
-
-// setDownReason records why the endpoint is not up, without changing its state.
-func (a *attachedEndpoint) setDownReason(cause error) {
-	a.updateStatus(func() { a.status.set(a.status.state, cause.Error()) })
-}
-
-// updateStatus calls f with a.mu held, and reports any state change to the meter.
-func (a *attachedEndpoint) updateStatus(f func()) {
-	a.mu.Lock()
-	was := a.status.state
-	f()
-	st := a.status
-	a.mu.Unlock()
-	if m := a.run.opts.meter; m != nil && st.state != was {
-		m.EndpointChanged(EndpointEvent{
-			Endpoint: a.config.name, State: st.state, Since: st.since, Reason: st.reason, Generation: st.generation,
-		})
-	}
-}
-
-// recordStart counts an attempt to start the plugin. g is nil if it failed.
-func (a *attachedEndpoint) recordStart(number uint64, g process.Generation) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.status.starts = max(a.status.starts, number)
-	if g != nil {
-		a.status.earlierPanic = a.status.lastPanic()
-		a.status.last = g
-	}
-}
-
 // health returns the endpoint's health, given the host's.
 func (a *attachedEndpoint) health(host Health) EndpointHealth {
-	a.mu.Lock()
-	st := a.status
-	a.mu.Unlock()
-	p := a.window.Counts()
+	st, p := a.supervisor.Status(), a.window.Counts()
 	out := EndpointHealth{
 		Name: a.config.name, Transport: a.plugin(), Optional: a.config.plugin.Optional,
-		State: st.state, Since: st.since, Reason: st.reason, Panic: st.lastPanic(),
-		Generation: st.generation, Restarts: max(st.starts, 1) - 1, Lost: st.losses.total(),
+		State: EndpointState(st.State), Since: st.Since, Reason: st.Reason, Panic: st.Panic, Stderr: st.Stderr,
+		Generation: st.Generation, Restarts: st.Restarts, Lost: st.Discarded,
 		Published:     Published{Confirmed: p.Confirmed, Refused: p.Refused, Unknown: p.Unknown, Missing: p.Missing},
 		Subscriptions: []SubscriptionHealth{},
 	}
-	if st.last != nil {
-		out.Stderr = st.last.Stderr()
-	}
 	for _, s := range a.subs {
-		out.Subscriptions = append(out.Subscriptions, s.health(&out, &st, host))
+		out.Subscriptions = append(out.Subscriptions, s.health(&st, host))
 	}
 	return out
 }
 
 // health returns the subscription's health, given the endpoint's and the host's.
-func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus, host Health) SubscriptionHealth {
-	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.fatalError()
+func (s *servedSubscription) health(st *endpoint.Status, host Health) SubscriptionHealth {
+	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.stream.FatalError()
 	out := SubscriptionHealth{
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
-		Since: latest(consumer.Since, endpoint.Since, host.Since), Paused: consumer.Paused,
+		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused,
 		LocalRetries: waiting.Retries, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked,
 	}
-	if stats := s.stats.Load(); stats != nil {
+	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))
 		if stats.Backlog != nil {
 			out.Backlog = new(int(min(stats.GetBacklog(), math.MaxInt)))
@@ -253,7 +162,7 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 		out.Hooks = max(out.Hooks, int(s.hooks.pending())) //nolint:gosec // the length of an in-memory queue fits in an int
 	}
 	down := func(since time.Time, reason string) {
-		out.State, out.Since, out.Reason = SubscriptionDown, since, truncateText(reason)
+		out.State, out.Since, out.Reason = SubscriptionDown, since, errtext.Screenful(reason)
 	}
 	stopping := host.State == StateStopping || host.State == StateStopped
 	switch {
@@ -263,14 +172,14 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 		down(consumer.Since, lost.Error())
 	case stopping:
 		out.State, out.Since = SubscriptionStopped, s.endpoint.run.host.shutdownTime()
-	case st.generation == 0:
-		out.State, out.Since, out.Reason = SubscriptionWaiting, consumer.Since, endpoint.Reason
+	case st.Generation == 0:
+		out.State, out.Since, out.Reason = SubscriptionWaiting, consumer.Since, st.Reason
 	case host.State == StateStarting:
 		out.State, out.Since = SubscriptionWaiting, host.Since
 	case consumer.Ended:
 		down(consumer.Since, consumer.Fault.Error())
-	case st.state != EndpointUp:
-		down(st.downSince, endpoint.Reason)
+	case st.State != endpoint.Up:
+		down(st.DownSince, st.Reason)
 	case !consumer.Attached:
 		down(consumer.Since, "its stream has ended")
 	case consumer.Paused:

@@ -63,7 +63,7 @@ func (c *copyReader) RedeemQueued() { c.sub.consumer.RedeemQueued() }
 // they can share one queue at the broker.
 func (c *copyReader) Poll() (idle bool, passed uint64) {
 	before, readerWaiting := *c, false
-	idle, c.polled, c.allReceived = c.sub.endpoint.ready(), true, 0
+	idle, c.polled, c.allReceived = c.sub.endpoint.supervisor.Ready(), true, 0
 	for _, s := range c.sub.endpoint.subs {
 		state, received := s.consumer.State(), s.consumer.Counters().Received
 		waiting := state.InWork == 0 && !state.Withheld()

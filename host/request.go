@@ -130,7 +130,7 @@ func (req *request) bind(ctx context.Context) (err error) {
 		return fmt.Errorf("%v names no endpoint; create it with endpoint.To", req.to)
 	case a == nil:
 		return fmt.Errorf("the endpoint of %v is not attached; attach one named %q, or use another endpoint", req.to, req.to.Endpoint)
-	case a.current() == nil:
+	case a.supervisor.Current() == nil:
 		return ErrEndpointDown
 	case !a.spec.GetRequests():
 		return ErrNoRequests
@@ -192,7 +192,7 @@ func (req *request) send(ctx context.Context, o *Outgoing) (reply core.Message, 
 	if err := contextError(ctx); err != nil {
 		return reply, false, err
 	}
-	g := a.current()
+	g := a.supervisor.Current()
 	if g == nil {
 		return reply, false, ErrEndpointDown
 	}

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/kit"
@@ -145,7 +144,7 @@ func (r *run) ready() bool {
 		return false
 	}
 	for _, a := range r.endpoints {
-		if !a.ready() {
+		if !a.supervisor.Ready() {
 			return false
 		}
 	}
@@ -195,7 +194,9 @@ func (r *run) serve(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		r.handleFailedSubscriptions()
+		for _, a := range r.endpoints {
+			a.supervisor.ReopenFailed()
+		}
 		switch r.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
@@ -278,7 +279,7 @@ func (r *run) sampleProgress() progress {
 	busy := r.durable.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
-		ended := state.Ended && state.Fault == nil || s.isPermanentlyLost()
+		ended := state.Ended && state.Fault == nil || s.stream.Lost()
 		if !ended && (!state.CaughtUp || state.Withheld()) {
 			return sourcesOpen
 		}
@@ -300,23 +301,4 @@ func (r *run) received() uint64 {
 		n += s.consumer.Counters().Received
 	}
 	return n
-}
-
-// handleFailedSubscriptions reopens subscriptions after transient errors and gives up after
-// permanent ones.
-func (r *run) handleFailedSubscriptions() {
-	for _, s := range r.subs {
-		state := s.consumer.State()
-		if !state.Ended || state.Fault == nil || s.fatalError() != nil || s.reopening.Swap(true) {
-			continue
-		}
-		if state.Fault.Transient {
-			s.endpoint.log.Warn("subscription failed; reopening it", "subscription", s.config.name,
-				"code", core.LogStream.String(), "error", state.Fault)
-			r.goroutines.Go(s.keepReopening)
-			continue
-		}
-		s.failPermanently(state.Fault)
-		s.reopening.Store(false)
-	}
 }

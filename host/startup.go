@@ -11,16 +11,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/replay"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/stream"
-	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
 )
 
 // start validates the configuration, connects the endpoints, opens the subscriptions
@@ -37,7 +28,7 @@ func (r *run) start(ctx context.Context) error {
 	r.logStartup(found)
 	r.build()
 	for _, a := range r.endpoints {
-		a.startSupervisor()
+		a.supervisor.Start()
 	}
 	refused = r.awaitOpen(ctx)
 	if ctx.Err() != nil || len(refused) > 0 {
@@ -98,93 +89,13 @@ func (r *run) logStartup(found []Finding) {
 	}
 }
 
-// build creates the settlement engine's components.
-func (r *run) build() {
-	o := r.opts
-	r.clock = clock.New()
-	routes := &storedRoutes{run: r}
-	r.durable = durable.New(durable.Options{
-		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
-		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,
-		Retention: o.retention, Changed: r.notifyChanged,
-	})
-	for _, a := range r.endpoints {
-		a.firstOpenResult = make(chan error, 1)
-		a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
-		a.window = publish.New(publish.Options{
-			Endpoint: a.config.name, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes,
-			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: r.durable.Delayer(a.config.name),
-		})
-		r.durable.AddEndpoint(durable.Endpoint{
-			Name: a.config.name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
-			Ready: a.ready, Lost: a.isPermanentlyLost,
-		})
-	}
-	for _, s := range r.subs {
-		s.hooks = newHooks(s)
-		s.config.handler.runner.bind(s)
-		s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), s.endpoint.spec.GetSeeks())
-	}
-	r.host.setBuiltRun(r)
-}
-
-func (s *servedSubscription) consumerOptions() engine.Options {
-	r, rules := s.endpoint.run, s.rules()
-	o := engine.Options{
-		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
-		Window: s.declaredWindow(), Broken: s.endpoint.onStreamBroken, Changed: r.notifyChanged,
-	}
-	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
-	o.Config = dispatch.Config{
-		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
-		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),
-		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime, KeepOrder: rules.keepOrder,
-	}
-	o.Options = settlement.Options{
-		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
-		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
-		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
-		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
-		Failed: func(err error) {
-			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
-		},
-	}
-	o.Local, o.Crashes = r.durable.AddSubscription(durable.Subscription{
-		At: s.endpoint.config.To(s.config.name), KeepOrder: rules.keepOrder, LetterReservesKey: rules.holdOnDeadLetter,
-		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log,
-		Replays: replay.Target{
-			NewInjector: func() *stream.Injector { return s.consumer.NewReplayInjector() },
-			Capacity:    o.Concurrency(),
-		},
-	})
-	if s.hooks != nil {
-		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
-	}
-	s.attachMeter(&o)
-	if rules.retryFunc != nil {
-		o.RetryFunc = newRetryFuncRoutes(s).route
-	}
-	return o
-}
-
-func (a *attachedEndpoint) startSupervisor() {
-	ctx, cancel := context.WithCancel(context.Background())
-	exitWait, stopWaiting := context.WithCancel(context.Background())
-	a.stopSupervisor, a.cancelExitWait, a.permanentlyLost = cancel, stopWaiting, false
-	a.supervisorDone = make(chan struct{})
-	go func() {
-		defer close(a.supervisorDone)
-		a.supervise(ctx, exitWait)
-	}()
-}
-
 // awaitOpen waits for each endpoint's first attempt to open, and returns the errors
 // that prevent startup. It ignores transient failures of optional endpoints.
 func (r *run) awaitOpen(ctx context.Context) []Finding {
 	return errorsOnly(r.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		var err error
 		select {
-		case err = <-a.firstOpenResult:
+		case err = <-a.supervisor.Opened():
 		case <-ctx.Done():
 			return nil
 		}
@@ -221,13 +132,14 @@ func (a *attachedEndpoint) openFindings(err error) []Finding {
 	if errors.As(err, &refused) {
 		return refused.findings
 	}
-	var one *openError
+	var one *endpoint.OpenError
 	if !errors.As(err, &one) {
 		return a.errorFindings("Connect", err)
 	}
-	found := a.errorFindings("Subscription", one.err)
+	found := a.errorFindings("Subscription", one.Err)
+	s := a.subs[one.Registration.GetId()]
 	for i := range found {
-		found[i].Subscription, found[i].Places = one.sub.config.name, locationStrings(one.sub.config.location)
+		found[i].Subscription, found[i].Places = s.config.name, locationStrings(s.config.location)
 	}
 	return found
 }

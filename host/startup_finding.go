@@ -49,16 +49,6 @@ func (f Finding) String() string {
 	return b.String()
 }
 
-// maxPluginText limits text from a plugin to about one screen.
-const maxPluginText = 2048
-
-func truncateText(s string) string {
-	if len(s) <= maxPluginText {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxPluginText], "") + "..."
-}
-
 func errorsOnly(fs []Finding) []Finding {
 	var out []Finding
 	for _, f := range fs {

@@ -11,8 +11,11 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -75,8 +78,7 @@ func (r *run) assemble() []Finding {
 	var found []Finding
 	files := make(map[*os.File]*Endpoint)
 	for _, e := range r.host.endpoints {
-		a := &attachedEndpoint{run: r, config: e, log: r.log.With("endpoint", e.name)}
-		a.status.set(EndpointStarting, "")
+		a := &attachedEndpoint{run: r, config: e, log: r.log.With("endpoint", e.name), created: time.Now()}
 		var err error
 		if a.settings, err = encodeSettings(e.settings); err != nil {
 			f := a.newFinding()
@@ -153,7 +155,6 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	if err != nil {
 		return a.errorFindings("Plugin", err)
 	}
-	a.recordStart(1, g)
 	a.initialPlugin, a.spec = g, g.Description()
 	a.log = a.log.With("plugin", a.plugin())
 	a.settings = convertToSchema(a.config.settings, a.settings, a.spec.GetSettingsSchema())
@@ -214,10 +215,10 @@ func (a *attachedEndpoint) checkOptions() []Finding {
 // errorFindings converts a failed plugin start or call into findings.
 func (a *attachedEndpoint) errorFindings(option string, err error) []Finding {
 	f := a.newFinding()
-	f.Option, f.Message, f.Err, f.Places = option, truncateText(err.Error()), err, locationStrings(a.config.location)
+	f.Option, f.Message, f.Err, f.Places = option, errtext.Screenful(err.Error()), err, locationStrings(a.config.location)
 	var start *process.StartError
 	var fault *core.Fault
-	var violation *protocolError
+	var violation *endpoint.ProtocolError
 	switch {
 	case errors.As(err, &violation):
 		f.Fix = "report it to the transport's author"
@@ -234,7 +235,7 @@ func (a *attachedEndpoint) errorFindings(option string, err error) []Finding {
 	case errors.As(err, &fault) && len(fault.Diagnostics) > 0:
 		found := settingFindings(f, option, fault.Diagnostics)
 		for i := range found {
-			found[i].Message = cmp.Or(found[i].Message, truncateText(fault.Message))
+			found[i].Message = cmp.Or(found[i].Message, errtext.Screenful(fault.Message))
 		}
 		return found
 	}
@@ -308,7 +309,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 // pluginFinding converts a plugin's finding. It takes the endpoint and subscription
 // from base.
 func pluginFinding(base Finding, f *transportpb.Finding, ps []string) Finding {
-	base.Option, base.Message, base.Fix = truncateText(f.GetOption()), truncateText(f.GetMessage()), truncateText(f.GetFix())
+	base.Option, base.Message, base.Fix = errtext.Screenful(f.GetOption()), errtext.Screenful(f.GetMessage()), errtext.Screenful(f.GetFix())
 	base.Warning = f.GetWarning()
 	base.Places = ps
 	return base
@@ -317,10 +318,10 @@ func pluginFinding(base Finding, f *transportpb.Finding, ps []string) Finding {
 // finding converts a plugin's finding about a destination that u declared.
 func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *transportpb.Finding) Finding {
 	at := u.newFinding(a)
-	at.Warning, at.Fix = f.GetWarning(), truncateText(f.GetFix())
-	at.Message = to.String() + ": " + truncateText(f.GetMessage())
+	at.Warning, at.Fix = f.GetWarning(), errtext.Screenful(f.GetFix())
+	at.Message = to.String() + ": " + errtext.Screenful(f.GetMessage())
 	if o := f.GetOption(); o != "" && o != "name" && o != u.option { // omit the option if the message already names it
-		at.Message += " (" + truncateText(f.GetOption()) + ")"
+		at.Message += " (" + errtext.Screenful(f.GetOption()) + ")"
 	}
 	return at
 }

@@ -4,6 +4,7 @@ package host
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/settingvalue"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -45,7 +46,7 @@ func settingFindings(base Finding, prefix string, ds []core.Diagnostic) []Findin
 	out := make([]Finding, 0, len(ds))
 	for _, d := range ds {
 		f := base
-		f.Option, f.Message, f.Fix = joinOption(prefix, truncateText(d.Path)), truncateText(d.Message), truncateText(d.Fix)
+		f.Option, f.Message, f.Fix = joinOption(prefix, errtext.Screenful(d.Path)), errtext.Screenful(d.Message), errtext.Screenful(d.Fix)
 		out = append(out, f)
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -171,15 +172,15 @@ func (a *attachedEndpoint) inspect(ctx context.Context, l link.Link) (*transport
 		return nil, err
 	}
 	if n, want := len(r.GetRegistrations()), len(a.usage.request.Registrations); n != want {
-		return nil, &protocolError{fmt.Sprintf("Inspect answered for %d registrations of %d", n, want)}
+		return nil, &endpoint.ProtocolError{Detail: fmt.Sprintf("Inspect answered for %d registrations of %d", n, want)}
 	}
 	if n, want := len(r.GetDestinations()), len(a.usage.request.Destinations); n != want {
-		return nil, &protocolError{fmt.Sprintf("Inspect answered for %d destinations of %d", n, want)}
+		return nil, &endpoint.ProtocolError{Detail: fmt.Sprintf("Inspect answered for %d destinations of %d", n, want)}
 	}
 	for _, t := range r.GetDestinations() {
 		for _, id := range append(slices.Clone(t.GetReturnsTo()), t.GetExactly()...) {
 			if int(id) >= len(a.subs) {
-				return nil, &protocolError{fmt.Sprintf("Inspect names registration %d of %d", id, len(a.subs))}
+				return nil, &endpoint.ProtocolError{Detail: fmt.Sprintf("Inspect names registration %d of %d", id, len(a.subs))}
 			}
 		}
 	}

@@ -110,6 +110,15 @@ func Truncate(text string, limit int) string {
 	return text[:n]
 }
 
+// Screenful shortens text from a plugin to about one screen, and marks the cut.
+func Screenful(text string) string {
+	const limit = 2048
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "..."
+}
+
 // Printable returns a transport's position as it is, or in hex if it is not text.
 func Printable(position string) string {
 	if utf8.ValidString(position) && strconv.CanBackquote(position) {

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/replay"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+)
+
+// build creates the parts that run the host. It starts only the clock.
+func (r *run) build() {
+	o := r.opts
+	r.clock = clock.New()
+	routes := &storedRoutes{run: r}
+	r.durable = durable.New(durable.Options{
+		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
+		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,
+		Retention: o.retention, Changed: r.notifyChanged,
+	})
+	for _, a := range r.endpoints {
+		a.build()
+	}
+	for _, s := range r.subs {
+		s.build()
+	}
+	r.host.setBuiltRun(r)
+}
+
+// build hands the first plugin to a new supervisor.
+func (a *attachedEndpoint) build() {
+	r, o, name := a.run, a.run.opts, a.config.name
+	a.supervisor = endpoint.New(endpoint.Options{
+		Host: endpoint.Host{
+			Lifetime: r.lifetime, Abort: r.host.abortCtx, Goroutines: &r.goroutines, Stopping: r.stopping, Changed: r.notifyChanged,
+		},
+		Name: name, Log: a.log, Transport: a.plugin(), InProcess: a.config.plugin.InProcess != nil, Since: a.created,
+		First: a.initialPlugin, Spawn: a.spawn, Configure: a.reconfigure, ConnectTimeout: o.connectLimit,
+		Restart: process.RestartPolicy{
+			Never: !a.restarts(), First: o.backoffFirst, Max: o.backoffMax,
+			Crashes: o.maxCrashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
+		},
+		Publish: publish.Options{
+			Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes, Answered: a.publishObserver(), Delayer: r.durable.Delayer(name),
+		},
+		Attaching:    func() { r.durable.Copies().Restarted(name) },
+		StateChanged: a.onStateChanged,
+		Failed:       a.onFailure,
+	})
+	a.initialPlugin, a.window = nil, a.supervisor.Window()
+	a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
+	r.durable.AddEndpoint(durable.Endpoint{
+		Name: name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
+		Ready: a.supervisor.Ready, Lost: a.supervisor.Lost,
+	})
+}
+
+// build creates the subscription's consumer, and adds it to the endpoint's supervisor.
+func (s *servedSubscription) build() {
+	a := s.endpoint
+	s.hooks = newHooks(s)
+	s.config.handler.runner.bind(s)
+	s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), a.spec.GetSeeks())
+	s.stream = a.supervisor.AddSubscription(endpoint.SubscriptionOptions{
+		Registration: a.usage.request.Registrations[s.id], Consumer: s.consumer, Profiles: s.profiles, Check: s.checkOpened,
+	})
+}
+
+func (s *servedSubscription) consumerOptions() engine.Options {
+	r, rules := s.endpoint.run, s.rules()
+	o := engine.Options{
+		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
+		Window: s.declaredWindow(), Broken: s.endpoint.supervisor.StreamBroken, Changed: r.notifyChanged,
+	}
+	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
+	o.Config = dispatch.Config{
+		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
+		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),
+		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime, KeepOrder: rules.keepOrder,
+	}
+	o.Options = settlement.Options{
+		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
+		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
+		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
+		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
+		Failed: func(err error) {
+			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
+		},
+	}
+	o.Local, o.Crashes = r.durable.AddSubscription(durable.Subscription{
+		At: s.endpoint.config.To(s.config.name), KeepOrder: rules.keepOrder, LetterReservesKey: rules.holdOnDeadLetter,
+		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log,
+		Replays: replay.Target{
+			NewInjector: func() *stream.Injector { return s.consumer.NewReplayInjector() },
+			Capacity:    o.Concurrency(),
+		},
+	})
+	if s.hooks != nil {
+		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
+	}
+	s.attachMeter(&o)
+	if rules.retryFunc != nil {
+		o.RetryFunc = newRetryFuncRoutes(s).route
+	}
+	return o
+}
