@@ -45,8 +45,8 @@ func (h *Host) Health() Health {
 }
 
 // retryingInPlace counts the local retries that wait in memory.
-func (r *run) retryingInPlace() (n int) {
-	for _, s := range r.subs {
+func (top *topology) retryingInPlace() (n int) {
+	for _, s := range top.subs {
 		n += s.consumer.Retrying()
 	}
 	return n

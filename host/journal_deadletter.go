@@ -61,8 +61,8 @@ func WithDeadLetterRetention(d time.Duration) Option {
 
 // checkStore returns an error for each subscription that uses StoreDeadLetters, if the
 // journal has no dead-letter store.
-func (r *run) checkStore() (found []Finding) {
-	for _, s := range r.subs {
+func (top *topology) checkStore() (found []Finding) {
+	for _, s := range top.subs {
 		if s.rules().storeDeadLetters && !s.journal().StoresDeadLetters() {
 			f := s.newFinding()
 			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", locationStrings(s.locationOf("StoreDeadLetters"))

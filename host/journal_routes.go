@@ -20,30 +20,29 @@ const storedRouteTimeout = 5 * time.Second
 
 // storedRoutes finds the routes and the readers of copies that come from the journal.
 type storedRoutes struct {
-	run          *run
+	*topology
 	cache        routeCache           // destinations that were unknown at startup
 	unansweredAt map[string]time.Time // when each endpoint last failed to answer; used only by the journal's loader
 }
 
 // routeOf implements copies.Options.Route.
 func (s *storedRoutes) routeOf(record *copies.Record) core.Route {
-	r := s.run
 	key := routeKey{record.Destination(), transportpb.Purpose(record.Out.Purpose)}
-	a := r.byName[key.Endpoint]
+	a := s.byName[key.Endpoint]
 	if a == nil {
 		return core.Route{State: core.RouteRefused}
 	}
-	if t := r.targetReport(key.Destination, key.purpose); t != nil {
-		return r.annotateRoute(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
+	if t := s.targetReport(key.Destination, key.purpose); t != nil {
+		return s.annotateRoute(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
 	}
 	route, _ := s.cache.get(key, func() (core.Route, bool, error) { return s.inspect(a, key) }) // on error, the route is marked as refused
-	return r.annotateRoute(route, key.purpose)
+	return s.annotateRoute(route, key.purpose)
 }
 
 // readerOf implements copies.Options.Reader. If several subscriptions read the copy, it
 // prefers the one where the message failed.
 func (s *storedRoutes) readerOf(record *copies.Record) copies.Reader {
-	readers := s.run.soleReaders(record.Destination())
+	readers := s.soleReaders(record.Destination())
 	i := slices.IndexFunc(readers, func(reader *servedSubscription) bool { return reader.config.name == record.Sender.Subscription })
 	return &copyReader{sub: readers[max(i, 0)]}
 }
@@ -92,7 +91,7 @@ func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Ro
 	route, cacheable, err = a.inspectRoute(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
 	// With a plain Journal, return the route even if its capabilities are a guess.
 	// Otherwise the row would be parked, and a plain Journal never retries parked rows.
-	if cacheable || !s.run.opts.journal.Offloads() {
+	if cacheable || !a.run.opts.journal.Offloads() {
 		return route, cacheable, err
 	}
 	if s.unansweredAt == nil {

@@ -65,8 +65,8 @@ func (s *servedSubscription) localByRule() bool {
 
 // addNativePolicies gives the plugins the retry policies that the service defaults have
 // left to them, once the sources are known. It reports whether there are any.
-func (r *run) addNativePolicies() (added bool) {
-	for _, s := range r.subs {
+func (top *topology) addNativePolicies() (added bool) {
+	for _, s := range top.subs {
 		if s.rules().prefersLocal && len(s.profiles) > 0 && !s.localByRule() {
 			s.endpoint.usage.request.Registrations[s.id], added = s.registration(), true
 		}

@@ -99,12 +99,12 @@ func (s *servedSubscription) prepareForwardOptions(to core.Destination) []Findin
 // checkRenamedRetries rejects retries that would break a Forward template. A retry copy
 // arrives under the name of the retry destination. A template that uses the message's
 // name would therefore forward it to the wrong place.
-func (r *run) checkRenamedRetries() []Finding {
+func (top *topology) checkRenamedRetries() []Finding {
 	copies := edgeKind{purpose: transportpb.Purpose_PURPOSE_RETRY, to: func(s *servedSubscription) core.Destination { return s.retryRoute.To }}
 	usesName := func(s *servedSubscription) bool { t := s.rules().forwardTemplate; return t != nil && t.UsesName() }
 	var found []Finding
-	for _, s := range r.subs {
-		readers, _ := r.readers(s, copies)
+	for _, s := range top.subs {
+		readers, _ := top.readers(s, copies)
 		if s.retryRoute.To.Name == s.config.name || s.retryRoute.To == s.ownAddress() || !slices.ContainsFunc(readers, usesName) {
 			continue
 		}

@@ -18,20 +18,13 @@ import (
 
 // run holds the state of one call of Run or Explain.
 type run struct {
-	host      *Host
-	opts      *options
-	log       *slog.Logger
-	endpoints []*attachedEndpoint
-	byName    map[string]*attachedEndpoint
-	subs      []*servedSubscription
-	clock     *clock.Clock
-	durable   *durable.Runtime
-	warnings  []Finding // the warnings of the startup checks
-
-	// When the host last became idle, and the delivery count at that time. Only serve
-	// uses them.
-	idleSince        time.Time
-	receivedWhenIdle uint64
+	topology
+	host     *Host
+	opts     *options
+	log      *slog.Logger
+	clock    *clock.Clock
+	durable  *durable.Runtime
+	warnings []Finding // the warnings of the startup checks
 
 	state       atomic.Int32
 	changed     chan struct{} // signalled when a consumer's state may have changed
@@ -48,27 +41,16 @@ const (
 	stateStopping
 )
 
-// discardTimeout limits the wait for a plugin to exit when it is stopped before it was
-// connected. The plugin is killed much earlier. The rest of the time lets the kernel
-// clean up the process.
-const discardTimeout = 10 * time.Second
-
 // idlePoll is how often the host checks for in-flight work after all sources have
 // ended. It is short enough that a pipeline exits without a noticeable pause.
 const idlePoll = 20 * time.Millisecond
 
-// caughtUpGrace is how long the host waits for more messages from a caught-up source
-// before it shuts down. Such messages are retries, or arrived while the window was
-// full. The wait needs a timeout, because a source with nothing to deliver does not
-// report again that it has caught up.
-const caughtUpGrace = time.Second
-
 func newRun(h *Host) *run {
 	r := &run{
 		host: h, opts: &h.options, log: h.options.logger,
-		byName:  make(map[string]*attachedEndpoint),
-		changed: make(chan struct{}, 1),
-		failed:  make(chan error, 1),
+		topology: topology{byName: make(map[string]*attachedEndpoint)},
+		changed:  make(chan struct{}, 1),
+		failed:   make(chan error, 1),
 	}
 	r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	return r
@@ -188,6 +170,7 @@ func (r *run) notifyChanged() {
 // serve blocks until the host should shut down. It returns the failure, or nil if ctx
 // is done or all sources have ended.
 func (r *run) serve(ctx context.Context) error {
+	idle := idleWatch{topology: &r.topology, durable: r.durable, stayUp: r.opts.stayUp}
 	var poll *time.Timer
 	var recheck <-chan time.Time
 	for {
@@ -197,7 +180,7 @@ func (r *run) serve(ctx context.Context) error {
 		for _, a := range r.endpoints {
 			a.supervisor.ReopenFailed()
 		}
-		switch r.progress(ctx) {
+		switch idle.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
 			return r.pendingFailure()
@@ -221,84 +204,4 @@ func (r *run) serve(ctx context.Context) error {
 		case <-recheck:
 		}
 	}
-}
-
-// progress describes whether the host still has work.
-type progress uint8
-
-const (
-	sourcesOpen     progress = iota // more messages may arrive
-	sourcesDraining                 // all have ended or caught up, but work is in flight
-	sourcesDone                     // all have ended or caught up, and nothing is in flight
-)
-
-// progress determines whether the host has run out of work and can shut down.
-func (r *run) progress(ctx context.Context) progress {
-	if r.opts.stayUp || len(r.subs) == 0 {
-		return sourcesOpen
-	}
-	received := r.received()
-	if p := r.sampleProgress(); p != sourcesDone {
-		r.idleSince = time.Time{}
-		return p
-	}
-	if r.idleSince.IsZero() || r.receivedWhenIdle != received {
-		r.idleSince, r.receivedWhenIdle = time.Now(), received
-	}
-	if r.expectsRetries() {
-		return sourcesDraining
-	}
-	// A retry copy may be in transit from a plugin. Read everything that the plugins
-	// have sent so far, then check again.
-	for _, s := range r.subs {
-		if s.consumer.State().CaughtUp && s.consumer.Fence(ctx) != nil {
-			return sourcesDraining
-		}
-	}
-	if p := r.sampleProgress(); p != sourcesDone || r.received() != received {
-		return min(p, sourcesDraining)
-	}
-	return sourcesDone
-}
-
-// expectsRetries reports whether a caught-up source may yet deliver a message that was
-// requeued or republished. The wait is limited, because another consumer may have
-// received the message.
-func (r *run) expectsRetries() bool {
-	for _, s := range r.subs {
-		if due := s.consumer.RetriesDue(); !due.IsZero() && s.consumer.State().CaughtUp &&
-			time.Now().Before(latest(due, r.idleSince.Add(caughtUpGrace))) {
-			return true
-		}
-	}
-	return false
-}
-
-// sampleProgress takes one snapshot of the sources' progress.
-func (r *run) sampleProgress() progress {
-	busy := r.durable.Busy()
-	for _, s := range r.subs {
-		state := s.consumer.State()
-		ended := state.Ended && state.Fault == nil || s.stream.Lost()
-		if !ended && (!state.CaughtUp || state.Withheld()) {
-			return sourcesOpen
-		}
-		busy = busy || state.InWork > 0 || !ended && time.Since(state.Regained) < caughtUpGrace
-	}
-	for _, a := range r.endpoints {
-		busy = busy || a.window.Awaited() > 0
-	}
-	if busy {
-		return sourcesDraining
-	}
-	return sourcesDone
-}
-
-// received counts all deliveries so far.
-func (r *run) received() uint64 {
-	var n uint64
-	for _, s := range r.subs {
-		n += s.consumer.Counters().Received
-	}
-	return n
 }

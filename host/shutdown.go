@@ -5,7 +5,6 @@ package host
 import (
 	"context"
 	"errors"
-	"sync"
 
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 )
@@ -79,15 +78,6 @@ func (r *run) drainContext() (context.Context, context.CancelFunc) {
 		return context.WithTimeout(r.host.abortCtx, r.opts.drainLimit)
 	}
 	return context.WithCancel(r.host.abortCtx)
-}
-
-// eachSubscription calls f for all subscriptions concurrently and waits.
-func (r *run) eachSubscription(f func(s *servedSubscription)) {
-	var all sync.WaitGroup
-	for _, s := range r.subs {
-		all.Go(func() { f(s) })
-	}
-	all.Wait()
 }
 
 // close closes the consumers, then the endpoints and their plugins, then the journal's

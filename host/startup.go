@@ -91,8 +91,8 @@ func (r *run) logStartup(found []Finding) {
 
 // awaitOpen waits for each endpoint's first attempt to open, and returns the errors
 // that prevent startup. It ignores transient failures of optional endpoints.
-func (r *run) awaitOpen(ctx context.Context) []Finding {
-	return errorsOnly(r.eachEndpoint(func(a *attachedEndpoint) []Finding {
+func (top *topology) awaitOpen(ctx context.Context) []Finding {
+	return errorsOnly(top.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		var err error
 		select {
 		case err = <-a.supervisor.Opened():

@@ -21,7 +21,7 @@ import (
 func (r *run) build() {
 	o := r.opts
 	r.clock = clock.New()
-	routes := &storedRoutes{run: r}
+	routes := &storedRoutes{topology: &r.topology}
 	r.durable = durable.New(durable.Options{
 		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
 		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,

@@ -21,15 +21,15 @@ func (s *ruleSet) redirectsRetries() bool { return !s.retryTo.IsZero() || s.retr
 
 // check resolves and validates every subscription's policy and routes. It omits
 // problems that known already contains.
-func (r *run) check(known []Finding) []Finding {
+func (top *topology) check(known []Finding) []Finding {
 	var found []Finding
-	for _, s := range r.subs {
+	for _, s := range top.subs {
 		if !s.endpoint.inspected || !s.resolvePolicy() {
 			continue // an error is already reported for its endpoint or a destination's endpoint
 		}
 		found = append(found, s.checkPolicy(s.profiles, append(known[:len(known):len(known)], found...))...)
 	}
-	return slices.Concat(found, r.checkStore(), r.checkDeadLetters(), r.checkForwards(), r.checkRenamedRetries(), r.checkAttemptCounts(), r.checkReplies())
+	return slices.Concat(found, top.checkStore(), top.checkDeadLetters(), top.checkForwards(), top.checkRenamedRetries(), top.checkAttemptCounts(), top.checkReplies())
 }
 
 // resolvePolicy derives s.policy, s.declared and the routes from the rules. It returns

@@ -13,8 +13,8 @@ import (
 // annotateRoute sets route.Drops, if the destination can discard a confirmed message,
 // and route.Returns, if this host can detect that for a retry copy sent there. Plans and
 // the retry scheduler both read these fields.
-func (r *run) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
-	a := r.byName[route.To.Endpoint]
+func (top *topology) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
+	a := top.byName[route.To.Endpoint]
 	if a == nil || route.State != core.RouteOpen || route.Local {
 		return route
 	}
@@ -27,16 +27,16 @@ func (r *run) annotateRoute(route core.Route, purpose transportpb.Purpose) core.
 	if !route.Drops || route.Caps.Headers == core.HeadersNone { // the host recognizes a copy by a header
 		return route
 	}
-	route.Returns = a.run.opts.journal.Offloads() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(r.soleReaders(route.To)) > 0
+	route.Returns = a.run.opts.journal.Offloads() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(top.soleReaders(route.To)) > 0
 	return route
 }
 
 // soleReaders returns the subscriptions that are known to receive every copy sent to a
 // destination. It omits members of a consumer group. Their copies may go to another
 // member, so the host would take them for lost and publish duplicates.
-func (r *run) soleReaders(to core.Destination) []*servedSubscription {
-	a := r.byName[to.Endpoint]
-	readers := a.subscriptionsByID(r.targetReport(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
+func (top *topology) soleReaders(to core.Destination) []*servedSubscription {
+	a := top.byName[to.Endpoint]
+	readers := a.subscriptionsByID(top.targetReport(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
 	return slices.DeleteFunc(readers, func(s *servedSubscription) bool {
 		return slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return !c.Exclusive })
 	})

@@ -40,14 +40,14 @@ func forwardEdges(exactly bool) edgeKind {
 // checkDeadLetters rejects dead letters that return to their subscription, directly or
 // through other subscriptions' dead letters. It warns if another subscription's pattern
 // matches a dead-letter destination.
-func (r *run) checkDeadLetters() []Finding {
+func (top *topology) checkDeadLetters() []Finding {
 	dead := deadLetterEdges()
-	found, looping := r.findCycles(dead)
-	for _, s := range r.subs {
+	found, looping := top.findCycles(dead)
+	for _, s := range top.subs {
 		if looping[s] {
 			continue
 		}
-		readers, exact := r.readers(s, dead)
+		readers, exact := top.readers(s, dead)
 		for _, reader := range readers {
 			if slices.Contains(exact, reader) {
 				continue
@@ -65,11 +65,11 @@ func (r *run) checkDeadLetters() []Finding {
 
 // checkForwards rejects Forward rules that form a cycle. A cycle through a pattern is
 // only a warning, because a handler may filter the messages.
-func (r *run) checkForwards() []Finding {
-	found, looping := r.findCycles(forwardEdges(true))
-	more, _ := r.findCycles(forwardEdges(false))
+func (top *topology) checkForwards() []Finding {
+	found, looping := top.findCycles(forwardEdges(true))
+	more, _ := top.findCycles(forwardEdges(false))
 	for _, f := range more {
-		if !slices.ContainsFunc(r.subs, func(s *servedSubscription) bool {
+		if !slices.ContainsFunc(top.subs, func(s *servedSubscription) bool {
 			return looping[s] && s.config.name == f.Subscription && s.endpoint.config.name == f.Endpoint
 		}) {
 			f.Warning = true
@@ -81,17 +81,17 @@ func (r *run) checkForwards() []Finding {
 
 // checkReplies warns if a retried request would be answered on a different endpoint
 // from the one where the requester is waiting.
-func (r *run) checkReplies() []Finding {
+func (top *topology) checkReplies() []Finding {
 	copies := edgeKind{
 		rule: "RetryTo", purpose: transportpb.Purpose_PURPOSE_RETRY,
 		to: func(s *servedSubscription) core.Destination { return s.resolve(s.rules().retryTo) },
 	}
 	var found []Finding
-	for _, s := range r.subs {
+	for _, s := range top.subs {
 		if s.config.handler.funcName != "HandleReply" || copies.to(s).IsZero() {
 			continue
 		}
-		readers, _ := r.readers(s, copies)
+		readers, _ := top.readers(s, copies)
 		for _, reader := range readers {
 			if reader.config.handler.funcName != "HandleReply" || reader.replyEndpoint() == s.replyEndpoint() {
 				continue
@@ -117,11 +117,11 @@ func (s *servedSubscription) replyEndpoint() string {
 }
 
 // findCycles returns a finding for each cycle, and the subscriptions involved.
-func (r *run) findCycles(edge edgeKind) ([]Finding, map[*servedSubscription]bool) {
+func (top *topology) findCycles(edge edgeKind) ([]Finding, map[*servedSubscription]bool) {
 	var found []Finding
 	looping := make(map[*servedSubscription]bool)
-	for _, s := range r.subs {
-		loop := r.findCycle(s, edge)
+	for _, s := range top.subs {
+		loop := top.findCycle(s, edge)
 		if loop != nil && !looping[s] {
 			found = append(found, s.cycleFinding(edge, loop))
 		}
@@ -134,13 +134,13 @@ func (r *run) findCycles(edge edgeKind) ([]Finding, map[*servedSubscription]bool
 
 // readers returns the subscriptions that receive the messages s sends along edge. exact
 // lists those that match by name rather than by pattern.
-func (r *run) readers(s *servedSubscription, edge edgeKind) (all, exact []*servedSubscription) {
+func (top *topology) readers(s *servedSubscription, edge edgeKind) (all, exact []*servedSubscription) {
 	to := edge.to(s)
-	t := r.targetReport(to, edge.purpose)
+	t := top.targetReport(to, edge.purpose)
 	if t == nil {
 		return nil, nil
 	}
-	on := r.byName[to.Endpoint]
+	on := top.byName[to.Endpoint]
 	all, exact = on.subscriptionsByID(t.GetReturnsTo()), on.subscriptionsByID(t.GetExactly())
 	if edge.exactOnly {
 		all = exact
@@ -159,11 +159,11 @@ func (a *attachedEndpoint) subscriptionsByID(ids []uint32) []*servedSubscription
 }
 
 // findCycle returns the subscriptions on a cycle through s, starting with s, or nil.
-func (r *run) findCycle(s *servedSubscription, edge edgeKind) []*servedSubscription {
+func (top *topology) findCycle(s *servedSubscription, edge edgeKind) []*servedSubscription {
 	seen := make(map[*servedSubscription]bool)
 	var follow func(at *servedSubscription, path []*servedSubscription) []*servedSubscription
 	follow = func(at *servedSubscription, path []*servedSubscription) []*servedSubscription {
-		readers, _ := r.readers(at, edge)
+		readers, _ := top.readers(at, edge)
 		for _, next := range readers {
 			if next == s {
 				return path

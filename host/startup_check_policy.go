@@ -106,17 +106,17 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 // checkAttemptCounts warns if a subscription reads dead letters whose attempt count has
 // already reached its own MaxAttempts, so that it would never retry them. It assumes
 // that MaxAttempts(1) is deliberate.
-func (r *run) checkAttemptCounts() (found []Finding) {
+func (top *topology) checkAttemptCounts() (found []Finding) {
 	dead := deadLetterEdges()
 	dead.exactOnly = true
 	maxCount := make(map[*servedSubscription]uint32) // the highest attempt count of the dead letters that each subscription receives
 	from := make(map[*servedSubscription][]string)
-	for _, s := range r.subs {
+	for _, s := range top.subs {
 		if dead.to(s).IsZero() || s.deadLetterRoute.Caps.Headers == core.HeadersNone {
 			continue
 		}
 		n := s.deadLetterAttempts()
-		readers, _ := r.readers(s, dead)
+		readers, _ := top.readers(s, dead)
 		for _, reader := range readers {
 			if n > 0 && reader != s {
 				maxCount[reader] = max(maxCount[reader], n)
@@ -124,7 +124,7 @@ func (r *run) checkAttemptCounts() (found []Finding) {
 			}
 		}
 	}
-	for _, s := range r.subs {
+	for _, s := range top.subs {
 		n, limit := maxCount[s], s.rules().maxAttempts
 		// A transport that counts deliveries itself starts again at 1, unless it continues
 		// from the count header.

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -21,6 +20,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
+
+// discardTimeout limits the wait for a plugin to exit when it is stopped before it was
+// connected. The plugin is killed much earlier. The rest of the time lets the kernel
+// clean up the process.
+const discardTimeout = 10 * time.Second
 
 // prepare starts, configures and inspects all plugins, and runs every check that needs
 // no connection. It returns errors and warnings. Even after errors, each plugin that
@@ -42,10 +46,10 @@ func (r *run) prepare(ctx context.Context) []Finding {
 // pass reveals the subscriptions' capabilities, and a second pass validates the retry
 // policies and destinations that depend on them. The errors of the first pass are kept,
 // because the second may not report them again.
-func (r *run) inspectAll(ctx context.Context) []Finding {
+func (top *topology) inspectAll(ctx context.Context) []Finding {
 	examine := func(a *attachedEndpoint) []Finding { return a.inspectInitial(ctx) }
-	first := r.eachEndpoint(examine)
-	if policies, addresses := r.addNativePolicies(), r.addOwnAddresses(); !policies && !addresses {
+	first := top.eachEndpoint(examine)
+	if policies, addresses := top.addNativePolicies(), top.addOwnAddresses(); !policies && !addresses {
 		return first
 	}
 	errs := errorsOnly(first)
@@ -53,24 +57,8 @@ func (r *run) inspectAll(ctx context.Context) []Finding {
 	for _, f := range errs {
 		reported[f.String()] = true
 	}
-	second := slices.DeleteFunc(r.eachEndpoint(examine), func(f Finding) bool { return reported[f.String()] })
+	second := slices.DeleteFunc(top.eachEndpoint(examine), func(f Finding) bool { return reported[f.String()] })
 	return append(errs, second...)
-}
-
-// eachEndpoint calls f for all endpoints concurrently and returns the findings in
-// endpoint order.
-func (r *run) eachEndpoint(f func(a *attachedEndpoint) []Finding) []Finding {
-	found := make([][]Finding, len(r.endpoints))
-	var all sync.WaitGroup
-	for i, a := range r.endpoints {
-		all.Go(func() { found[i] = f(a) })
-	}
-	all.Wait()
-	var out []Finding
-	for _, fs := range found {
-		out = append(out, fs...)
-	}
-	return out
 }
 
 // assemble creates the runtime state for the registered endpoints and subscriptions.
@@ -328,11 +316,11 @@ func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *tr
 
 // addOwnAddresses adds a subscription's own address to the destinations to inspect, for
 // each subscription that sends retry copies there. It reports whether it added any.
-func (r *run) addOwnAddresses() bool {
+func (top *topology) addOwnAddresses() bool {
 	added := false
-	for _, s := range r.subs {
+	for _, s := range top.subs {
 		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.localByRule() {
-			r.addDestination(destinationUser{s, "RetryTo", s.config.location}, own, transportpb.Purpose_PURPOSE_RETRY)
+			top.addDestination(destinationUser{s, "RetryTo", s.config.location}, own, transportpb.Purpose_PURPOSE_RETRY)
 			added = true
 		}
 	}
@@ -351,8 +339,8 @@ func (s *servedSubscription) ownAddress() core.Destination {
 }
 
 // discardInitial stops the plugins that startup has not handed to a supervisor.
-func (r *run) discardInitial() {
-	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
+func (top *topology) discardInitial() {
+	top.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		if a.initialPlugin == nil {
 			return nil
 		}

@@ -123,7 +123,7 @@ func (s *servedSubscription) destinationUser(rule string) destinationUser {
 	return destinationUser{sub: s, option: rule, location: s.locationOf(rule)}
 }
 
-func (r *run) addDestination(u destinationUser, to core.Destination, p transportpb.Purpose) *Finding {
+func (top *topology) addDestination(u destinationUser, to core.Destination, p transportpb.Purpose) *Finding {
 	if to.Name == "" {
 		if u.sub != nil {
 			return nil // already reported by the rule
@@ -133,7 +133,7 @@ func (r *run) addDestination(u destinationUser, to core.Destination, p transport
 			Message: "a publisher names no destination", Fix: "create one with endpoint.To(\"name\")",
 		}
 	}
-	a := r.byName[to.Endpoint]
+	a := top.byName[to.Endpoint]
 	if a == nil {
 		f := Finding{Option: u.option, Places: locationStrings(u.location)}
 		if u.sub != nil {
@@ -189,8 +189,8 @@ func (a *attachedEndpoint) inspect(ctx context.Context, l link.Link) (*transport
 
 // targetReport returns the plugin's report on a destination, or nil if it was not inspected
 // at startup.
-func (r *run) targetReport(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
-	a := r.byName[to.Endpoint]
+func (top *topology) targetReport(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
+	a := top.byName[to.Endpoint]
 	if a == nil {
 		return nil
 	}

@@ -45,7 +45,7 @@ type Options struct {
 	// Since is when the endpoint began to start.
 	Since time.Time
 
-	// First is the first plugin, configured but not connected. It is nil if it did not start.
+	// First is the first plugin, configured but not connected.
 	First process.Generation
 	// Spawn starts a later plugin, and Configure prepares it as First was prepared.
 	Spawn          func(ctx context.Context, number uint64) (process.Generation, error)
