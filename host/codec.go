@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // Codec encodes and decodes payloads of certain content types. It must be safe for
@@ -66,12 +68,10 @@ type duplicateCodec struct {
 
 // add registers c. It returns the content types that already had a codec.
 func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []duplicateCodec) {
-	defer func() {
-		if v := recover(); v != nil {
-			invalid = &problem{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
-		}
-	}()
-	types := c.ContentTypes()
+	var types []string
+	if p := guard.Call(func() { types = c.ContentTypes() }); p != nil {
+		return &problem{fmt.Sprintf("%T.ContentTypes panicked: %v", c, p.Value), "fix the method, or pass a non-nil codec"}, nil
+	}
 	if len(types) == 0 {
 		return &problem{"names no content type", "return at least one from ContentTypes"}, nil
 	}

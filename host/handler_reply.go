@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // The headers of requests and replies.
@@ -159,12 +160,10 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 
 // encode encodes a reply, and turns a codec panic into an error.
 func (r *replier) encode(om *outcomeMapper, v any) (m core.Message, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("encode reply: %w", newPanicError(v))
-		}
-	}()
-	return r.encoder(om.codecs, v, om.rules.contentType)
+	if p := guard.Call(func() { m, err = r.encoder(om.codecs, v, om.rules.contentType) }); p != nil {
+		return core.Message{}, fmt.Errorf("encode reply: %w", (*PanicError)(p))
+	}
+	return m, err
 }
 
 func (om *outcomeMapper) log() *slog.Logger { return om.subscription.endpoint.host.options.logger }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // Next is the next step in a [Middleware] chain. Its result has the same meaning as
@@ -74,15 +76,12 @@ func buildChain(ms []middlewareEntry, handler Next) (next Next, found []Finding)
 // apply wraps inner in the middleware. A panic or a nil result is returned as a
 // problem.
 func (m *middlewareEntry) apply(inner Next) (next Next, c *problem) {
-	defer func() {
-		if recovered := recover(); recovered != nil {
-			next, c = nil, &problem{
-				fmt.Sprintf("argument %d panicked during setup: %v", m.number, recovered),
-				"fix its arguments, or return an error per delivery instead",
-			}
+	if p := guard.Call(func() { next = m.wrap(inner) }); p != nil {
+		return nil, &problem{
+			fmt.Sprintf("argument %d panicked during setup: %v", m.number, p.Value),
+			"fix its arguments, or return an error per delivery instead",
 		}
-	}()
-	next = m.wrap(inner)
+	}
 	if next == nil {
 		return nil, &problem{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // Outgoing is a message as publish middleware sees it: encoded but not yet
@@ -78,17 +79,14 @@ func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *prob
 	if len(ms) == 0 {
 		return nil, nil
 	}
-	defer func() {
-		if recovered := recover(); recovered != nil {
-			next, c = nil, &problem{fmt.Sprintf("has middleware that panicked during setup: %v", recovered), "fix its arguments"}
-		}
-	}()
 	next = sendOutgoing
 	for i := len(ms) - 1; i >= 0; i-- {
 		if ms[i] == nil {
 			return nil, &problem{"has nil middleware", "remove it"}
 		}
-		next = ms[i](next)
+		if p := guard.Call(func() { next = ms[i](next) }); p != nil {
+			return nil, &problem{fmt.Sprintf("has middleware that panicked during setup: %v", p.Value), "fix its arguments"}
+		}
 		if next == nil {
 			return nil, &problem{"has middleware that returns no function", "return next if there is nothing to do"}
 		}

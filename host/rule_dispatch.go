@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
 // maxWorkers bounds Workers. A larger value is almost certainly a mistake.
@@ -68,12 +69,10 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 		}
 		s.keyHeader = ""
 		s.keyFunc = func(m *core.Message) (key string, err error) {
-			defer func() {
-				if v := recover(); v != nil {
-					key, err = "", newPanicError(v)
-				}
-			}()
-			return f(*m), nil
+			if p := guard.Call(func() { key = f(*m) }); p != nil {
+				return "", (*PanicError)(p)
+			}
+			return key, nil
 		}
 		return nil
 	}}

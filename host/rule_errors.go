@@ -136,15 +136,13 @@ func (c *errorClass) overlap(other *errorClass) string {
 
 // matchError applies the first OnError rule that matches err. ok is false if none does.
 func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok bool, panicked *PanicError) {
-	defer func() {
-		if v := recover(); v != nil {
-			panicked = newPanicError(v)
-		}
-	}()
 	for i := range s.errorRules {
-		if c := &s.errorRules[i]; c.match(err) {
-			result = c.reaction.handlerResult(core.CauseError, err)
-			return result, true, nil
+		c := &s.errorRules[i]
+		if p := guard.Call(func() { ok = c.match(err) }); p != nil {
+			return result, false, (*PanicError)(p)
+		}
+		if ok {
+			return c.reaction.handlerResult(core.CauseError, err), true, nil
 		}
 	}
 	return result, false, nil

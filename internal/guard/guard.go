@@ -19,11 +19,7 @@ type Panic struct {
 
 // Call calls f and returns its panic, or nil.
 func Call(f func()) (panicked *Panic) {
-	defer func() {
-		if v := recover(); v != nil {
-			panicked = &Panic{Value: v, Stack: string(debug.Stack())}
-		}
-	}()
+	defer catch(&panicked)
 	f()
 	return nil
 }
@@ -31,15 +27,16 @@ func Call(f func()) (panicked *Panic) {
 // Isolate is like Call, but runs f on its own goroutine and waits for it. The caller
 // therefore survives runtime.Goexit too, which sets exited.
 func Isolate(f func()) (panicked *Panic, exited bool) {
-	exited = true
+	returned := false
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		panicked = Call(f)
-		exited = false
+		defer catch(&panicked)
+		f()
+		returned = true
 	}()
 	<-done
-	return panicked, exited
+	return panicked, !returned && panicked == nil
 }
 
 // Transport calls f, which calls the named method of a transport. It logs a panic and
@@ -53,5 +50,12 @@ func Transport(log *slog.Logger, method string, f func()) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultInternal,
 		Message: fmt.Sprintf("%s panicked: %v; the plugin's log has the stack", method, p.Value),
+	}
+}
+
+// catch recovers from a panic and stores it. It must be deferred.
+func catch(panicked **Panic) {
+	if v := recover(); v != nil {
+		*panicked = &Panic{Value: v, Stack: string(debug.Stack())}
 	}
 }
