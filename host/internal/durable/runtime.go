@@ -218,12 +218,13 @@ func (r *Runtime) Release(ctx context.Context) {
 	r.guard.Close(ctx)
 }
 
-// Close abandons the remaining copies, and waits for the journal's calls until ctx ends.
-func (r *Runtime) Close(ctx context.Context) {
-	r.copies.Close(ctx)
-	r.letters.close(ctx)
-}
+// Close abandons the remaining copies, and waits for their journal calls until ctx ends.
+func (r *Runtime) Close(ctx context.Context) { r.copies.Close(ctx) }
 
 // Leave hands this host's claims to the other replicas. If that fails, they take over the claims
-// once its lease has expired.
-func (r *Runtime) Leave(ctx context.Context) { r.member.leave(ctx) }
+// once its lease has expired. Leave then stops counting dead letters, so that a count that hangs
+// cannot delay the handover.
+func (r *Runtime) Leave(ctx context.Context) {
+	r.member.leave(ctx)
+	r.letters.close(ctx)
+}
