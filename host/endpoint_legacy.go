@@ -12,6 +12,7 @@ import (
 )
 
 // The names of the bundled transports whose older plugins omit some capabilities.
+// Explain also uses the first, to label profiles.
 const (
 	mqttTransport = "mqtt"
 	fileTransport = "file"

@@ -103,7 +103,7 @@ func (h *Host) shutdownTime() time.Time {
 	return h.shutdownAt
 }
 
-// setBuiltRun makes r visible to Health. Its consumers and outboxes must exist.
+// setBuiltRun makes r visible to Health. Its consumers and supervisors must exist.
 func (h *Host) setBuiltRun(r *run) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

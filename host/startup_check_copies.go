@@ -12,7 +12,7 @@ import (
 
 // annotateRoute sets route.Drops, if the destination can discard a confirmed message,
 // and route.Returns, if this host can detect that for a retry copy sent there. Plans and
-// the retry scheduler both read these fields.
+// the copy scheduler both read these fields.
 func (top *topology) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
 	a := top.byName[route.To.Endpoint]
 	if a == nil || route.State != core.RouteOpen || route.Local {

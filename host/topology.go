@@ -5,7 +5,7 @@ package host
 import "sync"
 
 // topology is a host's endpoints and subscriptions, and the destinations that connect them.
-// The startup checks need nothing else of a run.
+// Its methods validate them at startup, and look up routes afterwards.
 type topology struct {
 	endpoints []*attachedEndpoint
 	byName    map[string]*attachedEndpoint

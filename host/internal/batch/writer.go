@@ -167,8 +167,8 @@ func (w *Writer[W]) refuse(writes []W, err error) {
 	w.finish(len(writes))
 }
 
-// refuseLater refuses a write once the lock is released. It is apart from Add, where the closure
-// would move every write to the heap.
+// refuseLater refuses a write once the lock is released. It is a separate method because a
+// closure in Add would move every write to the heap.
 func (w *Writer[W]) refuseLater(write W, err error) {
 	w.o.Lock.After(func() { w.o.Refuse(write, err) })
 }

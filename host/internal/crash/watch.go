@@ -105,8 +105,8 @@ func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err 
 	}, nil
 }
 
-// awaitTurn waits until no other suspect has the turn. No other handler starts from the call
-// until release.
+// awaitTurn waits until no other suspect has the turn. It keeps all other handlers from starting
+// until release is called.
 func (w *Watch) awaitTurn(ctx context.Context) (release func(), err error) {
 	g := w.g
 	g.accuse(1)

@@ -29,7 +29,7 @@ type Options struct {
 	// WaitingMessages and WaitingBytes bound the copies in memory; see copies.Options.
 	WaitingMessages int
 	WaitingBytes    int64
-	// Route and Reader are those of copies.Options.
+	// Route and Reader look up a stored copy's destination and its reader; see copies.Options.
 	Route  func(*copies.Record) core.Route
 	Reader func(*copies.Record) copies.Reader
 	// Retention is how long dead letters are kept, or 0 for no limit.
@@ -70,15 +70,16 @@ type Subscription struct {
 //  5. Release records the last results, before the subscriptions close.
 //  6. Close follows once the endpoints have closed, and Leave comes last.
 //
-// After a failed startup, only steps 5 and 6 are needed. One goroutine makes all these calls, and
-// that of Busy. The other methods are safe for concurrent use after step 1.
+// After a failed startup, only steps 5 and 6 are needed. Call these methods and Busy from one
+// goroutine. The other methods are safe for concurrent use after step 1.
 type Runtime struct {
 	o         Options
 	endpoints map[string]Endpoint
 	targets   map[core.Destination]replay.Target
 
 	copies *copies.Scheduler
-	// A component is nil if the journal cannot support it. Its methods then do nothing.
+	// A component is nil if the journal cannot support it, and the replayer also before Start.
+	// The methods of a nil component do nothing.
 	feeder   *local.Feeder
 	guard    *crash.Guard
 	replayer *replay.Replayer
@@ -201,8 +202,8 @@ func (r *Runtime) Stop(ctx context.Context) {
 	r.copies.Stop(ctx)
 }
 
-// Drain waits for the copies that only memory has and for the outbox messages in flight, or until
-// ctx ends. It returns the copies that were lost.
+// Drain waits until unstored copies and in-flight outbox messages are published, or until ctx
+// ends. It returns the copies that were lost.
 func (r *Runtime) Drain(ctx context.Context) []copies.Count {
 	lost := r.copies.Drain(ctx)
 	r.relay.Stop(ctx)

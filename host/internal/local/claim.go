@@ -22,8 +22,8 @@ const (
 	// many messages may run again.
 	maxClaimed = 2048
 	maxBytes   = 16 << 20
-	// busyPace is the pace at which claims start to wait for batch.Linger, so that each one
-	// returns more entries.
+	// busyPace is the number of entries per readAhead from which a subscription counts as busy.
+	// Its claims then wait for batch.Linger, so that each one returns more entries.
 	busyPace = 16
 	// leftDelay is the delay before an entry runs again after its handler has left it unsettled.
 	leftDelay = 5 * time.Second

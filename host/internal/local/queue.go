@@ -33,9 +33,9 @@ type Queue struct {
 	bytes   int64 // the total size of the claimed messages
 	starved bool  // more entries were due than the subscription had room for
 	pace    pace
-	// followers is how many entries a claim may read behind the first ones of their keys. It
-	// grows with each success and shrinks with each failure, because a failure sends the entries
-	// behind it back to the journal.
+	// followers limits how many entries a claim may include that are not first in their line.
+	// It grows with each success and shrinks with each failure, because a failure sends the rest
+	// of the line back to the journal.
 	followers int
 }
 
@@ -97,8 +97,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// loadKeys rebuilds the key counts from the journal and the queued writes. It must not run during
-// a commit, whose writes would be in neither.
+// loadKeys rebuilds the key counts from the journal and the queued writes. It must not run
+// during a commit, because it would miss the writes that are being committed.
 func (q *Queue) loadKeys(ctx context.Context) error {
 	if !q.keepOrder || q.f.shared != nil {
 		return nil

@@ -30,8 +30,8 @@ func (l *Lookup) Done() bool { return l == nil || l.done.Load() }
 const addBuckets = 1 << 14
 
 // lookups tracks the Lookups of one queue. A lookup runs after the queued writes are committed,
-// so its answer includes them. It misses the entries that this host adds later, and the field
-// added covers those.
+// so its answer includes them. The answer misses entries that this host adds
+// later, so noteAdd records their keys.
 type lookups struct {
 	open  *Lookup // collects keys until the feeder takes it
 	round uint64  // the number of the open lookup

@@ -49,7 +49,7 @@ type Options struct {
 // use.
 //
 // Its queues are bounded by their producers: every publish belongs to a waiting
-// caller, to a delivery that holds credit, or to the retry scheduler's quota.
+// caller, to a delivery that holds credit, or to the copy scheduler's quota.
 type Window struct {
 	o           Options
 	created     time.Time

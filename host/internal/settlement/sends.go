@@ -29,7 +29,7 @@ type sends struct {
 
 type send struct {
 	publish.Item
-	box      *publish.Window
+	window   *publish.Window
 	answered bool
 	receipt  frame.Receipt
 }
@@ -63,7 +63,7 @@ func sendAll(s *Settlement) {
 	}
 	for i := range d.all {
 		d.all[i].More = more
-		d.all[i].box.Send(&d.all[i].Item)
+		d.all[i].window.Send(&d.all[i].Item)
 	}
 	if release {
 		d.stopWaiting(returns)
@@ -94,7 +94,7 @@ func (d *sends) release() {
 func (d *sends) stopWaiting(returns bool) {
 	stuck := false
 	for i := range d.all {
-		stuck = d.all[i].box.StopWaiting(&d.all[i].Item) || stuck
+		stuck = d.all[i].window.StopWaiting(&d.all[i].Item) || stuck
 	}
 	if stuck && returns && d.s.claim(d.token) {
 		d.s.item.PinFrame() // sendAll may still be queueing
@@ -118,7 +118,7 @@ func (d *sends) onAlarm() {
 // lastOutage returns when one of the endpoints was last down or disconnected.
 func (d *sends) lastOutage() (last time.Time) {
 	for i := range d.all {
-		switch now, ended := d.all[i].box.Outage(); {
+		switch now, ended := d.all[i].window.Outage(); {
 		case now:
 			return time.Now()
 		case ended.After(last):
@@ -139,14 +139,14 @@ func (d *sends) prepare(i int, p *Publish) bool {
 		one.Out.Carry = d.s.item.Delivery().Carry
 	}
 	var fault *core.Fault
-	one.box = d.s.e.o.PublishWindows(p.To.Endpoint)
-	if one.box == nil {
+	one.window = d.s.e.o.PublishWindows(p.To.Endpoint)
+	if one.window == nil {
 		fault = publish.NotConfigured(p.To.Endpoint)
 	} else {
 		fault = one.Check()
 	}
 	if fault == nil {
-		fault = one.box.Unavailable()
+		fault = one.window.Unavailable()
 	}
 	if fault != nil {
 		one.answered, one.receipt = true, frame.Receipt{Status: frame.ReceiptRefused, Fault: fault}
@@ -187,7 +187,7 @@ func (d *sends) cancel() {
 	defer d.mu.Unlock()
 	for i := range d.all {
 		if one := &d.all[i]; !one.answered {
-			one.answered, one.receipt = true, publish.TimeoutReceipt(one.box.Cancel(&one.Item))
+			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))
 		}
 	}
 }
@@ -216,7 +216,7 @@ func (d *sends) complete() {
 		} else if failure == nil {
 			failure = &PublishError{
 				To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: maybeSent || one.Resent(),
-				Fault: one.receipt.Fault, Down: one.box != nil && one.box.Down(one.receipt),
+				Fault: one.receipt.Fault, Down: one.window != nil && one.window.Down(one.receipt),
 			}
 			yields = s.item.Void() == core.VoidLive && s.item.Returns() && one.cutShort(s.e.Phase())
 		}
@@ -247,9 +247,9 @@ func (d *sends) complete() {
 // cutShort reports whether the publish failed because shutdown left no time to wait for its
 // endpoint.
 func (one *send) cutShort(phase Phase) bool {
-	if one.box == nil {
+	if one.window == nil {
 		return false
 	}
-	outage, _ := one.box.Outage()
-	return one.box.Closed(one.receipt) || phase >= Draining && (outage || one.box.Down(one.receipt))
+	outage, _ := one.window.Outage()
+	return one.window.Closed(one.receipt) || phase >= Draining && (outage || one.window.Down(one.receipt))
 }
