@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/host/journal"
 )
 
 // riskSetup is a configuration that a test can change by following a risk's fix.
@@ -35,7 +35,7 @@ func (s riskSetup) host() *host.Host {
 	b.Destination("volatile", core.Publishing{Confirms: core.ConfirmQueued, Headers: core.HeadersNativeBytes})
 	opts := []host.Option{b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler))}
 	if s.journal {
-		opts = append(opts, storage.Config{Path: "unopened"}.Unopened())
+		opts = append(opts, host.WithJournal((*journal.Journal)(nil))) // only its type matters, because the host never runs
 	}
 	h := host.New(opts...)
 	in, out := h.Endpoint("in", host.Plugin{Name: "x"}, nil), h.Endpoint("out", host.Plugin{Name: "x"}, nil)
