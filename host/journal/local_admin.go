@@ -67,7 +67,7 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 			ORDER BY l.held DESC, l.id`, append(lines.args, limit),
 			[]any{&k.Endpoint, &k.Subscription, &k.Key, &k.Held, &k.First, &due, &k.DeadLetter},
 			func() bool {
-				k.Due = (time.Time{})
+				k.Due = time.Time{}
 				if k.First != "" {
 					k.Due = time.Unix(0, due)
 				}

@@ -148,7 +148,7 @@ type timeScanner struct {
 }
 
 func (s *timeScanner) ScanInt64(v pgtype.Int8) error {
-	*s.t = (time.Time{})
+	*s.t = time.Time{}
 	if v.Valid {
 		*s.t = s.d.fromDBNanos(v.Int64)
 	}

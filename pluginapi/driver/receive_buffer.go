@@ -104,7 +104,7 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 		b.CaughtUp, buf.next.CaughtUp, err = buf.next.CaughtUp, false, buf.err
 	}
 	ok = len(b.Voids)+len(b.Reports)+n > 0 || b.CaughtUp || err != nil
-	buf.demand = (pluginapi.Room{})
+	buf.demand = pluginapi.Room{}
 	if waiting && !ok {
 		buf.demand = room
 	}
@@ -169,7 +169,7 @@ func (buf *receiveBuffer) endFetch() bool {
 func (buf *receiveBuffer) interruptFetch() bool {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
-	buf.demand = (pluginapi.Room{})
+	buf.demand = pluginapi.Room{}
 	if buf.fetching {
 		buf.cancelFetch()
 	}

@@ -86,7 +86,7 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, r := range records {
-		p.read = (kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1})
+		p.read = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
 		if r.Attrs.IsControl() {
 			continue
 		}
