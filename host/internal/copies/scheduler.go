@@ -104,9 +104,10 @@ func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
 // Schedule takes over r until r.Done. reserved is the size passed to Reserve, or 0.
 // extra is the memory that r.Done keeps alive.
 func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
-	r.size = Size(&r.Out.Message, len(r.Out.Carry)+extra)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The lock guards size, because a missing copy is scheduled a second time.
+	r.size = Size(&r.Out.Message, len(r.Out.Carry)+extra)
 	if reserved > 0 {
 		s.quota.add(r.Sender, -1, -reserved)
 	}
