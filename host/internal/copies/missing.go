@@ -26,7 +26,7 @@ const (
 )
 
 // Reader is a subscription of this host that receives every copy sent to a destination. Its
-// methods are called with no lock paced.
+// methods are called with no lock held.
 type Reader interface {
 	// Name returns the subscription's name.
 	Name() string
