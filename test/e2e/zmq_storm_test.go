@@ -67,7 +67,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 				})
 			}
 			sending.Wait()
-			waittest.Until(t, "all dead letters have arrived", func() bool { return deadLetters.Load() >= int64(tt.n) })
+			waittest.Count(t, "dead letters", tt.n, func() int { return int(deadLetters.Load()) })
 			s.shutdown()
 			reader.shutdown()
 			n := uint64(tt.n)

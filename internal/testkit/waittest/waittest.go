@@ -28,6 +28,17 @@ func Until(tb testing.TB, what string, done func() bool) {
 	}
 }
 
+// Count waits until count returns at least want. It fails the test once the count has not
+// grown for [Timeout], so a large workload may take as long as a busy machine needs.
+func Count(tb testing.TB, what string, want int, count func() int) {
+	tb.Helper()
+	for got := count(); got < want; got = count() {
+		if !Within(Timeout, func() bool { return count() > got }) {
+			tb.Fatalf("%s stayed at %d of %d for %v", what, got, want, Timeout)
+		}
+	}
+}
+
 // Within reports whether done returns true before the timeout. It is for callers
 // that report the failure themselves.
 func Within(timeout time.Duration, done func() bool) bool {
