@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Promises are the guarantees of a configuration, which a test derives from Host.Explain.
+// The zero value allows no loss and no duplicate, and promises no key order.
+// The guarantees of the outbox always apply.
+type Promises struct {
+	// MayLose and MayDuplicate report what the test's faults may do to a message. Nil means never.
+	MayLose, MayDuplicate func(message string) bool
+
+	// KeyOrder promises that the messages of a key first finish in the order of their versions.
+	// An old message may finish again after newer ones only if each of those then runs again, as in
+	// 1 2 3 2 3. The one exception is a run that was in progress while its process was frozen.
+	// A run that gives up or drops its message counts as a finish, and a failed attempt does not.
+	KeyOrder bool
+
+	// Inbox promises at most one effect for each message. An effect then takes the place of a
+	// successful run, which may have been rolled back. Effects keep KeyOrder without exception.
+	// A message that gave up has no mark in the inbox, so it may give up again at any time.
+	Inbox bool
+}
+
+// message holds the positions of one message's events.
+type message struct {
+	name   string
+	events []int
+
+	published, committed *Event
+	taken                bool // acked or stored
+	gaveUp               bool
+	remains              bool
+
+	endings  []int // successes or effects, drops and dead letters
+	effects  []int
+	letters  []int
+	finishes []int // those that release the key
+	writes   []int // the finishes that must not be left as the key's value after a newer one
+	arrivals []int
+}
+
+type checker struct {
+	Promises
+	events     []Event
+	messages   []*message // in order of appearance
+	violations []Violation
+}
+
+// Check returns the violations in a complete history. Equal histories give equal results.
+// The violations refer to events, so the caller must not change those afterwards.
+func Check(events []Event, p Promises) []Violation {
+	c := &checker{Promises: p, events: events}
+	c.index()
+	for _, m := range c.messages {
+		if m.remains {
+			c.report(Stranded, m, "is still waiting after the faults have ended")
+		}
+		c.checkEndings(m)
+		c.checkArrivals(m)
+	}
+	c.checkOutboxOrder()
+	if p.KeyOrder {
+		c.checkKeyOrder()
+	}
+	return c.violations
+}
+
+// index sorts the events by message.
+func (c *checker) index() {
+	byName := map[string]*message{}
+	excused := frozenRuns(c.events)
+	for i, e := range c.events {
+		if e.Message == "" {
+			continue
+		}
+		m := byName[e.Message]
+		if m == nil {
+			m = &message{name: e.Message}
+			byName[e.Message] = m
+			c.messages = append(c.messages, m)
+		}
+		c.add(m, i, excused[i])
+	}
+}
+
+func (c *checker) add(m *message, i int, excused bool) {
+	m.events = append(m.events, i)
+	e := &c.events[i]
+	switch e.Kind {
+	case Published:
+		if m.published == nil || m.published.Outcome == Failed { // a failed publish may be repeated
+			m.published = e
+		}
+	case Acked, Stored:
+		m.taken = true
+	case Finished:
+		if e.Outcome == Failed || e.Outcome == Succeeded && c.Inbox {
+			return
+		}
+		m.finishes = append(m.finishes, i)
+		if !excused && !c.Inbox {
+			m.writes = append(m.writes, i)
+		}
+		if e.Outcome == GaveUp {
+			m.gaveUp = true
+		} else {
+			m.endings = append(m.endings, i)
+		}
+	case Effect:
+		m.effects = append(m.effects, i)
+		if c.Inbox {
+			m.endings = append(m.endings, i)
+			m.finishes = append(m.finishes, i)
+			m.writes = append(m.writes, i)
+		}
+	case DeadLettered:
+		m.endings = append(m.endings, i)
+		m.letters = append(m.letters, i)
+	case Remaining:
+		m.remains = true
+	case Committed:
+		if m.committed == nil {
+			m.committed = e
+		}
+	case Arrived:
+		m.arrivals = append(m.arrivals, i)
+	default:
+	}
+}
+
+func (c *checker) checkEndings(m *message) {
+	if m.published == nil {
+		if len(m.endings)+len(m.finishes) > 0 {
+			c.report(Invented, m, "was handled but never published")
+		}
+		return
+	}
+	accepted := m.published.Outcome != Failed || m.taken
+	switch {
+	case c.Inbox && len(m.effects) > 1:
+		c.report(RepeatedEffect, m, fmt.Sprintf("has %d effects", len(m.effects)))
+	case len(m.endings) > 1 && !allows(c.MayDuplicate, m):
+		c.report(Duplicated, m, fmt.Sprintf("ended %d times", len(m.endings)))
+	case len(m.endings) == 0 && accepted && !m.remains && !allows(c.MayLose, m):
+		c.report(Lost, m, "was accepted, but was neither handled nor dead-lettered")
+	}
+}
+
+func allows(may func(string) bool, m *message) bool { return may != nil && may(m.name) }
+
+func (c *checker) checkArrivals(m *message) {
+	if len(m.arrivals) == 0 {
+		if m.committed != nil && !m.remains {
+			c.report(Lost, m, "was committed to the outbox but did not arrive")
+		}
+		return
+	}
+	if m.committed == nil {
+		c.report(Invented, m, "arrived but was not committed")
+	}
+	id := c.events[m.arrivals[0]].ID
+	if id == "" || slices.ContainsFunc(m.arrivals, func(i int) bool { return c.events[i].ID != id }) {
+		c.report(UnstableID, m, "did not arrive with one and the same ID each time")
+	}
+}
+
+// report adds a violation whose excerpt shows the events of m, and those at the other positions.
+func (c *checker) report(rule Rule, m *message, detail string, others ...int) {
+	c.violations = append(c.violations, Violation{
+		Rule: rule, Message: m.name, detail: detail, events: c.events, subjects: slices.Concat(m.events, others),
+	})
+}

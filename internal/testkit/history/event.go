@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package history checks what became of a test's messages against the delivery guarantees.
+//
+// A test records events in the order in which they happen. Once its faults have ended and the
+// service is idle, it passes them to [Check]. One history covers one subscription, on any number
+// of processes, and any number of outbox destinations.
+package history
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Kind is the type of an event.
+type Kind string
+
+// The events of a message that the subscription receives. Each needs Event.Message.
+const (
+	// Published gives the message's Key and Version, and may be recorded at any time. The outcome
+	// Failed means that the publish was not confirmed, so the message may arrive late or never.
+	Published Kind = "published"
+	// Started and Finished enclose one run of the handler in a Process.
+	Started  Kind = "started"
+	Finished Kind = "finished"
+	// Acked and Stored mean that the host acked the message, or committed it to the journal.
+	// From then on it must not be lost, even if its publish failed. They are optional.
+	Acked  Kind = "acked"
+	Stored Kind = "stored"
+	// Effect is the commit of a handler's work under the inbox. Record these in commit order.
+	Effect Kind = "effect"
+	// DeadLettered is one dead letter. It may be recorded late, when the test reads the letter.
+	DeadLettered Kind = "dead-lettered"
+	// Remaining means that the message is still in the broker, journal or outbox at the end.
+	Remaining Kind = "remaining"
+)
+
+// The events of an outbox message. Each needs Event.Message.
+const (
+	// Committed gives the message's Key and Version, and may be recorded at any time. The key is
+	// its destination, and the version is its place in commit order.
+	Committed Kind = "committed"
+	// Arrived means that the message reached its destination, with an ID.
+	Arrived Kind = "arrived"
+)
+
+// Faults and notes. One without a Message appears in every excerpt that spans it.
+const (
+	// Killed ends the handler runs of a Process. A new process may then use the same name.
+	Killed Kind = "killed"
+	// Frozen and Thawed enclose a time in which a Process stands still. Record Thawed before the
+	// process continues, so that the handlers that it starts afterwards are not excused.
+	Frozen Kind = "frozen"
+	Thawed Kind = "thawed"
+	// Note is any other fault or remark, in Text. It does not affect the result.
+	Note Kind = "note"
+)
+
+// Outcome is the result of a handler run or a publish.
+type Outcome int
+
+// The outcomes. All but Failed end a message, and so release its key.
+const (
+	Succeeded Outcome = iota
+	// Failed means that the message must run again: it is retried, snoozed or left unacked.
+	Failed
+	// GaveUp means that the result calls for a dead letter. Without one, the message is lost.
+	GaveUp
+	// Dropped means that the handler or its policy discards the message on purpose.
+	Dropped
+)
+
+func (o Outcome) String() string { return [...]string{"succeeded", "failed", "gave up", "dropped"}[o] }
+
+// Event is one entry of a history. Its Kind says which other fields it needs.
+type Event struct {
+	Kind    Kind
+	Message string // a name that is unique in the history
+	Process string
+	Outcome Outcome
+
+	// Key and Version give a message's place in an order. A message without a key is not ordered,
+	// and messages with equal versions may come in either order.
+	Key     string
+	Version int
+
+	ID   string        // the message-id header of an arrival
+	Text string        // only printed
+	At   time.Duration // since the test began; only printed
+}
+
+// String returns the event as a line of an excerpt.
+func (e Event) String() string {
+	var words []string
+	add := func(present bool, format string, args ...any) {
+		if present {
+			words = append(words, fmt.Sprintf(format, args...))
+		}
+	}
+	add(e.At != 0, "%v", e.At.Round(time.Microsecond))
+	add(e.Process != "", "[%s]", e.Process)
+	add(e.Message != "", "%s", e.Message)
+	add(e.Kind != Note, "%s", e.Kind)
+	add(e.Kind == Finished || e.Outcome != Succeeded, "(%v)", e.Outcome)
+	add(e.Key != "", "as version %d of key %s", e.Version, e.Key)
+	add(e.ID != "", "with ID %s", e.ID)
+	add(e.Text != "", "%s", e.Text)
+	return strings.Join(words, " ")
+}

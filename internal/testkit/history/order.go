@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// A line is the messages of one key, from the newest version to the oldest.
+type line []versioned
+
+type versioned struct {
+	*message
+	key     string
+	version int
+}
+
+// lines groups the messages by key. For each, place returns the event that has its key and
+// version, or nil to leave it out.
+func (c *checker) lines(place func(*message) *Event) (lines []line) {
+	byKey := map[string]line{}
+	for _, m := range c.messages {
+		if e := place(m); e != nil && e.Key != "" {
+			byKey[e.Key] = append(byKey[e.Key], versioned{m, e.Key, e.Version})
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		l := byKey[key]
+		slices.SortStableFunc(l, func(a, b versioned) int { return cmp.Compare(b.version, a.version) })
+		lines = append(lines, l)
+	}
+	return lines
+}
+
+// inversions calls found for each message whose position is after the deadline of a newer one.
+// It passes the newer message that has the earliest deadline.
+func (l line) inversions(position, deadline func(*message) int, found func(old, newer versioned)) {
+	earliest, next := 0, 0 // earliest has the lowest deadline in l[:next], which are newer than old
+	for _, old := range l {
+		for ; l[next].version > old.version; next++ {
+			if deadline(l[next].message) < deadline(l[earliest].message) {
+				earliest = next
+			}
+		}
+		if next > 0 && position(old.message) > deadline(l[earliest].message) {
+			found(old, l[earliest])
+		}
+	}
+}
+
+// finishesBetween returns the positions of the key's finishes within a part of the history.
+func (l line) finishesBetween(from, to int) (positions []int) {
+	for _, m := range l {
+		for _, i := range m.finishes {
+			if from <= i && i <= to {
+				positions = append(positions, i)
+			}
+		}
+	}
+	return positions
+}
+
+// checkOutboxOrder looks at first arrivals, because a relay that takes over repeats messages.
+func (c *checker) checkOutboxOrder() {
+	arrived := func(m *message) *Event {
+		if len(m.arrivals) == 0 {
+			return nil
+		}
+		return m.committed
+	}
+	first := func(m *message) int { return m.arrivals[0] }
+	for _, l := range c.lines(arrived) {
+		l.inversions(first, first, func(old, newer versioned) {
+			c.report(Overtaken, old.message, "first arrived after "+newer.name+", which was committed later", newer.events...)
+		})
+	}
+}
+
+// checkKeyOrder leaves out messages that never finished, because a lost one holds nothing up.
+func (c *checker) checkKeyOrder() {
+	finished := func(m *message) *Event {
+		if len(m.finishes) == 0 || m.published == nil || m.published.Outcome == Failed {
+			return nil
+		}
+		return m.published
+	}
+	for _, l := range c.lines(finished) {
+		c.checkKey(l)
+	}
+}
+
+func (c *checker) checkKey(l line) {
+	overtaken := map[*message]bool{}
+	l.inversions((*message).firstFinish, (*message).firstFinish, func(old, newer versioned) {
+		overtaken[old.message] = true
+		detail := fmt.Sprintf("(version %d of key %s) first finished after %s (version %d)", old.version, old.key, newer.name, newer.version)
+		c.report(Overtaken, old.message, detail, slices.Concat(newer.events, l.finishesBetween(newer.firstFinish(), old.firstFinish()))...)
+	})
+
+	// Under the inbox, a newer message that gave up has changed nothing.
+	if c.Inbox {
+		l = slices.DeleteFunc(slices.Clone(l), func(m versioned) bool { return len(m.writes) == 0 })
+	}
+	final := -1 // the position of the key's final value
+	for _, m := range l {
+		final = max(final, m.lastWrite())
+	}
+	l.inversions((*message).lastWrite, c.lastRun, func(old, newer versioned) {
+		if overtaken[old.message] {
+			return
+		}
+		rule := Rewound
+		if old.lastWrite() == final && c.lastRun(l[0].message) < final {
+			rule = StaleKey
+		}
+		detail := fmt.Sprintf("(version %d of key %s) finished after %s (version %d), which did not run again", old.version, old.key, newer.name, newer.version)
+		c.report(rule, old.message, detail, slices.Concat(newer.events, l.finishesBetween(c.lastRun(newer.message), old.lastWrite()))...)
+	})
+}
+
+func (m *message) firstFinish() int { return m.finishes[0] }
+
+// lastWrite returns -1 if m has no write.
+func (m *message) lastWrite() int {
+	if len(m.writes) == 0 {
+		return -1
+	}
+	return m.writes[len(m.writes)-1]
+}
+
+// lastRun returns the position after which m no longer repairs a rewind of its key.
+func (c *checker) lastRun(m *message) int {
+	if c.Inbox {
+		return m.lastWrite()
+	}
+	last := m.finishes[len(m.finishes)-1]
+	// The host can dead-letter a redelivered message without running it. Other letters are
+	// ignored, because a test may read them long after the run that gave up.
+	if !m.gaveUp && len(m.letters) > 0 {
+		last = max(last, m.letters[len(m.letters)-1])
+	}
+	return last
+}
+
+// frozenRuns returns the positions of the Finished events whose runs were in progress while their
+// process was frozen.
+func frozenRuns(events []Event) map[int]bool {
+	type process struct {
+		runs     map[string][]int // by message, the starts of the runs in progress
+		frozen   bool
+		thawedAt int
+	}
+	processes, excused := map[string]*process{}, map[int]bool{}
+	for i, e := range events {
+		p := processes[e.Process]
+		if p == nil || e.Kind == Killed {
+			p = &process{runs: map[string][]int{}}
+			processes[e.Process] = p
+		}
+		starts := p.runs[e.Message]
+		switch {
+		case e.Kind == Frozen:
+			p.frozen = true
+		case e.Kind == Thawed && p.frozen:
+			p.frozen, p.thawedAt = false, i
+		case e.Kind == Started:
+			p.runs[e.Message] = append(starts, i)
+		case e.Kind == Finished && len(starts) > 0:
+			p.runs[e.Message] = starts[1:]
+			if p.frozen || starts[0] < p.thawedAt {
+				excused[i] = true
+			}
+		}
+	}
+	return excused
+}

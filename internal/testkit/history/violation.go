@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Rule is a way to break a guarantee.
+type Rule string
+
+// The rules that Check applies.
+const (
+	// Lost is a message that has no success, effect, dead letter or drop, or a committed outbox
+	// message that did not arrive.
+	Lost Rule = "lost"
+	// Duplicated is a message that has more than one of those endings.
+	Duplicated Rule = "duplicated"
+	// RepeatedEffect is a message that has more than one effect under the inbox.
+	RepeatedEffect Rule = "repeated effect"
+	// Stranded is a message that remains after the faults have ended.
+	Stranded Rule = "stranded"
+	// Invented is a message that was handled but not published, or that arrived but was not committed.
+	Invented Rule = "invented"
+	// UnstableID is an outbox message that arrived without an ID, or with different IDs.
+	UnstableID Rule = "unstable ID"
+	// Overtaken is a message that first finished, or first arrived, after a newer one of its key.
+	Overtaken Rule = "overtaken"
+	// Rewound is a message that finished again after a newer one, which then did not run again.
+	Rewound Rule = "rewound"
+	// StaleKey is a rewind that leaves an old version as the key's final value.
+	StaleKey Rule = "stale key"
+)
+
+// excerptLines is how many events an excerpt shows from each of its ends.
+const excerptLines = 25
+
+// Violation is one broken guarantee.
+type Violation struct {
+	Rule    Rule
+	Message string
+
+	detail   string
+	events   []Event
+	subjects []int // the positions of the events concerned, in any order
+}
+
+// String describes the violation, followed by an excerpt of the history. The excerpt has the
+// events concerned, and the faults and notes between them. Each line starts with its position.
+func (v Violation) String() string {
+	lines := v.excerpt()
+	if omitted := len(lines) - 2*excerptLines; omitted > 1 {
+		lines = slices.Replace(lines, excerptLines, excerptLines+omitted, fmt.Sprintf("%7s %d more events", "...", omitted))
+	}
+	return fmt.Sprintf("%s: %s %s\n%s", v.Rule, v.Message, v.detail, strings.Join(lines, "\n"))
+}
+
+func (v Violation) excerpt() (lines []string) {
+	subjects := slices.Sorted(slices.Values(v.subjects))
+	if len(subjects) == 0 {
+		return nil
+	}
+	for i := subjects[0]; i < len(v.events); i++ {
+		e := v.events[i]
+		if _, concerned := slices.BinarySearch(subjects, i); !concerned && e.Message != "" {
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("%7d %v", i, e))
+		// The fault that loses a message comes after the message's last event.
+		if last := subjects[len(subjects)-1]; i > last || i == last && v.Rule != Lost {
+			break
+		}
+	}
+	return lines
+}
