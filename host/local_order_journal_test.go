@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -96,18 +97,21 @@ func TestKeyStaysHeldIfItFailsWhileHeldKeysAreReloaded(t *testing.T) {
 }
 
 func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
-	for name, failing := range map[string]func(*sharedJournal) *atomic.Bool{
-		"lookups": func(j *sharedJournal) *atomic.Bool { return &j.lookupsFail },
-		"writes":  func(j *sharedJournal) *atomic.Bool { return &j.writesFail },
-	} {
+	for name, call := range map[string]memjournal.Call{"lookups": memjournal.CallLookup, "writes": memjournal.CallWriteLocal} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newLocalRig(t, acksOnly(), true)
-				j := &sharedJournal{Journal: r.store.j}
-				r.wrap = j
+				r := newLocalRig(t, acksOnly(), false)
+				var failing atomic.Bool
+				r.wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
+					if c == call && failing.Load() {
+						return errBroken
+					}
+					transact()
+					return nil
+				})
 				r.start(func(ctx context.Context, m *rawMessage) error {
 					if string(m.Value) == "a1!1" && m.Attempt() == 1 {
-						failing(j).Store(true)
+						failing.Store(true)
 					}
 					return failsAsNamed(ctx, m)
 				}, host.ByKey(), host.KeepOrder(), every(time.Minute))
@@ -116,7 +120,7 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 
 				r.send("a2") // the journal cannot tell whether its key is held
 				r.expect("[]", r.after(10*time.Second))
-				failing(j).Store(false)
+				failing.Store(false)
 				r.expect("[a1!1#2@1m0s a2#1@1m0s] 2", r.after(5*time.Minute), r.acked())
 			})
 		})

@@ -7,18 +7,43 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
 )
 
+// outbox is the outbox of a shared journal, as an application sees it.
+type outbox struct {
+	t  *testing.T
+	db *memjournal.Database
+}
+
+// commit adds messages, and waits for the heartbeat that makes the host their relay.
+func (o outbox) commit(to core.Destination, payloads ...string) {
+	for _, p := range payloads {
+		if err := host.PublishTx(o.t.Context(), o.db, to, []byte(p)); err != nil {
+			o.t.Fatal(err)
+		}
+	}
+	time.Sleep(time.Second)
+}
+
+func (o outbox) state() (waiting int, parked []string) {
+	contents := o.db.Contents()
+	for _, e := range contents.Copies {
+		parked = append(parked, string(e.Copy.Message.Payload))
+	}
+	return len(contents.Outbox), parked
+}
+
 // newRelayRig runs a host that relays the outbox of a shared journal.
-func newRelayRig(t *testing.T, publishTimeout time.Duration) (*localRig, *sharedJournal) {
-	r := newLocalRig(t, acksOnly(), true)
-	j := &sharedJournal{Journal: r.store.j}
-	r.wrap = j
+func newRelayRig(t *testing.T, publishTimeout time.Duration) (*localRig, outbox) {
+	r, db := newLocalRig(t, acksOnly(), false), memjournal.New()
+	r.wrap = db.Open("a", nil)
 	r.opts = []host.Option{host.WithPublishLimit(publishTimeout), host.WithConnectLimit(time.Hour)}
 	r.start(acks)
-	return r, j
+	return r, outbox{t, db}
 }
 
 func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
@@ -32,10 +57,10 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, j := newRelayRig(t, publishTimeout)
+				r, o := newRelayRig(t, publishTimeout)
 				// This keeps the first message in flight until the outage begins.
 				r.broker.FailPublishes("events", hosttest.Unavailable, hosttest.Always)
-				j.commitToOutbox(dest("in", "events"), "1", "2", "3")
+				o.commit(dest("in", "events"), "1", "2", "3")
 				r.after(time.Second)
 
 				r.broker.Down()
@@ -44,7 +69,7 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 				r.after(c.starting)
 				r.broker.Heal("events")
 				r.after(time.Minute)
-				waiting, parked := j.outboxState()
+				waiting, parked := o.state()
 				r.expect(`["1" "2" "3"] 0 []`, r.broker.Published("events"), waiting, parked)
 			})
 		})
@@ -53,11 +78,11 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 
 func TestRefusedOutboxMessageIsParkedAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, j := newRelayRig(t, time.Minute)
+		r, o := newRelayRig(t, time.Minute)
 		r.broker.FailPublishes("events", hosttest.Refused, 1)
-		j.commitToOutbox(dest("in", "events"), "1", "2", "3")
+		o.commit(dest("in", "events"), "1", "2", "3")
 		r.after(time.Second)
-		waiting, parked := j.outboxState()
+		waiting, parked := o.state()
 		r.expect(`["2" "3"] 0 [1]`, r.broker.Published("events"), waiting, parked)
 	})
 }

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package memjournal
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+var errTerminated = errors.New("the transaction was terminated")
+
+type inboxKey struct{}
+
+// inboxTx is an open transaction. It locks its mark until it ends.
+type inboxTx struct {
+	j       *Journal
+	owner   int64
+	mark    string
+	expires time.Time
+	ended   chan struct{}
+
+	// Guarded by the database's lock.
+	work       []func()
+	terminated bool
+}
+
+// OnCommit adds work to the inbox transaction in a handler's context. The database calls work
+// when it commits the transaction, with its lock held. OnCommit panics if ctx has no transaction.
+func OnCommit(ctx context.Context, work func()) {
+	t := ctx.Value(inboxKey{}).(*inboxTx)
+	t.j.db.mu.Lock()
+	defer t.j.db.mu.Unlock()
+	t.work = append(t.work, work)
+}
+
+// BeginInbox implements [shared.Store].
+func (j *Journal) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
+	d, lease := j.db, j.View().Lease
+	if !lease.Valid() {
+		return nil, unavailable(CallBeginInbox, errLeaseExpired)
+	}
+	t := &inboxTx{j: j, owner: lease.Owner, mark: string(mark), expires: time.Now().Add(retention), ended: make(chan struct{})}
+	for {
+		holder, err := query(ctx, j, CallBeginInbox, func() *inboxTx {
+			if d.open[t.mark] == nil && !time.Now().Before(d.inbox[t.mark]) {
+				d.open[t.mark] = t
+			}
+			return d.open[t.mark]
+		})
+		switch {
+		case err != nil:
+			t.Rollback()
+			return nil, err
+		case holder == nil:
+			return nil, nil
+		case holder == t:
+			return t, nil
+		}
+		select {
+		case <-holder.ended:
+		case <-ctx.Done():
+			return nil, unavailable(CallBeginInbox, ctx.Err())
+		}
+	}
+}
+
+func (t *inboxTx) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, inboxKey{}, t)
+}
+
+func (t *inboxTx) Savepoint(context.Context) (undo func(), err error) {
+	d := t.j.db
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n := len(t.work)
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		t.work = t.work[:n]
+	}, nil
+}
+
+func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+	defer t.Rollback() // a failed commit closes the connection
+	d := t.j.db
+	committed, err := query(ctx, t.j, CallCommitInbox, func() bool {
+		if !t.end() {
+			return false
+		}
+		d.inbox[t.mark] = t.expires
+		for i := range messages {
+			d.addOutgoing(&messages[i])
+		}
+		for _, work := range t.work {
+			work()
+		}
+		return true
+	})
+	if err == nil && !committed {
+		return unavailable(CallCommitInbox, errTerminated)
+	}
+	return err
+}
+
+// Rollback bypasses the link, because a database also rolls back when it loses the connection.
+func (t *inboxTx) Rollback() (lost bool) {
+	t.j.db.mu.Lock()
+	defer t.j.db.mu.Unlock()
+	t.end()
+	return t.terminated
+}
+
+// end unlocks the mark, and reports whether the transaction was still open.
+func (t *inboxTx) end() bool {
+	if t.j.db.open[t.mark] != t {
+		return false
+	}
+	delete(t.j.db.open, t.mark)
+	close(t.ended)
+	return true
+}
+
+// terminate rolls back the open transactions that match.
+func (d *Database) terminate(match func(*inboxTx) bool) {
+	for _, t := range d.open {
+		if match(t) {
+			t.terminated = true
+			t.end()
+		}
+	}
+}

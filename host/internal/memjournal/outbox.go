@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package memjournal
+
+import (
+	"context"
+	"hash/crc32"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// maxLaneMessages limits one read from a lane.
+const maxLaneMessages = 256
+
+// ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
+// lane gets its turn.
+func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
+	lanes, err = query(ctx, j, CallReadOutbox, func() (lanes [][]shared.Outgoing) {
+		for i := range j.db.outbox {
+			o := &j.db.outbox[i]
+			if o.Endpoint != endpoint || slices.Contains(busy, o.Lane) {
+				continue
+			}
+			at := slices.IndexFunc(lanes, func(lane []shared.Outgoing) bool { return lane[0].Lane == o.Lane })
+			switch {
+			case at < 0 && len(lanes) < n:
+				lanes = append(lanes, []shared.Outgoing{cloneOutgoing(o)})
+			case at >= 0 && len(lanes[at]) < maxLaneMessages:
+				lanes[at] = append(lanes[at], cloneOutgoing(o))
+			}
+		}
+		return lanes
+	})
+	return lanes, len(lanes) == n, err
+}
+
+// SettleOutbox implements [shared.Outbox].
+func (j *Journal) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+	d := j.db
+	return j.transact(ctx, CallSettleOutbox, func() {
+		for i := range done {
+			o := &done[i]
+			d.outbox = slices.DeleteFunc(d.outbox, func(other shared.Outgoing) bool { return other.ID == o.ID })
+			if o.Due.IsZero() {
+				continue
+			}
+			e := host.JournalEntry{Copy: copyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
+			if o.Reason != "" {
+				e.Failures = 1
+			}
+			d.insertCopy(j.name, &e)
+		}
+	})
+}
+
+func (d *Database) addOutgoing(o *shared.Outgoing) {
+	added := cloneOutgoing(o)
+	added.ID, added.Lane = d.newID(), int64(crc32.ChecksumIEEE([]byte(o.Out.Message.Name)))
+	d.outbox = append(d.outbox, added)
+}
+
+// leaseRelays gives a replica each connected endpoint that has no relay, and takes away its
+// disconnected ones. It returns the endpoints that the replica has then. An endpoint needs no
+// relay before its first message.
+func (d *Database) leaseRelays(owner int64, connected []string) (leased []string) {
+	for endpoint, relay := range d.relays {
+		if relay == owner {
+			d.relays[endpoint] = 0
+		}
+	}
+	waiting := d.countOutbox()
+	for _, endpoint := range connected {
+		if relay, used := d.relays[endpoint]; relay == 0 && (used || waiting[endpoint] > 0) {
+			d.relays[endpoint] = owner
+			leased = append(leased, endpoint)
+		}
+	}
+	return leased
+}
+
+func (d *Database) countOutbox() map[string]int {
+	counts := make(map[string]int)
+	for i := range d.outbox {
+		counts[d.outbox[i].Endpoint]++
+	}
+	return counts
+}
+
+func cloneOutgoing(o *shared.Outgoing) shared.Outgoing {
+	clone := outgoingOf(new(cloneCopy(new(copyOf(o)))))
+	clone.ID, clone.Lane, clone.Due = o.ID, o.Lane, o.Due
+	return clone
+}
+
+func copyOf(o *shared.Outgoing) host.Copy {
+	return host.Copy{
+		To: core.Destination{Endpoint: o.Endpoint, Name: o.Out.Message.Name}, Message: o.Out.Message,
+		Purpose: pluginapi.Purpose(o.Out.Purpose), Carry: o.Out.Carry, DedupID: o.Out.DedupID, Options: o.Out.Options,
+	}
+}
+
+func outgoingOf(c *host.Copy) shared.Outgoing {
+	out := frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options}
+	out.Message.Name = c.To.Name
+	return shared.Outgoing{Endpoint: c.To.Endpoint, Out: out}
+}
