@@ -39,6 +39,8 @@ const (
 //   - runSender sends that frame to the host.
 //   - The settler looks up each verdict in the ledger, calls Settle and sends the
 //     results.
+//
+// A fifth goroutine runs if the transport is an [OwnershipConfirmer].
 type subscription struct {
 	server   *server
 	log      *slog.Logger
@@ -48,6 +50,8 @@ type subscription struct {
 	label    string // names the subscription in faults that blame the transport
 	features features
 	canSeek  bool
+
+	acceptsHandover bool // the host acts on a Handover message
 
 	ctx    context.Context //nolint:containedctx // passed to the transport; canceled when the stream ends
 	cancel context.CancelFunc
@@ -80,17 +84,21 @@ type subscription struct {
 	totalRunsApplied uint64             // number of verdict runs applied so far
 	settling         bool               // the settler is applying verdicts
 	lateAcks         lateAckTable
+	notices          []notice      // wait for the receiver to send them
+	ledgerChanged    chan struct{} // closed when deliveries may have been settled; nil unless a handover waits
 
-	wakeReceiver chan struct{}
-	wakeSettler  chan struct{}
-	wakeSender   chan struct{}
-	receiverDone chan struct{} // closed when the receiver exits
-	settlerDone  chan struct{} // closed when the settler exits
-	senderDone   chan struct{} // closed when the sender exits
-	endedSent    chan struct{} // closed after the host is told that the subscription ended
-	settlerIdle  chan struct{} // capacity 1; signaled when the settler has no work
-	sendErr      chan error    // capacity 1; the first send error
-	unregistered chan struct{} // closed when the server has removed this subscription, so that it can be opened again
+	wakeReceiver  chan struct{}
+	wakeSettler   chan struct{}
+	wakeSender    chan struct{}
+	wakeConfirmer chan struct{}
+	confirmerDone chan struct{} // closed when the confirmer exits
+	receiverDone  chan struct{} // closed when the receiver exits
+	settlerDone   chan struct{} // closed when the settler exits
+	senderDone    chan struct{} // closed when the sender exits
+	endedSent     chan struct{} // closed after the host is told that the subscription ended
+	settlerIdle   chan struct{} // capacity 1; signaled when the settler has no work
+	sendErr       chan error    // capacity 1; the first send error
+	unregistered  chan struct{} // closed when the server has removed this subscription, so that it can be opened again
 
 	receiver receiver
 	settler  settler
@@ -109,7 +117,7 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 	if r.Start == nil {
 		return outOfOrderFault("subscribe", "the first message must be start")
 	}
-	sub, err := s.openSubscription(stream, r.Start.GetRegistration())
+	sub, err := s.openSubscription(stream, r.Start)
 	if err != nil {
 		return err
 	}
@@ -122,12 +130,12 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 
 // openSubscription validates the registration, reserves its id and subscribes through
 // the transport.
-func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transportpb.Registration) (*subscription, error) {
+func (s *server) openSubscription(stream link.ServerSubscribeStream, start *transportpb.SubscribeStart) (*subscription, error) {
 	d, conn, err := s.requireConn("subscribe")
 	if err != nil {
 		return nil, err
 	}
-	reg, diags := d.parseRegistration(p)
+	reg, diags := d.parseRegistration(start.GetRegistration())
 	if len(diags) > 0 {
 		return nil, invalidFault(fmt.Sprintf("options of subscription %q", reg.Name), diags)
 	}
@@ -135,18 +143,20 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, p *transpor
 		server: s, stream: stream, sendCopiesData: link.CopiesDeliveries(stream),
 		log:    s.log.With("subscription", reg.Name),
 		label:  fmt.Sprintf("subscription %q of transport %s", reg.Name, d.spec.Name),
-		ledger: ledger.New(0),
+		ledger: ledger.New(0), acceptsHandover: start.GetAcceptsHandover(),
 
-		wakeReceiver: make(chan struct{}, 1),
-		wakeSettler:  make(chan struct{}, 1),
-		wakeSender:   make(chan struct{}, 1),
-		receiverDone: make(chan struct{}),
-		settlerDone:  make(chan struct{}),
-		senderDone:   make(chan struct{}),
-		endedSent:    make(chan struct{}),
-		settlerIdle:  make(chan struct{}, 1),
-		sendErr:      make(chan error, 1),
-		unregistered: make(chan struct{}),
+		wakeReceiver:  make(chan struct{}, 1),
+		wakeSettler:   make(chan struct{}, 1),
+		wakeSender:    make(chan struct{}, 1),
+		wakeConfirmer: make(chan struct{}, 1),
+		confirmerDone: make(chan struct{}),
+		receiverDone:  make(chan struct{}),
+		settlerDone:   make(chan struct{}),
+		senderDone:    make(chan struct{}),
+		endedSent:     make(chan struct{}),
+		settlerIdle:   make(chan struct{}, 1),
+		sendErr:       make(chan error, 1),
+		unregistered:  make(chan struct{}),
 	}
 	sub.ctx, sub.cancel = context.WithCancel(stream.Context())
 	if err := s.register(sub.ctx, reg.ID, sub); err != nil {
@@ -229,7 +239,13 @@ func (sub *subscription) start(d *description, conn Conn, reg Registration) erro
 	}
 	sub.receiver.init(sub)
 	sub.settler.init(sub)
-	started := &transportpb.Started{Profiles: convert.FromProfiles(sub.profiles)}
+	if requester := sub.features.requester; requester != nil {
+		if f := guard.Transport(sub.log, "SetHandoverFunc", func() { requester.SetHandoverFunc(sub.handOver) }); f != nil {
+			sub.close(false)
+			return f
+		}
+	}
+	started := &transportpb.Started{Profiles: convert.FromProfiles(sub.profiles), ConfirmsOwnership: sub.features.confirmer != nil}
 	if err := sub.send(&frame.SubscribeResponse{Started: started}); err != nil {
 		sub.close(false)
 		return err
@@ -281,6 +297,7 @@ func (sub *subscription) run() error {
 	go sub.receiver.run()
 	go sub.settler.run()
 	go sub.runSender()
+	go sub.runConfirmer()
 	err := sub.readUntilSendFails(sub.read)
 	if errors.Is(err, io.EOF) {
 		err = sub.drain()
@@ -292,6 +309,7 @@ func (sub *subscription) run() error {
 	sub.cancel()
 	sub.stopIntake()
 	received, settled := sub.waitOrAbandon(sub.receiverDone, "Receive"), sub.waitOrAbandon(sub.settlerDone, "Settle")
+	sub.waitOrAbandon(sub.confirmerDone, "ConfirmOwnership")
 	// From now on, discard anything sent by a Receive or Settle call that did not
 	// return in time.
 	sub.sendClosed.Store(true)
@@ -391,6 +409,8 @@ func (sub *subscription) read() error {
 			}
 		case r.Stop:
 			sub.stopIntake()
+		case r.ConfirmOwnership:
+			wake(sub.wakeConfirmer)
 		case r.Start != nil:
 			return outOfOrderFault("subscribe", "start was already sent")
 		}

@@ -42,6 +42,7 @@ const (
 // shrunk, or if the call was given no room and some is now available. The caller holds
 // sub.mu.
 func (sub *subscription) roomChanged() {
+	sub.wakeHandovers()
 	if sub.cancelReceive == nil {
 		wake(sub.wakeReceiver)
 		return

@@ -227,6 +227,7 @@ func (r *receiver) applyVoid(v *Void) {
 		sub.ledger.Remove(id)
 		r.ids = append(r.ids, id)
 	}
+	sub.wakeHandovers()
 	sub.mu.Unlock()
 	r.sendVoid(r.ids, v.Returns)
 	if len(deferred) > 0 {

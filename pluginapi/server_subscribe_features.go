@@ -16,6 +16,8 @@ type features struct {
 	finisher     Finisher
 	holder       Holder
 	stats        StatsReporter
+	requester    HandoverRequester
+	confirmer    OwnershipConfirmer
 	deferrer     resultDeferrer
 	checkWrapped func(where string) *core.Fault // validates the subscription inside Held or Cumulative; call it after Profiles
 }
@@ -46,5 +48,12 @@ func featuresOf(s Subscription) features {
 	f.finisher, _ = s.(Finisher)
 	f.holder, _ = s.(Holder)
 	f.stats, _ = s.(StatsReporter)
+	f.requester, _ = s.(HandoverRequester)
+	f.confirmer, _ = s.(OwnershipConfirmer)
 	return f
+}
+
+// passedThrough returns the features that a wrapper leaves to the subscription inside it.
+func (f features) passedThrough() features {
+	return features{stopper: f.stopper, stats: f.stats, requester: f.requester, confirmer: f.confirmer}
 }

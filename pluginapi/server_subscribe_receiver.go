@@ -68,6 +68,7 @@ type receiverStep uint8
 const (
 	stepQuit receiverStep = iota
 	stepSeek
+	stepNotice
 	stepSendPending // send buffered deliveries
 	stepCaughtUp    // tell the host that the backlog is empty
 	stepEnd
@@ -88,6 +89,8 @@ func (r *receiver) run() {
 			return
 		case stepSeek:
 			r.seek()
+		case stepNotice:
+			r.sendNotice()
 		case stepSendPending:
 			r.sendPending()
 		case stepCaughtUp:
@@ -120,6 +123,8 @@ func (r *receiver) nextStep() (receiverStep, Room) {
 	switch {
 	case sub.ctx.Err() != nil, sub.hasEnded && sub.halfClosed:
 		return stepQuit, room
+	case len(sub.notices) > 0:
+		return stepNotice, room
 	case len(sub.seeks) > 0 && sub.totalRunsApplied < sub.seeks[0].afterRuns:
 		return stepWait, room
 	case len(sub.seeks) > 0:
@@ -204,7 +209,7 @@ func (r *receiver) beginReceive(room Room) bool {
 	sub := r.sub
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.intakeStopped || len(sub.seeks) > 0 {
+	if sub.intakeStopped || len(sub.seeks) > 0 || len(sub.notices) > 0 {
 		return false
 	}
 	if now := sub.room(); now.Messages < room.Messages || room.Messages == 0 && now.Messages > 0 {
@@ -337,6 +342,7 @@ func (r *receiver) seek() {
 		sub.ledger.Remove(id)
 	}
 	sub.lateAcks.clear()
+	sub.wakeHandovers()
 	next := sub.ledger.Next()
 	sub.mu.Unlock()
 	r.pending, r.caughtUp = nil, false

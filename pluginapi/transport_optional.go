@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"context"
+	"time"
 )
 
 // Releaser is a [Subscription] that is notified of released deliveries. A release
@@ -60,6 +61,37 @@ type Finisher interface {
 // goroutine, and must not block.
 type Holder interface {
 	Hold(handles []any)
+}
+
+// HandoverRequester is a [Subscription] whose source moves scopes between consumers,
+// as a rebalance moves partitions. It lets the host finish its work on a scope before
+// the next consumer starts.
+//
+// SetHandoverFunc is called once, before the first Receive. Call handOver when the
+// source is about to take scopes away, from any goroutine but those of Receive and
+// Settle. The deadline of ctx is how long the source can wait; the default is one
+// minute. Later calls of Receive must return no deliveries of the scopes until they
+// have voided them.
+//
+// handOver returns nil once Settle has applied the host's last verdict for the scopes.
+// Shortly before the deadline, the host cancels the handlers that still run. Whatever
+// handOver returns, commit the acks and then void the scopes.
+type HandoverRequester interface {
+	SetHandoverFunc(handOver func(ctx context.Context, scopes []string) error)
+}
+
+// OwnershipConfirmer is a [Subscription] whose source gives a silent consumer's
+// messages to another consumer. A host that keeps key order starts a message only while
+// ownership is confirmed. After a freeze or a network partition, it therefore does not
+// run prefetched messages that another replica has already handled.
+//
+// ConfirmOwnership makes a round trip to the source. It returns how long after the
+// start of the call the subscription is sure to keep its deliveries, present and future,
+// even if the process stops. That is usually a session or heartbeat timeout. It must
+// fail if the source has taken back a delivery whose [Void] Receive has not returned
+// yet. It is called concurrently with the other methods, and has five seconds to return.
+type OwnershipConfirmer interface {
+	ConfirmOwnership(ctx context.Context) (time.Duration, error)
 }
 
 // StatsReporter is a [Subscription] with statistics for the host's health and metrics.

@@ -56,7 +56,8 @@ type ackNode struct {
 }
 
 func (c *cumulative) features() features {
-	f := features{releaser: c, stopper: c.sourceFeatures.stopper, stats: c.sourceFeatures.stats, finisher: c.sourceFeatures.finisher, checkWrapped: c.sourceFeatures.checkWrapped}
+	f := c.sourceFeatures.passedThrough()
+	f.releaser, f.finisher, f.checkWrapped = c, c.sourceFeatures.finisher, c.sourceFeatures.checkWrapped
 	if c.sourceFeatures.seeker != nil {
 		f.seeker = c
 	}

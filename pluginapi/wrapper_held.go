@@ -85,7 +85,8 @@ type held struct {
 }
 
 func (h *held) features() features {
-	f := features{deferrer: h, stopper: h.sourceFeatures.stopper, stats: h.sourceFeatures.stats, checkWrapped: h.checkWrapped}
+	f := h.sourceFeatures.passedThrough()
+	f.deferrer, f.checkWrapped = h, h.checkWrapped
 	if h.sourceFeatures.seeker != nil {
 		f.seeker = h
 	}

@@ -69,6 +69,8 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	var sub pluginapi.Subscription = stream
 	if reader.leased() {
 		sub = leasedStream{stream}
+	} else if reader.confirms {
+		sub = confirmingStream{stream}
 	}
 	switch {
 	case reader.buffer.caps.Ack == core.AckCumulative:

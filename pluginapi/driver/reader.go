@@ -27,6 +27,7 @@ type reader struct {
 	opened  chan error // gets nil at the first Poll, or else the error of the first Read
 
 	buffer   *receiveBuffer               // set by the first Poll
+	confirms bool                         // the first Read called OnConfirm
 	openedAt time.Time                    // when the first Poll began
 	current  atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
 	mu       sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
@@ -108,6 +109,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	first := r.buffer == nil
 	if first {
 		r.buffer, r.openedAt = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log), time.Now()
+		r.confirms = sub.confirm != nil
 	}
 	r.mu.Unlock()
 	r.current.Store(sub)

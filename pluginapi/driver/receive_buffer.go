@@ -42,6 +42,9 @@ type receiveBuffer struct {
 	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
 	paused bool                 // reading is paused at maxUncommitted, and that was logged
 
+	// requestHandover is the SDK's function for a handover. It is set before the first Receive.
+	requestHandover func(ctx context.Context, scopes []string) error
+
 	fetching    bool
 	found       bool            // the current fetch has called Put
 	fetchCtx    context.Context //nolint:containedctx // reused until canceled
@@ -224,6 +227,25 @@ func (buf *receiveBuffer) expire(l *lease) { buf.update(func() { buf.ledger.expi
 func (buf *receiveBuffer) revoke(scope string) {
 	buf.update(func() { buf.ledger.revoke(scope) })
 	buf.awaitSettle()
+}
+
+// handOver drops the buffered deliveries of scopes, and waits for the host to finish the others.
+func (buf *receiveBuffer) handOver(ctx context.Context, scopes []string) error {
+	buf.mu.Lock()
+	buf.next.Deliveries = slices.DeleteFunc(buf.next.Deliveries, func(d pluginapi.Delivery) bool { return slices.Contains(scopes, d.Scope) })
+	request := buf.requestHandover
+	buf.mu.Unlock()
+	if request == nil { // the host has received nothing yet
+		return nil
+	}
+	return request(ctx, scopes)
+}
+
+// hasVoids reports whether Receive has voids to return.
+func (buf *receiveBuffer) hasVoids() bool {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	return buf.ledger.hasVoids()
 }
 
 func (buf *receiveBuffer) revokeAll(returns bool) {

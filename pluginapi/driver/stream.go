@@ -49,6 +49,10 @@ func (s *stream) Stats() pluginapi.Stats {
 	return stats
 }
 
+func (s *stream) SetHandoverFunc(handOver func(ctx context.Context, scopes []string) error) {
+	s.buffer.update(func() { s.buffer.requestHandover = handOver })
+}
+
 func (s *stream) Release(handles []any) { s.buffer.release(handles) }
 
 func (s *stream) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
@@ -193,4 +197,32 @@ func (s leasedStream) AckLate(ctx context.Context, handles []any) []pluginapi.Re
 	}
 	// The SDK still holds the results of Settle, so this needs buffers of its own.
 	return (&stream{reader: s.reader}).Settle(ctx, vs)
+}
+
+// confirmingStream also confirms that the consumer still owns its deliveries.
+type confirmingStream struct{ *stream }
+
+var errReconnecting = &core.Fault{Code: core.FaultUnavailable, Message: "the subscription is reconnecting", Transient: true}
+
+func (s confirmingStream) ConfirmOwnership(ctx context.Context) (validFor time.Duration, err error) {
+	sub := s.current.Load()
+	if sub == nil || sub.confirm == nil {
+		return 0, errReconnecting
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(sub.ctx, cancel)()
+	err = callDriver(s.link.log, "OnConfirm", func() (err error) {
+		validFor, err = sub.confirm(ctx)
+		return err
+	})
+	switch {
+	case sub.ctx.Err() != nil:
+		return 0, errReconnecting
+	case err != nil:
+		return 0, toFault(err)
+	case s.buffer.hasVoids():
+		return 0, &core.Fault{Code: core.FaultConflict, Message: "the broker has taken messages back", Transient: true}
+	}
+	return validFor, nil
 }

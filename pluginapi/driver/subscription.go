@@ -41,6 +41,8 @@ type Subscription struct {
 	cancel  context.CancelCauseFunc
 	seek    func(context.Context, pluginapi.Position) error
 
+	confirm func(context.Context) (time.Duration, error)
+
 	countBacklog func(context.Context) (int, error)
 	backlog      atomic.Pointer[int] // nil while unknown
 }
@@ -106,6 +108,27 @@ func (s *Subscription) Revoke(scope string) {
 	}
 }
 
+// HandOver is like Revoke, but first lets the host finish the messages of the scopes that it has
+// started, so that their next consumer does not overtake them. Other scopes continue meanwhile.
+// Stop fetching from the scopes before the call, and commit their acks after it.
+//
+// Give ctx a deadline that leaves time for that commit. The host cancels its handlers shortly
+// before it. HandOver revokes the scopes in any case, and returns an error if the host had not
+// finished. It may be called from any goroutine, but not from fetch or Settle.
+func (s *Subscription) HandOver(ctx context.Context, scopes ...string) error {
+	if s.reader.current.Load() != s {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	err := s.reader.buffer.handOver(ctx, scopes)
+	for _, scope := range scopes {
+		s.Revoke(scope)
+	}
+	return err
+}
+
 // SourceLost voids all deliveries, and tells the host that they will not come again. Call it on
 // finding that the broker has lost the queue or group, before Fail or returning an error.
 // It may be called from any goroutine, but not from Settle.
@@ -133,6 +156,18 @@ func (s *Subscription) CaughtUp() { s.reader.buffer.markCaughtUp() }
 // become void. See [pluginapi.Seeker] for its errors.
 func (s *Subscription) OnSeek(seek func(ctx context.Context, to pluginapi.Position) error) {
 	s.seek = seek
+}
+
+// OnConfirm sets the function that asks the broker whether this consumer still owns its messages.
+// Set it if the broker gives the messages of a silent consumer to another one, so that key order
+// survives a frozen process. Call OnConfirm before Poll, in every Read. It has no effect with
+// [core.UnsettledOnTimeout].
+//
+// confirm returns how long after its start the broker would wait for a silent consumer. It must
+// fail if the broker has taken messages back that have not been revoked. It runs concurrently with
+// fetch, and must return when its context ends. See [pluginapi.OwnershipConfirmer].
+func (s *Subscription) OnConfirm(confirm func(ctx context.Context) (time.Duration, error)) {
+	s.confirm = confirm
 }
 
 // OnBacklog sets the function that asks the broker how many messages the subscription's group

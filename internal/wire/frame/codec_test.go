@@ -91,7 +91,7 @@ var (
 			Fault: faults.Draw(t, "fault"), Unrouted: rapid.Bool().Draw(t, "unrouted"), Position: values.Draw(t, "position")}
 	})
 	requests = rapid.Custom(func(t *rapid.T) *SubscribeRequest {
-		switch rapid.IntRange(0, 4).Draw(t, "part") {
+		switch rapid.IntRange(0, 5).Draw(t, "part") {
 		case 0:
 			return &SubscribeRequest{Start: &pb.SubscribeStart{Registration: &pb.Registration{Name: texts.Draw(t, "name"), Attempts: 3}}}
 		case 1:
@@ -100,12 +100,14 @@ var (
 			return &SubscribeRequest{Settle: rapid.SliceOfN(runs, 1, 20).Draw(t, "runs")}
 		case 3:
 			return &SubscribeRequest{Seek: &pb.Seek{Kind: pb.PositionKind_POSITION_KIND_EXACT, Value: values.Draw(t, "value")}}
+		case 4:
+			return &SubscribeRequest{ConfirmOwnership: true}
 		default:
 			return &SubscribeRequest{Stop: true}
 		}
 	})
 	responses = rapid.Custom(func(t *rapid.T) *SubscribeResponse {
-		switch rapid.IntRange(0, 7).Draw(t, "part") {
+		switch rapid.IntRange(0, 9).Draw(t, "part") {
 		case 0:
 			return &SubscribeResponse{Started: &pb.Started{Profiles: []*pb.Capabilities{{Ack: pb.AckMode_ACK_MODE_SINGLE, Address: texts.Draw(t, "address")}}}}
 		case 1:
@@ -120,6 +122,10 @@ var (
 			return &SubscribeResponse{CaughtUp: true}
 		case 6:
 			return &SubscribeResponse{Report: &pb.Report{Position: texts.Draw(t, "position"), Fault: genFault(faults.Draw(t, "fault"))}}
+		case 7:
+			return &SubscribeResponse{Handover: &pb.Handover{Scopes: []string{"a", ""}, Timeout: rapid.Int64().Draw(t, "timeout")}}
+		case 8:
+			return &SubscribeResponse{Ownership: &pb.Ownership{ValidFor: rapid.Int64().Draw(t, "valid"), Fault: genFault(faults.Draw(t, "fault"))}}
 		default:
 			return &SubscribeResponse{Ended: &pb.Ended{Fault: genFault(faults.Draw(t, "fault"))}}
 		}

@@ -28,6 +28,8 @@ type SubscribeRequest struct {
 	Settle []VerdictRun
 	Seek   *transportpb.Seek
 	Stop   bool
+
+	ConfirmOwnership bool
 }
 
 // Credit sets the window, the limit on unsettled deliveries. The values are absolute,
@@ -59,6 +61,8 @@ type SubscribeResponse struct {
 	CaughtUp   bool
 	Report     *transportpb.Report
 	Ended      *transportpb.Ended
+	Handover   *transportpb.Handover
+	Ownership  *transportpb.Ownership
 }
 
 // Delivery is one received message. After decoding, its byte slices point into the

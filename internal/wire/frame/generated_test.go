@@ -79,12 +79,14 @@ func genRequest(r *SubscribeRequest) *pb.SubscribeRequest {
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Seek{Seek: r.Seek}}
 	case r.Stop:
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Stop{Stop: &pb.SubscribeStop{}}}
+	case r.ConfirmOwnership:
+		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_ConfirmOwnership{ConfirmOwnership: &pb.ConfirmOwnership{}}}
 	}
 	return &pb.SubscribeRequest{}
 }
 
 func plainRequest(g *pb.SubscribeRequest) *SubscribeRequest {
-	r := &SubscribeRequest{Start: g.GetStart(), Seek: g.GetSeek(), Stop: g.GetStop() != nil}
+	r := &SubscribeRequest{Start: g.GetStart(), Seek: g.GetSeek(), Stop: g.GetStop() != nil, ConfirmOwnership: g.GetConfirmOwnership() != nil}
 	if c := g.GetCredit(); c != nil {
 		r.Credit = &Credit{Messages: c.Messages, Bytes: c.Bytes}
 	}
@@ -125,13 +127,17 @@ func genResponse(r *SubscribeResponse) *pb.SubscribeResponse {
 		return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Report{Report: r.Report}}
 	case r.Ended != nil:
 		return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ended{Ended: r.Ended}}
+	case r.Handover != nil:
+		return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Handover{Handover: r.Handover}}
+	case r.Ownership != nil:
+		return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ownership{Ownership: r.Ownership}}
 	}
 	return &pb.SubscribeResponse{}
 }
 
 func plainResponse(g *pb.SubscribeResponse) *SubscribeResponse {
 	r := &SubscribeResponse{Started: g.GetStarted(), Void: g.GetVoid(), Sought: g.GetSought(), CaughtUp: g.GetCaughtUp() != nil,
-		Report: g.GetReport(), Ended: g.GetEnded()}
+		Report: g.GetReport(), Ended: g.GetEnded(), Handover: g.GetHandover(), Ownership: g.GetOwnership()}
 	if ds := g.GetDeliveries(); ds != nil {
 		r.Deliveries = &Deliveries{}
 		for _, d := range ds.Items {

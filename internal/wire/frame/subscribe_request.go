@@ -43,6 +43,8 @@ func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Faul
 		e.controlMessage, refused = appendGenerated(e.controlMessage, 4, r.Seek, MaxWireSize)
 	case r.Stop:
 		e.controlMessage = appendLength(e.controlMessage, 5, 0)
+	case r.ConfirmOwnership:
+		e.controlMessage = appendLength(e.controlMessage, 6, 0)
 	default:
 		e.controlMessagesLeft = 0
 	}
@@ -120,7 +122,7 @@ func (d *SubscribeRequestDecoder) Decode(b []byte, r *SubscribeRequest) error {
 // decodeOneofField decodes one field of the oneof. As in protobuf, it merges with an earlier
 // value of the same field and replaces any other.
 func (d *SubscribeRequestDecoder) decodeOneofField(tag uint64, m *reader, r *SubscribeRequest) error {
-	if n := tag >> 3; n < 1 || n > 5 || tag&7 != wireBytes {
+	if n := tag >> 3; n < 1 || n > 6 || tag&7 != wireBytes {
 		return m.skip(tag)
 	}
 	b, err := m.bytes()
@@ -147,9 +149,12 @@ func (d *SubscribeRequestDecoder) decodeOneofField(tag uint64, m *reader, r *Sub
 	case 4:
 		*r = SubscribeRequest{Seek: orNew(r.Seek)}
 		return merge(b, r.Seek)
-	default:
+	case 5:
 		*r = SubscribeRequest{Stop: true}
 		return merge(b, &transportpb.SubscribeStop{})
+	default:
+		*r = SubscribeRequest{ConfirmOwnership: true}
+		return merge(b, &transportpb.ConfirmOwnership{})
 	}
 }
 

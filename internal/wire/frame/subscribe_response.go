@@ -68,6 +68,10 @@ func (r *SubscribeResponse) generatedField() (byte, proto.Message) {
 		return 7, r.Report
 	case r.Ended != nil:
 		return 8, r.Ended
+	case r.Handover != nil:
+		return 9, r.Handover
+	case r.Ownership != nil:
+		return 10, r.Ownership
 	}
 	return 0, nil
 }
@@ -159,7 +163,7 @@ func decodeSubscribeResponse(b []byte, r *SubscribeResponse) error {
 		if err != nil {
 			return err
 		}
-		if n := tag >> 3; n > 8 || tag&7 != wireBytes {
+		if n := tag >> 3; n > 10 || tag&7 != wireBytes {
 			if err := m.skip(tag); err != nil {
 				return err
 			}
@@ -211,9 +215,15 @@ func (r *SubscribeResponse) decodeOneofField(field uint64, b []byte) error {
 	case 7:
 		r.replace(SubscribeResponse{Report: orNew(r.Report)})
 		return merge(b, r.Report)
-	default:
+	case 8:
 		r.replace(SubscribeResponse{Ended: orNew(r.Ended)})
 		return merge(b, r.Ended)
+	case 9:
+		r.replace(SubscribeResponse{Handover: orNew(r.Handover)})
+		return merge(b, r.Handover)
+	default:
+		r.replace(SubscribeResponse{Ownership: orNew(r.Ownership)})
+		return merge(b, r.Ownership)
 	}
 }
 

@@ -2560,6 +2560,7 @@ type SubscribeRequest struct {
 	//	*SubscribeRequest_Settle
 	//	*SubscribeRequest_Seek
 	//	*SubscribeRequest_Stop
+	//	*SubscribeRequest_ConfirmOwnership
 	Part          isSubscribeRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2647,6 +2648,15 @@ func (x *SubscribeRequest) GetStop() *SubscribeStop {
 	return nil
 }
 
+func (x *SubscribeRequest) GetConfirmOwnership() *ConfirmOwnership {
+	if x != nil {
+		if x, ok := x.Part.(*SubscribeRequest_ConfirmOwnership); ok {
+			return x.ConfirmOwnership
+		}
+	}
+	return nil
+}
+
 type isSubscribeRequest_Part interface {
 	isSubscribeRequest_Part()
 }
@@ -2676,6 +2686,11 @@ type SubscribeRequest_Stop struct {
 	Stop *SubscribeStop `protobuf:"bytes,5,opt,name=stop,proto3,oneof"`
 }
 
+type SubscribeRequest_ConfirmOwnership struct {
+	// Asks whether the subscription still owns its deliveries.
+	ConfirmOwnership *ConfirmOwnership `protobuf:"bytes,6,opt,name=confirm_ownership,json=confirmOwnership,proto3,oneof"`
+}
+
 func (*SubscribeRequest_Start) isSubscribeRequest_Part() {}
 
 func (*SubscribeRequest_Credit) isSubscribeRequest_Part() {}
@@ -2686,13 +2701,17 @@ func (*SubscribeRequest_Seek) isSubscribeRequest_Part() {}
 
 func (*SubscribeRequest_Stop) isSubscribeRequest_Part() {}
 
+func (*SubscribeRequest_ConfirmOwnership) isSubscribeRequest_Part() {}
+
 // SubscribeStart opens a subscription.
 type SubscribeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registration, as passed to Inspect.
-	Registration  *Registration `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Registration *Registration `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
+	// The host acts on Handover. Otherwise the plugin must not send it.
+	AcceptsHandover bool `protobuf:"varint,2,opt,name=accepts_handover,json=acceptsHandover,proto3" json:"accepts_handover,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SubscribeStart) Reset() {
@@ -2730,6 +2749,13 @@ func (x *SubscribeStart) GetRegistration() *Registration {
 		return x.Registration
 	}
 	return nil
+}
+
+func (x *SubscribeStart) GetAcceptsHandover() bool {
+	if x != nil {
+		return x.AcceptsHandover
+	}
+	return false
 }
 
 // Credit sets the flow-control window for unsettled deliveries, replacing the
@@ -3036,6 +3062,45 @@ func (*SubscribeStop) Descriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
+// ConfirmOwnership asks the plugin to check with its source that no other consumer
+// has been given the subscription's deliveries. The host sends it only if Started
+// allows that, and only after the previous one was answered.
+type ConfirmOwnership struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmOwnership) Reset() {
+	*x = ConfirmOwnership{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmOwnership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmOwnership) ProtoMessage() {}
+
+func (x *ConfirmOwnership) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmOwnership.ProtoReflect.Descriptor instead.
+func (*ConfirmOwnership) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{26}
+}
+
 // SubscribeResponse is a plugin message on a subscription's stream.
 type SubscribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3051,6 +3116,8 @@ type SubscribeResponse struct {
 	//	*SubscribeResponse_CaughtUp
 	//	*SubscribeResponse_Report
 	//	*SubscribeResponse_Ended
+	//	*SubscribeResponse_Handover
+	//	*SubscribeResponse_Ownership
 	Part          isSubscribeResponse_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3058,7 +3125,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3137,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3150,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{26}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SubscribeResponse) GetPart() isSubscribeResponse_Part {
@@ -3165,6 +3232,24 @@ func (x *SubscribeResponse) GetEnded() *Ended {
 	return nil
 }
 
+func (x *SubscribeResponse) GetHandover() *Handover {
+	if x != nil {
+		if x, ok := x.Part.(*SubscribeResponse_Handover); ok {
+			return x.Handover
+		}
+	}
+	return nil
+}
+
+func (x *SubscribeResponse) GetOwnership() *Ownership {
+	if x != nil {
+		if x, ok := x.Part.(*SubscribeResponse_Ownership); ok {
+			return x.Ownership
+		}
+	}
+	return nil
+}
+
 type isSubscribeResponse_Part interface {
 	isSubscribeResponse_Part()
 }
@@ -3209,6 +3294,16 @@ type SubscribeResponse_Ended struct {
 	Ended *Ended `protobuf:"bytes,8,opt,name=ended,proto3,oneof"`
 }
 
+type SubscribeResponse_Handover struct {
+	// The source is about to take scopes away.
+	Handover *Handover `protobuf:"bytes,9,opt,name=handover,proto3,oneof"`
+}
+
+type SubscribeResponse_Ownership struct {
+	// Answers ConfirmOwnership.
+	Ownership *Ownership `protobuf:"bytes,10,opt,name=ownership,proto3,oneof"`
+}
+
 func (*SubscribeResponse_Started) isSubscribeResponse_Part() {}
 
 func (*SubscribeResponse_Deliveries) isSubscribeResponse_Part() {}
@@ -3225,18 +3320,24 @@ func (*SubscribeResponse_Report) isSubscribeResponse_Part() {}
 
 func (*SubscribeResponse_Ended) isSubscribeResponse_Part() {}
 
+func (*SubscribeResponse_Handover) isSubscribeResponse_Part() {}
+
+func (*SubscribeResponse_Ownership) isSubscribeResponse_Part() {}
+
 // Started confirms that the subscription is open.
 type Started struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The capability sets from Inspect, or narrower ones.
-	Profiles      []*Capabilities `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Profiles []*Capabilities `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`
+	// The plugin answers ConfirmOwnership.
+	ConfirmsOwnership bool `protobuf:"varint,2,opt,name=confirms_ownership,json=confirmsOwnership,proto3" json:"confirms_ownership,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Started) Reset() {
 	*x = Started{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3349,7 @@ func (x *Started) String() string {
 func (*Started) ProtoMessage() {}
 
 func (x *Started) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3362,7 @@ func (x *Started) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Started.ProtoReflect.Descriptor instead.
 func (*Started) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{27}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Started) GetProfiles() []*Capabilities {
@@ -3269,6 +3370,13 @@ func (x *Started) GetProfiles() []*Capabilities {
 		return x.Profiles
 	}
 	return nil
+}
+
+func (x *Started) GetConfirmsOwnership() bool {
+	if x != nil {
+		return x.ConfirmsOwnership
+	}
+	return false
 }
 
 // Delivery is one message received.
@@ -3304,7 +3412,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3316,7 +3424,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3329,7 +3437,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{28}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Delivery) GetId() uint64 {
@@ -3427,7 +3535,7 @@ type Deliveries struct {
 
 func (x *Deliveries) Reset() {
 	*x = Deliveries{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3439,7 +3547,7 @@ func (x *Deliveries) String() string {
 func (*Deliveries) ProtoMessage() {}
 
 func (x *Deliveries) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3452,7 +3560,7 @@ func (x *Deliveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deliveries.ProtoReflect.Descriptor instead.
 func (*Deliveries) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{29}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Deliveries) GetItems() []*Delivery {
@@ -3479,7 +3587,7 @@ type SettleResult struct {
 
 func (x *SettleResult) Reset() {
 	*x = SettleResult{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3491,7 +3599,7 @@ func (x *SettleResult) String() string {
 func (*SettleResult) ProtoMessage() {}
 
 func (x *SettleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3504,7 +3612,7 @@ func (x *SettleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResult.ProtoReflect.Descriptor instead.
 func (*SettleResult) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{30}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SettleResult) GetFirst() uint64 {
@@ -3546,7 +3654,7 @@ type Settled struct {
 
 func (x *Settled) Reset() {
 	*x = Settled{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3666,7 @@ func (x *Settled) String() string {
 func (*Settled) ProtoMessage() {}
 
 func (x *Settled) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3679,7 @@ func (x *Settled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settled.ProtoReflect.Descriptor instead.
 func (*Settled) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{31}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Settled) GetResults() []*SettleResult {
@@ -3600,7 +3708,7 @@ type Void struct {
 
 func (x *Void) Reset() {
 	*x = Void{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3720,7 @@ func (x *Void) String() string {
 func (*Void) ProtoMessage() {}
 
 func (x *Void) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3733,7 @@ func (x *Void) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Void.ProtoReflect.Descriptor instead.
 func (*Void) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{32}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Void) GetFirst() uint64 {
@@ -3663,6 +3771,121 @@ func (x *Void) GetReturns() bool {
 	return false
 }
 
+// Handover asks the host to settle or release all deliveries of some scopes. The
+// plugin lets the scopes go once it has applied those verdicts, or at the timeout,
+// and voids the deliveries that are left. Until then it delivers nothing more from
+// the scopes. Handover may follow Ended.
+type Handover struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The scopes.
+	Scopes []string `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// How long the source can wait, nanoseconds.
+	Timeout       int64 `protobuf:"varint,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Handover) Reset() {
+	*x = Handover{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Handover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Handover) ProtoMessage() {}
+
+func (x *Handover) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Handover.ProtoReflect.Descriptor instead.
+func (*Handover) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Handover) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *Handover) GetTimeout() int64 {
+	if x != nil {
+		return x.Timeout
+	}
+	return 0
+}
+
+// Ownership answers ConfirmOwnership. It follows the Void of every delivery that
+// the source has taken back, and may follow Ended.
+type Ownership struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For how long the source gives no delivery to another consumer, even if the
+	// plugin stops responding; nanoseconds since the request was sent.
+	ValidFor int64 `protobuf:"varint,1,opt,name=valid_for,json=validFor,proto3" json:"valid_for,omitempty"`
+	// Why ownership could not be confirmed; valid_for is then 0.
+	Fault         *Fault `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ownership) Reset() {
+	*x = Ownership{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ownership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ownership) ProtoMessage() {}
+
+func (x *Ownership) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
+func (*Ownership) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Ownership) GetValidFor() int64 {
+	if x != nil {
+		return x.ValidFor
+	}
+	return 0
+}
+
+func (x *Ownership) GetFault() *Fault {
+	if x != nil {
+		return x.Fault
+	}
+	return nil
+}
+
 // Sought answers Seek.
 type Sought struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3677,7 +3900,7 @@ type Sought struct {
 
 func (x *Sought) Reset() {
 	*x = Sought{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3689,7 +3912,7 @@ func (x *Sought) String() string {
 func (*Sought) ProtoMessage() {}
 
 func (x *Sought) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3702,7 +3925,7 @@ func (x *Sought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sought.ProtoReflect.Descriptor instead.
 func (*Sought) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{33}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Sought) GetNext() uint64 {
@@ -3728,7 +3951,7 @@ type CaughtUp struct {
 
 func (x *CaughtUp) Reset() {
 	*x = CaughtUp{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3963,7 @@ func (x *CaughtUp) String() string {
 func (*CaughtUp) ProtoMessage() {}
 
 func (x *CaughtUp) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3976,7 @@ func (x *CaughtUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaughtUp.ProtoReflect.Descriptor instead.
 func (*CaughtUp) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{34}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{37}
 }
 
 // Report is an error that is not tied to a delivery.
@@ -3769,7 +3992,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +4004,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +4017,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{35}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Report) GetFault() *Fault {
@@ -3822,7 +4045,7 @@ type Ended struct {
 
 func (x *Ended) Reset() {
 	*x = Ended{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4057,7 @@ func (x *Ended) String() string {
 func (*Ended) ProtoMessage() {}
 
 func (x *Ended) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4070,7 @@ func (x *Ended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ended.ProtoReflect.Descriptor instead.
 func (*Ended) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{36}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Ended) GetFault() *Fault {
@@ -3884,7 +4107,7 @@ type Outgoing struct {
 
 func (x *Outgoing) Reset() {
 	*x = Outgoing{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4119,7 @@ func (x *Outgoing) String() string {
 func (*Outgoing) ProtoMessage() {}
 
 func (x *Outgoing) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4132,7 @@ func (x *Outgoing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outgoing.ProtoReflect.Descriptor instead.
 func (*Outgoing) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{37}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Outgoing) GetId() uint64 {
@@ -3987,7 +4210,7 @@ type PublishRequest struct {
 
 func (x *PublishRequest) Reset() {
 	*x = PublishRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4222,7 @@ func (x *PublishRequest) String() string {
 func (*PublishRequest) ProtoMessage() {}
 
 func (x *PublishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4235,7 @@ func (x *PublishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRequest.ProtoReflect.Descriptor instead.
 func (*PublishRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{38}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PublishRequest) GetItems() []*Outgoing {
@@ -4041,7 +4264,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4276,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4289,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{39}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Receipt) GetId() uint64 {
@@ -4115,7 +4338,7 @@ type PublishResponse struct {
 
 func (x *PublishResponse) Reset() {
 	*x = PublishResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4127,7 +4350,7 @@ func (x *PublishResponse) String() string {
 func (*PublishResponse) ProtoMessage() {}
 
 func (x *PublishResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4140,7 +4363,7 @@ func (x *PublishResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishResponse.ProtoReflect.Descriptor instead.
 func (*PublishResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{40}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PublishResponse) GetReceipts() []*Receipt {
@@ -4163,7 +4386,7 @@ type RequestRequest struct {
 
 func (x *RequestRequest) Reset() {
 	*x = RequestRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4398,7 @@ func (x *RequestRequest) String() string {
 func (*RequestRequest) ProtoMessage() {}
 
 func (x *RequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4411,7 @@ func (x *RequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestRequest.ProtoReflect.Descriptor instead.
 func (*RequestRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{41}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RequestRequest) GetOutgoing() *Outgoing {
@@ -4216,7 +4439,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4451,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4464,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{42}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RequestResponse) GetReply() *Message {
@@ -4262,7 +4485,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4274,7 +4497,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4287,7 +4510,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{43}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CloseRequest) GetLimit() int64 {
@@ -4310,7 +4533,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4545,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4558,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{44}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CloseResponse) GetResume() []byte {
@@ -4368,7 +4591,7 @@ type SuperviseRequest struct {
 
 func (x *SuperviseRequest) Reset() {
 	*x = SuperviseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4603,7 @@ func (x *SuperviseRequest) String() string {
 func (*SuperviseRequest) ProtoMessage() {}
 
 func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4616,7 @@ func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseRequest.ProtoReflect.Descriptor instead.
 func (*SuperviseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{45}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SuperviseRequest) GetPart() isSuperviseRequest_Part {
@@ -4452,7 +4675,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4687,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4700,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LinkState) GetUp() bool {
@@ -4513,7 +4736,7 @@ type SuperviseResponse struct {
 
 func (x *SuperviseResponse) Reset() {
 	*x = SuperviseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +4748,7 @@ func (x *SuperviseResponse) String() string {
 func (*SuperviseResponse) ProtoMessage() {}
 
 func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +4761,7 @@ func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseResponse.ProtoReflect.Descriptor instead.
 func (*SuperviseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SuperviseResponse) GetPart() isSuperviseResponse_Part {
@@ -4648,7 +4871,7 @@ type SubscriptionStats struct {
 
 func (x *SubscriptionStats) Reset() {
 	*x = SubscriptionStats{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4883,7 @@ func (x *SubscriptionStats) String() string {
 func (*SubscriptionStats) ProtoMessage() {}
 
 func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4896,7 @@ func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
 func (*SubscriptionStats) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SubscriptionStats) GetRegistration() uint32 {
@@ -4838,16 +5061,18 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\"G\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
-	"\taddresses\x18\x02 \x03(\tR\taddresses\"\xbf\x02\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
 	"\x06settle\x18\x03 \x01(\v2\x1e.longshore.transport.v1.SettleH\x00R\x06settle\x122\n" +
 	"\x04seek\x18\x04 \x01(\v2\x1c.longshore.transport.v1.SeekH\x00R\x04seek\x12;\n" +
-	"\x04stop\x18\x05 \x01(\v2%.longshore.transport.v1.SubscribeStopH\x00R\x04stopB\x06\n" +
-	"\x04part\"Z\n" +
+	"\x04stop\x18\x05 \x01(\v2%.longshore.transport.v1.SubscribeStopH\x00R\x04stop\x12W\n" +
+	"\x11confirm_ownership\x18\x06 \x01(\v2(.longshore.transport.v1.ConfirmOwnershipH\x00R\x10confirmOwnershipB\x06\n" +
+	"\x04part\"\x85\x01\n" +
 	"\x0eSubscribeStart\x12H\n" +
-	"\fregistration\x18\x01 \x01(\v2$.longshore.transport.v1.RegistrationR\fregistration\":\n" +
+	"\fregistration\x18\x01 \x01(\v2$.longshore.transport.v1.RegistrationR\fregistration\x12)\n" +
+	"\x10accepts_handover\x18\x02 \x01(\bR\x0facceptsHandover\":\n" +
 	"\x06Credit\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x04R\bmessages\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xd4\x01\n" +
@@ -4867,7 +5092,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2$.longshore.transport.v1.PositionKindR\x04kind\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\"\x0f\n" +
-	"\rSubscribeStop\"\xfb\x03\n" +
+	"\rSubscribeStop\"\x12\n" +
+	"\x10ConfirmOwnership\"\xfe\x04\n" +
 	"\x11SubscribeResponse\x12;\n" +
 	"\astarted\x18\x01 \x01(\v2\x1f.longshore.transport.v1.StartedH\x00R\astarted\x12D\n" +
 	"\n" +
@@ -4878,10 +5104,14 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06sought\x18\x05 \x01(\v2\x1e.longshore.transport.v1.SoughtH\x00R\x06sought\x12?\n" +
 	"\tcaught_up\x18\x06 \x01(\v2 .longshore.transport.v1.CaughtUpH\x00R\bcaughtUp\x128\n" +
 	"\x06report\x18\a \x01(\v2\x1e.longshore.transport.v1.ReportH\x00R\x06report\x125\n" +
-	"\x05ended\x18\b \x01(\v2\x1d.longshore.transport.v1.EndedH\x00R\x05endedB\x06\n" +
-	"\x04part\"K\n" +
+	"\x05ended\x18\b \x01(\v2\x1d.longshore.transport.v1.EndedH\x00R\x05ended\x12>\n" +
+	"\bhandover\x18\t \x01(\v2 .longshore.transport.v1.HandoverH\x00R\bhandover\x12A\n" +
+	"\townership\x18\n" +
+	" \x01(\v2!.longshore.transport.v1.OwnershipH\x00R\townershipB\x06\n" +
+	"\x04part\"z\n" +
 	"\aStarted\x12@\n" +
-	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\"\xfe\x02\n" +
+	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12-\n" +
+	"\x12confirms_ownership\x18\x02 \x01(\bR\x11confirmsOwnership\"\xfe\x02\n" +
 	"\bDelivery\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
@@ -4911,7 +5141,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05scope\x18\x03 \x01(\tR\x05scope\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x18\n" +
-	"\areturns\x18\x05 \x01(\bR\areturns\"Q\n" +
+	"\areturns\x18\x05 \x01(\bR\areturns\"<\n" +
+	"\bHandover\x12\x16\n" +
+	"\x06scopes\x18\x01 \x03(\tR\x06scopes\x12\x18\n" +
+	"\atimeout\x18\x02 \x01(\x03R\atimeout\"]\n" +
+	"\tOwnership\x12\x1b\n" +
+	"\tvalid_for\x18\x01 \x01(\x03R\bvalidFor\x123\n" +
+	"\x05fault\x18\x02 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"Q\n" +
 	"\x06Sought\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x04R\x04next\x123\n" +
 	"\x05fault\x18\x02 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"\n" +
@@ -5085,7 +5321,7 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(AckMode)(0),               // 0: longshore.transport.v1.AckMode
 	(RequeueMode)(0),           // 1: longshore.transport.v1.RequeueMode
@@ -5129,29 +5365,32 @@ var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(*Settle)(nil),             // 39: longshore.transport.v1.Settle
 	(*Seek)(nil),               // 40: longshore.transport.v1.Seek
 	(*SubscribeStop)(nil),      // 41: longshore.transport.v1.SubscribeStop
-	(*SubscribeResponse)(nil),  // 42: longshore.transport.v1.SubscribeResponse
-	(*Started)(nil),            // 43: longshore.transport.v1.Started
-	(*Delivery)(nil),           // 44: longshore.transport.v1.Delivery
-	(*Deliveries)(nil),         // 45: longshore.transport.v1.Deliveries
-	(*SettleResult)(nil),       // 46: longshore.transport.v1.SettleResult
-	(*Settled)(nil),            // 47: longshore.transport.v1.Settled
-	(*Void)(nil),               // 48: longshore.transport.v1.Void
-	(*Sought)(nil),             // 49: longshore.transport.v1.Sought
-	(*CaughtUp)(nil),           // 50: longshore.transport.v1.CaughtUp
-	(*Report)(nil),             // 51: longshore.transport.v1.Report
-	(*Ended)(nil),              // 52: longshore.transport.v1.Ended
-	(*Outgoing)(nil),           // 53: longshore.transport.v1.Outgoing
-	(*PublishRequest)(nil),     // 54: longshore.transport.v1.PublishRequest
-	(*Receipt)(nil),            // 55: longshore.transport.v1.Receipt
-	(*PublishResponse)(nil),    // 56: longshore.transport.v1.PublishResponse
-	(*RequestRequest)(nil),     // 57: longshore.transport.v1.RequestRequest
-	(*RequestResponse)(nil),    // 58: longshore.transport.v1.RequestResponse
-	(*CloseRequest)(nil),       // 59: longshore.transport.v1.CloseRequest
-	(*CloseResponse)(nil),      // 60: longshore.transport.v1.CloseResponse
-	(*SuperviseRequest)(nil),   // 61: longshore.transport.v1.SuperviseRequest
-	(*LinkState)(nil),          // 62: longshore.transport.v1.LinkState
-	(*SuperviseResponse)(nil),  // 63: longshore.transport.v1.SuperviseResponse
-	(*SubscriptionStats)(nil),  // 64: longshore.transport.v1.SubscriptionStats
+	(*ConfirmOwnership)(nil),   // 42: longshore.transport.v1.ConfirmOwnership
+	(*SubscribeResponse)(nil),  // 43: longshore.transport.v1.SubscribeResponse
+	(*Started)(nil),            // 44: longshore.transport.v1.Started
+	(*Delivery)(nil),           // 45: longshore.transport.v1.Delivery
+	(*Deliveries)(nil),         // 46: longshore.transport.v1.Deliveries
+	(*SettleResult)(nil),       // 47: longshore.transport.v1.SettleResult
+	(*Settled)(nil),            // 48: longshore.transport.v1.Settled
+	(*Void)(nil),               // 49: longshore.transport.v1.Void
+	(*Handover)(nil),           // 50: longshore.transport.v1.Handover
+	(*Ownership)(nil),          // 51: longshore.transport.v1.Ownership
+	(*Sought)(nil),             // 52: longshore.transport.v1.Sought
+	(*CaughtUp)(nil),           // 53: longshore.transport.v1.CaughtUp
+	(*Report)(nil),             // 54: longshore.transport.v1.Report
+	(*Ended)(nil),              // 55: longshore.transport.v1.Ended
+	(*Outgoing)(nil),           // 56: longshore.transport.v1.Outgoing
+	(*PublishRequest)(nil),     // 57: longshore.transport.v1.PublishRequest
+	(*Receipt)(nil),            // 58: longshore.transport.v1.Receipt
+	(*PublishResponse)(nil),    // 59: longshore.transport.v1.PublishResponse
+	(*RequestRequest)(nil),     // 60: longshore.transport.v1.RequestRequest
+	(*RequestResponse)(nil),    // 61: longshore.transport.v1.RequestResponse
+	(*CloseRequest)(nil),       // 62: longshore.transport.v1.CloseRequest
+	(*CloseResponse)(nil),      // 63: longshore.transport.v1.CloseResponse
+	(*SuperviseRequest)(nil),   // 64: longshore.transport.v1.SuperviseRequest
+	(*LinkState)(nil),          // 65: longshore.transport.v1.LinkState
+	(*SuperviseResponse)(nil),  // 66: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),  // 67: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
@@ -5188,61 +5427,65 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	39, // 31: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
 	40, // 32: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
 	41, // 33: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
-	27, // 34: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
-	12, // 35: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
-	38, // 36: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
-	13, // 37: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
-	43, // 38: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
-	45, // 39: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
-	47, // 40: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
-	48, // 41: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
-	49, // 42: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
-	50, // 43: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
-	51, // 44: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
-	52, // 45: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
-	18, // 46: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
-	16, // 47: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
-	21, // 48: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
-	44, // 49: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
-	14, // 50: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
-	21, // 51: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
-	46, // 52: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
-	21, // 53: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
-	21, // 54: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
-	21, // 55: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
-	16, // 56: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
-	11, // 57: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
-	53, // 58: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
-	15, // 59: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
-	21, // 60: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
-	55, // 61: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
-	53, // 62: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
-	17, // 63: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	62, // 64: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	64, // 65: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 66: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	24, // 67: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	29, // 68: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	33, // 69: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	35, // 70: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	54, // 71: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	57, // 72: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	59, // 73: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	61, // 74: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 75: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	25, // 76: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	32, // 77: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	34, // 78: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	42, // 79: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	56, // 80: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	58, // 81: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	60, // 82: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	63, // 83: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	75, // [75:84] is the sub-list for method output_type
-	66, // [66:75] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	42, // 34: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
+	27, // 35: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
+	12, // 36: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
+	38, // 37: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
+	13, // 38: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
+	44, // 39: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
+	46, // 40: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
+	48, // 41: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
+	49, // 42: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
+	52, // 43: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
+	53, // 44: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
+	54, // 45: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
+	55, // 46: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
+	50, // 47: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
+	51, // 48: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
+	18, // 49: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
+	16, // 50: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
+	21, // 51: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
+	45, // 52: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
+	14, // 53: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
+	21, // 54: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
+	47, // 55: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
+	21, // 56: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
+	21, // 57: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
+	21, // 58: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
+	21, // 59: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
+	16, // 60: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
+	11, // 61: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
+	56, // 62: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
+	15, // 63: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
+	21, // 64: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
+	58, // 65: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
+	56, // 66: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
+	17, // 67: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
+	65, // 68: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	67, // 69: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 70: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	24, // 71: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	29, // 72: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	33, // 73: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	35, // 74: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	57, // 75: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	60, // 76: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	62, // 77: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	64, // 78: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 79: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	25, // 80: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	32, // 81: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	34, // 82: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	43, // 83: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	59, // 84: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	61, // 85: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	63, // 86: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	66, // 87: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	79, // [79:88] is the sub-list for method output_type
+	70, // [70:79] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -5256,8 +5499,9 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeRequest_Settle)(nil),
 		(*SubscribeRequest_Seek)(nil),
 		(*SubscribeRequest_Stop)(nil),
+		(*SubscribeRequest_ConfirmOwnership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[26].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[27].OneofWrappers = []any{
 		(*SubscribeResponse_Started)(nil),
 		(*SubscribeResponse_Deliveries)(nil),
 		(*SubscribeResponse_Settled)(nil),
@@ -5266,26 +5510,28 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeResponse_CaughtUp)(nil),
 		(*SubscribeResponse_Report)(nil),
 		(*SubscribeResponse_Ended)(nil),
+		(*SubscribeResponse_Handover)(nil),
+		(*SubscribeResponse_Ownership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[45].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[48].OneofWrappers = []any{
 		(*SuperviseRequest_Beat)(nil),
 		(*SuperviseRequest_LogLevel)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[47].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[50].OneofWrappers = []any{
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[48].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[51].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   49,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
