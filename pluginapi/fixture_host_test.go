@@ -109,6 +109,9 @@ type stream struct {
 	ended    []*transportpb.Ended
 	err      error // after io.EOF: io.EOF
 	changed  chan struct{}
+
+	handovers  []*transportpb.Handover
+	ownerships []*transportpb.Ownership
 }
 
 // subscribe opens a subscription and waits for Started.
@@ -122,13 +125,19 @@ func (b *testHost) subscribe(name string) *stream {
 // open opens a subscription.
 func (b *testHost) open(r *transportpb.Registration) *stream {
 	b.tb.Helper()
+	return b.start(&transportpb.SubscribeStart{Registration: r})
+}
+
+// start opens a subscription with the given first message.
+func (b *testHost) start(start *transportpb.SubscribeStart) *stream {
+	b.tb.Helper()
 	ctx, cancel := context.WithCancel(b.ctx)
 	s, err := b.link.Subscribe(ctx)
 	if err != nil {
 		b.tb.Fatalf("Subscribe: %v", err)
 	}
 	st := &stream{tb: b.tb, s: s, cancel: cancel, changed: make(chan struct{}, 1)}
-	st.send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r}})
+	st.send(&frame.SubscribeRequest{Start: start})
 	done := make(chan struct{})
 	go func() { defer close(done); st.read() }()
 	b.tb.Cleanup(func() { cancel(); <-done })
@@ -171,6 +180,12 @@ func (st *stream) read() {
 		case r.Ended != nil:
 			st.ended = append(st.ended, r.Ended)
 			st.order = append(st.order, "ended")
+		case r.Handover != nil:
+			st.handovers = append(st.handovers, r.Handover)
+			st.order = append(st.order, "handover")
+		case r.Ownership != nil:
+			st.ownerships = append(st.ownerships, r.Ownership)
+			st.order = append(st.order, "ownership")
 		}
 		st.mu.Unlock()
 		select {

@@ -84,7 +84,7 @@ type subscription struct {
 	totalRunsApplied uint64             // number of verdict runs applied so far
 	settling         bool               // the settler is applying verdicts
 	lateAcks         lateAckTable
-	notices          []notice      // wait for the receiver to send them
+	notices          []*notice     // wait for the receiver to send them
 	ledgerChanged    chan struct{} // closed when deliveries may have been settled; nil unless a handover waits
 
 	wakeReceiver  chan struct{}

@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -26,14 +27,14 @@ const (
 // notice is a message for the host that must follow the result of the running Receive.
 // The receiver therefore sends it.
 type notice struct {
-	response frame.SubscribeResponse
-	withdraw []string // scopes whose buffered deliveries must not follow it
-	sent     chan struct{}
+	send func() // runs on the receiver's goroutine
+	sent chan struct{}
 }
 
-// notify has the receiver send n, and waits for that.
-func (sub *subscription) notify(ctx context.Context, n notice) error {
-	n.sent = make(chan struct{})
+// notify has the receiver call send, and waits for that. If ctx ends first, it cancels
+// the notice, because a late handover could hit the deliveries of a later assignment.
+func (sub *subscription) notify(ctx context.Context, send func()) error {
+	n := &notice{send: send, sent: make(chan struct{})}
 	sub.mu.Lock()
 	sub.notices = append(sub.notices, n)
 	if sub.cancelReceive != nil {
@@ -45,26 +46,31 @@ func (sub *subscription) notify(ctx context.Context, n notice) error {
 	case <-n.sent:
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	sub.notices = slices.DeleteFunc(sub.notices, func(other *notice) bool { return other == n })
+	return ctx.Err()
 }
 
-// sendNotice sends the oldest notice.
-func (r *receiver) sendNotice() {
+// sendNotices sends the queued notices, oldest first.
+func (r *receiver) sendNotices() {
 	sub := r.sub
 	sub.mu.Lock()
-	n := sub.notices[0]
-	sub.notices = sub.notices[1:]
+	notices := sub.notices
+	sub.notices = nil
 	sub.mu.Unlock()
-	r.pending = slices.DeleteFunc(r.pending, func(d Delivery) bool { return slices.Contains(n.withdraw, d.Scope) })
-	if n.response.Handover == nil || sub.acceptsHandover {
-		sub.sendOrFail(&n.response)
+	for _, n := range notices {
+		n.send()
+		close(n.sent)
 	}
-	close(n.sent)
 }
 
 // handOver is the function that a [HandoverRequester] calls.
 func (sub *subscription) handOver(ctx context.Context, scopes []string) error {
+	if len(scopes) == 0 {
+		return nil
+	}
 	timeout := defaultHandoverTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
@@ -77,30 +83,48 @@ func (sub *subscription) handOver(ctx context.Context, scopes []string) error {
 	defer context.AfterFunc(sub.ctx, cancel)()
 
 	scopes = slices.Clone(scopes)
-	handover := &transportpb.Handover{Timeout: int64(timeout)}
-	for _, scope := range scopes {
-		handover.Scopes = append(handover.Scopes, convert.ValidUTF8(scope))
-	}
-	if err := sub.notify(ctx, notice{response: frame.SubscribeResponse{Handover: handover}, withdraw: scopes}); err != nil {
+	var ids []uint64
+	if err := sub.notify(ctx, func() { ids = sub.receiver.beginHandover(ctx, scopes) }); err != nil {
 		return err
 	}
-	for changed := sub.watchScopes(scopes); changed != nil; changed = sub.watchScopes(scopes) {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
+	for _, id := range ids {
+		for changed := sub.watchDelivery(id); changed != nil; changed = sub.watchDelivery(id) {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
 		}
 	}
 	return nil
 }
 
-// watchScopes returns nil if the scopes have no unsettled deliveries. Otherwise it
-// returns a channel that is closed when that may have changed.
-func (sub *subscription) watchScopes(scopes []string) <-chan struct{} {
+// beginHandover drops the buffered deliveries of scopes and tells the host of the
+// handover. It returns the ids of the scopes' unsettled deliveries. ctx has a deadline.
+func (r *receiver) beginHandover(ctx context.Context, scopes []string) []uint64 {
+	sub := r.sub
+	r.pending = slices.DeleteFunc(r.pending, func(d Delivery) bool { return slices.Contains(scopes, d.Scope) })
+	deadline, _ := ctx.Deadline()
+	if left := time.Until(deadline); sub.acceptsHandover && left > 0 {
+		handover := &transportpb.Handover{Timeout: int64(left)}
+		for _, scope := range scopes {
+			handover.Scopes = append(handover.Scopes, convert.ValidUTF8(scope))
+		}
+		sub.sendOrFail(&frame.SubscribeResponse{Handover: handover})
+	}
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	inScopes := func(id uint64) bool { return slices.Contains(scopes, sub.ledger.Find(id).Scope) }
-	if !slices.ContainsFunc(sub.ledger.AppendAll(nil), inScopes) {
+	return slices.DeleteFunc(sub.ledger.AppendAll(nil), func(id uint64) bool {
+		return !slices.Contains(scopes, sub.ledger.Find(id).Scope)
+	})
+}
+
+// watchDelivery returns nil if the host has finished with a delivery. Otherwise it
+// returns a channel that is closed when that may have changed.
+func (sub *subscription) watchDelivery(id uint64) <-chan struct{} {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if e := sub.ledger.Find(id); e == nil || e.Deferred { // a deferred requeue only waits for its delay
 		return nil
 	}
 	if sub.ledgerChanged == nil {
@@ -109,7 +133,7 @@ func (sub *subscription) watchScopes(scopes []string) <-chan struct{} {
 	return sub.ledgerChanged
 }
 
-// wakeHandovers makes the waiting handovers check their scopes. The caller holds sub.mu.
+// wakeHandovers makes the waiting handovers check their deliveries. The caller holds sub.mu.
 func (sub *subscription) wakeHandovers() {
 	if sub.ledgerChanged != nil {
 		close(sub.ledgerChanged)
@@ -126,7 +150,8 @@ func (sub *subscription) runConfirmer() {
 		case <-sub.ctx.Done():
 			return
 		}
-		if sub.notify(sub.ctx, notice{response: frame.SubscribeResponse{Ownership: sub.confirmOwnership()}}) != nil {
+		answer := &frame.SubscribeResponse{Ownership: sub.confirmOwnership()}
+		if sub.notify(sub.ctx, func() { sub.sendOrFail(answer) }) != nil {
 			return
 		}
 	}
@@ -140,8 +165,11 @@ func (sub *subscription) confirmOwnership() *transportpb.Ownership {
 		err      error
 	)
 	f := guard.Transport(sub.log, "ConfirmOwnership", func() { validFor, err = sub.features.confirmer.ConfirmOwnership(ctx) })
-	if err != nil {
+	switch {
+	case err != nil:
 		f = toFault("confirm ownership", err)
+	case f == nil && validFor <= 0:
+		f = contractFault(sub.label, "ownership", fmt.Sprintf("is confirmed for %v", validFor), "return a positive duration or an error")
 	}
 	if f != nil {
 		return &transportpb.Ownership{Fault: convert.FromFault(truncateFault(f))}

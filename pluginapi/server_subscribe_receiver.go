@@ -90,7 +90,7 @@ func (r *receiver) run() {
 		case stepSeek:
 			r.seek()
 		case stepNotice:
-			r.sendNotice()
+			r.sendNotices()
 		case stepSendPending:
 			r.sendPending()
 		case stepCaughtUp:

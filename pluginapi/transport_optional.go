@@ -65,7 +65,8 @@ type Holder interface {
 
 // HandoverRequester is a [Subscription] whose source moves scopes between consumers,
 // as a rebalance moves partitions. It lets the host finish its work on a scope before
-// the next consumer starts.
+// the next consumer starts. The host releases the deliveries that it will not start, so
+// use it only if the source redelivers them.
 //
 // SetHandoverFunc is called once, before the first Receive. Call handOver when the
 // source is about to take scopes away, from any goroutine but those of Receive and
@@ -75,7 +76,8 @@ type Holder interface {
 //
 // handOver returns nil once Settle has applied the host's last verdict for the scopes.
 // Shortly before the deadline, the host cancels the handlers that still run. Whatever
-// handOver returns, commit the acks and then void the scopes.
+// handOver returns, commit the acks and then void the scopes. With a host that is too old
+// to know handovers, handOver waits for at most a second.
 type HandoverRequester interface {
 	SetHandoverFunc(handOver func(ctx context.Context, scopes []string) error)
 }
@@ -87,9 +89,10 @@ type HandoverRequester interface {
 //
 // ConfirmOwnership makes a round trip to the source. It returns how long after the
 // start of the call the subscription is sure to keep its deliveries, present and future,
-// even if the process stops. That is usually a session or heartbeat timeout. It must
-// fail if the source has taken back a delivery whose [Void] Receive has not returned
-// yet. It is called concurrently with the other methods, and has five seconds to return.
+// even if the process stops. That is usually a session or heartbeat timeout. A handover
+// may end that time early. ConfirmOwnership must fail if the source has taken back a
+// delivery and Receive has not returned its [Void] yet. It is called concurrently with
+// the other methods, and has five seconds to return.
 type OwnershipConfirmer interface {
 	ConfirmOwnership(ctx context.Context) (time.Duration, error)
 }

@@ -51,6 +51,8 @@ type broker struct {
 	maxHold                              time.Duration // if set, Read narrows the lease to it
 	onCancel                             fetch         // runs when a fetch is canceled
 
+	confirm func(context.Context) (time.Duration, error) // for OnConfirm
+
 	mu       sync.Mutex
 	calls    []string
 	reading  *driver.Subscription
@@ -64,8 +66,13 @@ type fetch func(*driver.Subscription) error
 
 // run calls test in a synctest bubble, with a connected endpoint and one open subscription.
 func run(t *testing.T, caps core.Capabilities, test func(*testing.T, *broker)) {
+	runConfirming(t, caps, nil, test)
+}
+
+// runConfirming is like run, and passes confirm to OnConfirm.
+func runConfirming(t *testing.T, caps core.Capabilities, confirm func(context.Context) (time.Duration, error), test func(*testing.T, *broker)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &broker{t: t, fetches: make(chan fetch, 10), handles: map[string]any{}}
+		b := &broker{t: t, fetches: make(chan fetch, 10), handles: map[string]any{}, confirm: confirm}
 		d := driver.Driver[struct{}]{
 			Name: "test", Capabilities: caps, Publishing: core.Publishing{Headers: core.HeadersNativeText},
 			Dial: func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) {
@@ -137,6 +144,7 @@ func (b *broker) Read(_ context.Context, sub *driver.Subscription) error {
 	}
 	b.mu.Unlock()
 	defer b.record("read ends")
+	sub.OnConfirm(b.confirm)
 	sub.OnSeek(func(context.Context, pluginapi.Position) error { b.record("seek"); return nil })
 	err := sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
 		select {

@@ -112,6 +112,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 		r.confirms = sub.confirm != nil
 	}
 	r.mu.Unlock()
+	r.buffer.update(func() { clear(r.buffer.leaving) }) // the previous Read may have ended during a handover
 	r.current.Store(sub)
 	if first {
 		r.opened <- nil

@@ -44,6 +44,7 @@ type receiveBuffer struct {
 
 	// requestHandover is the SDK's function for a handover. It is set before the first Receive.
 	requestHandover func(ctx context.Context, scopes []string) error
+	leaving         map[string]bool // the scopes that the current Read is handing over
 
 	fetching    bool
 	found       bool            // the current fetch has called Put
@@ -54,6 +55,7 @@ type receiveBuffer struct {
 func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slog.Logger) *receiveBuffer {
 	buf := &receiveBuffer{caps: caps, log: log.With("subscription", r.Name), toReceive: make(chan struct{}, 1), toPoll: make(chan struct{}, 1)}
 	buf.ledger = newLedger(caps, buf.expire)
+	buf.leaving = make(map[string]bool)
 	if caps.Ack == core.AckCumulative {
 		buf.maxUncommitted = max(minUncommitted, uncommittedWindows*r.MaxWindow)
 	}
@@ -210,6 +212,7 @@ func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
 			buf.memory = buf.next.Deliveries[:0]
 		}
 		buf.ledger.add(buf.next.Deliveries[first:])
+		buf.dropLeaving()
 		buf.found, buf.next.CaughtUp, buf.demand = true, false, pluginapi.Room{}
 	})
 }
@@ -225,20 +228,41 @@ func (buf *receiveBuffer) end(err error) { buf.update(func() { buf.err = err }) 
 func (buf *receiveBuffer) expire(l *lease) { buf.update(func() { buf.ledger.expire(l) }) }
 
 func (buf *receiveBuffer) revoke(scope string) {
-	buf.update(func() { buf.ledger.revoke(scope) })
+	buf.update(func() {
+		buf.ledger.revoke(scope)
+		delete(buf.leaving, scope)
+	})
 	buf.awaitSettle()
 }
 
-// handOver drops the buffered deliveries of scopes, and waits for the host to finish the others.
-func (buf *receiveBuffer) handOver(ctx context.Context, scopes []string) error {
+// handOver withholds the buffered and future deliveries of scopes until they are revoked, and
+// waits for the host to finish the others.
+func (buf *receiveBuffer) handOver(ctx context.Context, sub *Subscription, scopes []string) error {
+	if buf.caps.Unsettled == core.UnsettledLost { // no other consumer would get the messages that the host skips
+		return nil
+	}
 	buf.mu.Lock()
-	buf.next.Deliveries = slices.DeleteFunc(buf.next.Deliveries, func(d pluginapi.Delivery) bool { return slices.Contains(scopes, d.Scope) })
+	if err := sub.ctx.Err(); err != nil { // the scopes may belong to the next Read by now
+		buf.mu.Unlock()
+		return err
+	}
+	for _, scope := range scopes {
+		buf.leaving[scope] = true
+	}
+	buf.dropLeaving()
 	request := buf.requestHandover
 	buf.mu.Unlock()
 	if request == nil { // the host has received nothing yet
 		return nil
 	}
 	return request(ctx, scopes)
+}
+
+// dropLeaving drops the buffered deliveries of scopes that are being handed over. buf.mu is held.
+func (buf *receiveBuffer) dropLeaving() {
+	if len(buf.leaving) > 0 {
+		buf.next.Deliveries = slices.DeleteFunc(buf.next.Deliveries, func(d pluginapi.Delivery) bool { return buf.leaving[d.Scope] })
+	}
 }
 
 // hasVoids reports whether Receive has voids to return.

@@ -110,7 +110,8 @@ func (s *Subscription) Revoke(scope string) {
 
 // HandOver is like Revoke, but first lets the host finish the messages of the scopes that it has
 // started, so that their next consumer does not overtake them. Other scopes continue meanwhile.
-// Stop fetching from the scopes before the call, and commit their acks after it.
+// Stop fetching from the scopes before the call, and commit their acks after it. Put drops their
+// messages during the call. With [core.UnsettledLost], HandOver only revokes.
 //
 // Give ctx a deadline that leaves time for that commit. The host cancels its handlers shortly
 // before it. HandOver revokes the scopes in any case, and returns an error if the host had not
@@ -122,7 +123,7 @@ func (s *Subscription) HandOver(ctx context.Context, scopes ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	err := s.reader.buffer.handOver(ctx, scopes)
+	err := s.reader.buffer.handOver(ctx, s, scopes)
 	for _, scope := range scopes {
 		s.Revoke(scope)
 	}
