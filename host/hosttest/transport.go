@@ -38,12 +38,7 @@ func (t *fakeTransport) Describe() pluginapi.Spec {
 
 // Configure ignores the endpoint's settings and uses the broker's.
 func (t *fakeTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	o, err := pluginapi.EncodeOptions(t.broker.settings(t.source))
-	if err != nil {
-		return nil, err
-	}
-	s.Options = o
-	return t.memory.Configure(s)
+	return t.memory.ConfigureWith(t.broker.settings(t.source), s)
 }
 
 // Began implements process.GenerationObserver.

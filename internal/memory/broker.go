@@ -33,6 +33,7 @@ type Broker struct {
 	queueNames []string // in order of creation
 	peers      []*peer
 	consumers  []*consumer
+	groups     map[string]*group // by subscription name
 	pauses     []*Pause
 	denials    []*denial
 	subscribed map[string]bool // names of all subscriptions ever opened
@@ -47,6 +48,7 @@ type Broker struct {
 	catchUpAll      bool                                  // set by CatchUpAll
 	keepVerdicts    bool                                  // set by KeepVerdicts
 	match           func(subscription, queue string) bool // set by Match; nil means Matches
+	groupWatcher    func(GroupChange)                     // set by WatchGroups
 	totalLimit      uint64                                // set by Limit; 0 means unlimited
 	redeliveryLimit uint64                                // set by LimitRedeliveries; 0 means unlimited
 	limitReached    bool                                  // either limit has been reached
@@ -72,6 +74,7 @@ type Broker struct {
 func New() *Broker {
 	return &Broker{
 		queues:     map[string]*queue{},
+		groups:     map[string]*group{},
 		subscribed: map[string]bool{},
 		responders: map[string]func(Message) Message{},
 		inboxes:    map[string]inbox{},

@@ -27,6 +27,7 @@ type consumer struct {
 	name          string // a queue, or a pattern that ends with *
 	profiles      []core.Capabilities
 	wantsIdentity bool
+	membership    *membership // nil unless the subscription has a group
 
 	// The messages and bytes delivered so far, and the limits that the plugin's credit
 	// puts on those totals.
@@ -115,10 +116,15 @@ func (b *Broker) subscribe(p *peer, f *wire.Frame) *core.Fault {
 		return newFault(core.FaultConflict, false, "subscribe to %q: the subscription ID is already in use", f.Name)
 	}
 	b.subscribed[f.Name] = true
-	b.consumers = append(b.consumers, &consumer{
+	c := &consumer{
 		peer: p, subID: f.Sub, name: f.Name, profiles: f.Profiles, wantsIdentity: f.Flag,
 		unsettled: map[uint64]*record{}, unreleased: map[uint64]*record{},
-	})
+	}
+	b.consumers = append(b.consumers, c)
+	if f.Num > 0 {
+		c.membership = &membership{group: b.group(f.Name), timeout: time.Duration(f.Num)}
+		b.join(c)
+	}
 	b.notify()
 	return nil
 }
@@ -146,6 +152,7 @@ func (b *Broker) unsubscribe(p *peer, f *wire.Frame) {
 		}
 	}
 	b.detach(c)
+	b.leave(c, Left)
 }
 
 // detach removes a subscription. Each unsettled delivery is handled according to its
@@ -210,7 +217,7 @@ func (b *Broker) takeNext(c *consumer) *record {
 			if q.paused || q.faults.reorderCount > 0 {
 				continue
 			}
-			if r := q.firstReadable(c.peer); r != nil && (first == nil || r.sortKey < first.sortKey) {
+			if r := b.firstReadable(q, c); r != nil && (first == nil || r.sortKey < first.sortKey) {
 				first = r
 			}
 		}
@@ -226,17 +233,18 @@ func (b *Broker) takeNext(c *consumer) *record {
 	}
 }
 
-// firstReadable returns the first ready record that no other connection owns.
-func (q *queue) firstReadable(p *peer) *record {
+// firstReadable returns the first ready record that no other connection or member owns.
+func (b *Broker) firstReadable(q *queue, c *consumer) *record {
+	readable := func(r *record) bool { return (r.owner == nil || r.owner == c.peer) && b.mayRead(c, r) }
 	if len(q.ready) == 0 {
 		return nil
 	}
-	if r := q.ready[0]; r.owner == nil || r.owner == p {
+	if r := q.ready[0]; readable(r) {
 		return r
 	}
 	var first *record
 	for _, r := range q.ready {
-		if (r.owner == nil || r.owner == p) && (first == nil || r.sortKey < first.sortKey) {
+		if readable(r) && (first == nil || r.sortKey < first.sortKey) {
 			first = r
 		}
 	}
@@ -272,6 +280,9 @@ func (b *Broker) deliver(c *consumer, r *record) {
 		Scope: r.msg.Scope, Profile: i, Time: r.msg.PublishedAt.UnixNano(), Fault: r.msg.Undecodable,
 		Position: binary.BigEndian.AppendUint64(nil, r.msg.ID),
 		Carry:    append([]byte("carry "), r.msg.Payload[:min(len(r.msg.Payload), 64)]...),
+	}
+	if c.membership != nil {
+		it.Scope = partitionOf(r)
 	}
 	if profile.Counts == core.CountNative {
 		it.Attempt = r.deliveries

@@ -25,6 +25,14 @@
 // [Totals.Check] verifies that they add up. A message counts as a duplicate if an
 // earlier one in its queue had the same payload and retry count header.
 //
+// # Consumer groups
+//
+// Subscriptions with the same name and a session timeout form a group, as on Kafka. Each
+// scope is a partition, which one member owns at a time. Partitions move when a member
+// joins or leaves, and on [Broker.Rebalance]. The new owner gets a partition once the old
+// one has handed it over. A silent or disconnected member keeps its partitions until its
+// session expires, and learns of the loss only from its next heartbeat.
+//
 // # Time
 //
 // Delays and ack deadlines use package time, so a broker in a testing/synctest bubble

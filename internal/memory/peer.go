@@ -178,6 +178,9 @@ func (b *Broker) handle(p *peer, f *wire.Frame) {
 	case wire.Released:
 		b.handleReleased(p, f)
 		b.dispatch()
+	case wire.Heartbeat, wire.HandOver:
+		b.handleGroupFrame(p, f)
+		b.dispatch()
 	case wire.Bye:
 		p.send(reply(f.Req, nil))
 	case wire.CommandDone:

@@ -172,7 +172,8 @@ func (j *Journal) deregister(ctx context.Context) error {
 	j.stop()
 	defer j.routines.Wait()
 	return j.heartbeatLock.with(ctx, func() error {
-		if owner := j.View().Lease.Owner; j.loopsStarted {
+		if j.loopsStarted {
+			owner := j.View().Lease.Owner
 			if err := j.transact(ctx, CallOther, func() { j.db.removeReplica(j.name, owner, false) }); err != nil {
 				return err
 			}

@@ -52,6 +52,12 @@ type Source struct {
 	// LateAcks makes the broker accept an ack for a voided delivery until its message
 	// is redelivered.
 	LateAcks bool `json:"late_acks,omitempty" doc:"Accept acks by identity after a delivery is voided."`
+	// SessionTimeout, if set, makes the subscription a member of a consumer group. The
+	// member waits up to HandoverTimeout, and at least SessionTimeout, for its host to
+	// finish with a partition.
+	SessionTimeout  core.Duration `json:"session_timeout,omitzero" doc:"Join a group, and lose the partitions after this much silence."`
+	HandoverTimeout core.Duration `json:"handover_timeout,omitzero" doc:"Longest wait for the host before a partition moves."`
+
 	// NoIdentity omits the identity from deliveries.
 	NoIdentity bool `json:"no_identity,omitempty" doc:"Deliveries have no identity."`
 	// Refuse and Warn make Inspect report an error or a warning with this text.

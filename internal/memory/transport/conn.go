@@ -23,6 +23,9 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	}
 	src := c.endpoint.settings.Source(r.Name)
 	s := newSubscription(c.link, r.Name, capabilities(r.Name, src.Started), !src.NoIdentity)
+	if src.SessionTimeout > 0 {
+		s.member = newMember(s, src)
+	}
 	c.link.mu.Lock()
 	c.link.lastSubID++
 	s.id = c.link.lastSubID
@@ -33,6 +36,9 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 		delete(c.link.subs, s.id)
 		c.link.mu.Unlock()
 		return nil, asFault(err)
+	}
+	if s.member != nil {
+		s.member.goroutines.Go(s.member.sendHeartbeats)
 	}
 	return s.wrap(src), nil
 }

@@ -22,6 +22,7 @@ type subscription struct {
 	name          string
 	profiles      []core.Capabilities
 	wantsIdentity bool
+	member        *member // nil unless the subscription has a group
 
 	mu            sync.Mutex
 	wake          chan struct{} // wakes Receive
@@ -59,19 +60,27 @@ func newSubscription(l *link, name string, profiles []core.Capabilities, identit
 
 // wrap adds the pluginapi wrapper that the settings ask for.
 func (s *subscription) wrap(src settings.Source) pluginapi.Subscription {
+	var sub pluginapi.Subscription = s
+	if s.member != nil {
+		sub = s.member
+	}
 	switch {
 	case src.Held:
-		return pluginapi.Held(s, src.MaxHeld)
+		return pluginapi.Held(sub, src.MaxHeld)
 	case s.profiles[0].Ack == core.AckCumulative && !src.Raw:
-		return pluginapi.Cumulative(s)
-	case src.LateAcks:
+		return pluginapi.Cumulative(sub)
+	case src.LateAcks && s.member == nil:
 		return lateAckSubscription{s}
 	}
-	return s
+	return sub
 }
 
 func (s *subscription) subscribeFrame() *wire.Frame {
-	return &wire.Frame{Kind: wire.Subscribe, Sub: s.id, Name: s.name, Profiles: s.profiles, Flag: s.wantsIdentity}
+	f := &wire.Frame{Kind: wire.Subscribe, Sub: s.id, Name: s.name, Profiles: s.profiles, Flag: s.wantsIdentity}
+	if s.member != nil {
+		f.Num = int64(s.member.sessionTimeout)
+	}
+	return f
 }
 
 // Profiles returns the profiles from the settings.
@@ -187,6 +196,10 @@ func (s *subscription) handle(f *wire.Frame) {
 		}
 	case wire.Voided:
 		s.void(f)
+	case wire.Revoke:
+		s.member.revoke(f)
+	case wire.Expired:
+		s.member.expire()
 	case wire.Report:
 		s.reports = append(s.reports, pluginapi.Report{Fault: f.Fault, Position: f.Text})
 	case wire.CaughtUp:
@@ -221,18 +234,7 @@ func (s *subscription) void(f *wire.Frame) {
 	for i := range f.Items {
 		voided[f.Items[i].ID] = true
 	}
-	kept := s.queue[:0]
-	for _, d := range s.queue {
-		if !voided[d.id] {
-			kept = append(kept, d)
-			continue
-		}
-		// The broker counted this delivery against the credit. Count it here too, so
-		// that both sides' totals stay equal.
-		s.handedOff++
-		s.handedOffBytes += d.bytes
-	}
-	s.queue = kept
+	s.dropQueued(func(d *delivery) bool { return voided[d.id] })
 	v := pluginapi.Void{Returns: f.Flag2}
 	for d := range s.unsettled {
 		if voided[d.id] {
@@ -247,6 +249,23 @@ func (s *subscription) void(f *wire.Frame) {
 		v = voidAll()
 	}
 	s.voids = append(s.voids, v)
+}
+
+// dropQueued discards the matching deliveries that the host does not have yet. The caller
+// holds s.mu.
+func (s *subscription) dropQueued(match func(*delivery) bool) {
+	kept := s.queue[:0]
+	for _, d := range s.queue {
+		if !match(d) {
+			kept = append(kept, d)
+			continue
+		}
+		// The broker counted this delivery against the credit. Count it here too, so
+		// that both sides' totals stay equal.
+		s.handedOff++
+		s.handedOffBytes += d.bytes
+	}
+	s.queue = kept
 }
 
 // hasCumulativeAcks reports whether acks are cumulative. Such a subscription reports a

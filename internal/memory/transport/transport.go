@@ -145,6 +145,11 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	if err := s.Bind(&set); err != nil {
 		return nil, err
 	}
+	return t.ConfigureWith(set, s)
+}
+
+// ConfigureWith is like Configure, but uses set in place of the options in s.
+func (t *Transport) ConfigureWith(set settings.Settings, s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	if err := validateSettings(set); err != nil {
 		return nil, err
 	}

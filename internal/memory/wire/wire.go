@@ -19,7 +19,7 @@ const (
 	_            Kind = iota
 	Hello             // Text: endpoint; Data: session; Num: PID; Num2: generation; Flag: open the session
 	ReachedPoint      // Text: the point; Name: subscription; answered by Reply
-	Subscribe         // Sub, Name, Profiles; Flag: send identities; answered by Reply
+	Subscribe         // Sub, Name, Profiles; Flag: send identities; Num: session timeout in a group; answered by Reply
 	Unsubscribe       // Sub; Items: deliveries never passed to the host; answered by Reply
 	Credit            // Sub; Num: deliveries passed to the host; Num2, Num3: cumulative message and byte limits
 	Settle            // Sub; Items: verdicts; answered by Results
@@ -30,6 +30,8 @@ const (
 	CommandDone       // answers Command; Fault: set on failure
 	Handoff           // Sub; Num: deliveries passed to the host; Flag: intake has stopped; not answered
 	Released          // Sub; Items: released deliveries; not answered
+	Heartbeat         // Sub; answered by Reply; an expired member gets Expired first, and joins again
+	HandOver          // Sub, Num, Items: those of the Revoke that it answers
 )
 
 // The frames that a broker sends. The comments list the fields that each one uses.
@@ -44,6 +46,8 @@ const (
 	Results                   // Sub, Items
 	Receipts                  // Items
 	Command                   // Text: the command; Num, Num2, Name, Data: arguments; answered by CommandDone
+	Revoke                    // Sub; Num: the session; Items: scopes; answered by HandOver
+	Expired                   // Sub; the member has lost all its partitions
 )
 
 // The limits of a frame.
