@@ -160,6 +160,13 @@ crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
 		-seed $(SEED) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
+SEEDS   ?= 10000
+HISTORY ?= false
+
+.PHONY: simulate
+simulate: ## run the simulation on SEEDS seeds, starting at SEED
+	$(PURE) $(GO) test -vet=off -count=$(or $(REPEAT),1) -timeout 0 ./host/internal/simulation -seed $(SEED) -seeds $(SEEDS) -history=$(HISTORY)
+
 BENCH  ?= .
 ROUNDS ?= 6
 SCALE  ?= 1

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/memory/settings"
+)
+
+// The names on the broker.
+const (
+	endpointName = "broker"
+	inputQueue   = "orders"
+	deadQueue    = "dead"
+	eventQueue   = "events"  // from an application's transactions
+	effectQueue  = "effects" // from inbox handlers
+)
+
+const (
+	longestBackoff = 2 * time.Second
+	drainLimit     = 20 * time.Second
+)
+
+// config is what a user would choose. Its fields are printed after a failure.
+type config struct {
+	Source     string // a key of sources
+	Identities bool   // the source identifies redeliveries
+	Session    time.Duration
+	Handover   time.Duration
+	Journal    string // shared, alone or none
+	Replicas   int
+
+	Route       string // default, local or copies
+	Backoff     time.Duration
+	MaxAttempts int
+	DeadLetters string // none, queue, store or hold
+	Order       string // none, by-key or keep
+	Workers     int
+	Batch       int
+	Window      int
+
+	Inbox        bool
+	Outbox       bool
+	PublishLimit time.Duration
+}
+
+type source struct {
+	core.Capabilities
+	group  bool // each partition has one reader at a time
+	single bool // it allows only one reader
+}
+
+var sources = map[string]source{
+	"kafka":          {Capabilities: hosttest.Kafka(), group: true},
+	"keyed-queue":    {Capabilities: keyedQueue(), group: true},
+	"queue":          {Capabilities: hosttest.Queue()},
+	"counting-queue": {Capabilities: hosttest.CountingQueue()},
+	"nats":           {Capabilities: shortLease(hosttest.NATS())},
+	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
+	"log":            {Capabilities: hosttest.Log(), single: true},
+	"file":           {Capabilities: hosttest.Group(), single: true},
+	"session":        {Capabilities: hosttest.Session(), single: true},
+	"stream":         {Capabilities: hosttest.Stream(), single: true},
+}
+
+// keyedQueue is a queue with single acks whose partitions move like Kafka's.
+func keyedQueue() core.Capabilities {
+	c := hosttest.Queue()
+	c.Unsettled, c.Order = core.UnsettledOnRebalance, core.OrderPerScope
+	return c
+}
+
+// shortLease lets a freeze outlast the ack timeout.
+func shortLease(c core.Capabilities) core.Capabilities {
+	c.MaxHold = 8 * time.Second
+	return c
+}
+
+// drawConfig favours the configurations that promise the most. The host may refuse the result.
+func drawConfig(d dice) config {
+	c := config{
+		Source:       pick(d.of("source"), "kafka", "kafka", "keyed-queue", pick(d.of("other"), otherSources...), pick(d.of("other"), otherSources...)),
+		Identities:   d.of("identities").chance(0.8),
+		Journal:      pick(d.of("journal"), "shared", "shared", "shared", "alone", "alone", "none"),
+		Replicas:     pick(d.of("replicas"), 1, 2, 2, 3),
+		Route:        pick(d.of("route"), "default", "default", "local", "copies"),
+		Backoff:      pick(d.of("backoff"), 0, 100*time.Millisecond, time.Second, longestBackoff),
+		Order:        pick(d.of("order"), "keep", "keep", "keep", "keep", "by-key", "none"),
+		Workers:      pick(d.of("workers"), 1, 2, 4, 8),
+		Window:       pick(d.of("window"), 0, 0, 4, 16),
+		DeadLetters:  "none",
+		PublishLimit: time.Minute,
+	}
+	if c.source().group {
+		c.Session = pick(d.of("session"), 3*time.Second, 6*time.Second, 12*time.Second)
+		c.Handover = c.Session * pick[time.Duration](d.of("handover"), 1, 2)
+	}
+	if c.source().single || c.Journal == "alone" {
+		c.Replicas = 1
+	}
+	if c.Order == "keep" {
+		c.Route = "default"
+	} else {
+		c.Batch = pick(d.of("batch"), 0, 0, 4)
+	}
+	if d.of("limited").chance(0.5) {
+		c.MaxAttempts = d.of("attempts").between(1, 3)
+		c.DeadLetters = c.drawDeadLetters(d.of("dead letters"))
+	}
+	if c.Journal == "shared" {
+		c.Inbox = c.Batch == 0 && d.of("inbox").chance(0.3)
+		c.Outbox = d.of("outbox").chance(0.35)
+	}
+	if c.Outbox {
+		c.PublishLimit = pick(d.of("publish limit"), 300*time.Millisecond, time.Second, time.Minute)
+	}
+	return c
+}
+
+var otherSources = []string{"queue", "counting-queue", "nats", "rabbitmq", "log", "file", "session", "stream"}
+
+func (c config) drawDeadLetters(d dice) string {
+	switch {
+	case c.Journal == "none":
+		return "queue"
+	case c.Order == "keep":
+		return pick(d, "queue", "store", "hold", "hold")
+	}
+	return pick(d, "queue", "store")
+}
+
+func (c config) source() source { return sources[c.Source] }
+
+// keepsOrder reports whether the host promises key order. That needs a source that delivers a key
+// in order, to one replica at a time, and replicas that share their stored retries.
+func (c config) keepsOrder() bool {
+	return c.Order == "keep" && c.source().Order != core.OrderNone && (c.source().group || c.Replicas == 1)
+}
+
+func (c config) settings(session string) settings.Settings {
+	return settings.Settings{Address: "in process", Session: session}.WithSource(inputQueue, settings.Source{
+		Profiles:        []settings.Profile{settings.ProfileOf(c.source().Capabilities)},
+		NoIdentity:      !c.Identities,
+		SessionTimeout:  core.Duration(c.Session),
+		HandoverTimeout: core.Duration(c.Handover),
+	})
+}
+
+func (c config) subscriptionOptions() []host.SubscriptionOption {
+	if c.Window == 0 {
+		return nil
+	}
+	return []host.SubscriptionOption{host.Window(c.Window, 0)}
+}
+
+func (c config) rules(e *host.Endpoint) []host.Rule {
+	rules := []host.Rule{host.Workers(c.Workers)}
+	add := func(applies bool, r host.Rule) {
+		if applies {
+			rules = append(rules, r)
+		}
+	}
+	add(c.Backoff > 0, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
+	add(c.Route == "local", host.LocalRetries())
+	add(c.Route == "copies", host.RetryTo(e.To(inputQueue)))
+	add(c.MaxAttempts > 0, host.MaxAttempts(c.MaxAttempts))
+	add(c.DeadLetters == "queue", host.DeadLetterTo(e.To(deadQueue)))
+	add(c.DeadLetters == "store" || c.DeadLetters == "hold", host.StoreDeadLetters())
+	add(c.Order != "none", host.ByKey())
+	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
+	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
+	add(c.Inbox, host.Inbox())
+	return rules
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package simulation has only tests. They run one to three real hosts under testing/synctest,
+// on the in-memory broker and journal, and check the delivery guarantees.
+//
+// A seed decides everything about a run:
+//
+//  1. A configuration: the source, the journal and the subscription's rules.
+//  2. A plan: when messages are published, and when faults begin and end.
+//  3. The length and result of each handler run, and the latency of each call.
+//
+// After the last fault, the hosts must finish all messages. The run's history is then checked
+// against what Host.Explain promises for the configuration.
+//
+// # Freezes
+//
+// A goroutine cannot be stopped from outside. While a process is frozen, its calls to the broker
+// and the journal wait instead, and its handlers neither start nor finish.
+//
+// # Repeating a seed
+//
+// Each decision is drawn from the seed and the name of the message or call, so it does not
+// depend on earlier draws. The Go runtime still orders simultaneous events and select cases at
+// random, so a seed may need a few runs to fail again.
+package simulation

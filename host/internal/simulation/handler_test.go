@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// troubledRuns is how many runs of a message can be slow or fail, so that each message ends.
+const troubledRuns = 4
+
+var (
+	errHandler = errors.New("the handler failed")
+	errDead    = errors.New("the process is dead")
+)
+
+type delivery = *host.Message[[]byte]
+
+// handlerRun is one message in a handler.
+type handlerRun struct {
+	name   string
+	length time.Duration
+	err    error
+}
+
+func (p *process) handle(ctx context.Context, m delivery) error {
+	if err := p.handleBatch(ctx, []delivery{m})[0]; err != nil || !p.w.Inbox {
+		return err
+	}
+	name := string(m.Value)
+	memjournal.OnCommit(ctx, func() {
+		p.w.lockAndRecord(history.Event{Kind: history.Effect, Process: p.name, Message: name})
+		if p.effects != nil {
+			p.w.commit("effect-"+name, effectQueue)
+		}
+	})
+	if p.effects == nil {
+		return nil
+	}
+	return p.effects.PublishWith(m, []byte("effect-"+name))
+}
+
+// handleBatch honours its context. If the process is frozen, it starts at the thaw.
+func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
+	p.awaitThaw()
+	runs := make([]handlerRun, len(batch))
+	var length time.Duration
+	for i, m := range batch {
+		runs[i] = p.start(ctx, m)
+		length = max(length, runs[i].length)
+	}
+	var interruption error
+	if !sleep(ctx, length) {
+		interruption = context.Cause(ctx)
+	}
+	p.awaitThaw()
+	errs := make([]error, len(batch))
+	for i, m := range batch {
+		errs[i] = p.finish(m, runs[i], interruption)
+	}
+	return errs
+}
+
+// start records the start of a run, and draws its length and result.
+func (p *process) start(ctx context.Context, m delivery) handlerRun {
+	w, r := p.w, handlerRun{name: string(m.Value)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p.life.Err() != nil {
+		return r
+	}
+	p.handlers++
+	w.runs[r.name]++
+	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
+	if ctx.Err() == nil {
+		w.owners.checkStart(p, r.name)
+	}
+	d := w.dice.of("run").of(r.name).at(w.runs[r.name])
+	if d.of("takes time").chance(0.8) {
+		r.length = d.of("length").duration(w.load.Longest/30, w.load.Longest)
+	}
+	if w.runs[r.name] > troubledRuns {
+		return r
+	}
+	if d.of("slow").chance(w.load.Slow) {
+		r.length = d.of("length").duration(time.Second, 16*time.Second)
+	}
+	switch {
+	case d.of("fails").chance(w.load.Failures):
+		r.err = errHandler
+	case d.of("snoozes").chance(w.load.Snoozes):
+		r.err = host.Snooze(d.of("snooze").duration(10*time.Millisecond, longestBackoff), nil)
+	}
+	return r
+}
+
+// finish records the end of a run, and returns its result.
+func (p *process) finish(m delivery, r handlerRun, interruption error) error {
+	w := p.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p.life.Err() != nil {
+		return errDead
+	}
+	p.handlers--
+	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name}
+	switch {
+	case interruption != nil:
+		r.err, e.Outcome, e.Text = interruption, history.Failed, interruption.Error()
+		w.owners.interrupted = true
+	case errors.Is(r.err, errHandler) && m.Last():
+		e.Outcome = history.GaveUp
+	case r.err != nil:
+		e.Outcome, e.Text = history.Failed, r.err.Error()
+	}
+	w.record(e)
+	return r.err
+}

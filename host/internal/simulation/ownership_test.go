@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// maxLatency is the longest time that a frame takes between a plugin and the broker.
+const maxLatency = 5 * time.Millisecond
+
+// ownership follows the partitions of a group, and checks each handler start against them.
+// world.mu guards its fields.
+type ownership struct {
+	w           *world
+	places      map[string]place // by message
+	partitions  map[string]*tenure
+	interrupted bool // the host has cancelled a handler
+}
+
+type place struct {
+	partition string
+	offset    int
+}
+
+// tenure is the time in which one process owns a partition.
+type tenure struct {
+	owner     string
+	highest   int           // the highest offset that the owner may have started
+	revokedAt time.Duration // zero until the broker asks for a handover
+}
+
+func newOwnership(w *world) *ownership {
+	o := &ownership{w: w, places: map[string]place{}, partitions: map[string]*tenure{}}
+	for i, m := range w.messages {
+		o.places[m.name()] = place{m.partition, i}
+	}
+	return o
+}
+
+func (o *ownership) change(c memory.GroupChange) {
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
+	o.w.record(history.Event{Kind: history.Note, Process: c.Member, Text: fmt.Sprintf("partition %s %s", c.Partition, c.Step)})
+	switch c.Step {
+	case memory.Assigned:
+		o.partitions[c.Partition] = &tenure{owner: c.Member, highest: -1}
+	case memory.Revoked:
+		o.partitions[c.Partition].revokedAt = o.w.now()
+	default:
+		delete(o.partitions, c.Partition)
+	}
+}
+
+// checkStart checks a handler start for a message that came from the broker. A message from the
+// journal can run anywhere, and a copy has a partition of its own.
+func (o *ownership) checkStart(p *process, name string) {
+	w, at := o.w, o.places[name]
+	if !w.source().group || w.stored[name] || w.runs[name] > 1 && w.Order != "keep" {
+		return
+	}
+	t := o.partitions[at.partition]
+	if t == nil || t.owner != p.name {
+		if w.keepsOrder() {
+			w.fail("%s started %s without owning partition %s", p.name, name, at.partition)
+		}
+		return
+	}
+	if o.isHandingOver(p, t) && at.offset > t.highest {
+		w.fail("%s started %s during the handover of partition %s", p.name, name, at.partition)
+	}
+	t.highest = max(t.highest, at.offset)
+}
+
+// isHandingOver reports whether a host must know of a handover, and have nothing between its
+// queue and its handlers. The inbox and the checks after a crash use the journal there.
+func (o *ownership) isHandingOver(p *process, t *tenure) bool {
+	w := o.w
+	known := max(t.revokedAt, p.frozenUntil, p.cutUntil) + 2*maxLatency
+	return t.revokedAt > 0 && w.now() > known && w.isCalm() && !w.Inbox && w.load.Failures == 0
+}
+
+// isCalm reports whether rebalances are the only faults.
+func (w *world) isCalm() bool {
+	for _, f := range w.faults {
+		if f.kind != rebalance {
+			return false
+		}
+	}
+	return true
+}
+
+// mayDuplicate reports whether a message may end twice. Handovers alone cause no duplicates,
+// unless a cumulative ack has to stop at an unfinished message.
+func (o *ownership) mayDuplicate() bool {
+	w := o.w
+	waits := w.load.Snoozes > 0 || w.load.Failures > 0 && w.Journal == "none"
+	return !w.isCalm() || o.interrupted || waits && w.source().Ack == core.AckCumulative
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+)
+
+// loadTime is how long messages are published. A seed's CPU time grows with its simulated time,
+// because idle hosts poll.
+const loadTime = 16 * time.Second
+
+// plan is what happens to the hosts.
+type plan struct {
+	load     load
+	messages []message
+	faults   []fault
+	joins    []time.Duration // when each replica first starts
+}
+
+// load describes the handlers. Its fields are printed after a failure.
+type load struct {
+	Longest  time.Duration // of an ordinary run
+	Slow     float64       // the share of runs that take seconds
+	Failures float64       // the share of runs that fail
+	Snoozes  float64
+}
+
+type message struct {
+	at        time.Duration
+	key       string
+	version   int
+	partition string
+}
+
+func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
+
+type faultKind string
+
+const (
+	kill       faultKind = "kill"
+	restart    faultKind = "graceful restart"
+	freeze     faultKind = "freeze"
+	cutOff     faultKind = "cut off from the broker" // so voids come late
+	disconnect faultKind = "disconnect"
+	killPlugin faultKind = "plugin kill"
+	outage     faultKind = "broker outage"
+	rebalance  faultKind = "rebalance"
+
+	journalFails    faultKind = "journal fails"
+	journalHangs    faultKind = "journal hangs"
+	journalIsSlow   faultKind = "journal is slow"
+	journalNoAnswer faultKind = "journal commits without an answer"
+)
+
+var journalFaults = []faultKind{journalFails, journalFails, journalHangs, journalIsSlow, journalNoAnswer}
+
+// everyReplica is the replica of a fault that affects all of them.
+const everyReplica = -1
+
+type fault struct {
+	kind       faultKind
+	at, length time.Duration
+	replica    int
+
+	// A journal fault affects a share of these calls, or of all calls if there are none.
+	calls []memjournal.Call
+	share float64
+}
+
+func (f fault) String() string {
+	s := fmt.Sprintf("%s for %v", f.kind, f.length.Round(time.Millisecond))
+	if f.kind == rebalance || f.kind == disconnect || f.kind == killPlugin {
+		s = string(f.kind)
+	}
+	if f.replica != everyReplica {
+		s += " on " + replicaName(f.replica)
+	}
+	if f.share > 0 {
+		s += fmt.Sprintf(" in %.0f%% of calls %v", 100*f.share, f.calls)
+	}
+	return s
+}
+
+func replicaName(replica int) string { return string(rune('A' + replica)) }
+
+func drawPlan(d dice, c config) plan {
+	p := plan{messages: drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
+	p.load = load{
+		Longest:  pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
+		Slow:     pick(d.of("slow"), 0, 0, 0.04),
+		Failures: pick(d.of("failures"), 0, 0.1, 0.3, 0.3),
+		Snoozes:  pick(d.of("snoozes"), 0, 0, 0, 0.05),
+	}
+	for i := 1; i < c.Replicas; i++ {
+		if d.of("joins late").at(i).chance(0.3) {
+			p.joins[i] = p.busyMoment(d.of("join").at(i))
+		}
+	}
+	// Each plan uses only a few kinds, so that faults of one kind often meet.
+	var kinds []faultKind
+	for i := range d.of("kinds").between(1, 4) {
+		kinds = append(kinds, pick(d.of("kind").at(i), c.faultKinds()...))
+	}
+	for i := range d.of("faults").between(len(kinds), 7) {
+		p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
+	}
+	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
+	return p
+}
+
+// drawMessages returns bursts of messages, so that the hosts have some prefetched.
+func drawMessages(d dice) (messages []message) {
+	keys, partitions := d.of("keys").between(1, 6), d.of("partitions").between(1, 4)
+	for burst := range d.of("bursts").between(4, 8) {
+		b := d.at(burst)
+		at := time.Duration(b.of("start").fraction() * float64(loadTime))
+		longestGap := pick(b.of("gap"), time.Millisecond, 20*time.Millisecond, 400*time.Millisecond)
+		for i := range b.of("size").between(2, 12) {
+			at += b.of("gap").at(i).duration(longestGap/20, longestGap)
+			key := b.of("key").at(i).between(0, keys-1)
+			messages = append(messages, message{at: at, key: string(rune('a' + key)), partition: fmt.Sprint("p", key%partitions)})
+		}
+	}
+	slices.SortFunc(messages, func(a, b message) int { return cmp.Compare(a.at, b.at) })
+	versions := make(map[string]int)
+	for i := range messages {
+		m := &messages[i]
+		versions[m.key]++
+		m.version = versions[m.key]
+	}
+	return messages
+}
+
+// busyMoment returns a time soon after a message, when it is probably in flight.
+func (p *plan) busyMoment(d dice) time.Duration {
+	return pick(d.of("message"), p.messages...).at + d.of("delay").duration(200*time.Microsecond, time.Second)
+}
+
+func (c config) faultKinds() []faultKind {
+	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage}
+	if c.source().group && c.Replicas > 1 {
+		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, cutOff)
+	}
+	if c.Journal != "none" {
+		kinds = append(kinds, journalFaults...)
+		kinds = append(kinds, journalFaults...)
+	}
+	if c.Outbox {
+		kinds = append(kinds, outage, outage, outage)
+	}
+	return kinds
+}
+
+func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
+	f := fault{
+		kind:    kind,
+		at:      p.busyMoment(d.of("at")),
+		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
+		replica: d.of("replica").between(0, c.Replicas-1),
+	}
+	switch {
+	case kind == rebalance || kind == outage:
+		f.replica = everyReplica
+	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
+		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases
+	case slices.Contains(journalFaults, kind):
+		f.replica = pick(d.of("everywhere"), f.replica, everyReplica)
+		f.share = pick(d.of("share"), 0.3, 0.6, 1)
+		f.calls = pick(d.of("calls"), nil, nil, writeCalls, writeCalls, keyCalls, []memjournal.Call{memjournal.CallHeartbeat})
+	}
+	return f
+}
+
+var (
+	writeCalls = []memjournal.Call{memjournal.CallWrite, memjournal.CallWriteLocal, memjournal.CallCommitInbox, memjournal.CallSettleOutbox}
+	keyCalls   = []memjournal.Call{memjournal.CallLookup, memjournal.CallHeldKeys, memjournal.CallClaim}
+)

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"sync"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/memory/transport"
+	plugins "github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// plugin is the memory transport of a process. It supplies its own settings, because checking
+// them against their schema would take a third of a seed's CPU time.
+type plugin struct {
+	*transport.Transport
+	p *process
+}
+
+var pluginSpec = sync.OnceValue(func() pluginapi.Spec {
+	spec := transport.New().Describe()
+	spec.Settings = pluginapi.Spec{}.Settings
+	return spec
+})
+
+func (p *process) newPlugin() host.Plugin {
+	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(transport.Dial(p.dial)), p}}
+}
+
+func (plugin) Describe() pluginapi.Spec { return pluginSpec() }
+
+func (t plugin) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+	session := t.p.name
+	if t.p.w.source().single {
+		session = "persistent"
+	}
+	return t.ConfigureWith(t.p.w.settings(session), s)
+}
+
+// Began lets the simulation kill the plugin.
+func (t plugin) Began(_ string, g plugins.Generation) {
+	t.p.w.mu.Lock()
+	defer t.p.w.mu.Unlock()
+	t.p.plugin = g
+}

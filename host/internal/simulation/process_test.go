@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	plugins "github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// process is one run of a host with its plugin.
+type process struct {
+	w       *world
+	name    string
+	replica int
+	dice    dice
+	host    *host.Host
+	journal *memjournal.Journal
+	effects *host.Publisher[[]byte] // nil without an inbox and an outbox
+
+	life     context.Context // done once the process has exited or was killed
+	die      context.CancelFunc
+	shutDown context.CancelFunc
+
+	// Guarded by w.mu.
+	frozenUntil, cutUntil time.Duration
+	frozen                bool // the history has no Thawed event yet
+	handlers              int  // the number of running handlers
+	cables                []*cable
+	plugin                plugins.Generation
+}
+
+// newProcess declares a host, but does not run it.
+func (w *world) newProcess(replica, number int) *process {
+	p := &process{w: w, replica: replica, name: fmt.Sprint(replicaName(replica), number)}
+	p.dice = w.dice.of(p.name)
+	p.life, p.die = context.WithCancel(context.Background())
+	p.journal = w.db.Open(p.name, p.callJournal)
+	opts := []host.Option{
+		host.WithLogger(slog.New(&historyLog{p: p})), host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit),
+	}
+	switch w.Journal {
+	case "shared":
+		opts = append(opts, host.WithJournal(p.journal))
+	case "alone":
+		opts = append(opts, host.WithJournal(p.journal.Alone()))
+	}
+	p.host = host.New(opts...)
+	e := p.host.Endpoint(endpointName, p.newPlugin(), nil)
+	rules := w.rules(e)
+	if w.Inbox && w.Outbox {
+		p.effects = host.To[[]byte](p.host, e.To(effectQueue))
+		rules = append(rules, host.Publishes(p.effects))
+	}
+	sub := e.Subscription(inputQueue, w.subscriptionOptions()...)
+	if w.Batch > 0 {
+		host.HandleBatch(sub, w.Batch, 20*time.Millisecond, p.handleBatch, rules...)
+	} else {
+		host.Handle(sub, p.handle, rules...)
+	}
+	return p
+}
+
+// supervise runs a replica's processes, one after another, until the world ends.
+func (w *world) supervise(replica int, wait time.Duration) {
+	var hosts sync.WaitGroup
+	defer hosts.Wait()
+	r := &w.replicas[replica]
+	for number := 1; sleep(w.ending, wait); number++ {
+		p := w.newProcess(replica, number)
+		var running context.Context
+		running, p.shutDown = context.WithCancel(w.ending)
+		w.mu.Lock()
+		r.current, r.downtime = p, restartDelay
+		w.record(history.Event{Kind: history.Note, Process: p.name, Text: "starts"})
+		w.mu.Unlock()
+		hosts.Go(func() { p.run(running) })
+		<-p.life.Done()
+		w.mu.Lock()
+		r.current, wait = nil, r.downtime
+		w.mu.Unlock()
+	}
+}
+
+func (p *process) run(ctx context.Context) {
+	defer p.shutDown()
+	err := p.host.Run(ctx)
+	// A host may fail to start during a fault, but must not give up once it runs.
+	if _, failedToStart := errors.AsType[*host.StartError](err); ctx.Err() == nil && p.life.Err() == nil && !failedToStart {
+		p.w.mu.Lock()
+		p.w.fail("%s stopped by itself: %v", p.name, err)
+		p.w.mu.Unlock()
+	}
+	p.kill(fmt.Sprintf("(exit with error %v)", err))
+}
+
+// kill ends the process. What remains of its host can reach nothing, and ends by itself.
+func (p *process) kill(how string) {
+	if p.life.Err() != nil {
+		return
+	}
+	p.journal.Kill()
+	p.w.mu.Lock()
+	p.w.record(history.Event{Kind: history.Killed, Process: p.name, Text: how})
+	p.die()
+	p.w.mu.Unlock()
+	p.disconnect()
+	p.host.Abort()
+}
+
+// disconnect breaks the connections to the broker.
+func (p *process) disconnect() {
+	p.w.mu.Lock()
+	cables := p.cables
+	p.cables = nil
+	p.w.mu.Unlock()
+	for _, c := range cables {
+		c.cut()
+	}
+}
+
+// hasStalled reports whether the process has ever been frozen or cut off. The caller holds w.mu.
+func (p *process) hasStalled() bool { return p != nil && max(p.frozenUntil, p.cutUntil) > 0 }
+
+// awaitThaw waits while the process is frozen. It returns false if the process is dead.
+func (p *process) awaitThaw() bool {
+	return p.awaitTime(func() time.Duration { return p.frozenUntil })
+}
+
+// awaitTime waits until a time that faults can postpone. It calls until with w.mu held.
+func (p *process) awaitTime(until func() time.Duration) bool {
+	w := p.w
+	for {
+		w.mu.Lock()
+		wait := until() - w.now()
+		if p.frozen && p.frozenUntil <= w.now() && p.life.Err() == nil {
+			p.frozen = false
+			w.record(history.Event{Kind: history.Thawed, Process: p.name})
+		}
+		w.mu.Unlock()
+		if !sleep(p.life, wait) || wait <= 0 {
+			return p.life.Err() == nil
+		}
+	}
+}
+
+// historyLog is a log handler that adds a host's warnings to the history, or with -history all
+// its logs but debug logs.
+type historyLog struct{ p *process }
+
+func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn || *showHistory && level >= slog.LevelInfo
+}
+
+func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
+	text := "logs: " + r.Message
+	if *showHistory {
+		r.Attrs(func(a slog.Attr) bool {
+			text += " " + a.String()
+			return true
+		})
+	}
+	if l.p.life.Err() == nil {
+		l.p.w.lockAndRecord(history.Event{Kind: history.Note, Process: l.p.name, Text: text})
+	}
+	return nil
+}
+
+func (l *historyLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l *historyLog) WithGroup(string) slog.Handler      { return l }

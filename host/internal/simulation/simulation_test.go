@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+var (
+	firstSeed   = flag.Int("seed", 1, "the first seed")
+	seeds       = flag.Int("seeds", quickSeeds, "the number of seeds")
+	showHistory = flag.Bool("history", false, "print the whole history of a failed seed, with the hosts' logs")
+)
+
+const (
+	// maxDraws is how many configurations a seed may draw until the host accepts one.
+	maxDraws = 10
+	// maxReports is how many failures of one seed are printed.
+	maxReports = 2
+)
+
+func TestSimulation(t *testing.T) {
+	// On one thread a seed repeats more often, and takes less CPU time.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the live heap is a few megabytes
+	t.Setenv("GODEBUG", "tracebacklabels=1")
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			// The label names the seed in the stack trace of a panic.
+			pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
+				synctest.Test(t, func(t *testing.T) { simulate(t, seed) })
+			})
+		})
+	}
+}
+
+func simulate(t *testing.T, seed int) {
+	d := dice(0).at(seed)
+	c, guarantees := acceptedConfig(t, d)
+	w := newWorld(d, c)
+	w.run()
+	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
+
+	events := w.checkedEvents()
+	failures := w.problems
+	for _, v := range history.Check(events, w.promises(guarantees)) {
+		failures = append(failures, v.String())
+	}
+	if len(failures) == 0 {
+		return
+	}
+	var report strings.Builder
+	fmt.Fprintf(&report, "seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, len(failures), seed)
+	fmt.Fprintf(&report, "configuration: %+v\nhandlers: %+v\n", w.config, w.load)
+	for _, f := range w.faults {
+		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
+	}
+	fmt.Fprintln(&report, strings.Join(failures[:min(len(failures), maxReports)], "\n"))
+	if *showHistory {
+		fmt.Fprintln(&report, "the whole history:")
+		for i, e := range events {
+			fmt.Fprintf(&report, "%7d %v\n", i, e)
+		}
+	}
+	t.Error(report.String())
+}
+
+// acceptedConfig draws a configuration that the host accepts, and returns it with its guarantees.
+func acceptedConfig(t *testing.T, d dice) (config, []core.Guarantee) {
+	var refusals []error
+	for i := range maxDraws {
+		c := drawConfig(d.of("config").at(i))
+		w := newWorld(d, c)
+		tables, err := w.newProcess(0, 0).host.Explain(t.Context())
+		if err == nil {
+			return c, tables[0].Profiles[0].Guarantees
+		}
+		refusals = append(refusals, err)
+	}
+	t.Fatalf("the host refused every configuration: %v", refusals)
+	return config{}, nil
+}
+
+// promises applies the guarantees to the faults of a run. The broker never loses what it has
+// stored, so each fault counts as a crash of the host or its plugin.
+func (w *world) promises(guarantees []core.Guarantee) history.Promises {
+	var mayLose []core.Stage
+	for _, g := range guarantees {
+		if g.MayLose && g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker && !w.isCalm() {
+			mayLose = append(mayLose, g.Stage)
+		}
+	}
+	return history.Promises{
+		MayLose: func(name string) bool {
+			return slices.Contains(mayLose, core.StageInFlight) || len(mayLose) > 0 && w.runs[name] > 0
+		},
+		MayDuplicate: func(string) bool { return w.owners.mayDuplicate() },
+		KeyOrder:     w.keepsOrder(),
+		Inbox:        w.Inbox,
+	}
+}
+
+// checkedEvents returns the history, in which rightly parked messages have no place in the order.
+func (w *world) checkedEvents() []history.Event {
+	for i := range w.events {
+		if e := &w.events[i]; e.Kind == history.Committed && w.excused[e.Message] {
+			e.Key = ""
+		}
+	}
+	return w.events
+}

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	// settleLimit is how long the hosts may take to finish their work after the last fault.
+	settleLimit  = 10 * time.Minute
+	pollInterval = 500 * time.Millisecond
+	// restartDelay is how long a replica stays down after its host has stopped by itself.
+	restartDelay = time.Second
+	// deliveryLimit stops a loop in which no simulated time passes.
+	deliveryLimit = 50_000
+)
+
+// world is one run: the broker, the journal's database, the replicas and the history.
+type world struct {
+	config
+	plan
+	dice   dice
+	began  time.Time
+	broker *memory.Broker
+	db     *memjournal.Database
+	owners *ownership
+	ending context.Context // done once the hosts should stop for the last time
+
+	mu       sync.Mutex // never held during a call to the broker or the database
+	events   []history.Event
+	problems []string // what went wrong, apart from the history
+	replicas []replica
+	outages  int
+	runs     map[string]int  // handler runs by message
+	stored   map[string]bool // the messages that have been in the journal
+	excused  map[string]bool // outbox messages that were rightly parked
+	commits  int
+}
+
+// replica is a place that runs one process after another.
+type replica struct {
+	current  *process // nil while it is down
+	downtime time.Duration
+}
+
+func newWorld(d dice, c config) *world {
+	w := &world{
+		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
+		replicas: make([]replica, c.Replicas), runs: map[string]int{}, stored: map[string]bool{}, excused: map[string]bool{},
+	}
+	w.owners = newOwnership(w)
+	w.broker.Limit(deliveryLimit)
+	w.broker.WatchGroups(w.owners.change)
+	w.db.Watch(w.journalChanged)
+	return w
+}
+
+func (w *world) now() time.Duration { return time.Since(w.began) }
+
+func (w *world) sleepUntil(at time.Duration) { time.Sleep(at - w.now()) }
+
+// sleep waits for d, and reports whether ctx is still not done then.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// record adds an event to the history. The caller holds w.mu.
+func (w *world) record(e history.Event) {
+	e.At = w.now()
+	w.events = append(w.events, e)
+}
+
+func (w *world) lockAndRecord(e history.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.record(e)
+}
+
+// fail reports a problem that the history's checker cannot see. The caller holds w.mu.
+func (w *world) fail(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	w.problems = append(w.problems, fmt.Sprintf("at %v, %s", w.now().Round(time.Microsecond), text))
+	w.record(history.Event{Kind: history.Note, Text: "PROBLEM: " + text})
+}
+
+// run carries out the plan, lets the hosts finish their work, and stops them.
+func (w *world) run() {
+	var end context.CancelFunc
+	w.ending, end = context.WithCancel(context.Background())
+	var background, planned sync.WaitGroup
+	for i, at := range w.joins {
+		background.Go(func() { w.supervise(i, at) })
+	}
+	if w.DeadLetters == "hold" {
+		background.Go(w.deleteDeadLetters)
+	}
+	planned.Go(w.publish)
+	for _, f := range w.faults {
+		planned.Go(func() { w.inject(f) })
+	}
+	planned.Wait()
+	w.lockAndRecord(history.Event{Kind: history.Note, Text: "the faults have ended"})
+	w.awaitIdle()
+	w.recordRemains()
+	end()
+	background.Wait()
+	w.recordOutputs()
+	w.broker.Close()
+}
+
+func (w *world) publish() {
+	for _, m := range w.messages {
+		w.sleepUntil(m.at)
+		name := m.name()
+		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.version, Text: "in " + m.partition})
+		w.broker.Publish(inputQueue, memory.Message{Payload: []byte(name), Scope: m.partition, Headers: core.Headers{
+			{Name: "partition-key", Value: []byte(m.key)}, {Name: core.IDHeader, Value: []byte(name)},
+		}})
+		if w.Outbox {
+			w.commit("event-"+name, eventQueue)
+			if err := host.PublishTx(context.Background(), w.db, core.Destination{Endpoint: endpointName, Name: eventQueue}, []byte("event-"+name)); err != nil {
+				panic(err)
+			}
+		}
+	}
+}
+
+// commit records that a message enters the outbox.
+func (w *world) commit(name, queue string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.commits++
+	w.record(history.Event{Kind: history.Committed, Message: name, Key: queue, Version: w.commits})
+}
+
+func isOutput(name string) bool { return strings.Contains(name, "-") }
+
+// deleteDeadLetters acts as an operator who frees the keys that dead letters hold.
+func (w *world) deleteDeadLetters() {
+	operator := w.db.Open("operator", nil)
+	for i := 0; sleep(w.ending, w.dice.of("operator").at(i).duration(100*time.Millisecond, 2*time.Second)); i++ {
+		operator.ExpireDeadLetters(w.ending, time.Now())
+	}
+}
+
+func (w *world) journalChanged(c memjournal.Change) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := history.Event{Kind: history.Note, Process: c.Replica, Message: string(c.Message.Payload), Text: string(c.Action) + " in the journal"}
+	switch {
+	case c.Action == memjournal.DeadLettered:
+		e.Kind, e.Text = history.DeadLettered, ""
+	case c.Action != memjournal.Stored:
+	case isOutput(e.Message):
+		// A stalled relay parks messages after the publish timeout, and others overtake them.
+		e.Text = "parked"
+		w.excused[e.Message] = w.process(c.Replica).hasStalled()
+	default:
+		e.Kind, e.Text = history.Stored, ""
+		w.stored[e.Message] = true
+	}
+	w.record(e)
+}
+
+// process returns the running process with a name, or nil. The caller holds w.mu.
+func (w *world) process(name string) *process {
+	for _, r := range w.replicas {
+		if r.current != nil && r.current.name == name {
+			return r.current
+		}
+	}
+	return nil
+}
+
+// awaitIdle waits until nothing is left to do. A retry that waits in a host's memory is
+// invisible, so the system must stay idle for longer than any backoff.
+func (w *world) awaitIdle() {
+	deadline, busyAt := w.now()+settleLimit, w.now()
+	for w.now() < deadline && w.now() <= busyAt+w.Backoff+pollInterval {
+		w.mu.Lock()
+		recorded := len(w.events)
+		w.mu.Unlock()
+		time.Sleep(pollInterval)
+		if len(w.remains()) > 0 || w.isBusy(recorded) {
+			busyAt = w.now()
+		}
+	}
+}
+
+// isBusy reports whether a handler is running, or the history has grown beyond a length.
+func (w *world) isBusy(recorded int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.events) > recorded || slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
+}
+
+// remains returns an event for each message in the broker or the journal.
+func (w *world) remains() (events []history.Event) {
+	add := func(payload []byte, where string) {
+		events = append(events, history.Event{Kind: history.Remaining, Message: string(payload), Text: where})
+	}
+	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
+		for _, m := range w.broker.All(inputQueue) {
+			if m.State == memory.Queued || m.State == memory.Outstanding {
+				add(m.Payload, "in the broker, "+m.State.String())
+			}
+		}
+	}
+	contents := w.db.Contents()
+	for _, e := range contents.Copies {
+		add(e.Copy.Message.Payload, "as a copy")
+	}
+	for _, e := range contents.LocalRetries {
+		add(e.Message.Payload, "as a local retry")
+	}
+	for _, o := range contents.Outbox {
+		add(o.Out.Message.Payload, "in the outbox")
+	}
+	return events
+}
+
+func (w *world) recordRemains() {
+	for _, e := range w.remains() {
+		w.lockAndRecord(e)
+	}
+}
+
+// recordOutputs reads what the hosts have published.
+func (w *world) recordOutputs() {
+	for _, m := range w.broker.Published(deadQueue) {
+		w.lockAndRecord(history.Event{Kind: history.DeadLettered, Message: string(m.Payload), Text: w.publishTime(m)})
+	}
+	for _, m := range slices.Concat(w.broker.Published(eventQueue), w.broker.Published(effectQueue)) {
+		id, _ := m.Header(core.IDHeader)
+		w.lockAndRecord(history.Event{Kind: history.Arrived, Message: string(m.Payload), ID: id, Text: w.publishTime(m)})
+	}
+}
+
+func (w *world) publishTime(m memory.Message) string {
+	return fmt.Sprintf("at %v", m.PublishedAt.Sub(w.began).Round(time.Microsecond))
+}
