@@ -37,23 +37,25 @@ type Server struct {
 	daemon    *daemon.Server
 	port      int
 	settings  []string
+	source    *Server // if not nil, the server starts as its standby
+	frozen    []int   // the child processes that Freeze has stopped
 	databases atomic.Int64
 }
 
 // New starts a server that stops with the test. Settings have the form "name=value".
 func New(tb testing.TB, settings ...string) *Server {
 	tb.Helper()
-	s := &Server{settings: settings}
+	return launch(tb, &Server{settings: settings})
+}
+
+func launch(tb testing.TB, s *Server) *Server {
+	tb.Helper()
 	s.daemon = daemon.Start(tb, s.setup)
 	tb.Cleanup(s.Stop) // runs before daemon's SIGKILL, which would leave shared memory behind
 	return s
 }
 
 func (s *Server) setup(d *daemon.Server) error {
-	initdb, err := findProgram("initdb")
-	if err != nil {
-		return err
-	}
 	postgres, err := findProgram("postgres")
 	if err != nil {
 		return err
@@ -64,17 +66,32 @@ func (s *Server) setup(d *daemon.Server) error {
 	if err := chownForServer(d.Dir); err != nil {
 		return err
 	}
-	if out, err := command(d.Dir, initdb, "-D", "data", "-U", "postgres", "-E", "UTF8", "--no-locale", "--no-sync").CombinedOutput(); err != nil {
-		return fmt.Errorf("initdb: %w\n%s", err, out)
-	}
 	args := []string{"-D", "data", "-p", strconv.Itoa(s.port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="}
 	for _, setting := range s.settings {
 		args = append(args, "-c", setting)
 	}
 	d.Command = func() *exec.Cmd { return command(d.Dir, postgres, args...) }
 	d.Ready = func(ctx context.Context) error { return execSQL(ctx, s.URL("postgres"), "SELECT") }
-	const access = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
+	if s.source != nil {
+		return s.source.copyTo(d.Dir)
+	}
+	if err := run(d.Dir, "initdb", "-D", "data", "-U", "postgres", "-E", "UTF8", "--no-locale", "--no-sync"); err != nil {
+		return err
+	}
+	const access = "host all,replication postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
 	return os.WriteFile(filepath.Join(d.Dir, "data", "pg_hba.conf"), []byte(access), 0o600)
+}
+
+// run runs one of PostgreSQL's programs in dir.
+func run(dir, name string, args ...string) error {
+	path, err := findProgram(name)
+	if err != nil {
+		return err
+	}
+	if out, err := command(dir, path, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", name, err, out)
+	}
+	return nil
 }
 
 // findProgram returns the path of a program on PATH or in Debian's directories.
@@ -115,9 +132,10 @@ func (s *Server) Start(tb testing.TB) {
 	}
 }
 
-// Stop ends the server without a checkpoint, like a crash.
+// Stop ends the server without a checkpoint, like a crash. It also ends a frozen server.
 func (s *Server) Stop() {
 	s.daemon.Process.Signal(syscall.SIGQUIT)
+	s.thaw()
 	<-s.daemon.Process.Exited()
 }
 
