@@ -74,7 +74,7 @@ func takeOver(t *testing.T, a, b *Journal) (thaw func()) {
 	thaw = expire(t, a)
 	waittest.Until(t, "the takeover", func() (gone bool) {
 		succeed(t, b.replica.takeOver(t.Context()),
-			b.appPool.QueryRow(t.Context(), "SELECT count(*) = 0 FROM longshore.replicas WHERE id = $1", a.replica.view.Load().Lease.Owner).Scan(&gone))
+			b.db.inbox.QueryRow(t.Context(), "SELECT count(*) = 0 FROM longshore.replicas WHERE id = $1", a.replica.view.Load().Lease.Owner).Scan(&gone))
 		return gone
 	})
 	return thaw
@@ -178,7 +178,7 @@ func TestTakeoverMarksRetriesAsRecoveredUntilTheyAreRescheduled(t *testing.T) {
 	equal(t, claimAll(b), []string{"2!", "3"})
 
 	succeed(t, b.Close(ctx))
-	equal(t, claimAll(open(t, b.appPool, "shop")), []string{"1", "2!", "3"})
+	equal(t, claimAll(open(t, b.db.inbox.Pool, "shop")), []string{"1", "2!", "3"})
 }
 
 func TestStalledReplicaCannotUndoAnothersWork(t *testing.T) {
@@ -234,11 +234,11 @@ func TestClaimWhoseResultIsLostIsReleased(t *testing.T) {
 	ctx := t.Context()
 	succeed(t, a.WriteLocal(ctx, retries("", "")))
 	equal(t, len(must(a.ClaimLocal(ctx, localClaim(1)))), 1)
-	execute(t, a.appPool, "ALTER TABLE longshore.entries RENAME body TO hidden") // the claim commits, and reading fails
+	execute(t, a.db.inbox.Pool, "ALTER TABLE longshore.entries RENAME body TO hidden") // the claim commits, and reading fails
 	if _, err := a.ClaimLocal(ctx, localClaim(1)); err == nil {
 		t.Fatal("the claim succeeded")
 	}
-	execute(t, a.appPool, "ALTER TABLE longshore.entries RENAME hidden TO body")
+	execute(t, a.db.inbox.Pool, "ALTER TABLE longshore.entries RENAME hidden TO body")
 	equal(t, states(b), []string{"1 running", "2 running"})
 	equal(t, must(a.LocalStats(ctx))[0].NextDue, epoch)
 	equal(t, claimAll(b), []string{"2"})
@@ -250,7 +250,7 @@ func TestDamagedRowsBlockOnlyTheirLines(t *testing.T) {
 	must(j.Write(ctx, copies(2)))
 	succeed(t, j.WriteLocal(ctx, retries("x", "y", "", "x", "y", "y")))
 	must(j.Write(ctx, letters(2)))
-	execute(t, j.appPool, "UPDATE longshore.entries SET body = substr(body, 2) WHERE id IN (1, 3, 7); UPDATE longshore.letters SET message = '' WHERE id = 1")
+	execute(t, j.db.inbox.Pool, "UPDATE longshore.entries SET body = substr(body, 2) WHERE id IN (1, 3, 7); UPDATE longshore.letters SET message = '' WHERE id = 1")
 	equal(t, claimAll(j), []string{"2", "4", "5"})
 	equal(t, states(j), []string{"1 parked", "2 publishing", "3 parked", "4 running", "5 running", "6 held", "7 parked", "8 held"})
 	equal(t, must(j.Stats(ctx)), []host.JournalStats{{Endpoint: "bus", Waiting: 1, Parked: 1, NextDue: epoch.Add(time.Hour)}})
@@ -278,7 +278,7 @@ func TestLargeBatchSpansStatementsInOrder(t *testing.T) {
 
 func TestServicesCannotSeeOrChangeEachOthersRows(t *testing.T) {
 	shop, _ := twoReplicas(t)
-	ctx, other := t.Context(), open(t, shop.appPool, "billing")
+	ctx, other := t.Context(), open(t, shop.db.inbox.Pool, "billing")
 	fill := func(j *Journal) {
 		c, r, l := copies(1), retries("k"), letters(1)
 		c.Add[0].Key, r.Add[0].Key, l.DeadLetters[0].Key = "same", "same", "same"
@@ -333,7 +333,7 @@ func TestOnlyWhatNoLiveReplicaServesLooksOrphaned(t *testing.T) {
 
 func TestReplaysOfASubscriptionGoToOneReplicaThatHasIt(t *testing.T) {
 	a, b := twoReplicas(t)
-	ctx, without := t.Context(), open(t, a.appPool, "shop")
+	ctx, without := t.Context(), open(t, a.db.inbox.Pool, "shop")
 	join(t, a)
 	join(t, b)
 	must(a.Write(ctx, letters(2)))
@@ -368,10 +368,10 @@ func TestCheckListsReplicasAndFindsAnOldTransaction(t *testing.T) {
 	replicas, warnings, err := b.Check(t.Context())
 	equal(t, []any{len(replicas), len(warnings), err}, []any{1, 0, nil})
 
-	tx := must(a.appPool.Begin(t.Context()))
+	tx := must(a.db.inbox.Begin(t.Context()))
 	defer tx.Rollback(context.Background())
 	must(tx.Exec(t.Context(), "SELECT pg_current_xact_id()"))
-	execute(t, b.appPool, fmt.Sprintf("DO $$ BEGIN FOR i IN 0..%d LOOP PERFORM pg_current_xact_id(); ROLLBACK; END LOOP; END $$", oldTransactionAge))
+	execute(t, b.db.inbox.Pool, fmt.Sprintf("DO $$ BEGIN FOR i IN 0..%d LOOP PERFORM pg_current_xact_id(); ROLLBACK; END LOOP; END $$", oldTransactionAge))
 	_, warnings, err = b.Check(t.Context())
 	equal(t, []any{len(warnings), err}, []any{1, nil})
 }

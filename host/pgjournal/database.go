@@ -3,8 +3,8 @@
 package pgjournal
 
 import (
-	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,14 +14,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
-const (
-	// poolSize allows one connection each for the heartbeat, copies, local retries and
-	// the outbox.
-	poolSize       = 4
-	connectTimeout = 10 * time.Second
-	// closeTimeout is how long connections may take to close gracefully.
-	closeTimeout = 500 * time.Millisecond
-)
+// poolSize allows one connection each for the heartbeat, copies, local retries and the outbox.
+const poolSize = 4
 
 // The first keys of the journal's advisory locks. Their bytes spell "LSH", followed by
 // a number.
@@ -30,10 +24,11 @@ const (
 	lockReplica
 )
 
-// database holds the journal's own connection pool, for one service.
+// database holds the journal's own connections, for one service.
 type database struct {
-	pool    *pgxpool.Pool
-	sockets *sockets
+	pool    *pool
+	inbox   *pool // runs handlers' statements, so it has the application's size and query mode
+	primary primaryFinder
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
@@ -48,27 +43,27 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 		return nil, errNoPool
 	}
 	c := from.Config()
-	c.MaxConns, c.MinConns, c.MinIdleConns = poolSize, 0, 0
-	c.ConnConfig.ConnectTimeout = cmp.Or(c.ConnConfig.ConnectTimeout, connectTimeout)
+	c.MaxConns = poolSize
 	// Unnamed statements work through PgBouncer, and are planned for the table's current size.
 	c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
-	tracker := new(sockets)
-	c.ConnConfig.DialFunc = tracker.track(c.ConnConfig.DialFunc)
-	pool, err := pgxpool.NewWithConfig(ctx, c)
-	return &database{pool: pool, sockets: tracker, service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1)}, err
+	d := &database{service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1)}
+	var err error
+	if d.pool, err = newPrimaryPool(ctx, c, &d.primary); err != nil {
+		return nil, err
+	}
+	if d.inbox, err = newPrimaryPool(ctx, from.Config(), &d.primary); err != nil {
+		d.pool.close()
+		return nil, err
+	}
+	return d, nil
 }
 
 func (d *database) close() {
-	closed := make(chan struct{})
-	go func() { d.pool.Close(); close(closed) }()
-	timer := time.NewTimer(closeTimeout)
-	defer timer.Stop()
-	select {
-	case <-closed:
-	case <-timer.C:
-		d.sockets.closeAll()
-	}
+	var both sync.WaitGroup
+	both.Go(d.pool.close)
+	both.Go(d.inbox.close)
+	both.Wait()
 }
 
 // transact runs the statements that the queue function adds to a batch, in one
@@ -88,7 +83,7 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 		b.Queue(tagTransaction, lockReplica, int32(owner))
 	}
 	queue(&b)
-	return d.pool.SendBatch(ctx, &b).Close()
+	return d.pool.use(ctx, func(conn *pgx.Conn) error { return conn.SendBatch(ctx, &b).Close() })
 }
 
 const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2)"

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -37,14 +36,14 @@ func (d *database) wrapError(err error) error {
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixBySQLState[e.Code] != "" {
 		err = fmt.Errorf("%w: %s", err, fixBySQLState[e.Code])
-	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) {
+	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errStandby) {
 		err = fmt.Errorf("%w: check that PostgreSQL is running, and the URL's host, port and sslmode", err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) || pgconn.Timeout(err) {
 		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig
-	return fmt.Errorf("journal %s/%s: %w", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), c.Database, oneLineError{err})
+	return fmt.Errorf("journal %s/%s: %w", d.primary.address(&c.Config), c.Database, oneLineError{err})
 }
 
 // oneLineError puts an error message on one line. pgx writes a line for each address
@@ -60,9 +59,16 @@ func isUnavailable(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		// Connection errors, exhausted resources, shutdowns and system errors, or a failover.
 		class := e.Code[:min(2, len(e.Code))]
-		return class == "08" || class == "53" || class == "58" || strings.HasPrefix(e.Code, "57P") || e.Code == "25006" ||
+		return class == "08" || class == "53" || class == "58" || strings.HasPrefix(e.Code, "57P") || isReadOnly(err) ||
 			errors.As(err, new(*pgconn.ConnectError))
 	}
 	return errors.As(err, new(net.Error)) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
-		errors.Is(err, context.Canceled) || errors.Is(err, pgconn.ErrConnClosed) || errors.As(err, new(*pgconn.ConnectError))
+		errors.Is(err, context.Canceled) || errors.Is(err, pgconn.ErrConnClosed) || errors.As(err, new(*pgconn.ConnectError)) ||
+		errors.Is(err, errUnconfirmed)
+}
+
+// isReadOnly reports whether err is the refusal of a write by a read-only server or session.
+func isReadOnly(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "25006"
 }

@@ -49,6 +49,7 @@ func (s sharedStore) SetPaused(ctx context.Context, at core.Destination, paused 
 		b.Queue(`INSERT INTO longshore.pauses AS p (service, hash, endpoint, subscription, paused) VALUES ($1, $2, $3, $4, $5)
 			ON CONFLICT (service, hash) DO UPDATE SET paused = $5, version = p.version + 1`,
 			d.service, hash(at.Endpoint, at.Name), []byte(at.Endpoint), []byte(at.Name), paused)
+		b.Queue(awaitStandby)
 	}); err != nil {
 		return d.wrapError(err)
 	}
@@ -74,12 +75,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	if err != nil {
 		view, r.lastFailureAt = new(*old), time.Now()
 		view.Err = r.db.wrapError(err)
-		if r.lifetime.Err() == nil {
-			r.db.pool.Reset() // after a failover the other connections are dead too
-		}
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			r.db.sockets.closeAll()
-		}
+		r.dropConnections(ctx, old.Lease)
 	}
 	r.view.Store(view)
 	r.stable.Store(time.Since(r.lastFailureAt) > reconnectGrace)
@@ -87,6 +83,34 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		r.member.Changed(view)
 	}
 	return view.Err
+}
+
+// dropConnections follows a failed heartbeat. After a failover the other connections are dead
+// too, and those in use may hang.
+func (r *replica) dropConnections(ctx context.Context, lease shared.Lease) {
+	if r.lifetime.Err() != nil {
+		return
+	}
+	d := r.db
+	d.pool.Reset()
+	d.inbox.Reset()
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		d.pool.disconnect()
+	}
+	// Handlers keep their transactions through a short stall, until a takeover could end them anyway.
+	if !lease.Valid() {
+		d.inbox.disconnect()
+	}
+}
+
+// followServer drops all connections if a heartbeat has reached another server than the previous
+// one. A failover can be so quick that no heartbeat fails.
+func (r *replica) followServer(started time.Time) {
+	if !r.serverStarted.IsZero() && !r.serverStarted.Equal(started) {
+		r.db.pool.disconnect()
+		r.db.inbox.disconnect()
+	}
+	r.serverStarted = started
 }
 
 // renew renews the lease of the replica with the ID owner, and reads the state that the
@@ -97,17 +121,19 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		At: sent, Lease: shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
 		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{}, Crashes: map[string]int{},
 	}
-	var now time.Time
+	var now, serverStarted time.Time
 	err := d.transact(ctx, owner, func(b *pgx.Batch) {
-		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen", owner, encodeMember(r.member)).
-			QueryRow(scanInto(&now))
+		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen, pg_postmaster_start_time()",
+			owner, encodeMember(r.member)).QueryRow(scanInto(&now, &serverStarted))
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
 		d.readCrashes(b, view.Crashes)
 		r.leaseRelays(b, owner, view)
+		b.Queue(awaitStandby)
 	})
 	if err == nil {
 		d.updateSkew(now, sent)
+		r.followServer(serverStarted)
 	}
 	return view, err
 }

@@ -36,7 +36,10 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 	defer from.close()
 	im := &importer{d: j.db, from: from}
 	if err := j.db.writeLock.with(ctx, func() error {
-		return pgx.BeginTxFunc(ctx, j.db.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error { im.tx = tx; return im.run(ctx) })
+		return j.db.pool.runTx(ctx, func(tx pgx.Tx) error {
+			im.tx = tx
+			return im.run(ctx)
+		})
 	}); err != nil {
 		return Imported{}, j.db.wrapError(fmt.Errorf("import %s: %w", sqlitePath, err))
 	}

@@ -72,7 +72,7 @@ func TestImportMovesEverythingOnce(t *testing.T) {
 	before := everything(ctx, j.Admin())
 	equal(t, must(j.Import(ctx, path)), Imported{Skipped: want.Copies + want.Local + want.DeadLetters})
 	equal(t, everything(ctx, j.Admin()), before)
-	equal(t, must(open(t, j.appPool, "billing").Import(ctx, path)), want)
+	equal(t, must(open(t, j.db.inbox.Pool, "billing").Import(ctx, path)), want)
 }
 
 func TestFailedImportAddsNothing(t *testing.T) {
@@ -87,12 +87,12 @@ func TestFailedImportAddsNothing(t *testing.T) {
 	equal(t, err, fs.ErrNotExist)
 
 	succeed(t, from.Close())
-	execute(t, j.appPool, "ALTER TABLE longshore.replays ADD CONSTRAINT refuse CHECK (false)") // the last step
+	execute(t, j.db.inbox.Pool, "ALTER TABLE longshore.replays ADD CONSTRAINT refuse CHECK (false)") // the last step
 	if _, err := j.Import(ctx, path); err == nil {
 		t.Fatal("the import succeeded")
 	}
 	equal(t, states(j), nil)
-	execute(t, j.appPool, "ALTER TABLE longshore.replays DROP CONSTRAINT refuse")
+	execute(t, j.db.inbox.Pool, "ALTER TABLE longshore.replays DROP CONSTRAINT refuse")
 	equal(t, must(j.Import(ctx, path)).Skipped, 0)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
@@ -42,21 +43,33 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
 		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
 	}
-	tx, err := s.j.appPool.Begin(ctx)
+	conn, err := d.inbox.Acquire(ctx)
 	if err != nil {
 		return nil, d.inboxError("begin", err)
 	}
-	t := inboxTx{d, tx}
-	tag, err := tx.Exec(ctx, `INSERT INTO longshore.inbox (mark, service, expires)
-		SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond' 
-		FROM pg_advisory_xact_lock_shared($1::int, $2::int), `+detectLostClient+` ON CONFLICT DO NOTHING`,
-		lockReplica, int32(lease.Owner), digest(d.service, string(mark))[:markBytes], d.service, retention.Microseconds())
-	if err != nil || tag.RowsAffected() == 0 {
-		t.Rollback()
+	tx, err := conn.Begin(ctx)
+	if err != nil {
+		conn.Release()
 		return nil, d.inboxError("begin", err)
 	}
-	return t, nil
+	t := inboxTx{d, conn, tx}
+	tag, err := tx.Exec(ctx, insertMark, lockReplica, int32(lease.Owner), digest(d.service, string(mark))[:markBytes], d.service, retention.Microseconds())
+	if err == nil && tag.RowsAffected() > 0 {
+		return t, nil
+	}
+	defer t.Rollback()
+	if err == nil {
+		err = tx.Commit(ctx) // a duplicate
+	}
+	return nil, d.inboxError("begin", d.inbox.check(conn.Conn(), err))
 }
+
+// insertMark inserts an inbox mark, or locks the existing one. The lock is written to the WAL, so
+// a duplicate's commit waits until a synchronous standby has the mark.
+const insertMark = `INSERT INTO longshore.inbox (mark, service, expires)
+	SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond'
+	FROM pg_advisory_xact_lock_shared($1::int, $2::int), ` + detectLostClient + ", " + showWarnings + ` warnings
+	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false`
 
 // detectLostClient sets TCP keepalives, so that the server ends the transaction about
 // 30 s after its connection is lost. By default the inbox mark would stay locked for
@@ -68,9 +81,11 @@ const detectLostClient = `set_config('tcp_keepalives_idle', '15', true) idle, se
 // collisions impossible in practice, and keeps the index small.
 const markBytes = 20
 
+// inboxTx holds its connection until Commit has run the COMMIT statement, or until Rollback.
 type inboxTx struct {
-	db *database
-	tx pgx.Tx
+	db   *database
+	conn *pgxpool.Conn
+	tx   pgx.Tx
 }
 
 func (t inboxTx) Context(ctx context.Context) context.Context {
@@ -98,12 +113,14 @@ func (t inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
 			return t.db.inboxError("commit", err)
 		}
 	}
-	return t.db.inboxError("commit", t.tx.Commit(ctx))
+	defer t.conn.Release()
+	return t.db.inboxError("commit", t.db.inbox.check(t.conn.Conn(), t.tx.Commit(ctx)))
 }
 
 func (t inboxTx) Rollback() (lost bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
+	defer t.conn.Release()
 	return isUnavailable(t.tx.Rollback(ctx))
 }
 

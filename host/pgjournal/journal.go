@@ -18,7 +18,6 @@ import (
 // own. It is safe for concurrent use.
 type Journal struct {
 	db        *database
-	appPool   *pgxpool.Pool // the pool passed to Open; used for inbox transactions
 	replica   *replica
 	cursors   laneCursors
 	claims    claims
@@ -41,8 +40,10 @@ var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`)
 // All replicas of a service use the same name, of up to 100 letters, digits, dots, hyphens and
 // underscores.
 //
-// Inbox transactions use pool. For everything else the journal opens up to 4 connections of its
-// own with the same configuration, so that busy handlers cannot starve it.
+// The journal copies the configuration of pool, including its hooks, and opens connections of its
+// own so that it can replace them after a failover. It opens one for each running inbox handler,
+// up to the size of pool, and up to 4 for everything else. If the configuration has several hosts,
+// it uses the primary.
 func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Option) (*Journal, error) {
 	if !serviceName.MatchString(service) {
 		return nil, fmt.Errorf("open journal: invalid service name %.120q: use up to 100 letters, digits, dots, hyphens and underscores", service)
@@ -59,7 +60,7 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 		db.close()
 		return nil, db.wrapError(err)
 	}
-	return &Journal{db: db, appPool: pool, replica: newReplica(db)}, nil
+	return &Journal{db: db, replica: newReplica(db)}, nil
 }
 
 // Close hands this replica's claims to the others and closes the journal's own connections.

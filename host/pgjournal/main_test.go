@@ -13,12 +13,16 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
 var server postgres.Shared
 
-func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, server.Close)) }
+func TestMain(m *testing.M) {
+	paralleltest.AtMost(6) // the failover tests mostly wait for timeouts
+	os.Exit(leaktest.Run(m, server.Close))
+}
 
 // newPool returns a pool on an empty database.
 func newPool(t *testing.T) *pgxpool.Pool { return postgres.Pool(t, server.Database(t)) }
@@ -41,7 +45,7 @@ func expire(t *testing.T, j *Journal) (thaw func()) {
 	j.replica.heartbeatLock <- struct{}{}
 	thaw = sync.OnceFunc(func() { <-j.replica.heartbeatLock })
 	t.Cleanup(thaw)
-	if _, err := j.appPool.Exec(t.Context(), "UPDATE longshore.replicas SET seen = seen - interval '1 minute' WHERE id = $1", j.replica.view.Load().Lease.Owner); err != nil {
+	if _, err := j.db.inbox.Exec(t.Context(), "UPDATE longshore.replicas SET seen = seen - interval '1 minute' WHERE id = $1", j.replica.view.Load().Lease.Owner); err != nil {
 		t.Fatal(err)
 	}
 	return thaw

@@ -77,27 +77,23 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 func (d *database) checkServer(ctx context.Context) error {
 	var (
 		version int
-		standby bool
 		now     time.Time
 	)
 	if err := d.pool.Ping(ctx); err != nil { // connect first, so that the time to connect does not distort the clock comparison
 		return err
 	}
 	sent := time.Now()
-	err := d.pool.QueryRow(ctx, "SELECT current_setting('server_version_num')::int, pg_is_in_recovery(), clock_timestamp()").Scan(&version, &standby, &now)
+	err := d.pool.QueryRow(ctx, "SELECT current_setting('server_version_num')::int, clock_timestamp()").Scan(&version, &now)
 	if err != nil {
 		return err
 	}
 	d.updateSkew(now, sent)
-	return checkSupported(version, standby)
+	return checkSupported(version)
 }
 
-func checkSupported(version int, standby bool) error {
-	switch {
-	case version < minServerVersion:
+func checkSupported(version int) error {
+	if version < minServerVersion {
 		return fmt.Errorf("PostgreSQL %d is not supported: use version %d or later", version/10000, minServerVersion/10000)
-	case standby:
-		return errors.New("the server is a read-only standby: connect to the primary")
 	}
 	return nil
 }
@@ -141,7 +137,7 @@ func schemaVersion(ctx context.Context, q rowQuerier) (version int, err error) {
 
 // migrate applies the missing steps in one transaction, and returns the version that it found.
 func (d *database) migrate(ctx context.Context) (from int, err error) {
-	err = pgx.BeginTxFunc(ctx, d.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+	err = d.pool.runTx(ctx, func(tx pgx.Tx) error {
 		// The timeout frees the lock if this process stalls.
 		if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = '10s'; SELECT pg_advisory_xact_lock(%d, 0)", lockMigration)); err != nil {
 			return err

@@ -105,7 +105,7 @@ func TestStartupNamesWhatIsWrong(t *testing.T) {
 	n.awaitPublished("events", "x")
 	n.until("the documented grants are enough", func(h host.Health) bool { return h.Endpoints[0].Subscriptions[0].Counters.DeadLettered == 1 })
 
-	if err := checkSupported(130009, false); err == nil || !strings.Contains(err.Error(), "PostgreSQL 13 is not supported") {
+	if err := checkSupported(130009); err == nil || !strings.Contains(err.Error(), "PostgreSQL 13 is not supported") {
 		t.Errorf("got %v for an old server", err)
 	}
 }

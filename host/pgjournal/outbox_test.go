@@ -26,7 +26,7 @@ import (
 // commit publishes in one transaction, without a host. Each message is "destination:payload".
 func commit(t *testing.T, j *Journal, messages ...string) {
 	t.Helper()
-	succeed(t, pgx.BeginFunc(t.Context(), j.appPool, func(tx pgx.Tx) (err error) {
+	succeed(t, pgx.BeginFunc(t.Context(), j.db.inbox.Pool, func(tx pgx.Tx) (err error) {
 		for _, m := range messages {
 			name, payload, _ := strings.Cut(m, ":")
 			err = errors.Join(err, host.PublishTx(t.Context(), j.Tx(tx), core.Destination{Endpoint: "bus", Name: name}, []byte(payload)))

@@ -43,6 +43,10 @@ SELECT l.lane, m.id, m.due, m.message FROM (SELECT lane FROM lanes WHERE lane > 
 	FROM (SELECT id, due, message FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane ORDER BY id LIMIT $6) first
 ) m WHERE before < $7 ORDER BY l.lane, m.id`
 
+// awaitOutboxOnStandby keeps the relay from publishing the messages of a transaction that a failover
+// could still undo. Its parameters are the service and the endpoint.
+var awaitOutboxOnStandby = awaitStandbyIf("(SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = $2 ORDER BY lane LIMIT 1) IS NOT NULL")
+
 // ReadOutbox implements shared.Outbox.
 func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
 	d := s.j.db
@@ -69,6 +73,7 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 			}
 			lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		})
+		b.Queue(awaitOutboxOnStandby, d.service, []byte(endpoint))
 	})
 	if err != nil {
 		return nil, false, d.wrapError(err)

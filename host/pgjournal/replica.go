@@ -47,6 +47,7 @@ type replica struct {
 	member        shared.Member
 	started       time.Time
 	lastFailureAt time.Time // when a heartbeat last failed
+	serverStarted time.Time // identifies the server of the last successful heartbeat
 	loopsStarted  bool
 }
 

@@ -6,17 +6,33 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
+
+// cancelTimeout limits a cancel request. A broken connection keeps its place in the pool until
+// the request ends, and pgx would wait 15 s for a frozen server.
+const cancelTimeout = 2 * time.Second
 
 // sockets tracks a pool's open sockets, so that they can be closed by force. After a
 // failover they hang, which would block their queries and occupy the pool for many
 // seconds.
 type sockets struct{ open sync.Map }
 
-func (s *sockets) track(dial pgconn.DialFunc) pgconn.DialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
+// track prepares the configuration of one connection.
+func (s *sockets) track(c *pgconn.Config) {
+	var connected atomic.Bool
+	c.AfterConnect = inSequence(c.AfterConnect, func(context.Context, *pgconn.PgConn) error {
+		connected.Store(true)
+		return nil
+	})
+	dial := c.DialFunc
+	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if connected.Load() {
+			return dialToCancel(ctx, dial, network, address)
+		}
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
@@ -25,6 +41,19 @@ func (s *sockets) track(dial pgconn.DialFunc) pgconn.DialFunc {
 		s.open.Store(tracked, nil)
 		return tracked, nil
 	}
+}
+
+// dialToCancel opens the socket of a cancel request, which pgx sends when a connection breaks.
+// It is not tracked, because a lost request would leave a server process waiting with its locks.
+func dialToCancel(ctx context.Context, dial pgconn.DialFunc, network, address string) (net.Conn, error) {
+	deadline := time.Now().Add(cancelTimeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	conn, err := dial(ctx, network, address)
+	if err == nil {
+		_ = conn.SetDeadline(deadline) // if this fails, pgx's own timeout applies
+	}
+	return conn, err
 }
 
 // closeAll closes every socket, which makes the queries in flight fail.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -19,6 +20,10 @@ import (
 )
 
 const quotingAdvice = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
+
+// nextHostTimeout is the journal's default connect_timeout for several hosts. This package's own
+// queries need it too, because pgx would wait two minutes for a frozen host.
+const nextHostTimeout = 3 * time.Second
 
 // newPool returns a pool that has not connected yet.
 func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
@@ -46,6 +51,10 @@ func parse(url string) (*pgxpool.Config, error) {
 			"separate settings with ? and & in a URL, or else with spaces, and leave none empty")
 	}
 	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // this mode also works through PgBouncer
+	isOtherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != conn.Host || f.Port != conn.Port }
+	if conn.ConnectTimeout == 0 && slices.ContainsFunc(conn.Fallbacks, isOtherHost) {
+		conn.ConnectTimeout = nextHostTimeout
+	}
 	return c, nil
 }
 

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// standbyName matches a name in synchronous_standby_names. It also matches the keywords and the
+// number, which is harmless.
+var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()"]+`)
+
+// replication is what any role can see of the primary's replication. The states in
+// pg_stat_replication need a privilege, so standbys are recognised by their names.
+type replication struct {
+	synchronousNames  string
+	synchronousCommit string
+	receivers         []string // the application names of all that receive the WAL
+	standbys          []string // the same, without logical subscribers and backup tools
+}
+
+// read adds the query for r to the batch. Only a logical subscriber connects to a database.
+func (r *replication) read(b *pgx.Batch) {
+	b.Queue(`SELECT current_setting('synchronous_standby_names'), current_setting('synchronous_commit'), array_agg(application_name),
+		array_agg(application_name) FILTER (WHERE application_name !~ '^(pg_basebackup|pg_receivewal|barman_)'
+			AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = r.pid AND datid IS NOT NULL))
+		FROM pg_stat_replication r`).QueryRow(scanInto(&r.synchronousNames, &r.synchronousCommit, &r.receivers, &r.standbys))
+}
+
+// warning returns why commits do not reach a standby before they are confirmed, or "".
+func (r *replication) warning() string {
+	const loss = ", so a failover to the standby can lose acked messages: "
+	switch {
+	case r.synchronousNames == "" && len(r.standbys) == 0:
+		return ""
+	case r.synchronousNames == "":
+		return "synchronous_standby_names is empty" + loss + "set it on the primary, unless the standby is never promoted"
+	case r.synchronousCommit == "off" || r.synchronousCommit == "local":
+		return "synchronous_commit is " + r.synchronousCommit + loss + "set it to on for the service's role"
+	case !slices.ContainsFunc(r.receivers, r.isSynchronous):
+		return "synchronous_standby_names matches no connected standby, so every commit waits: start the standby, or correct its application_name"
+	case len(r.standbys) > 0 && !slices.ContainsFunc(r.standbys, r.isSynchronous):
+		return "synchronous_standby_names matches only a backup tool or a logical subscriber" + loss + "name the standby there"
+	}
+	return ""
+}
+
+func (r *replication) isSynchronous(applicationName string) bool {
+	return slices.ContainsFunc(standbyName.FindAllString(r.synchronousNames, -1), func(name string) bool {
+		name = strings.Trim(name, `"`)
+		return name == "*" || strings.EqualFold(name, applicationName)
+	})
+}
