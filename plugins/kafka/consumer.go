@@ -52,11 +52,18 @@ type consumer struct {
 	// ownership is held during a commit, a seek and the last step of a revoke. It ensures that a
 	// partition is not given up while its offset is being committed. Lock it before mu.
 	ownership sync.Mutex
-	mu        sync.Mutex // guards partitions, commitErr and the fields of each partition
+	mu        sync.Mutex // guards partitions, commitErr, fetching and the fields of each partition
 	// partitions holds the partitions that this consumer owns.
 	partitions map[int32]*partition
 	commitErr  error         // set while commits keep failing
+	fetching   *runningFetch // the latest one, or nil
 	progress   chan struct{} // signaled when there may be something to commit
+}
+
+// runningFetch is a call of consumer.fetch.
+type runningFetch struct {
+	cancel context.CancelFunc
+	done   chan struct{}
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
@@ -194,8 +201,13 @@ func (c *consumer) watchTopic(ctx context.Context) {
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	running := &runningFetch{cancel: cancel, done: make(chan struct{})}
+	defer close(running.done)
+	defer cancel()
 	c.mu.Lock()
 	failing := c.commitErr != nil
+	c.fetching = running
 	c.mu.Unlock()
 	if failing {
 		// Stop reading while commits fail. Otherwise there would be no limit on the number of
@@ -208,9 +220,6 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
 		room.Messages = max(room.Messages, pollRecords)
 	}
 	fetches := c.client.PollRecords(ctx, room.Messages)
-	// Rebalances are blocked until this call, so these records' partitions cannot be revoked before
-	// the records are passed to the host.
-	defer c.client.AllowRebalance()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if len(p.Records) > 0 {
 			c.convert(&p.FetchPartition)
@@ -223,6 +232,18 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
 	clear(c.deliveries)
 	c.deliveries = c.deliveries[:0]
 	return err
+}
+
+// interruptFetch ends the running fetch, and waits until it has passed its records on. Unlike the
+// client's BlockRebalanceOnPoll, this lets fetches continue during a handover.
+func (c *consumer) interruptFetch() {
+	c.mu.Lock()
+	running := c.fetching
+	c.mu.Unlock()
+	if running != nil {
+		running.cancel()
+		<-running.done
+	}
 }
 
 // fetchFault converts a fetch error to a transient fault. It returns nil if the client recovers

@@ -4,9 +4,7 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -27,9 +25,8 @@ const (
 	// interval, so Ping has reported a slow join by the time startup continues. The service is
 	// therefore never ready before it has joined the group.
 	joinWait = joinGrace + 1500*time.Millisecond
-	// drainTimeout is how long a revoke waits for in-flight records of the revoked partitions to be
-	// acked. Reading pauses during the wait.
-	drainTimeout = time.Second
+	// rebalanceTimeout is how long the group waits for a member to join again.
+	rebalanceTimeout = time.Minute
 	// closeTimeout is the timeout for the final commit, and also for the request to leave the
 	// group.
 	closeTimeout = 2 * time.Second
@@ -44,7 +41,9 @@ type member struct {
 	replaces   bool            // an earlier member may have had this instanceID; false after the first join
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
-	id string // the member ID that was assigned the partitions; guarded by consumer.ownership
+	// id is the member ID that was assigned the partitions. It is written with both
+	// consumer.ownership and consumer.mu held.
+	id string
 
 	// These are guarded by consumer.mu.
 	outSince time.Time // when the member started to join or lost its membership; zero while it is in the group
@@ -64,7 +63,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	client, err := c.newClient(clientCtx,
 		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(m.instanceID), kgo.ConsumeTopics(c.sub.Name),
 		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // members learn of a rebalance from heartbeats
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(m),
+		kgo.RebalanceTimeout(rebalanceTimeout), kgo.DisableAutoCommit(), kgo.WithHooks(m),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.resumeAt), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
 	)
 	if err != nil {
@@ -98,6 +97,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 		return ctx.Err()
 	}
 	c.sub.OnBacklog(m.backlog)
+	c.sub.OnConfirm(m.confirm)
 	return c.poll(ctx)
 }
 
@@ -155,9 +155,22 @@ func (m *member) reportJoin(err error) {
 
 // assigned runs after each join, with the partitions that the member has gained.
 func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[string][]int32) {
+	m.interruptFetch() // it may have records from when the member last owned a gained partition
 	m.ownership.Lock()
 	defer m.ownership.Unlock()
-	m.id, _ = client.GroupMetadata()
+	id, _ := client.GroupMetadata()
+	m.mu.Lock()
+	// The client keeps the partitions of a member that was evicted during a join, although another
+	// member may have read them since.
+	stale := id != m.id && len(m.partitions) > 0
+	if !stale {
+		m.id = id
+	}
+	m.mu.Unlock()
+	if stale {
+		m.sub.Fail(&core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "the member was removed from group " + m.options.Group + " during a rebalance"})
+		return
+	}
 	if err := m.commitStart(ctx, client); err != nil {
 		f := fault("commit the start of group "+m.options.Group, err)
 		f.Transient = true
@@ -204,56 +217,4 @@ func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.
 		}
 	}
 	return commits, nil
-}
-
-// revoked runs when a rebalance takes partitions away. It waits up to drainTimeout for their
-// in-flight records and then commits, so that the next owner does not process them again.
-func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
-	ids := partitions[m.sub.Name]
-	if len(ids) == 0 {
-		return
-	}
-	drain, cancel := context.WithTimeout(m.ctx, drainTimeout)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for drain.Err() == nil && m.busy(ids) {
-		<-tick.C
-	}
-	m.release(ids, func() {
-		if err := m.commit(ctx, client); err != nil && !errors.Is(err, context.Canceled) {
-			m.session.log.Warn("cannot commit before a rebalance; expect duplicates", "topic", m.sub.Name, "error", err)
-		}
-	})
-}
-
-// lost runs when the member has dropped out of the group. It does not commit, because other members
-// may already own the partitions.
-func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
-	m.mu.Lock()
-	m.outSince = time.Now()
-	ids := slices.Collect(maps.Keys(m.partitions))
-	m.mu.Unlock()
-	m.release(ids, func() {})
-}
-
-func (m *member) busy(ids []int32) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.ContainsFunc(ids, func(id int32) bool { return m.partitions[id] != nil && !m.partitions[id].idle() })
-}
-
-// release voids the deliveries of partitions, calls commit and forgets the partitions.
-func (m *member) release(ids []int32, commit func()) {
-	for _, id := range ids {
-		m.sub.Revoke(m.scope(id))
-	}
-	m.ownership.Lock()
-	defer m.ownership.Unlock()
-	commit()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, id := range ids {
-		delete(m.partitions, id)
-	}
 }

@@ -22,6 +22,7 @@ type partition struct {
 	consumer *consumer
 	id       int32
 	scope    string
+	leaving  bool // it is being given up, so its records are no longer delivered
 
 	read      kgo.EpochOffset // the offset after the last record or transaction marker fetched
 	delivered int64           // the offset after the last record delivered to the host
@@ -109,7 +110,7 @@ func (c *consumer) convert(fetched *kgo.FetchPartition) {
 func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
 	c.mu.Lock()
 	p := c.partitions[fetched.Partition]
-	if p == nil {
+	if p == nil || p.leaving {
 		c.mu.Unlock()
 		return nil
 	}

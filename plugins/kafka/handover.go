@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// rejoinTime is the part of rebalanceTimeout that a handover leaves for its commit and the join.
+const rejoinTime = 10 * time.Second
+
+// revoked runs when a rebalance takes partitions away. It lets the host finish the records that
+// it has started and then commits, so that the next owner neither overtakes nor repeats them.
+func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+	ids := partitions[m.sub.Name]
+	if len(ids) == 0 {
+		return
+	}
+	scopes := m.stopReading(ids)
+	if m.evicted(client) {
+		m.revoke(scopes)
+	} else {
+		m.handOver(scopes)
+	}
+	m.ownership.Lock()
+	defer m.ownership.Unlock()
+	if err := m.commit(ctx, client); err != nil && !errors.Is(err, context.Canceled) {
+		m.session.log.Warn("cannot commit before a rebalance; expect duplicates", "topic", m.sub.Name, "error", err)
+	}
+	m.forget(ids)
+}
+
+// lost runs when the member has dropped out of the group. It does not commit, because other members
+// may already own the partitions.
+func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
+	m.mu.Lock()
+	m.outSince = time.Now()
+	ids := slices.Collect(maps.Keys(m.partitions))
+	m.mu.Unlock()
+	m.revoke(m.stopReading(ids))
+	m.ownership.Lock()
+	defer m.ownership.Unlock()
+	m.forget(ids)
+}
+
+// stopReading makes sure that no more records of the partitions are delivered, and returns their
+// scopes.
+func (m *member) stopReading(ids []int32) (scopes []string) {
+	m.mu.Lock()
+	for _, id := range ids {
+		if p := m.partitions[id]; p != nil {
+			p.leaving = true
+			scopes = append(scopes, p.scope)
+		}
+	}
+	m.mu.Unlock()
+	m.interruptFetch()
+	return scopes
+}
+
+// evicted reports whether the member has had to join under a new ID. Its partitions may then have
+// been with another member for some time.
+func (m *member) evicted(client *kgo.Client) bool {
+	current, _ := client.GroupMetadata()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return current != m.id
+}
+
+func (m *member) handOver(scopes []string) {
+	ctx, cancel := context.WithTimeout(m.ctx, rebalanceTimeout-rejoinTime)
+	defer cancel()
+	if err := m.sub.HandOver(ctx, scopes...); errors.Is(err, context.DeadlineExceeded) {
+		m.session.log.Warn("the host did not finish its records before a rebalance; expect duplicates", "partitions", scopes)
+	}
+}
+
+func (m *member) revoke(scopes []string) {
+	for _, scope := range scopes {
+		m.sub.Revoke(scope)
+	}
+}
+
+// forget stops tracking partitions. The caller must hold m.ownership.
+func (m *member) forget(ids []int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range ids {
+		delete(m.partitions, id)
+	}
+}
+
+// confirm checks that the member is still in the group, and returns how long it would stay there
+// in silence. It sends a heartbeat of its own, because the client does not report its results.
+func (m *member) confirm(ctx context.Context) (time.Duration, error) {
+	request := kmsg.NewPtrHeartbeatRequest()
+	request.Group, request.InstanceID = m.options.Group, &m.instanceID
+	_, request.Generation = m.client.GroupMetadata()
+	m.mu.Lock()
+	request.MemberID = m.id
+	joined := m.outSince.IsZero()
+	m.mu.Unlock()
+	if !joined {
+		return 0, &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "waiting to join group " + m.options.Group}
+	}
+	response, err := request.RequestWith(ctx, m.client)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	session := time.Duration(m.session.settings.SessionTimeout)
+	switch {
+	case err == nil:
+		return min(session, rebalanceTimeout-rejoinTime), nil
+	case errors.Is(err, kerr.RebalanceInProgress): // a handover may have used the rest of the rebalance timeout
+		return min(session, rejoinTime), nil
+	}
+	return 0, fault("send a heartbeat to group "+m.options.Group, err)
+}
