@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -22,6 +23,8 @@ type Journal struct {
 	cursors   laneCursors
 	claims    claims
 	closeOnce sync.Once
+
+	repeating atomic.Bool // the latest WriteLocal failed
 }
 
 // Option configures [Open].

@@ -4,12 +4,17 @@ package pgjournal
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -18,7 +23,8 @@ import (
 // by one with the same Key.
 //
 // It does not change an entry that another replica has claimed, or whose claim this replica has
-// lost. It stores a dead letter that replaces an entry only if it can remove that entry.
+// lost. It stores a dead letter that replaces an entry only if it can remove that entry. A batch
+// that adds to an order key is not committed after ctx's deadline, even by a process that froze.
 func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err error) {
 	d, removed := j.db, slices.Clip(batch.Remove)
 	letters := make([]letterRow, len(batch.DeadLetters))
@@ -38,6 +44,12 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 	rescheduled, rows := latestByID(batch.Reschedule, func(e *localretry.Entry) (string, []any) {
 		return e.ID, []any{d.toDBNanos(e.Due), stored.AppendLocal(nil, e)}
 	})
+	if j.repeating.Load() {
+		if batch.Add, err = d.withoutFinished(ctx, batch.Add); err != nil {
+			return err
+		}
+	}
+	defer func() { j.repeating.Store(err != nil) }()
 	added := make([]entryRow, len(batch.Add))
 	for i := range added {
 		e := &batch.Add[i]
@@ -53,6 +65,61 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body) WHERE id = entry AND local AND `+fenceCondition, rows, f.args(rescheduled)...)
 		f.queueChange(b, "UPDATE longshore.entries SET "+clearClaim, true, batch.Release)
 		d.insertLocal(b, added)
+		if deadline, ok := ctx.Deadline(); ok && addsToKey(&batch) {
+			d.failAfter(b, deadline)
+		}
+	})
+}
+
+// withoutFinished is for the repeat of a write whose reply was lost. It leaves out each entry that
+// has a later one of its line already stored. If such an entry has run meanwhile, storing it again
+// would put it behind that later one.
+func (d *database) withoutFinished(ctx context.Context, entries []localretry.Entry) ([]localretry.Entry, error) {
+	var dedups [][]byte
+	for i := range entries {
+		if e := &entries[i]; e.OrderKey != "" && strings.HasPrefix(e.Key, shared.GeneratedKey) {
+			dedups = append(dedups, d.dedupValue("local", e.Key))
+		}
+	}
+	if len(dedups) == 0 {
+		return entries, nil
+	}
+	var key string
+	present := make(map[string]bool)
+	// The lock waits for the earlier write, if that is still running.
+	if err := d.write(ctx, 0, func(b *pgx.Batch) {
+		queueEach(b, "SELECT key FROM longshore.entries WHERE dedup = ANY($1) AND dedup IS NOT NULL", []any{dedups},
+			[]any{scanText(&key)}, func() { present[key] = true })
+	}); err != nil {
+		return nil, err
+	}
+	var kept []localretry.Entry
+	passed := make(map[int64]bool) // by line
+	for _, e := range slices.Backward(entries) {
+		line := d.lineID(e.Endpoint, e.Subscription, e.OrderKey)
+		if !passed[line] {
+			kept = append(kept, e)
+			passed[line] = present[e.Key]
+		}
+	}
+	slices.Reverse(kept)
+	return kept, nil
+}
+
+func addsToKey(b *localretry.Batch) bool {
+	return slices.ContainsFunc(b.Add, func(e localretry.Entry) bool { return e.OrderKey != "" }) ||
+		slices.ContainsFunc(b.DeadLetters, func(l localretry.DeadLetter) bool { return l.HoldKey != "" })
+}
+
+// failAfter adds a statement to the batch that aborts it if the deadline has passed. Plain SQL
+// cannot raise an error, so it divides by zero.
+func (d *database) failAfter(b *pgx.Batch, deadline time.Time) {
+	b.Queue("SELECT 1 / (clock_timestamp() < $1)::int", time.Unix(0, d.toDBNanos(deadline))).QueryRow(func(row pgx.Row) error {
+		err := row.Scan(new(int))
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "22012" { // division_by_zero
+			return context.DeadlineExceeded
+		}
+		return err
 	})
 }
 
