@@ -15,6 +15,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
+// ErrReassigned is the cause of a handler's cancelled context when its message is moving to
+// another replica. Check for it with errors.Is(context.Cause(ctx), ErrReassigned).
+//
+// A rebalance waits for running handlers, and cancels them shortly before the broker's timeout
+// or the drain limit. Under [KeepOrder], a handler is also cancelled when its replica has lost
+// the key, or can no longer confirm that it has it. A handler that returns an error after that
+// uses no attempt, and its message runs again.
+var ErrReassigned = settlement.ErrReassigned
+
 // outcomeMapper turns handler results into outcomes. Runners of all payload types share it.
 type outcomeMapper struct {
 	rules        *ruleSet

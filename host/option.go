@@ -93,7 +93,8 @@ func WithJournal(j Journal) Option {
 // WithDrainLimit sets the shutdown timeout: the total time allowed for running
 // handlers and delayed retries to finish. Handler contexts are cancelled a tenth of
 // d before the deadline, or one second before it if that is later. The default, 0,
-// means no timeout.
+// means no timeout. The limit also bounds how long a rebalance waits for handlers; see
+// [ErrReassigned].
 //
 // Retries in a journal do not delay shutdown. Without a journal, waiting retries are
 // published early, shortly before the deadline, if their destination keeps messages

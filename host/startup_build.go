@@ -80,6 +80,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o := engine.Options{
 		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
 		Window: s.declaredWindow(), Broken: s.endpoint.supervisor.StreamBroken, Changed: r.notifyChanged,
+		DrainLimit: r.opts.drainLimit,
 	}
 	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
 	o.Config = dispatch.Config{

@@ -16,6 +16,10 @@ import (
 // ErrClosed is the error of writes that Close refuses.
 var ErrClosed = errors.New("journal is closed")
 
+// ErrRepeat is an error of Options.Apply that does not count as a failure. The writes go back to
+// the queue, even after Stop.
+var ErrRepeat = errors.New("the commit was interrupted")
+
 // Options configure a Writer for writes of type W.
 type Options[W any] struct {
 	// Lock is the owner's lock, which also guards the queue. The writer notifies it when
@@ -32,6 +36,9 @@ type Options[W any] struct {
 	// Skip, if set, is called with the lock held before each try of a write. If it returns true,
 	// the writer drops the write, and Skip must report its result.
 	Skip func(w W) bool
+	// Postpone, if set, is called after Skip. If it returns true, the write stays in the queue,
+	// and later writes may be committed before it.
+	Postpone func(w W) bool
 	// Read, if set, is called between rounds after WakeToRead. It returns false if it needs a
 	// round.
 	Read func(ctx context.Context) bool
@@ -96,15 +103,21 @@ func (w *Writer[W]) Close(ctx context.Context) {
 	w.o.Lock.Unlock()
 	w.close()
 	_ = monitor.Join(ctx, &w.goroutine) // a journal that ignores its context is left behind
-	w.refuse(w.take(), ErrClosed)
+	w.refuse(w.take(nil), ErrClosed)
 }
 
 // Commit stores all queued writes in one transaction. Only a Round may call it.
 func (w *Writer[W]) Commit(ctx context.Context) error {
-	writes := w.take()
+	writes := w.take(w.o.Postpone)
 	err := w.apply(ctx, writes)
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, ErrRepeat) {
+		w.o.Lock.Lock()
+		defer w.o.Lock.Unlock()
+		w.queued = append(writes, w.queued...)
+		return err
 	}
 	// On a full disk the removals alone may succeed, and they free space for the other writes.
 	removals := slices.DeleteFunc(slices.Clone(writes), func(write W) bool { return !w.o.IsRemoval(write) })
@@ -115,21 +128,25 @@ func (w *Writer[W]) Commit(ctx context.Context) error {
 	return err
 }
 
-// take empties the queue and returns the writes that are still needed.
-func (w *Writer[W]) take() []W {
+// take removes the writes from the queue that postpone does not keep there, and returns those
+// that are still needed. postpone may be nil.
+func (w *Writer[W]) take(postpone func(W) bool) []W {
 	w.o.Lock.Lock()
 	defer w.o.Lock.Unlock()
 	writes := w.queued
 	w.queued = nil
-	if w.o.Skip == nil {
-		return writes
-	}
-	needed := slices.DeleteFunc(writes, w.o.Skip)
-	if skipped := len(writes) - len(needed); skipped > 0 {
-		w.pending -= skipped
-		w.o.Lock.Notify()
-	}
-	return needed
+	return slices.DeleteFunc(writes, func(write W) bool {
+		switch {
+		case w.o.Skip != nil && w.o.Skip(write):
+			w.pending--
+			w.o.Lock.Notify()
+		case postpone != nil && postpone(write):
+			w.queued = append(w.queued, write)
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 func (w *Writer[W]) apply(ctx context.Context, writes []W) error {

@@ -78,8 +78,10 @@ func (w *worker) gather() bool {
 			w.awaitMore(wait)
 		default:
 			d.gathering = nil
-			for _, m := range b.members { // they may have gathered before the breaker opened
-				d.breaker.startProbe(m.s)
+			w.renewContext()
+			for _, m := range b.members {
+				d.breaker.startProbe(m.s) // it may have gathered before the breaker opened
+				m.s.Run(w.cancel)
 			}
 			w.startCall(len(b.members))
 			d.Wake()
@@ -134,6 +136,9 @@ func (d *Dispatcher) batchWait(b *batch) time.Duration {
 	if len(b.members) >= d.c.Batch.Max || !d.running() || d.breaker.state == CircuitHalfOpen || d.executor.Source.Exhausted() {
 		return 0
 	}
+	if slices.ContainsFunc(b.members, func(m member) bool { return m.job.item.Leaving() }) {
+		return 0
+	}
 	return time.Until(b.since.Add(d.c.Batch.Wait))
 }
 
@@ -165,7 +170,7 @@ func (w *worker) handleBatch() {
 		b.results = append(b.results, settlement.HandlerResult{})
 	}
 	w.call = callBatch
-	n := d.c.Batch.Handle(d.ctx, b.deliveries, b.results)
+	n := d.c.Batch.Handle(w.ctx, b.deliveries, b.results)
 	w.call = callNone
 	if n >= 0 && n != len(b.members) {
 		lograte.Log(d.executor.Sender.Log, slog.LevelError, core.LogLength,
@@ -181,7 +186,7 @@ func (w *worker) settleBatch() {
 	for i, m := range b.members {
 		r := &b.results[i]
 		r.PanicLogged = i > 0 && r.Stack != "" && r.Stack == b.results[i-1].Stack
-		if r.Snooze && d.snooze(m.job, m.s, *r) || m.s.Settle(r) {
+		if w.apply(m.job, m.s, r) {
 			d.executor.Put(m.s)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
-// Handler decodes and handles one delivery. It recovers panics and applies the backoff.
+// Handler decodes and handles one delivery. It recovers panics and applies the backoff. If it
+// fails after ctx has ended, its outcome is core.OutcomeLeave.
 type Handler func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 
 // Config describes how a subscription's handlers run.
@@ -142,11 +143,15 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 		}
 		return d.discard(j)
 	}
+	for z := range d.snoozed { // a handover does not wait for a delay
+		z.job.item.LeaveToNextOwner()
+	}
 	d.sweepSnoozed(discard)
 	d.queue.removeFunc(discard)
 	if d.gathering != nil && d.gathering.removeFunc(discard) || d.c.KeepOrder {
 		d.Wake()
 	}
+	d.executor.StopReassigned()
 }
 
 // Wake implements stream.Sink. It wakes one worker, which wakes the next if needed.
@@ -165,15 +170,21 @@ func (d *Dispatcher) Wake() {
 
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
-	if !d.executor.Unwanted(j.item) {
+	// A handover does not wait for a pause to end.
+	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.suspended()) {
 		return false
 	}
-	d.executor.Discard(j.item, j.snoozes())
+	var extra jobExtra
+	if j.extra != nil {
+		extra = *j.extra
+	}
+	d.executor.Discard(j.item, extra.snoozes, extra.seen)
 	return true
 }
 
 func (d *Dispatcher) updateCredit() {
 	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen)
+	d.Sweep(nil)
 	d.Wake()
 }
 
@@ -192,7 +203,8 @@ func (d *Dispatcher) suspended() bool {
 
 // blocked reports whether no delivery may be taken from the queue.
 func (d *Dispatcher) blocked() bool {
-	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running()
+	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running() ||
+		d.executor.Source.Unconfirmed()
 }
 
 // take begins the next delivery on s, for the worker that owns keys. It may release

@@ -33,13 +33,7 @@ type jobExtra struct {
 	keyErr     error
 	snoozes    int
 	snoozedFor time.Duration
-}
-
-func (j job) snoozes() int {
-	if j.extra == nil {
-		return 0
-	}
-	return j.extra.snoozes
+	seen       bool // a handler has snoozed it, or was cancelled
 }
 
 // key is an ordering key. The credit window bounds the number in use.

@@ -37,6 +37,15 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	}
 	j.extra.snoozes++
 	j.extra.snoozedFor += delay
+	d.putBack(j, s, delay)
+	return true
+}
+
+// putBack queues a started delivery again without counting an attempt, which leaves s unused.
+// The caller does not hold the lock.
+func (d *Dispatcher) putBack(j job, s *settlement.Settlement, delay time.Duration) {
+	j.extra = cmp.Or(j.extra, new(jobExtra))
+	j.extra.seen = true
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	j.ownsKey, s.OwnsKey = s.OwnsKey, false
@@ -45,13 +54,17 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	}
 	s.Suspend()
 	d.postpone(j, delay, false)
-	return true
 }
 
 // postpone queues a job again after a delay.
 func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
+	leaving := j.item.Leaving()
+	j.item.LeaveToNextOwner()
 	if d.discard(j) {
 		d.queue.drop(j)
+		if leaving {
+			d.Sweep(nil)
+		}
 		d.Wake()
 		return
 	}

@@ -3,6 +3,7 @@
 package dispatch
 
 import (
+	"context"
 	"errors"
 	"runtime/debug"
 
@@ -24,6 +25,11 @@ type worker struct {
 	call  userCall
 	watch stopwatch
 	leave func() // ends the isolation of a message that may crash the host
+
+	// ctx is the context of its handlers. It is replaced after a message's reassignment has
+	// cancelled it.
+	ctx    context.Context //nolint:containedctx // outlives a handler, which saves an allocation for each
+	cancel context.CancelCauseFunc
 }
 
 // userCall says which user code a worker is in, in case that calls runtime.Goexit.
@@ -35,7 +41,23 @@ const (
 	callBatch
 )
 
-func newWorker(d *Dispatcher) *worker { return &worker{d: d, s: d.executor.Get()} }
+func newWorker(d *Dispatcher) *worker {
+	w := &worker{d: d, s: d.executor.Get()}
+	w.ctx, w.cancel = context.WithCancelCause(d.ctx)
+	return w
+}
+
+// reassigned reports whether the worker's handler was cancelled with settlement.ErrReassigned.
+func (w *worker) reassigned() bool {
+	return w.ctx.Err() != nil && errors.Is(context.Cause(w.ctx), settlement.ErrReassigned)
+}
+
+// renewContext prepares w.ctx for the next handler.
+func (w *worker) renewContext() {
+	if w.reassigned() {
+		w.ctx, w.cancel = context.WithCancelCause(w.d.ctx)
+	}
+}
 
 func (w *worker) run() {
 	defer func() {
@@ -58,9 +80,13 @@ func (w *worker) run() {
 			continue
 		}
 		var result settlement.HandlerResult
-		if w.open() {
+		switch {
+		case !w.open():
+		case w.reassigned(): // while it waited to run alone
+			result.Outcome.Kind = core.OutcomeLeave
+		default:
 			w.call = callSingle
-			result = w.d.c.Handle(w.d.ctx, &w.s.Delivery)
+			result = w.d.c.Handle(w.ctx, &w.s.Delivery)
 			w.call = callNone
 		}
 		w.settle(&result)
@@ -75,6 +101,10 @@ func (w *worker) next() (ok bool) {
 	w.endCall()
 	for !d.closed() {
 		if w.job, ok = d.take(w.s, &w.keys); ok {
+			w.renewContext()
+			if !w.job.diverted {
+				w.s.Run(w.cancel)
+			}
 			w.startCall(1)
 			d.Wake()
 			break
@@ -107,6 +137,11 @@ func (w *worker) open() (run bool) {
 	if w.s.Open() {
 		w.leave, run = w.s.Isolate()
 	}
+	if w.leave != nil { // ownership may have ended while the crash mark was written
+		w.d.mu.Lock()
+		w.d.executor.StopReassigned()
+		w.d.mu.Unlock()
+	}
 	return run
 }
 
@@ -120,12 +155,18 @@ func (w *worker) endIsolation() {
 
 func (w *worker) settle(r *settlement.HandlerResult) {
 	w.endIsolation()
-	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
-		return
-	}
-	if !w.s.Settle(r) {
+	if !w.apply(w.job, w.s, r) {
 		w.s = w.d.executor.Get()
 	}
+}
+
+// apply acts on a handler's result, and reports whether s is unused again.
+func (w *worker) apply(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
+	if r.Outcome.Kind == core.OutcomeLeave && w.reassigned() {
+		w.d.putBack(j, s, 0)
+		return true
+	}
+	return r.Snooze && w.d.snooze(j, s, *r) || s.Settle(r)
 }
 
 // recoverExit continues, on a new goroutine, after user code ended the worker's.
@@ -139,7 +180,7 @@ func (w *worker) recoverExit(stack string) {
 			b.results[i] = result
 		}
 		if c.Batch.Exited != nil {
-			c.Batch.Exited(w.d.ctx, b.deliveries, b.results)
+			c.Batch.Exited(w.ctx, b.deliveries, b.results)
 		}
 		for i := range b.results {
 			b.results[i].Stack = stack
@@ -147,7 +188,7 @@ func (w *worker) recoverExit(stack string) {
 		w.settleBatch()
 	} else {
 		if c.Exited != nil {
-			result = c.Exited(w.d.ctx, &w.s.Delivery)
+			result = c.Exited(w.ctx, &w.s.Delivery)
 		}
 		result.Stack = stack
 		w.settle(&result)

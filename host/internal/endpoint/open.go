@@ -154,7 +154,7 @@ func (sub *Subscription) startStream(ctx context.Context, g *Generation) (*strea
 		return nil, err
 	}
 	if err := messages.Send(&frame.SubscribeRequest{
-		Start: &transportpb.SubscribeStart{Registration: sub.o.Registration},
+		Start: &transportpb.SubscribeStart{Registration: sub.o.Registration, AcceptsHandover: true},
 	}); err != nil {
 		return nil, err
 	}
@@ -180,6 +180,7 @@ func (sub *Subscription) startStream(ctx context.Context, g *Generation) (*strea
 	}
 	return &stream.Attachment{
 		Stream: messages, Profiles: profiles, Plugin: sub.supervisor.o.Transport, Number: g.Generation.Generation(), Copies: sub.supervisor.window.Retries(),
+		ConfirmsOwnership: r.Started.GetConfirmsOwnership(),
 	}, nil
 }
 

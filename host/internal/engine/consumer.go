@@ -38,8 +38,9 @@ type Options struct {
 	Endpoint     string
 	Subscription string
 	Clock        *clock.Clock
-	Window       frame.Credit // automatic if Messages is 0; see MaxWindow
-	FixedWindow  bool         // an automatic window stays at the size that waiting deliveries can fill
+	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
+	FixedWindow  bool          // an automatic window stays at the size that waiting deliveries can fill
+	DrainLimit   time.Duration // bounds a handover; 0 for none
 	// Broken is stream.Options.Broken.
 	Broken func(generation uint64, cause error)
 	// Changed is called when State may have changed. It must not block.
@@ -87,9 +88,14 @@ func NewConsumer(o Options) *Consumer {
 	c := &Consumer{o: o}
 	c.mu.OnChange = o.Changed
 	sender := o.Copies.Sender(o.Endpoint, o.Subscription)
-	c.source = stream.NewSource(stream.Options{
+	source := stream.Options{
 		Subscription: o.Subscription, Log: sender.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
-	})
+		DrainLimit: o.DrainLimit,
+	}
+	if o.KeepOrder {
+		source.Owned = o.Local.SetOwnedUntil
+	}
+	c.source = stream.NewSource(source)
 	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Sender: sender}, o.Options)
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
 	if o.Local != nil {

@@ -9,12 +9,10 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
 const (
-	// maxCancelLead caps how early handlers are cancelled: for the last tenth of the
-	// shutdown timeout.
-	maxCancelLead = time.Second
 	// endTimeout bounds the waits for a plugin's answer to Stop and to the half-close.
 	endTimeout = 5 * time.Second
 	// lateEndTimeout lets the last verdicts leave after the shutdown timeout.
@@ -39,7 +37,7 @@ func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	c.StopIntake()
 	if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
-		defer time.AfterFunc(left-min(maxCancelLead, left/10), c.cancelHandlers).Stop()
+		defer time.AfterFunc(left-stream.CancelLead(left), c.cancelHandlers).Stop()
 	}
 	stopping, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()

@@ -93,9 +93,9 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) {
 	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
 	lines := make(map[string]*stream.Line)
-	var leased func() bool
+	var leasedUntil func() time.Time
 	if q.f.shared != nil {
-		leased = func() bool { return q.f.leased(lease) }
+		leasedUntil = func() time.Time { return q.f.leasedUntil(lease) }
 	}
 	q.f.mu.Lock()
 	q.starved = starved
@@ -103,7 +103,7 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}
 		q.bytes += int64(e.Message.Size())
-		l.Leased, l.Recovered = leased, e.Recovered
+		l.LeasedUntil, l.Recovered = leasedUntil, e.Recovered
 		l.Delivery, l.Past = restore(e)
 		l.Done = func() { q.settle(e, l) }
 		if e.OrderKey != "" && q.keepOrder {
@@ -134,6 +134,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	case l.Line == nil:
 	case w.frees != "":
 		q.followers = min(q.followers+1, maxClaimed)
+		w.followsLetter = l.Line.DeadLettered
+		l.Line.DeadLettered = l.Line.DeadLettered || w.op == opDeadLetter
 	default:
 		l.Line.Stopped, q.followers = true, max(q.followers-1, 0)
 	}

@@ -4,7 +4,9 @@ package local
 
 import (
 	"context"
+	"errors"
 
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -21,6 +23,10 @@ type write struct {
 	blocks, frees string
 	done          func(error) // nil unless a delivery waits for the result
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
+	fence         *Fence      // nil unless the write depends on owning its message
+	// followsLetter means that an earlier write replaces an entry of the same line with a dead
+	// letter. If this removal went ahead and the host crashed, that entry would run after this one.
+	followsLetter bool
 }
 
 type op uint8
@@ -33,7 +39,7 @@ const (
 	opDeadLetter
 )
 
-func (w write) isRemoval() bool { return w.op == opRemove }
+func (w write) isRemoval() bool { return w.op == opRemove && !w.followsLetter }
 
 // finish reports the write's result to the delivery that waits for it, if there is one.
 func (w write) finish(err error) {
@@ -69,7 +75,12 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			b.DeadLetters = append(b.DeadLetters, *w.letter)
 		}
 	}
+	ctx, cancel := f.fenceCommit(ctx, writes)
+	defer cancel()
 	if err := f.store.WriteLocal(ctx, b); err != nil {
+		if errors.Is(context.Cause(ctx), ErrWithdrawn) {
+			return batch.ErrRepeat
+		}
 		return err
 	}
 	f.mu.Lock()

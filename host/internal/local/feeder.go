@@ -8,6 +8,7 @@ package local
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -63,6 +64,7 @@ func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) 
 	f.writer = batch.NewWriter(batch.Options[write]{
 		Lock: &f.mu, Health: f.health,
 		Apply: f.apply, Refuse: write.finish, IsRemoval: write.isRemoval, Read: f.lookUpAlone,
+		Skip: f.skip, Postpone: f.postpone,
 		// If an earlier message of a key goes back to the broker, a later one must not be stored.
 		NoGaps: true,
 	})
@@ -157,6 +159,9 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 	f.mu.Unlock()
 	writeErr := f.writer.Commit(ctx)
 	writeErr = f.lookUp(ctx, lookups, writeErr)
+	if errors.Is(writeErr, batch.ErrRepeat) {
+		return 0, nil
+	}
 	stats, err := f.readStats(ctx)
 	f.mu.Lock()
 	f.staleStats = false

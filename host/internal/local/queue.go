@@ -37,6 +37,9 @@ type Queue struct {
 	// It grows with each success and shrinks with each failure, because a failure sends the rest
 	// of the line back to the journal.
 	followers int
+	// ownedUntil is when the source may give the subscription's keys to another replica.
+	ownedUntil time.Time
+	disowned   bool // shutdown has dropped a fenced write
 }
 
 // Queue adds a subscription. It returns nil if f is nil.
@@ -50,17 +53,17 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *
 
 // Add stores an entry. Entries are stored in the order of the calls. Add calls done once, on any
 // goroutine, when the entry is durable or when shutdown has refused it. If canWait is set, the
-// write waits briefly so that others can share its commit.
-func (q *Queue) Add(e localretry.Entry, canWait bool, done func(error)) {
+// write waits briefly so that others can share its commit. fence may be nil.
+func (q *Queue) Add(e localretry.Entry, canWait bool, fence *Fence, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
-	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, done: done, canWait: canWait})
+	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, fence: fence, done: done, canWait: canWait})
 }
 
 // AddDeadLetter is like Add, for a dead letter that reserves an ordering key.
-func (q *Queue) AddDeadLetter(l dlq.Letter, key string, done func(error)) {
+func (q *Queue) AddDeadLetter(l dlq.Letter, key string, fence *Fence, done func(error)) {
 	key, l.Key = orderKey(key), q.f.keyOr(l.Key)
-	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, done: done})
+	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, fence: fence, done: done})
 }
 
 func (q *Queue) add(w write) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
@@ -123,6 +124,15 @@ func (f *Feeder) lease() shared.Lease {
 // leased reports whether claims and lookups that were made under an earlier lease are still
 // valid.
 func (f *Feeder) leased(earlier shared.Lease) bool { return f.lease().Covers(earlier) }
+
+// leasedUntil returns when the claims that were made under an earlier lease end, or zero if they
+// were taken over.
+func (f *Feeder) leasedUntil(earlier shared.Lease) time.Time {
+	if current := f.lease(); current.Owner == earlier.Owner {
+		return current.Until
+	}
+	return time.Time{}
+}
 
 // keyOr returns key, or generates one if key is empty and the journal is shared. See
 // shared.NewKeys for the reason.

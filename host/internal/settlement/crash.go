@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/crash"
@@ -40,7 +41,7 @@ func (s *Settlement) Isolate() (leave func(), run bool) {
 
 // takenOver reports whether another replica may have claimed the delivery since this one did.
 func (s *Settlement) takenOver() bool {
-	return s.stored() && s.item.Local.Leased != nil && !s.item.Local.Leased()
+	return s.stored() && s.item.Local.LeasedUntil != nil && !time.Now().Before(s.item.Local.LeasedUntil())
 }
 
 // suspect reports whether the previous run may have been handling the message. A broker can

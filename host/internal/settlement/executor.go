@@ -121,6 +121,7 @@ type Executor struct {
 	storing   int           // of those, the ones that wait for the write of a local retry
 	tally     tally
 	abandoned Abandoned
+	ownership ownershipWatch
 }
 
 // NewExecutor returns an executor. It starts no goroutine.
@@ -130,6 +131,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	e.running, e.stop = context.WithCancel(context.Background())
 	e.history.o, e.history.log = &e.o, env.Sender.Log
 	e.attempts.limit = maxHistories
+	e.ownership.alarm.Fire = e.onOwnershipAlarm
 	return e
 }
 

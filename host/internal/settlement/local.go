@@ -3,6 +3,7 @@
 package settlement
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -103,14 +104,14 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	if s.OwnsKey {
 		key = s.Key
 	}
-	var add func(done func(error))
+	var add func(fence *local.Fence, done func(error))
 	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
 	case dead && s.stored():
 		s.item.Local.Letter = letterOf(r.copy) // it replaces the entry when that is acked
 		return true, false
 	case dead && e.o.LetterReservesKey && key != "" && r.copy != nil:
 		letter := letterOf(r.copy)
-		add = func(done func(error)) { e.o.Local.AddDeadLetter(*letter, key, done) }
+		add = func(fence *local.Fence, done func(error)) { e.o.Local.AddDeadLetter(*letter, key, fence, done) }
 	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
 		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key)
 		entry.Due = time.Now().Add(r.step.Delay)
@@ -122,22 +123,27 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 		e.Lock.Lock()
 		canWait := s.item.Backlogged()
 		e.Lock.Unlock()
-		add = func(done func(error)) { e.o.Local.Add(entry, canWait, done) }
+		add = func(fence *local.Fence, done func(error)) { e.o.Local.Add(entry, canWait, fence, done) }
 	default:
 		return false, false
 	}
 	// Once the write is queued, the journal blocks the key. The next message can follow it there
 	// without waiting for the commit.
 	s.OwnsKey = false
+	fence := s.fenceWrite()
 	token := s.await(waitLocal, time.Time{}, nil)
-	add(func(err error) {
+	add(fence, func(err error) {
 		e.Lock.Lock()
 		e.storing--
 		if e.storing == maxStoring-1 {
 			e.Dispatcher.Wake()
 		}
 		e.Lock.Unlock()
-		if s.claim(token) {
+		switch {
+		case !s.claim(token):
+		case errors.Is(err, local.ErrWithdrawn):
+			s.resume(core.ResultStaleReturns)
+		default:
 			s.onWritten(err)
 		}
 	})
@@ -148,6 +154,17 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	}
 	e.Lock.Unlock()
 	return true, true
+}
+
+// fenceWrite returns the fence of the write that the settlement is about to wait for, or nil if
+// it needs none.
+func (s *Settlement) fenceWrite() *local.Fence {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	if _, limited := s.item.OwnedUntil(); limited {
+		s.wait.fence = s.e.o.Local.NewFence()
+	}
+	return s.wait.fence
 }
 
 // redeliver ends an attempt whose message stays unacked, and gives that back to the dispatcher.

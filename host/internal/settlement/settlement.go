@@ -29,9 +29,10 @@ type Settlement struct {
 	OwnsKey bool
 
 	e           *Executor
-	item        *stream.Item // nil once its verdict is answered; written with the lock held
-	index       int          // in Executor.active
-	detached    bool         // no worker owns it any more
+	item        *stream.Item      // nil once its verdict is answered; written with the lock held
+	index       int               // in Executor.active
+	detached    bool              // no worker owns it any more
+	cancel      func(cause error) // cancels its handler; nil before Run, and once it was called
 	ticket      *copies.Ticket
 	lastAttempt bool // by the broker's count; see correctCount
 
@@ -46,6 +47,7 @@ var plainAck = core.Outcome{Kind: core.OutcomeAck}
 func (s *Settlement) Begin(item *stream.Item) {
 	item.Begin()
 	s.item, s.index, s.lastAttempt = item, len(s.e.active), false
+	s.cancel = nil
 	s.e.active = append(s.e.active, s)
 }
 

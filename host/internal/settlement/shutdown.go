@@ -99,12 +99,13 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 		return true
 	}
 	phase := e.Phase()
-	return item.Void() == core.VoidReturns || phase >= Cancelled || phase == Draining && item.Returns()
+	return item.Void() == core.VoidReturns || phase >= Cancelled || phase == Draining && item.Returns() || item.LeftToNextOwner()
 }
 
 // Discard ends an unwanted item. One that the broker redelivers gets no verdict, which
-// lets a counting broker tell it from one that a handler has seen.
-func (e *Executor) Discard(item *stream.Item, snoozes int) {
+// lets a counting broker tell it from one that a handler has seen. seen means that a
+// handler has snoozed the item, or was cancelled.
+func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 	result, effect := ResultReleased, interrupted|yielded
 	if item.Void() == core.VoidReturns {
 		result, effect = ResultStale, stale
@@ -113,7 +114,7 @@ func (e *Executor) Discard(item *stream.Item, snoozes int) {
 		e.abandoned.name(item)
 		item.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 	}
-	if snoozes == 0 {
+	if !seen {
 		if item.Counted() {
 			e.tally.add(result, false)
 		}

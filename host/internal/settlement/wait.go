@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/publish"
 )
 
@@ -19,6 +20,7 @@ type wait struct {
 	due   time.Time     // zero if the alarm is not set
 	task  *publish.Task // of waitCopy; only its Done ends that wait
 	sends *sends        // of waitSends
+	fence *local.Fence  // of waitLocal, if the write depends on owning the key
 }
 
 type waitKind uint8
@@ -30,7 +32,7 @@ const (
 	waitHold             // a delay, with the delivery unsettled
 	waitAnswer           // the plugin's answer to a verdict
 	waitJournal          // a journal write
-	waitLocal            // a write of a local retry, which keeps its place even if the delivery is voided
+	waitLocal            // a write of a local retry, which only its fence can withdraw
 )
 
 // await starts a wait and applies the events that came before it.
@@ -40,6 +42,9 @@ func (s *Settlement) await(kind waitKind, due time.Time, task *publish.Task) (to
 	token = s.startWait(kind, due)
 	s.wait.task = task
 	s.Voided()
+	if s.item != nil {
+		s.stopWaitIfReassigned()
+	}
 	switch phase := s.e.Phase(); {
 	case phase == Closed:
 		s.abandon()
@@ -184,5 +189,5 @@ func (s *Settlement) endWait() {
 	if !w.due.IsZero() {
 		s.e.Clock.Unset(&w.alarm)
 	}
-	w.kind, w.due, w.task, w.sends = waitNone, time.Time{}, nil, nil
+	w.kind, w.due, w.task, w.sends, w.fence = waitNone, time.Time{}, nil, nil, nil
 }

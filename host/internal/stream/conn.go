@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
@@ -29,6 +30,8 @@ type conn struct {
 	seek     *seek // nil unless one is unanswered
 
 	roundTrip roundTrip
+	ownership ownership
+	started   startedIDs
 
 	// Used by the reader alone.
 	preparing *frame.Deliveries
@@ -48,7 +51,7 @@ const (
 )
 
 func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
-	return &conn{
+	c := &conn{
 		Attachment: a, source: s, mu: s.o.Lock, sink: sink,
 		window:   window{limit: limit, size: limit.Messages},
 		answers:  answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
@@ -56,6 +59,9 @@ func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
 		wake:     make(chan struct{}, 1),
 		done:     make(chan struct{}),
 	}
+	c.ownership.required = a.ConfirmsOwnership && s.o.Owned != nil
+	c.ownership.alarm.Fire = c.onOwnershipAlarm
+	return c
 }
 
 // ended reports whether the plugin has announced the end of the subscription.
@@ -84,6 +90,10 @@ func (c *conn) detach(cause error) {
 	c.mu.After(c.Cancel)
 	monitor.Signal(c.wake)
 	c.endSeek(ErrDetached)
+	if c.ownership.required {
+		s.o.Clock.Unset(&c.ownership.alarm)
+		s.o.Owned(time.Time{})
+	}
 	// After a crash the last acks may be lost, so the next generation must read on.
 	acks := slices.ContainsFunc(c.Profiles, func(p core.Capabilities) bool { return p.Ack != core.AckNone })
 	if !c.ended() || cause != nil && acks {

@@ -41,6 +41,10 @@ type Item struct {
 	key   expected.Key  // recognizes the message after a requeue
 	void  atomic.Uint32 // a core.Void
 
+	handover *handover // nil unless its scope is being handed over
+	revoked  bool      // it is void, and its key may have gone to another replica
+	settled  bool      // its verdict was sent
+
 	awaited    bool // the answer to its verdict is outstanding
 	credited   bool // it counts against the window
 	weight     uint64
@@ -107,6 +111,7 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 			break
 		}
 		v.First, v.Count = i.ID, 1
+		i.settled = i.settled || v.Kind != core.VerdictExtend
 		if v.Kind == core.VerdictRequeue {
 			i.conn.requeued(i, &v)
 		}
@@ -144,6 +149,7 @@ func (i *Item) GiveBack() {
 	if i.Void() == core.VoidLive && i.Returns() && !i.awaited {
 		i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 		i.void.Store(uint32(core.VoidReturns))
+		i.revoked = true
 	}
 }
 
@@ -184,6 +190,9 @@ func (i *Item) Redeliver() {
 func (i *Item) Recycle() {
 	c := i.conn
 	i.DropFrame()
+	if i.Leaving() {
+		i.endHandover()
+	}
 	if i.Origin != FromPlugin {
 		i.Local.Done()
 		i.Origin, i.Local = FromPlugin, nil
@@ -198,6 +207,7 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(core.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
+	i.revoked, i.settled = false, false
 	c.source.free = append(c.source.free, i)
 }
 
@@ -210,6 +220,7 @@ func (i *Item) markVoid(returns bool) {
 		state = core.VoidReturns
 	}
 	i.void.Store(uint32(state))
+	i.revoked = returns && i.conn.seek == nil // a seek moves no key, and a handler may be waiting for it
 	i.conn.window.refund(i)
 	if i.Watcher != nil {
 		i.Watcher.Voided()

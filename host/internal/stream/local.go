@@ -23,8 +23,9 @@ type Local struct {
 	// Follower means that it is behind another in its Line. It counts as received only once it
 	// begins, because it may go back to the journal many times before that.
 	Follower bool
-	// Leased, if set, reports whether this replica may still start the delivery.
-	Leased func() bool
+	// LeasedUntil, if set, returns until when this replica may run the delivery. It is zero after
+	// a takeover.
+	LeasedUntil func() time.Time
 	// Recovered means that the replica that had claimed it before has crashed.
 	Recovered bool
 	// Identity is the one that a dead letter had when it arrived, if that was stored.
@@ -53,6 +54,8 @@ type Line struct {
 	Key string
 	// Stopped means that one of them stays in the journal, so the later ones must not run.
 	Stopped bool
+	// DeadLettered means that a dead letter replaces one of them.
+	DeadLettered bool
 }
 
 // Line returns the line of a stored retry, or nil if the item is in none.
@@ -68,6 +71,9 @@ func (i *Item) Counted() bool { return i.Origin != FromStoredRetry || !i.Local.F
 
 // Begin notes that a worker has taken the item.
 func (i *Item) Begin() {
+	if i.Caps.Ack == core.AckCumulative {
+		i.conn.started.add(i)
+	}
 	if !i.Counted() {
 		i.Local.Follower = false
 		i.conn.source.status.Received++

@@ -75,6 +75,10 @@ func (c *conn) handle(r *frame.SubscribeResponse) error {
 		c.mu.Notify()
 	case r.Ended != nil:
 		c.onEnded(r.Ended)
+	case r.Handover != nil:
+		c.onHandover(r.Handover)
+	case r.Ownership != nil:
+		return c.onOwnership(r.Ownership)
 	}
 	return nil
 }
@@ -155,11 +159,17 @@ func (c *conn) onVoid(v *transportpb.Void) {
 		}
 	}
 	// Later messages of those keys must not overtake them. Their own voids may be a frame behind.
-	c.sink.Sweep(func(i *Item) {
+	giveBackLater := func(i *Item) {
 		if id := returning[i.OrderKey]; id != 0 && i.conn == c && i.ID > id {
 			i.GiveBack()
 		}
-	})
+	}
+	if c.ownership.required { // their queued journal writes are dropped too
+		for i := c.window.first; i != nil; i = i.next {
+			giveBackLater(i)
+		}
+	}
+	c.sink.Sweep(giveBackLater)
 }
 
 // onReport logs a receive error. Unreadable input is only a warning.

@@ -41,6 +41,11 @@ type Options struct {
 	Lock         *monitor.Monitor
 	Clock        *clock.Clock
 	Goroutines   *sync.WaitGroup
+	// DrainLimit, if set, bounds a handover.
+	DrainLimit time.Duration
+	// Owned is set if the subscription keeps key order. It is called each time the plugin confirms
+	// ownership, and with a zero time when that plugin is lost.
+	Owned func(until time.Time)
 	// Broken is called, unlocked, after a stream that failed or broke the protocol was
 	// detached.
 	Broken func(generation uint64, cause error)
@@ -54,6 +59,8 @@ type Attachment struct {
 	Plugin   string
 	Number   uint64        // of the generation
 	Copies   *expected.Set // the retry copies published to the endpoint; may be nil
+
+	ConfirmsOwnership bool
 }
 
 // Sink takes the deliveries of one Attachment.
@@ -64,9 +71,10 @@ type Sink interface {
 	// Enqueue takes the items of the prepared frame, in order.
 	Enqueue(items []*Item)
 	// Sweep calls mark, if not nil, on each item that no handler has started, and then
-	// drops the items that the broker will redeliver.
+	// drops the items that the broker will redeliver. It also stops the work on items that
+	// are moving to another replica.
 	Sweep(mark func(*Item))
-	// Wake reports that a seek or the subscription has ended.
+	// Wake reports that a seek or the subscription has ended, or that ownership has changed.
 	Wake()
 }
 
@@ -140,6 +148,7 @@ func (s *Source) Attach(a Attachment, window frame.Credit, sink Sink) {
 	s.status.Unacked = 0
 	s.conn.out.stop = s.intake == intakeStopped
 	s.sendCredit()
+	s.conn.askOwnership()
 	s.o.Goroutines.Go(s.conn.read)
 	s.o.Goroutines.Go(s.conn.write)
 	s.o.Lock.Notify()

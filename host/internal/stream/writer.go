@@ -22,9 +22,12 @@ type requests struct {
 	verdicts uint64 // in runs, without lease extensions
 	seek     *transportpb.Seek
 	stop     bool
+	confirm  bool
 }
 
-func (q *requests) empty() bool { return !q.credit && len(q.runs) == 0 && q.seek == nil && !q.stop }
+func (q *requests) empty() bool {
+	return !q.credit && len(q.runs) == 0 && q.seek == nil && !q.stop && !q.confirm
+}
 
 // add queues a verdict. Equal verdicts for consecutive deliveries form one run.
 func (q *requests) add(r frame.VerdictRun) {
@@ -53,6 +56,11 @@ func (q *requests) hasVerdict(id uint64) bool {
 }
 
 func (q *requests) send(to link.SubscribeStream, credit frame.Credit) error {
+	if q.confirm {
+		if err := to.Send(&frame.SubscribeRequest{ConfirmOwnership: true}); err != nil {
+			return err
+		}
+	}
 	if q.credit {
 		if err := to.Send(&frame.SubscribeRequest{Credit: new(credit)}); err != nil {
 			return err
