@@ -19,14 +19,12 @@ type outbox struct {
 	db *memjournal.Database
 }
 
-// commit adds messages, and waits for the heartbeat that makes the host their relay.
 func (o outbox) commit(to core.Destination, payloads ...string) {
 	for _, p := range payloads {
 		if err := host.PublishTx(o.t.Context(), o.db, to, []byte(p)); err != nil {
 			o.t.Fatal(err)
 		}
 	}
-	time.Sleep(time.Second)
 }
 
 func (o outbox) state() (waiting int, parked []string) {
@@ -43,16 +41,20 @@ func newRelayRig(t *testing.T, publishTimeout time.Duration) (*localRig, outbox)
 	r.wrap = db.Open("a", nil)
 	r.opts = []host.Option{host.WithPublishLimit(publishTimeout), host.WithConnectLimit(time.Hour)}
 	r.start(acks)
-	return r, outbox{t, db}
+	o := outbox{t, db}
+	o.commit(dest("in", "first"), "makes the host the relay at its next heartbeat")
+	r.after(2 * time.Second)
+	return r, o
 }
 
 func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
-	const publishTimeout = time.Minute
+	// The outage must end between two heartbeats, or the host would stop being the relay.
+	const publishTimeout = 400 * time.Millisecond
 	for name, c := range map[string]struct {
 		down     time.Duration // the broker accepts no connections
 		starting time.Duration // and then it refuses publishes
 	}{
-		"outage outlasts the publish timeout":          {down: 5 * publishTimeout},
+		"outage outlasts the publish timeout":          {down: publishTimeout * 3 / 2},
 		"outage uses up a part of the publish timeout": {down: publishTimeout / 2, starting: publishTimeout * 3 / 4},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +63,7 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 				// This keeps the first message in flight until the outage begins.
 				r.broker.FailPublishes("events", hosttest.Unavailable, hosttest.Always)
 				o.commit(dest("in", "events"), "1", "2", "3")
-				r.after(time.Second)
+				r.after(publishTimeout / 8)
 
 				r.broker.Down()
 				r.after(c.down)

@@ -114,6 +114,8 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 	case interruption != nil:
 		r.err, e.Outcome, e.Text = interruption, history.Failed, interruption.Error()
 		w.owners.interrupted = true
+	case errors.Is(r.err, errHandler) && w.discards:
+		e.Outcome = history.Dropped
 	case errors.Is(r.err, errHandler) && m.Last():
 		e.Outcome = history.GaveUp
 	case r.err != nil:

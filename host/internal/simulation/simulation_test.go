@@ -49,14 +49,15 @@ func TestSimulation(t *testing.T) {
 
 func simulate(t *testing.T, seed int) {
 	d := dice(0).at(seed)
-	c, guarantees := acceptedConfig(t, d)
+	c, explained := acceptedConfig(t, d)
 	w := newWorld(d, c)
+	w.discards = slices.ContainsFunc(explained.Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
 	w.run()
 	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
 
 	events := w.checkedEvents()
 	failures := w.problems
-	for _, v := range history.Check(events, w.promises(guarantees)) {
+	for _, v := range history.Check(events, w.promises(explained.Guarantees)) {
 		failures = append(failures, v.String())
 	}
 	if len(failures) == 0 {
@@ -78,20 +79,20 @@ func simulate(t *testing.T, seed int) {
 	t.Error(report.String())
 }
 
-// acceptedConfig draws a configuration that the host accepts, and returns it with its guarantees.
-func acceptedConfig(t *testing.T, d dice) (config, []core.Guarantee) {
+// acceptedConfig draws a configuration that the host accepts, and returns it with its explanation.
+func acceptedConfig(t *testing.T, d dice) (config, core.Profile) {
 	var refusals []error
 	for i := range maxDraws {
 		c := drawConfig(d.of("config").at(i))
 		w := newWorld(d, c)
 		tables, err := w.newProcess(0, 0).host.Explain(t.Context())
 		if err == nil {
-			return c, tables[0].Profiles[0].Guarantees
+			return c, tables[0].Profiles[0]
 		}
 		refusals = append(refusals, err)
 	}
 	t.Fatalf("the host refused every configuration: %v", refusals)
-	return config{}, nil
+	return config{}, core.Profile{}
 }
 
 // promises applies the guarantees to the faults of a run. The broker never loses what it has

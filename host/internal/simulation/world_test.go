@@ -31,12 +31,13 @@ const (
 type world struct {
 	config
 	plan
-	dice   dice
-	began  time.Time
-	broker *memory.Broker
-	db     *memjournal.Database
-	owners *ownership
-	ending context.Context // done once the hosts should stop for the last time
+	dice     dice
+	began    time.Time
+	broker   *memory.Broker
+	db       *memjournal.Database
+	owners   *ownership
+	discards bool            // the policy drops a message whose handler fails
+	ending   context.Context // done once the hosts should stop for the last time
 
 	mu       sync.Mutex // never held during a call to the broker or the database
 	events   []history.Event
