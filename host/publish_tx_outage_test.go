@@ -69,9 +69,10 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 				r.after(c.down)
 				r.broker.Up()
 				r.after(c.starting)
+				_, parked := o.state() // a parked message is published a few seconds later
 				r.broker.Heal("events")
 				r.after(time.Minute)
-				waiting, parked := o.state()
+				waiting, _ := o.state()
 				r.expect(`["1" "2" "3"] 0 []`, r.broker.Published("events"), waiting, parked)
 			})
 		})
