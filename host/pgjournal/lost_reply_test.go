@@ -7,13 +7,16 @@ package pgjournal
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -83,4 +86,48 @@ func TestRetryDoesNotRunAgainUntilItsFailedWriteIsRepeated(t *testing.T) {
 	succeed(t, a.WriteLocal(ctx, result))
 	equal(t, claimAll(a), []string{"1"})
 	equal(t, claimAll(b), nil)
+}
+
+func TestRepeatedWriteDoesNotPutAFinishedEntryBehindLaterOnes(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	marker := []byte("the reply to this write is lost")
+	direct := newPool(t)
+	a := open(t, replyLosingPool(t, direct, marker), "shop")
+	b := open(t, direct, "shop")
+	newKey := shared.NewKeys()
+	write := retries("k", "k", "k")
+	for i := range write.Add {
+		write.Add[i].Key, write.Add[i].Attempts, write.Add[i].State = newKey(), uint64(i+1), marker
+	}
+	if err := a.WriteLocal(ctx, localretry.Batch{Add: write.Add[:2]}); err == nil {
+		t.Fatal("the write succeeded")
+	}
+	succeed(t, b.WriteLocal(ctx, localretry.Batch{Remove: []string{"1"}}))
+
+	succeed(t, a.WriteLocal(ctx, write)) // a third entry has joined the two
+	claim := localClaim(9)
+	claim.Followers = 9
+	var got []uint64
+	for _, e := range must(b.ClaimLocal(ctx, claim)) {
+		got = append(got, e.Attempts)
+	}
+	equal(t, got, []uint64{2, 3})
+}
+
+// frozenContext is the context of a process that froze before its timer could fire.
+type frozenContext struct {
+	context.Context //nolint:containedctx // it is a context
+}
+
+func (frozenContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.Minute), true }
+
+func TestWriteToAKeyIsNotCommittedAfterItsDeadline(t *testing.T) {
+	t.Parallel()
+	j := open(t, newPool(t), "shop")
+	succeed(t, j.WriteLocal(t.Context(), retries(""))) // connects, which a past deadline would prevent
+	if err := j.WriteLocal(frozenContext{t.Context()}, retries("k")); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want a timeout", err)
+	}
+	equal(t, states(j), []string{"1 waiting"})
 }

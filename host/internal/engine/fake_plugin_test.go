@@ -35,6 +35,7 @@ type plugin struct {
 	lag     func() time.Duration                                       // delays the answers to each request
 
 	mu        sync.Mutex
+	ownedFor  time.Duration    // the answer to ConfirmOwnership; if it is 0 at first, the plugin does not confirm
 	backlog   []frame.Delivery // waiting for credit
 	down      chan frame.SubscribeResponse
 	receipts  chan frame.Receipt
@@ -126,6 +127,12 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 			return
 		}
 		p.sought(p, r.Seek)
+	case r.ConfirmOwnership:
+		answer := &transportpb.Ownership{ValidFor: int64(p.ownedFor)}
+		if p.ownedFor == 0 {
+			answer.Fault = &transportpb.Fault{Message: "the broker does not answer"}
+		}
+		p.say(frame.SubscribeResponse{Ownership: answer})
 	case r.Stop:
 		p.stops++
 		p.needNoBacklog("shutdown")

@@ -22,32 +22,41 @@ import (
 // checks the books of it.
 func (b *fixture) tally(o *Options) {
 	handle, told := o.Handle, o.Finished
-	ran := func(n int) {
+	// A delivery that runs again after a snooze or a reassignment begins only once.
+	reassigned := make(map[string]bool) // by payload
+	begin := func(d *settlement.Delivery) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.ran += n
+		if d.Snoozes == 0 && !reassigned[string(d.Message.Payload)] {
+			b.ran++
+		}
+	}
+	end := func(ctx context.Context, d *settlement.Delivery) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if errors.Is(context.Cause(ctx), settlement.ErrReassigned) {
+			reassigned[string(d.Message.Payload)] = true
+		}
 	}
 	o.Handle = func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
-		if d.Snoozes == 0 {
-			ran(1)
-		}
+		begin(d)
+		defer end(ctx, d)
 		return handle(ctx, d)
 	}
 	if o.Batch != nil {
 		batch := *o.Batch
 		o.Batch.Open = func(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult, ok bool) {
 			defer func() {
-				if !ok && d.Snoozes == 0 {
-					ran(1)
+				if !ok {
+					begin(d)
 				}
 			}()
 			return batch.Open(ctx, d)
 		}
 		o.Batch.Handle = func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) int {
 			for _, d := range ds {
-				if d.Snoozes == 0 {
-					ran(1)
-				}
+				begin(d)
+				defer end(ctx, d)
 			}
 			return batch.Handle(ctx, ds, result)
 		}

@@ -174,7 +174,9 @@ func (b *fixture) attach(p *plugin) {
 	now := b.now
 	now.cancel = cancel
 	b.box.Attach(pub, b.gen, pcancel)
-	b.consumer.Attach(stream.Attachment{Stream: coded{sub}, Cancel: func() { now.cancel() }, Profiles: b.caps, Plugin: "fake", Number: b.gen})
+	b.consumer.Attach(stream.Attachment{
+		Stream: coded{sub}, Cancel: func() { now.cancel() }, Profiles: b.caps, Plugin: "fake", Number: b.gen, ConfirmsOwnership: p.ownedFor > 0,
+	})
 }
 
 // coded is a stream whose deliveries go over the wire: they are decoded into a

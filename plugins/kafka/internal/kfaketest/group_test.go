@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -40,11 +39,7 @@ func TestEvictedMemberVoidsItsDeliveriesBeforeItReadsThemAgain(t *testing.T) {
 	m := c.join()
 	scope := m.expect("unacked").Scope
 
-	groups, err := c.admin.DescribeGroups(c.ctx, group)
-	c.must(err)
-	left, err := c.admin.LeaveGroup(c.ctx, kadm.LeaveGroup(group).InstanceIDs(*groups[group].Members[0].InstanceID))
-	c.must(err)
-	c.must(left.Error())
+	c.evict()
 	m.expect("unacked")
 	if diff := cmp.Diff(m.voids, []pluginapi.Void{{Scope: scope, Returns: true}}); diff != "" {
 		t.Errorf("voids (-got +want):\n%s", diff)
