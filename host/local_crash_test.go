@@ -11,8 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
@@ -52,6 +54,15 @@ func (j *markedJournal) setCrashed(crashed bool) (was bool) {
 	defer j.mu.Unlock()
 	was, j.crashed = j.crashed, crashed
 	return was
+}
+
+// accuse leaves the marks of a run that crashed, with messages that are one crash short of the limit.
+func (j *markedJournal) accuse(payloads ...string) {
+	j.marks["running"] = 1
+	for _, p := range payloads {
+		m := core.Message{Payload: []byte(p), Headers: hosttest.Text(p).With("partition-key", p[:1]).Headers}
+		j.marks[`"in" "orders" `+m.ID()] = crash.Limit - 1
+	}
 }
 
 // crashOn returns a handler that takes a second, or ends the host halfway for the payload "boom".
@@ -151,7 +162,7 @@ func TestSlowNeighbourOfACrashingMessageIsSpared(t *testing.T) {
 	})
 }
 
-func TestOneCrashDelaysSlowHandlersForABoundedTime(t *testing.T) {
+func TestOneCrashDoesNotDelaySlowHandlers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLocalRig(t, acksOnly(), true)
 		withMarks(r).marks["running"] = 1
@@ -160,15 +171,55 @@ func TestOneCrashDelaysSlowHandlersForABoundedTime(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		}, host.Workers(4), host.MaxAttempts(1))
-		r.expect("[a#1@0s a#1@10s a#1@10s a#1@10s a#1@1m0s]", r.after(3*time.Minute))
+		r.expect("[a#1@0s a#1@0s a#1@0s a#1@0s a#1@1m0s]", r.after(3*time.Minute))
 	})
+}
+
+func TestOneCrashDoesNotShrinkBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := withMarks(r)
+		j.accuse()
+		r.send("a", "b", "b", "c")
+		var sizes []int
+		host.HandleBatch(r.declare(), 4, time.Second, func(_ context.Context, ms []*rawMessage) []error {
+			sizes = append(sizes, len(ms))
+			return make([]error, len(ms))
+		}, host.MaxAttempts(1))
+		r.run(t)
+		r.after(time.Minute)
+		r.expect("[4] map[running:1]", sizes, j.marks)
+	})
+}
+
+func TestLastChanceOfAMessageWaitsForRunningHandlers(t *testing.T) {
+	for slow, want := range map[time.Duration]string{
+		time.Minute: "[slow#1@0s accused#1@1m0s later#1@1m1s]",
+		time.Hour:   "[slow#1@0s accused#1@5m0s later#1@5m1s]",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newLocalRig(t, acksOnly(), true)
+			withMarks(r).accuse("accused")
+			r.start(func(_ context.Context, m *rawMessage) error {
+				if string(m.Value) == "slow" {
+					time.Sleep(slow - time.Second)
+				}
+				time.Sleep(time.Second)
+				return nil
+			}, host.Workers(4), host.MaxAttempts(1))
+			for _, payload := range []string{"slow", "accused", "later"} {
+				r.send(payload)
+			}
+			r.expect(want, r.after(2*time.Hour))
+		})
+	}
 }
 
 func TestShutdownDoesNotWaitForSuspectsThatHaveNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLocalRig(t, acksOnly(), true)
 		j := withMarks(r)
-		j.marks["running"] = 1
+		j.accuse("a", "b", "c")
 		r.send("a", "b", "c")
 		r.start(j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
 		r.shutDown(t)

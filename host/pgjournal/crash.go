@@ -4,9 +4,14 @@ package pgjournal
 
 import (
 	"context"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 )
+
+// silentAfter is how long a replica may miss heartbeats before the others look for a message that
+// crashed it. It is shorter than a broker usually takes to hand over that replica's messages.
+const silentAfter = 3 * heartbeatInterval
 
 // CrashMarks implements [localretry.Store]. It returns the marks of this replica and of
 // crashed replicas. A key's count is the highest stored count, or the number of crashed
@@ -36,13 +41,22 @@ func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error
 	}))
 }
 
+// CrashCount implements shared.Membership.
+func (s sharedStore) CrashCount(ctx context.Context, key string, within time.Duration) (count int, certain bool, err error) {
+	d := s.j.db
+	err = d.eachRow(ctx, `SELECT coalesce(max(count) FILTER (WHERE crashed IS NOT NULL), 0), count(r.id) = 0
+		FROM longshore.crash_marks m LEFT JOIN longshore.replicas r ON r.id = m.replica AND r.id <> $3 AND r.seen <= now() - $4::interval
+		WHERE m.service = $1 AND hash = $2`, []any{d.service, hash(key), s.View().Lease.Owner, within}, []any{&count, &certain}, func() {})
+	return count, certain, d.wrapError(err)
+}
+
 // readCrashes adds a query to the batch for the crash marks of replicas that have
 // crashed. It includes replicas that have only missed heartbeats so far, so that every
 // replica knows their marks before a takeover.
 func (d *database) readCrashes(b *pgx.Batch, into map[string]int) {
 	b.Queue(`SELECT key, greatest(max(count), count(*)) FROM longshore.crash_marks m WHERE service = $1
 		AND NOT EXISTS (SELECT FROM longshore.replicas WHERE id = m.replica AND seen > now() - $2::interval) GROUP BY key`,
-		d.service, takeoverAfter/2).Query(func(rows pgx.Rows) error { return scanCounts(rows, into) })
+		d.service, silentAfter).Query(func(rows pgx.Rows) error { return scanCounts(rows, into) })
 }
 
 // scanCounts reads rows of a name and a number.

@@ -2,28 +2,27 @@
 
 // Package crash finds a message that crashes the host.
 //
-// After a crash, the messages that the host may have been handling are suspects. Suspects run one
-// at a time. The host writes a mark to the journal before it handles a suspect, and deletes the
-// mark afterwards. If the next startup finds the mark, it counts one crash against that message.
+// After a crash, the messages that the host may have been handling are suspects. The host writes a
+// mark to the journal before it handles a suspect, and deletes the mark afterwards. A mark that a
+// crash leaves behind counts against its message. With a shared journal, every replica looks for
+// suspects when one of them goes silent, and the marks of all crashed replicas count.
 //
-// With a shared journal, the marks of all dead replicas count. A retry that is taken over from a
-// dead replica is a suspect too.
-//
-// One crash must not stall a service whose handlers are slow. A suspect therefore waits only
-// briefly for its turn, and then runs alongside other messages. A message that already has a
-// crash counted against it always runs alone.
+// Suspects run concurrently, so a crash counts against the culprit's neighbours too. A message
+// that is one crash short of the limit therefore runs alone. Only a crash during that run gets it
+// dead-lettered.
 package crash
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -33,8 +32,10 @@ const Limit = 3
 
 const (
 	// running is the key of the mark that shows that a host has started and not shut down.
-	running     = "running"
-	markTimeout = 10 * time.Second
+	running = "running"
+	// forgetAfter is how long replicas that start later still learn of a crash. By then a broker
+	// has usually redelivered the messages of the crashed replica.
+	forgetAfter = 2 * time.Minute
 )
 
 // Store is the part of localretry.Store that stores crash marks.
@@ -43,26 +44,36 @@ type Store interface {
 	SetCrashMark(ctx context.Context, key string, count int) error
 }
 
-// Guard makes suspects run one at a time, across all subscriptions of a host. A nil Guard does
-// nothing.
+// Guard notices crashes, and isolates suspects across all subscriptions of a host. A nil Guard
+// does nothing.
 type Guard struct {
-	store    Store
 	replicas shared.Membership // nil unless the journal is shared
 	log      *slog.Logger
-	turn     chan struct{} // holds a token while a suspect runs alone
-	// accused counts the running or waiting messages that already have a crash counted against
-	// them. While it is not zero, no other handler starts. It is changed with mu held.
-	accused atomic.Int32
-	mu      monitor.Monitor
+	marks    *marks
+	gate     *gate
 
-	// Set by Load.
-	loaded, crashed bool
-	marks           map[string]int
+	alert atomic.Pointer[alert] // nil unless there was a recent crash
+	// unsure is set after startup until each listed replica has proved to be alive. One of them
+	// may be this host's previous run.
+	unsure  atomic.Bool
+	crashed bool // Load found a crash
+
+	ctx    context.Context // of the tasks; ends at Close
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
+
+	mu       sync.Mutex
+	loadedAt time.Time
+	owner    int64       // of the lease at the latest heartbeat
+	silent   int         // how many replicas were silent or crashed then
+	forget   *time.Timer // nil until a replica goes silent
 }
 
 // NewGuard returns a guard. Load must return before the first message is handled.
 func NewGuard(store Store, replicas shared.Membership, log *slog.Logger) *Guard {
-	return &Guard{store: store, replicas: replicas, log: log, turn: make(chan struct{}, 1)}
+	g := &Guard{replicas: replicas, log: log, marks: newMarks(store, replicas, log), gate: newGate()}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	return g
 }
 
 // Load reads the marks of earlier runs, and marks this one as running.
@@ -70,51 +81,91 @@ func (g *Guard) Load(ctx context.Context) (err error) {
 	if g == nil {
 		return nil
 	}
-	if g.marks, err = g.store.CrashMarks(ctx); err != nil {
+	if g.crashed, err = g.marks.load(ctx); err != nil {
 		return fmt.Errorf("read crash marks: %w", err)
 	}
-	g.loaded, g.crashed = true, g.count(running) > 0
 	if g.crashed {
-		lograte.Log(g.log, slog.LevelInfo, core.LogCrash, "an earlier run or replica did not shut down; the first messages run one at a time")
+		g.raiseAlert()
 	}
-	g.mark(ctx, running, 1)
+	g.mu.Lock()
+	g.loadedAt = time.Now()
+	if g.replicas != nil {
+		g.owner = g.replicas.View().Lease.Owner
+		g.unsure.Store(true)
+	}
+	g.mu.Unlock()
+	g.marks.set(ctx, running, 1)
+	g.OnHeartbeat()
 	return nil
 }
 
-// count returns the number of crashes that are counted against a key.
-func (g *Guard) count(key string) int {
-	if g.replicas != nil {
-		return g.replicas.View().Crashes[key]
-	}
-	return g.marks[key]
-}
-
-// Close deletes all marks, because a graceful shutdown is not a crash. With a shared journal it
-// does nothing: leaving deletes the replica's own marks, and the other replicas still need the
-// rest.
-func (g *Guard) Close(ctx context.Context) {
-	if g == nil || !g.loaded || g.replicas != nil {
+// OnHeartbeat looks for replicas that have gone silent. It does not block.
+func (g *Guard) OnHeartbeat() {
+	if g == nil || g.replicas == nil {
 		return
 	}
-	marks, _ := g.store.CrashMarks(ctx) // leftover marks only slow down the next startup
-	for key := range marks {
-		g.mark(ctx, key, 0)
-	}
-}
-
-// mark sets the crash count of a key. A count of 0 deletes the mark. Errors are only logged,
-// because a full disk must not stop messages that do not need the journal.
-func (g *Guard) mark(ctx context.Context, key string, count int) {
-	ctx, cancel := context.WithTimeout(ctx, markTimeout)
-	defer cancel()
-	if err := g.store.SetCrashMark(ctx, key, count); err != nil {
-		g.log.Debug("crash mark was not written", "error", err)
-	}
-}
-
-func (g *Guard) accuse(n int32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.accused.Add(n)
-	g.mu.Notify()
+	view := g.replicas.View()
+	if g.loadedAt.IsZero() || g.ctx.Err() != nil || view.Err != nil {
+		return
+	}
+	if view.Lease.Owner != g.owner { // the others took this replica for dead
+		g.owner = view.Lease.Owner
+		g.tasks.Go(func() { g.marks.reclaim(g.ctx) })
+	}
+	unheard := func(r shared.Replica) bool { return r.ID != g.owner && !r.Seen.After(g.loadedAt) }
+	if view.Crashes[running] > g.silent {
+		g.raiseAlert()
+		g.forgetLater()
+		g.unsure.Store(false)
+	} else if !slices.ContainsFunc(view.Replicas, unheard) {
+		g.unsure.Store(false)
+	}
+	g.silent = view.Crashes[running]
+}
+
+func (g *Guard) raiseAlert() {
+	g.alert.Store(newAlert())
+	lograte.Log(g.log, slog.LevelInfo, core.LogCrash,
+		"an earlier run did not shut down, or a replica has gone silent; looking for a message that crashes the host")
+}
+
+// forgetLater deletes the running marks of crashed replicas after forgetAfter. The caller holds mu.
+func (g *Guard) forgetLater() {
+	if g.forget != nil {
+		g.forget.Stop()
+	}
+	g.forget = time.AfterFunc(forgetAfter, func() {
+		g.background(func() { g.marks.replace(g.ctx, running, 1) })
+	})
+}
+
+// background runs f on a goroutine that Close waits for. After Close it does nothing.
+func (g *Guard) background(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ctx.Err() == nil {
+		g.tasks.Go(f)
+	}
+}
+
+// Close deletes the marks that would make the next startup look for a culprit. With a shared
+// journal it leaves the marks of messages, which the other replicas still need.
+func (g *Guard) Close(ctx context.Context) {
+	if g == nil {
+		return
+	}
+	g.mu.Lock()
+	g.cancel()
+	loaded, forget := !g.loadedAt.IsZero(), g.forget
+	g.mu.Unlock()
+	g.tasks.Wait()
+	switch {
+	case !loaded:
+	case g.replicas == nil:
+		g.marks.deleteAll(ctx)
+	case forget != nil && forget.Stop():
+		g.marks.set(ctx, running, 0)
+	}
 }

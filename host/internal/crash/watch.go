@@ -3,34 +3,34 @@
 package crash
 
 import (
-	"cmp"
 	"context"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-)
-
-// After a crash, the first maxSuspects deliveries of a subscription are suspects, for at most
-// maxPeriod. If the faulty message comes later, it crashes the host again, and the next run has
-// fewer messages ahead of it.
-const (
-	maxSuspects = 1024
-	maxPeriod   = 10 * time.Second
 )
 
 // Watch finds and isolates the suspects of one subscription.
 type Watch struct {
 	g      *Guard
 	prefix string
-	over   atomic.Bool
+}
 
-	mu        sync.Mutex
-	suspects  int
-	until     time.Time
-	recovered time.Time // when Recovered was last called
+// Delivery describes a message that would be delivered again after a crash.
+type Delivery struct {
+	Scope  string
+	Stored bool // it comes from the journal
+	// Redelivered means that the broker's count shows an earlier delivery.
+	Redelivered bool
+	// ReturnsAtOnce means that the broker hands a crashed replica's messages to the others before
+	// they can notice the crash.
+	ReturnsAtOnce bool
+}
+
+// Mark is the crash mark of a message that is about to run. The zero Mark is no mark.
+type Mark struct {
+	g   *Guard
+	key string
 }
 
 // Watch returns the watch of a subscription, or nil if g is nil.
@@ -41,95 +41,81 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
 }
 
-// Alert reports whether any message can be a suspect. That is so after a crash, and always with a
+// Active reports whether any message can be a suspect. That is so after a crash, and always with a
 // shared journal.
-func (w *Watch) Alert() bool { return w != nil && (w.g.crashed || w.g.replicas != nil) }
+func (w *Watch) Active() bool { return w != nil && (w.g.crashed || w.g.replicas != nil) }
 
-// Recovered records that a suspect was taken over from a dead replica. The first suspect of a
-// takeover starts a new period in which suspects wait for their turn.
-func (w *Watch) Recovered() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Now()
-	if now.Sub(w.recovered) > maxPeriod/2 {
-		w.until = now.Add(maxPeriod)
+// CanMark reports false while the database is down, when each mark would only wait for its timeout.
+func (w *Watch) CanMark() bool { return w.g.replicas == nil || w.g.replicas.View().Err == nil }
+
+// Suspect counts a delivery, and reports whether it may have caused a crash.
+func (w *Watch) Suspect(d Delivery) bool {
+	g := w.g
+	if g.unsure.Load() || d.Redelivered && d.ReturnsAtOnce && g.replicas != nil && len(g.replicas.View().Replicas) > 1 {
+		return true
 	}
-	w.recovered = now
-}
-
-// Suspect counts a delivery, and reports whether it is one of the first after a crash. Call it
-// only for messages that are delivered again after a crash.
-func (w *Watch) Suspect() bool {
-	if !w.g.crashed || w.over.Load() {
+	a := g.alert.Load()
+	if a == nil {
 		return false
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.suspects++
-	if w.suspects == 1 {
-		w.until = time.Now().Add(maxPeriod)
+	if time.Now().After(a.until) {
+		g.alert.CompareAndSwap(a, nil)
+		return false
 	}
-	w.over.Store(w.suspects > maxSuspects || !time.Now().Before(w.until))
-	return !w.over.Load()
+	return d.Redelivered || a.early(feed{watch: w, scope: d.Scope, stored: d.Stored})
 }
 
-// Guilty reports whether a message has crashed the host Limit times.
-func (w *Watch) Guilty(messageID string) bool { return w.g.count(w.prefix+messageID) >= Limit }
-
-// Pass waits until a message that is not a suspect may run, or until ctx ends.
-func (w *Watch) Pass(ctx context.Context) error {
-	if w.g.accused.Load() == 0 {
-		return nil
+// AnyMarked reports whether Marked is worth the cost of a message ID.
+func (w *Watch) AnyMarked() bool {
+	if w.g.replicas != nil {
+		return hasMessages(w.g.replicas.View().Crashes)
 	}
-	return w.g.mu.Wait(ctx, func() bool { return w.g.accused.Load() == 0 })
+	return w.g.marks.inherits && w.g.alert.Load() != nil
 }
 
-// Enter waits until a suspect may run, and writes its mark. It returns an error if ctx ends
-// first. Call leave when the handler has returned.
-func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err error) {
-	g, key := w.g, w.prefix+messageID
-	crashes := g.count(key)
-	var release func()
-	if crashes > 0 {
-		release, err = w.awaitTurn(ctx)
+// Marked reports whether a crashed host is known to have left a mark for a message.
+func (w *Watch) Marked(messageID string) bool { return w.g.marks.known(w.prefix+messageID) > 0 }
+
+// Crashes returns how many crashes count against a message. It fails only if ctx ends.
+func (w *Watch) Crashes(ctx context.Context, messageID string) (int, error) {
+	return w.g.marks.crashes(ctx, w.prefix+messageID)
+}
+
+// Enter waits until a handler may be called, alone or alongside others. It fails if ctx ends first.
+// Call leave when the handler has returned.
+func (w *Watch) Enter(ctx context.Context, alone bool) (leave func(), err error) {
+	gate := w.g.gate
+	if alone {
+		leave, err = gate.leaveAlone, gate.enterAlone(ctx)
 	} else {
-		release, err = w.tryTurn(ctx)
+		leave, err = gate.leave, gate.enter(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	g.mark(context.Background(), key, crashes+1)
-	return func() {
-		g.mark(context.Background(), key, 0)
-		release()
-	}, nil
+	return leave, nil
 }
 
-// awaitTurn waits until no other suspect has the turn. It keeps all other handlers from starting
-// until release is called.
-func (w *Watch) awaitTurn(ctx context.Context) (release func(), err error) {
-	g := w.g
-	g.accuse(1)
-	select {
-	case g.turn <- struct{}{}:
-		return func() { <-g.turn; g.accuse(-1) }, nil
-	case <-ctx.Done():
-		g.accuse(-1)
-		return nil, ctx.Err()
+// Mark writes a mark that adds one to a message's crashes, unless it is deleted.
+func (w *Watch) Mark(messageID string, crashes int) Mark {
+	m := Mark{g: w.g, key: w.prefix + messageID}
+	w.g.marks.hold(m.key, crashes+1)
+	return m
+}
+
+// Delete deletes the mark, and makes m the zero Mark.
+func (m *Mark) Delete() {
+	if m.g != nil {
+		m.g.marks.release(context.Background(), m.key)
+		*m = Mark{}
 	}
 }
 
-// tryTurn waits until no other suspect has the turn. If the period ends first, the message runs
-// without the turn.
-func (w *Watch) tryTurn(ctx context.Context) (release func(), err error) {
-	w.mu.Lock()
-	period, cancel := context.WithDeadline(ctx, w.until)
-	w.mu.Unlock()
-	defer cancel()
-	select {
-	case w.g.turn <- struct{}{}:
-		return func() { <-w.g.turn }, nil
-	case <-period.Done():
-		return func() {}, cmp.Or(w.Pass(ctx), ctx.Err())
+// DeleteLater is Delete for a caller that must not block.
+func (m *Mark) DeleteLater() {
+	if m.g != nil {
+		g, key := m.g, m.key
+		g.background(func() { g.marks.release(g.ctx, key) })
+		*m = Mark{}
 	}
 }

@@ -169,6 +169,9 @@ func (w *worker) handleBatch() {
 		b.deliveries = append(b.deliveries, &m.s.Delivery)
 		b.results = append(b.results, settlement.HandlerResult{})
 	}
+	if w.leave == nil {
+		w.leave = d.executor.EnterBatch()
+	}
 	w.call = callBatch
 	n := d.c.Batch.Handle(w.ctx, b.deliveries, b.results)
 	w.call = callNone

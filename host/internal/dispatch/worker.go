@@ -135,7 +135,7 @@ func (w *worker) open() (run bool) {
 		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes = x.keyErr, x.snoozes
 	}
 	if w.s.Open() {
-		w.leave, run = w.s.Isolate()
+		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
 	}
 	if w.leave != nil { // ownership may have ended while the crash mark was written
 		w.d.mu.Lock()

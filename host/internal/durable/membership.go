@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
@@ -19,6 +20,7 @@ type membership struct {
 	log       *slog.Logger
 	endpoints map[string]Endpoint
 	changed   func()
+	guard     *crash.Guard
 
 	self          shared.Member
 	subscriptions []Subscription
@@ -70,6 +72,7 @@ func (m *membership) onHeartbeat(current *shared.View) {
 		m.logDepartures(current)
 	}
 	m.previous = *current
+	m.guard.OnHeartbeat()
 	m.changed()
 }
 

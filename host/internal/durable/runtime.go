@@ -105,7 +105,7 @@ func New(o Options) *Runtime {
 	}
 	if j.IsShared() {
 		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout})
-		r.member = &membership{store: j.shared, log: o.Log, endpoints: r.endpoints, changed: o.Changed}
+		r.member = &membership{store: j.shared, log: o.Log, endpoints: r.endpoints, changed: o.Changed, guard: r.guard}
 	}
 	return r
 }

@@ -8,8 +8,12 @@ import (
 	"time"
 )
 
-// crashMarkRetention is how long the crash marks of a dead replica are kept.
-const crashMarkRetention = 15 * time.Minute
+const (
+	// crashMarkRetention is how long the crash marks of a dead replica are kept.
+	crashMarkRetention = 15 * time.Minute
+	// silentAfter is how long a replica may miss heartbeats before the others see its marks.
+	silentAfter = 3 * heartbeatInterval
+)
 
 type crashMark struct {
 	replica int64
@@ -53,6 +57,25 @@ func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error
 	})
 }
 
+// CrashCount implements shared.Membership.
+func (j *Journal) CrashCount(ctx context.Context, key string, within time.Duration) (count int, certain bool, err error) {
+	owner := j.View().Lease.Owner
+	err = j.transact(ctx, CallOther, func() {
+		certain = true
+		for _, m := range j.db.crashMarks {
+			if m.key != key || m.replica == owner {
+				continue
+			}
+			if r := j.db.replica(m.replica); r == nil {
+				count = max(count, m.count)
+			} else if time.Since(r.Seen) >= within {
+				certain = false
+			}
+		}
+	})
+	return count, certain, err
+}
+
 // countMarks returns, for each key of the matching marks, the highest count or the number of
 // marks if that is higher.
 func (d *Database) countMarks(match func(*crashMark) bool) map[string]int {
@@ -70,6 +93,6 @@ func (d *Database) countMarks(match func(*crashMark) bool) map[string]int {
 func (d *Database) crashes() map[string]int {
 	return d.countMarks(func(m *crashMark) bool {
 		r := d.replica(m.replica)
-		return r == nil || time.Since(r.Seen) >= takeoverAfter/2
+		return r == nil || time.Since(r.Seen) >= silentAfter
 	})
 }

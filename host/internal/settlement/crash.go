@@ -14,29 +14,67 @@ import (
 
 var errCrashes = fmt.Errorf("the host crashed %d times while it was handling this message", crash.Limit)
 
-// Isolate waits, after Open, until a message that may have crashed the host can run alone.
-// The caller calls leave, unless it is nil, when the handler has returned. If run is false the
-// handler must not run, and the caller settles an empty result.
-func (s *Settlement) Isolate() (leave func(), run bool) {
+// Isolate follows Open. It marks a message that may crash the host, and waits while a message must
+// run alone. The caller calls leave, unless it is nil, when the handler has returned. If run is
+// false the handler must not run, and the caller settles an empty result.
+//
+// For the member of a batch, leave is nil unless the message must run alone.
+func (s *Settlement) Isolate(inBatch bool) (leave func(), run bool) {
 	watch := s.e.o.Crashes
-	if !watch.Alert() {
+	if !watch.Active() {
 		return nil, true
 	}
+	var crashes int
 	var err error
-	switch {
-	case !s.suspect(watch):
-		err = watch.Pass(s.e.running)
-	case watch.Guilty(s.Delivery.ID()):
+	suspect := s.suspect(watch) && watch.CanMark()
+	if suspect {
+		crashes, err = watch.Crashes(s.e.running, s.Delivery.ID())
+	}
+	if crashes >= crash.Limit {
 		s.run.effects |= crashed
 		return nil, false
-	default:
-		leave, err = watch.Enter(s.e.running, s.Delivery.ID())
 	}
-	if err != nil && s.item.Returns() || s.takenOver() {
+	alone := crashes == crash.Limit-1
+	if err == nil {
+		leave, err = watch.Enter(s.e.running, alone)
+	}
+	// The waits can be long, so the message may belong to another replica by now.
+	run = (err == nil || !s.item.Returns()) && s.item.Void() != core.VoidReturns && !s.takenOver()
+	if run && suspect && err == nil {
+		s.mark = watch.Mark(s.Delivery.ID(), crashes)
+		run = !s.takenOver()
+	}
+	if !run {
 		s.run.effects |= interrupted | yielded
-		return leave, false
 	}
-	return leave, true
+	switch {
+	case leave == nil:
+	case alone: // the next message must not start while a crash would count against this one
+		return s.unmarkBefore(leave), run
+	case inBatch: // a batch can gather for long, so EnterBatch counts its call instead
+		leave()
+		return nil, run
+	}
+	return leave, run
+}
+
+// unmarkBefore returns a function that deletes the delivery's mark and then calls leave.
+func (s *Settlement) unmarkBefore(leave func()) func() {
+	mark := s.mark
+	s.mark = crash.Mark{}
+	return func() {
+		mark.Delete()
+		leave()
+	}
+}
+
+// EnterBatch waits, before the call of a batch handler, while a message must run alone. The caller
+// calls leave, unless it is nil, when the handler has returned.
+func (e *Executor) EnterBatch() (leave func()) {
+	if e.o.Crashes.Active() {
+		leave, _ = e.o.Crashes.Enter(e.running, false) // at shutdown the batch runs at once
+	}
+	return leave
 }
 
 // takenOver reports whether another replica may have claimed the delivery since this one did.
@@ -44,18 +82,21 @@ func (s *Settlement) takenOver() bool {
 	return s.stored() && s.item.Local.LeasedUntil != nil && !time.Now().Before(s.item.Local.LeasedUntil())
 }
 
-// suspect reports whether the previous run may have been handling the message. A broker can
+// suspect reports whether a host that crashed may have been handling the message. A broker can
 // return it much later, so a count over the limit makes it a suspect at any time.
 func (s *Settlement) suspect(watch *crash.Watch) bool {
 	if !s.item.Returns() && s.ticket == nil || s.replayed() { // replays count their own crashes
 		return false
 	}
-	if s.stored() && s.item.Local.Recovered {
-		watch.Recovered()
+	count, limit := s.item.Delivery().Attempt, s.e.o.Policy.MaxAttempts
+	if s.stored() && s.item.Local.Recovered || limit > 0 && count > limit {
 		return true
 	}
-	limit := s.e.o.Policy.MaxAttempts
-	return watch.Suspect() || limit > 0 && s.item.Delivery().Attempt > limit
+	d := crash.Delivery{
+		Scope: s.Delivery.Scope, Stored: s.stored(), Redelivered: s.fromPlugin() && count > 1,
+		ReturnsAtOnce: s.item.Caps.Unsettled == core.UnsettledOnDisconnect,
+	}
+	return watch.Suspect(d) || watch.AnyMarked() && watch.Marked(s.Delivery.ID())
 }
 
 // crashPolicy prepares the dead letter of a message that crashes the host, and returns its

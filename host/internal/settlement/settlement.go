@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -34,6 +35,7 @@ type Settlement struct {
 	detached    bool              // no worker owns it any more
 	cancel      func(cause error) // cancels its handler; nil before Run, and once it was called
 	ticket      *copies.Ticket
+	mark        crash.Mark
 	lastAttempt bool // by the broker's count; see correctCount
 
 	decision decision
@@ -107,6 +109,7 @@ func (s *Settlement) Open() bool {
 // Settle executes a handler's result as far as it can without waiting. It reports
 // whether s is unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
+	s.mark.Delete()
 	if s.lastAttempt {
 		s.e.history.lastAttempts.update(s.identity(), increment)
 	}
@@ -171,6 +174,7 @@ func (s *Settlement) Report(r *HandlerResult) {
 // Suspend undoes Begin: the item is the caller's again, and s is unused. The caller
 // holds the lock.
 func (s *Settlement) Suspend() {
+	s.mark.DeleteLater()
 	s.item, s.ticket, s.Delivery = nil, nil, Delivery{}
 	s.e.deactivate(s)
 }
@@ -178,6 +182,7 @@ func (s *Settlement) Suspend() {
 // Yield leaves a snoozed delivery to the broker at shutdown. It sends no verdict, so
 // no attempt is counted. Afterwards s is unused.
 func (s *Settlement) Yield(r *HandlerResult) {
+	s.mark.Delete()
 	s.run.result = *r
 	s.run.effects |= interrupted | yielded
 	s.finish()

@@ -44,6 +44,10 @@ type Membership interface {
 	View() *View
 	// SetPaused stores a pause for all replicas, and returns once View includes it.
 	SetPaused(ctx context.Context, at core.Destination, paused bool) error
+	// CrashCount returns the highest count among the crash marks that replicas had under a key
+	// when they were taken over. certain is false if another replica has that mark now, and has
+	// sent no heartbeat within the given time, so it may have crashed.
+	CrashCount(ctx context.Context, key string, within time.Duration) (count int, certain bool, err error)
 }
 
 // Member describes a host to the other replicas.
@@ -66,7 +70,9 @@ type View struct {
 	Relays []string
 	// Outbox counts waiting messages by endpoint, up to a limit.
 	Outbox map[string]int
-	// Crashes counts the crash marks that dead or silent replicas have left.
+	// Crashes counts the crash marks of replicas that were taken over, or have been silent for
+	// three heartbeats. A key's count is its highest stored count, or the number of those replicas
+	// that have it if that is higher. It shows what to look out for; CrashCount decides.
 	Crashes map[string]int
 	Err     error // why the latest heartbeat failed; the other fields are then older
 }

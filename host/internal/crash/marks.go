@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crash
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+const (
+	markTimeout = 10 * time.Second
+	// maxDoubt bounds the wait for a replica to send a heartbeat or be taken over. It is twice
+	// what a takeover needs.
+	maxDoubt  = 20 * time.Second
+	doubtPoll = 200 * time.Millisecond
+)
+
+// marks reads and writes the crash marks of a journal. Errors are only logged, because a full disk
+// must not stop messages that do not need the journal.
+type marks struct {
+	store    Store
+	replicas shared.Membership // nil unless the journal is shared
+	log      *slog.Logger
+	inherits bool // load found marks of messages
+
+	mu      sync.Mutex
+	earlier map[string]int // what earlier runs left in a journal that is not shared
+	held    map[string]*heldMark
+}
+
+// heldMark is the mark of the running messages with one key. Identical messages share a key.
+type heldMark struct {
+	refs int           // calls that use the entry; guarded by marks.mu
+	turn chan struct{} // orders the writes, and guards the fields below
+	// holders counts the running messages, and count is the stored count.
+	holders, count int
+}
+
+func newMarks(store Store, replicas shared.Membership, log *slog.Logger) *marks {
+	return &marks{store: store, replicas: replicas, log: log, held: make(map[string]*heldMark)}
+}
+
+// load reads a journal that is not shared, and reports whether its previous run crashed.
+func (m *marks) load(ctx context.Context) (crashed bool, err error) {
+	if m.replicas != nil {
+		return false, nil
+	}
+	m.earlier, err = m.store.CrashMarks(ctx)
+	m.inherits = hasMessages(m.earlier)
+	return m.earlier[running] > 0, err
+}
+
+func hasMessages(counts map[string]int) bool {
+	return len(counts) > 1 || len(counts) == 1 && counts[running] == 0
+}
+
+// known returns the count of a key without I/O. With a shared journal it may be out of date.
+func (m *marks) known(key string) int {
+	if m.replicas != nil {
+		return m.replicas.View().Crashes[key]
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.earlier[key]
+}
+
+// crashes returns how many crashes count against a key. If another replica has marked the key, that
+// replica may have just crashed, so crashes waits to find out. It fails only if ctx ends.
+func (m *marks) crashes(ctx context.Context, key string) (int, error) {
+	if m.replicas == nil {
+		return m.known(key), nil
+	}
+	for began := time.Now(); ; {
+		waited := time.Since(began)
+		query, cancel := context.WithTimeout(ctx, markTimeout)
+		count, certain, err := m.replicas.CrashCount(query, key, waited)
+		cancel()
+		if err != nil {
+			m.log.Debug("crash marks were not read", "error", err)
+			return min(m.known(key), Limit-1), ctx.Err()
+		}
+		if certain || waited >= maxDoubt {
+			return count, nil
+		}
+		if err := sleep(ctx, doubtPoll); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// hold marks a message that is about to run.
+func (m *marks) hold(key string, count int) {
+	m.update(context.Background(), key, func(h *heldMark) {
+		h.holders++
+		if count > h.count {
+			h.count = count
+			m.set(context.Background(), key, count)
+		}
+	})
+}
+
+// release undoes hold. The message did not crash the host, so its earlier crashes no longer count.
+func (m *marks) release(ctx context.Context, key string) {
+	m.update(ctx, key, func(h *heldMark) {
+		h.holders--
+		if h.holders > 0 {
+			return
+		}
+		h.count = 0
+		m.set(ctx, key, 0)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.earlier, key)
+	})
+}
+
+// reclaim writes this replica's marks again after a takeover, which had counted them as crashes.
+func (m *marks) reclaim(ctx context.Context) {
+	m.set(ctx, running, 1)
+	m.mu.Lock()
+	keys := slices.Collect(maps.Keys(m.held))
+	m.mu.Unlock()
+	for _, key := range keys {
+		m.update(ctx, key, func(h *heldMark) {
+			if h.holders > 0 {
+				m.replace(ctx, key, h.count)
+			}
+		})
+	}
+}
+
+// update calls f with the entry of a key, one call at a time, unless ctx ends first.
+func (m *marks) update(ctx context.Context, key string, f func(*heldMark)) {
+	m.mu.Lock()
+	h := m.held[key]
+	if h == nil {
+		h = &heldMark{turn: make(chan struct{}, 1)}
+		m.held[key] = h
+	}
+	h.refs++
+	m.mu.Unlock()
+	select {
+	case h.turn <- struct{}{}:
+		f(h)
+		<-h.turn
+	case <-ctx.Done():
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h.refs--
+	if h.refs == 0 && h.holders == 0 { // no other call can be changing holders
+		delete(m.held, key)
+	}
+}
+
+// replace deletes the marks that crashed replicas have left under a key, and keeps this one's.
+func (m *marks) replace(ctx context.Context, key string, count int) {
+	m.set(ctx, key, 0)
+	m.set(ctx, key, count)
+}
+
+func (m *marks) deleteAll(ctx context.Context) {
+	all, _ := m.store.CrashMarks(ctx) // leftover marks only slow down the next startup
+	for key := range all {
+		m.set(ctx, key, 0)
+	}
+}
+
+// set stores the count of a key. A count of 0 deletes the mark.
+func (m *marks) set(ctx context.Context, key string, count int) {
+	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	if err := m.store.SetCrashMark(ctx, key, count); err != nil {
+		m.log.Debug("crash mark was not written", "error", err)
+	}
+}
