@@ -13,8 +13,9 @@ import (
 // [Retry], [RetryAfter], [Snooze], [Drop], [DeadLetter] or [Leave], which may be
 // wrapped. A subscription runs one handler call at a time unless [Workers] is set.
 //
-// ctx is cancelled when [Timeout] expires, shortly before shutdown reaches its
-// drain limit, and on [Host.Abort]. Once shutdown has cancelled ctx, any error
+// ctx is cancelled when [Timeout] expires, when the message moves to another replica
+// (see [ErrReassigned]), shortly before shutdown reaches its drain limit, and on
+// [Host.Abort]. Once shutdown has cancelled ctx, any error
 // leaves the delivery unsettled.
 //
 // T determines how the payload is decoded:
