@@ -42,7 +42,7 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 	start := time.Now()
 	t.FeedMessages(p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "acks and redelivery", redelivers)
-	second, other := t.startSecondConsumer()
+	second, other := t.startSecondConsumer(0)
 	watchTime, rebalanceTime := t.Subject.Quiet, t.Subject.Late
 	for _, d := range ds {
 		left := d.Caps.MaxHold/2 - time.Since(start)
@@ -98,11 +98,12 @@ func (t *Trial) messagesAcrossScopes() []core.Message {
 }
 
 // startSecondConsumer starts another plugin process on the same subscription. The case
-// does not apply if the source allows only one process.
-func (t *Trial) startSecondConsumer() (*Process, *Sub) {
+// does not apply if the source allows only one process. Its Connect gets extraTime on
+// top of the usual timeout.
+func (t *Trial) startSecondConsumer(extraTime time.Duration) (*Process, *Sub) {
 	p := t.StartConfigured()
 	p.Inspect(t.InspectRequest())
-	ctx, cancel := context.WithTimeout(t.Ctx, min(scaleByLoad(secondConnectTimeout), t.Subject.Wait))
+	ctx, cancel := context.WithTimeout(t.Ctx, min(scaleByLoad(secondConnectTimeout), t.Subject.Wait)+extraTime)
 	defer cancel()
 	if _, err := p.link.Connect(ctx, &transportpb.ConnectRequest{}); err != nil {
 		t.Notef("%v", err)

@@ -17,6 +17,7 @@ type PluginInfo struct {
 	Describe          *transportpb.DescribeResponse
 	Profiles          []core.Capabilities // from the started message; empty if the plugin cannot subscribe
 	Publishing        *core.Publishing    // nil if the plugin cannot publish
+	ConfirmsOwnership bool                // from the started message
 	Loopback          bool                // the subscription receives messages published to the destination
 	SharedNames       bool                // all cases use the same subscription and destination
 	NoSubscribeReason string              // why the plugin cannot subscribe

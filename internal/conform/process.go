@@ -38,6 +38,9 @@ type Process struct {
 
 	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
+	// acceptsHandover makes subscriptions accept handovers. Set it before the first one opens.
+	acceptsHandover bool
+
 	ctx         context.Context // parent of the stream contexts
 	cancel      context.CancelFunc
 	superviseWG sync.WaitGroup

@@ -17,6 +17,8 @@ const (
 	sectionDeliveries   = "4. Subscriptions, Deliveries"
 	sectionVerdicts     = "4. Subscriptions, Verdicts"
 	sectionVoid         = "4. Subscriptions, Void"
+	sectionHandover     = "4. Subscriptions, Handover"
+	sectionOwnership    = "4. Subscriptions, Ownership"
 	sectionSeek         = "4. Subscriptions, Seek"
 	sectionPublishing   = "5. Publishing"
 	sectionSupervision  = "6. Supervision"

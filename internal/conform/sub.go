@@ -78,6 +78,11 @@ type Sub struct {
 	started        bool
 	streamDone     bool
 	err            error
+
+	handovers         []*handover
+	confirmsOwnership bool // the started message declared it
+	ownershipRequests int
+	ownerships        []*transportpb.Ownership
 }
 
 // Subscribe opens the case's subscription and grants the default window. A failure ends
@@ -121,7 +126,7 @@ func (p *Process) beginSubscribe(r *transportpb.Registration) (*Sub, error) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	stream, err := p.link.Subscribe(ctx)
 	if err == nil {
-		err = stream.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r}})
+		err = stream.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r, AcceptsHandover: p.acceptsHandover}})
 	}
 	if err != nil {
 		cancel()

@@ -120,6 +120,7 @@ func (s *Sub) handleResponse(r *frame.SubscribeResponse) {
 			s.t.failf(fixStarted, "got a second started message, want exactly one")
 		}
 		s.started, s.profiles = true, convert.ToProfiles(r.Started.GetProfiles())
+		s.confirmsOwnership = r.Started.GetConfirmsOwnership()
 		if len(s.profiles) == 0 {
 			s.t.failf(fixStarted, "the started message has no profiles, want at least one")
 		}
@@ -145,6 +146,10 @@ func (s *Sub) handleResponse(r *frame.SubscribeResponse) {
 			s.t.failf(fixEnded, "got a second ended message, want at most one")
 		}
 		s.ended = r.Ended
+	case r.Handover != nil:
+		s.handleHandover(r.Handover)
+	case r.Ownership != nil:
+		s.handleOwnership(r.Ownership)
 	}
 }
 
@@ -176,6 +181,7 @@ func (s *Sub) handleDelivery(from *frame.Delivery) {
 		s.t.failf(fixCredit, "delivery %d exceeded the window: it arrived while %d bytes were unsettled and the window was %d bytes", d.ID, s.unsettledBytes, w.Bytes)
 	}
 	s.checkIdentity(d)
+	s.checkNotHandedOver(d)
 	s.checkPayload(d)
 	s.unsettled++
 	s.unsettledBytes += d.size

@@ -266,6 +266,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 		}
 		info.Profiles = sub.Profiles()
 		sub.Cancel()
+		info.ConfirmsOwnership = sub.confirmsOwnership
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"log"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -98,4 +99,35 @@ func Example() {
 	// Output:
 	// job 1 failed
 	// job 1 done
+}
+
+// groupClient stands for the client of a broker with consumer groups.
+type groupClient interface {
+	OnRevoking(func(partitions []string)) // the rebalance waits for the callback
+	OnLost(func(partition string))
+	Commit(partitions []string)
+	Heartbeat(ctx context.Context) error
+}
+
+const (
+	sessionTimeout   = 30 * time.Second
+	rebalanceTimeout = time.Minute
+	commitTimeout    = 5 * time.Second
+)
+
+var _ = watchGroup // the guide quotes it
+
+func watchGroup(ctx context.Context, client groupClient, sub *driver.Subscription, logger *slog.Logger) {
+	client.OnRevoking(func(partitions []string) {
+		ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout-commitTimeout)
+		defer cancel()
+		if err := sub.HandOver(ctx, partitions...); err != nil {
+			logger.Warn("handlers did not finish before the rebalance", "error", err)
+		}
+		client.Commit(partitions)
+	})
+	client.OnLost(sub.Revoke)
+	sub.OnConfirm(func(ctx context.Context) (time.Duration, error) {
+		return sessionTimeout, client.Heartbeat(ctx)
+	})
 }

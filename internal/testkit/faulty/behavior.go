@@ -18,6 +18,7 @@ type Behavior struct {
 	Settling
 	Persistence
 	Group
+	Ownership
 }
 
 // Group holds the consumer group mode and its defects. In this mode a queue is like a
@@ -30,6 +31,20 @@ type Group struct {
 	CommitsPastReleased bool // commits past a released delivery, which loses its message
 	StopsCommitting     bool // after a disconnect, answers DONE to acks but never commits
 	FailsPermanently    bool // an ack during a disconnect gets a permanent fault
+}
+
+// Ownership holds handovers and ownership confirmation, and their defects. Handovers need
+// consumer group mode.
+type Ownership struct {
+	HandsOver              bool // announces a handover before another process takes over; not a defect
+	HandsOverUnasked       bool // announces it to a host that does not accept handovers
+	DeliversDuringHandover bool // keeps delivering after the announcement
+	VoidsDuringHandover    bool // does not wait for the host's verdicts
+	SharesDuringHandover   bool // lets the other process read at once, and sends no Void
+	ForgetsHandoverAcks    bool // answers DONE to acks during a handover, but does not commit them
+	// Confirm returns the answers to one ConfirmOwnership. If it is nil, the plugin does not
+	// declare confirmation.
+	Confirm func() []*pb.Ownership
 }
 
 // Process holds defects of the process lifecycle, logging and supervision.

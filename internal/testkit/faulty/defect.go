@@ -21,7 +21,7 @@ type Defect struct {
 
 // Defects returns all defects.
 func Defects() []Defect {
-	return slices.Concat(processDefects(), callDefects(), publishDefects(), deliveryDefects(), settleDefects(), voidDefects(), leaseDefects(), rewindDefects(), capabilityDefects(), groupDefects())
+	return slices.Concat(processDefects(), callDefects(), publishDefects(), deliveryDefects(), settleDefects(), voidDefects(), leaseDefects(), rewindDefects(), capabilityDefects(), groupDefects(), ownershipDefects())
 }
 
 // correctVariants returns behaviors that follow the protocol but declare different
@@ -30,6 +30,7 @@ func correctVariants() []Defect {
 	return []Defect{
 		{Name: "group", apply: inGroup(func(*Behavior) {})},
 		{Name: "group-voids", apply: inGroup(func(c *Behavior) { c.VoidsOnDisconnect = true })},
+		{Name: "group-handover", apply: handingOver(func(c *Behavior) { c.Confirm = answers(confirmed()) })},
 		{Name: "header-map", apply: func(c *Behavior) { c.Deliver, c.Inspect = sortHeaders, hideHeaderOrder }},
 		{Name: "delivery-limit", apply: limitDeliveries(3, 3)},
 	}

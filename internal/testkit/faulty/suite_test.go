@@ -112,12 +112,24 @@ func TestCorrectVariantsPass(t *testing.T) {
 		"group": {
 			"inspect/ceilings", "settle/cumulative", "settle/random-order", "settle/results-in-order", "settle/release",
 			"unsettled/living", "unsettled/disconnect", "unsettled/void", "unsettled/after-cancel", "kill/plugin",
+			"unsettled/handover", "unsettled/ownership",
 		},
 		"group-voids":    {"unsettled/disconnect"},
 		"header-map":     {"publish/headers-repeats", "publish/headers-many", "settle/requeue", "unsettled/after-close"},
 		"delivery-limit": {"inspect/ceilings", "settle/requeue", "settle/delivery-limit"},
 	} {
 		t.Run(name, func(t *testing.T) { passes(t, faulty.Defect{Name: name, NeedsDisconnect: true}, cases...) })
+	}
+}
+
+func TestHandoverAndOwnershipCasesPassWhereTheyApply(t *testing.T) {
+	t.Parallel()
+	s := subject(t, faulty.Defect{Name: "group-handover"})
+	s.Late = time.Minute // a busy machine is not a fault
+	for _, r := range run(t, s, func() {}, "unsettled/living", "unsettled/handover", "unsettled/ownership") {
+		if r.Status != conform.Passed {
+			t.Errorf("%s is %v: %s%s\n%s", r.Case, r.Status, r.Reason, r.Faults, r.Log)
+		}
 	}
 }
 
@@ -167,7 +179,7 @@ func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 			t.Run(defect.Name, func(t *testing.T) {
 				s := subject(t, defect)
 				s.Wait, s.Late = 10*time.Second, 5*time.Second
-				if defect.Name == "steals" {
+				if defect.Name == "steals" || defect.Name == "shares-during-handover" {
 					s.Quiet = 2 * time.Second // a second process must get its first delivery in this time
 				}
 				if r := run(t, s, prepared, defect.Case)[0]; r.Status != conform.Failed {

@@ -19,12 +19,17 @@ import (
 // default Subject.Quiet.
 const rebalanceTime = time.Second
 
+// handoverTimeout is how long a handover waits for the host.
+const handoverTimeout = time.Minute
+
 // groupMember is a subscription's state in consumer group mode; see faulty.Group.
 type groupMember struct {
 	maxWindow          uint64
 	joining            bool  // the rebalance has not finished
 	disconnectFileSize int64 // size of the disconnect file at the last ack
 	disconnected       bool  // an ack has failed because of a disconnect
+	acceptsHandover    bool  // the host acts on Handover
+	handingOver        bool  // a Handover has been queued
 }
 
 func groupCapabilities() []*pb.Capabilities {
@@ -73,18 +78,45 @@ func lockFile(f *os.File, how int) bool { return syscall.Flock(int(f.Fd()), how)
 func (p *plugin) handOver() {
 	for _, s := range p.subscriptions() {
 		s.q.mu.Lock()
+		if s.behavior.HandsOver && s.member.acceptsHandover || s.behavior.HandsOverUnasked {
+			s.announceHandover()
+		}
 		s.member.joining = true
-		s.voidAll()
+		if !s.behavior.SharesDuringHandover {
+			s.voidAll()
+		}
 		s.q.mu.Unlock()
 	}
 	p.store.close()
 }
 
+// announceHandover sends a Handover, and waits for the host's verdicts or the timeout. The
+// caller holds the queue's lock.
+func (s *subscription) announceHandover() {
+	s.member.handingOver = true
+	s.member.joining = !s.behavior.DeliversDuringHandover
+	handover := &pb.Handover{Scopes: []string{""}, Timeout: int64(handoverTimeout)}
+	s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Handover{Handover: handover}})
+	s.q.changed.Broadcast()
+	if s.behavior.VoidsDuringHandover || s.behavior.SharesDuringHandover {
+		return
+	}
+	deadline := time.Now().Add(handoverTimeout)
+	defer time.AfterFunc(handoverTimeout, s.q.changed.Broadcast).Stop()
+	for len(s.unsettled) > 0 && s.err == nil && time.Now().Before(deadline) {
+		s.q.changed.Wait()
+	}
+}
+
 // join prepares a new subscription for group mode.
-func (s *subscription) join(r *pb.Registration) {
+func (s *subscription) join(start *pb.SubscribeStart) {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
-	s.member = groupMember{maxWindow: uint64(r.GetMaxWindow()), joining: s.p.tookOver.Swap(false), disconnectFileSize: fileSize(s.p.settings.disconnectFile)}
+	s.member = groupMember{
+		maxWindow: uint64(start.GetRegistration().GetMaxWindow()), acceptsHandover: start.GetAcceptsHandover(),
+		joining:            s.p.tookOver.Swap(false) && !s.behavior.SharesDuringHandover,
+		disconnectFileSize: fileSize(s.p.settings.disconnectFile),
+	}
 	if s.member.joining {
 		time.AfterFunc(rebalanceTime, func() {
 			s.q.mu.Lock()
@@ -111,6 +143,7 @@ func (s *subscription) applyInGroup(e *entry, kind pb.VerdictKind) (pb.SettleSta
 		f := fault(unavailable, "settle: the connection is down")
 		f.Transient = !s.behavior.FailsPermanently
 		return pb.SettleStatus_SETTLE_STATUS_FAILED, f
+	case s.member.handingOver && s.behavior.ForgetsHandoverAcks:
 	case !s.member.disconnected || !s.behavior.StopsCommitting:
 		e.acked = true
 		s.commit(e)

@@ -65,12 +65,12 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 		<-stream.Context().Done()
 		return nil
 	}
-	s, err := p.open(stream, first.GetStart().GetRegistration())
+	s, err := p.open(stream, first.GetStart())
 	if err != nil {
 		return err
 	}
 	defer s.finish()
-	started := &pb.Started{Profiles: p.profiles(s.q.name)}
+	started := &pb.Started{Profiles: p.profiles(s.q.name), ConfirmsOwnership: s.behavior.Confirm != nil}
 	if s.behavior.Started != nil {
 		s.behavior.Started(started)
 	}
@@ -84,7 +84,8 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 	return s.sendLoop()
 }
 
-func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscription, error) {
+func (p *plugin) open(stream grpc.ServerStream, start *pb.SubscribeStart) (*subscription, error) {
+	r := start.GetRegistration()
 	if found := checkName("a subscription", r.GetName(), r.GetOptions()); len(found) > 0 {
 		f := fault(invalid, "subscribe: the registration is wrong")
 		for _, finding := range found {
@@ -99,7 +100,7 @@ func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscripti
 	s := &subscription{p: p, stream: stream, q: q, behavior: p.behavior.Load(), done: make(chan struct{}),
 		unsettled: map[uint64]*entry{}, nextID: 1, leaseDuration: p.leaseDuration(), lastRead: time.Now()}
 	if s.behavior.InGroup {
-		s.join(r)
+		s.join(start)
 	}
 	if err := p.register(stream.Context(), r.GetId(), s); err != nil {
 		p.store.release(q)

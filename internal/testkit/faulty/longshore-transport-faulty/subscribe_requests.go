@@ -73,6 +73,13 @@ func (s *subscription) handleRequest(r *pb.SubscribeRequest) error {
 			sought.Fault = fault(unsupported, "seek: a queue has no positions")
 		}
 		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Sought{Sought: sought}})
+	case *pb.SubscribeRequest_ConfirmOwnership:
+		if s.behavior.Confirm == nil {
+			return asError(fault(invalid, "subscribe: the plugin does not confirm ownership"))
+		}
+		for _, answer := range s.behavior.Confirm() {
+			s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ownership{Ownership: answer}})
+		}
 	case *pb.SubscribeRequest_Stop:
 		s.stopped = true
 		if s.behavior.StopsAll {
