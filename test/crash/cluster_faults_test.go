@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 var faultRounds = flag.Int("faults", 0, "random faults for replicas on PostgreSQL and for consumer groups, after the fixed ones")
@@ -50,6 +52,18 @@ func (f fault) String() string { return fmt.Sprint(f.kind, " ", f.trap, " ", f.l
 
 func (f fault) ends() bool { return f.kind == kill || f.kind == shutDown }
 
+// event returns the kind of event that the fault starts with.
+func (f fault) event() history.Kind {
+	switch f.kind {
+	case kill:
+		return history.Killed
+	case freeze, cutOff:
+		return history.Frozen
+	default:
+		return history.Note
+	}
+}
+
 // schedule returns rounds of faults. Those of one round overlap.
 func schedule() [][]fault {
 	rounds := [][]fault{{{freeze, inInbox, pastLease}, {kill, inRetry, 0}}, {{kind: restart}}}
@@ -83,7 +97,7 @@ func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
 	c := newCluster(t)
 	stopLoad := c.startLoad()
 	defer stopLoad()
-	c.await("the load", func() bool { return c.jobs.ranked >= fewMessages && len(c.books.received) >= fewMessages })
+	c.await("the load", func() bool { return c.jobs.finishedTotal >= fewMessages && c.receipts >= fewMessages })
 	counts := map[faultKind]int{}
 	for _, round := range schedule() {
 		fmt.Fprintln(c.log, "faults:", round)
@@ -129,7 +143,6 @@ func (c *cluster) strike(f fault) (victim *member) {
 	check(c.t, os.WriteFile(victimFile(c.config.Dir, victim.process.Pid), nil, 0o600))
 	var struck time.Time
 	c.locked(func() {
-		c.jobs.record(eventKill, 0)
 		struck, victim.fault = victim.struck, f
 		switch f.kind {
 		case cutOff:
@@ -176,11 +189,12 @@ func (c *cluster) relay() (m *member) {
 func (c *cluster) restartDatabase(outage time.Duration) {
 	c.t.Helper()
 	stopped := time.Now()
+	c.locked(func() { c.addFault(history.Note, 0, "database crashed") })
 	c.server.Stop()
 	time.Sleep(outage)
 	c.server.Start(c.t)
 	c.locked(func() {
-		c.jobs.record(eventKill, 0)
+		c.addFault(history.Note, 0, "database restarted")
 		c.takeover.outages = append(c.takeover.outages, span{stopped, time.Now()})
 	})
 }
@@ -195,6 +209,11 @@ func (c *cluster) recover(victims []*member) {
 		c.locked(func() {
 			m.network.Resume()
 			check(c.t, os.Remove(victimFile(c.config.Dir, m.process.Pid)))
+			if m.fault.event() == history.Frozen {
+				c.addFault(history.Thawed, m.process.Pid, "")
+			} else if !m.exited {
+				c.addFault(history.Note, m.process.Pid, "reconnected")
+			}
 			if !m.exited {
 				m.fault, m.struck, m.takenOver = fault{}, time.Time{}, false
 				check(c.t, m.process.Signal(syscall.SIGCONT))

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 const (
@@ -32,7 +32,6 @@ var errRollBack = errors.New("scripted rollback")
 
 // startLoad sends jobs and payments until the returned function is called.
 func (c *cluster) startLoad() (stop func()) {
-	c.books.unbooked = map[int]bool{}
 	var backlog [keys][]int
 	var senders sync.WaitGroup
 	stopped := make(chan struct{})
@@ -56,17 +55,18 @@ func (c *cluster) sendJob(backlog *[keys][]int) {
 	var skip bool
 	c.locked(func() {
 		id, c.jobs.messages = len(c.jobs.messages), append(c.jobs.messages, message{})
-		backlog[id%keys] = slices.DeleteFunc(backlog[id%keys], func(id int) bool { return c.jobs.messages[id].rank > 0 })
+		backlog[id%keys] = slices.DeleteFunc(backlog[id%keys], func(id int) bool { return c.jobs.messages[id].released })
 		skip = len(backlog[id%keys]) >= keyBacklog && id >= c.forced
 	})
 	if skip {
 		return
 	}
 	backlog[id%keys] = append(backlog[id%keys], id)
-	if _, err := c.sender.Publish(c.ctx, id, host.WithOptions(object{"key": strconv.Itoa(id % keys)})); err != nil {
+	_, err := c.sender.Publish(c.ctx, id, host.WithOptions(object{"key": strconv.Itoa(id % keys)}))
+	if err != nil {
 		c.cancel(fmt.Errorf("send job %d: %w", id, err))
 	}
-	c.locked(func() { c.jobs.messages[id].accepted = true })
+	c.locked(func() { c.jobs.published(id, err) })
 }
 
 // probeKeys sends new jobs to every key, whatever its backlog. A key that has just moved has its
@@ -77,10 +77,11 @@ func (c *cluster) probeKeys() { c.locked(func() { c.forced = len(c.jobs.messages
 func (c *cluster) sendPayment() {
 	id := -1
 	c.locked(func() {
-		if len(c.books.unbooked) < paymentBacklog {
-			id, c.books.sent = c.books.sent, c.books.sent+1
+		if len(c.unbooked) < paymentBacklog {
+			id = len(c.payments.messages)
+			c.payments.messages = append(c.payments.messages, message{})
 			if !mixed.script(id).dies() {
-				c.books.unbooked[id] = true
+				c.unbooked[id] = true
 			}
 		}
 	})
@@ -90,10 +91,10 @@ func (c *cluster) sendPayment() {
 	err := pgx.BeginFunc(c.ctx, c.pool, func(tx pgx.Tx) error { return c.insertPayment(tx, id) })
 	c.locked(func() {
 		if err != nil {
-			delete(c.books.unbooked, id)
+			delete(c.unbooked, id)
 		}
 		if errors.Is(err, errRollBack) {
-			c.books.rolledBack++
+			c.rolledBack++
 		}
 	})
 }
@@ -124,20 +125,20 @@ func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 func (c *cluster) catchUp() {
 	c.t.Helper()
 	var jobs, payments, next int
-	c.locked(func() { jobs, payments = len(c.jobs.messages), c.books.sent })
+	c.locked(func() { jobs, payments = len(c.jobs.messages), len(c.payments.messages) })
 	defer func() {
 		if c.t.Failed() && next < jobs {
 			c.locked(func() { c.t.Log("the first unfinished job is", c.jobs.describe(next)) })
 		}
 	}()
 	c.await("the jobs to finish", func() bool {
-		for next < jobs && (c.jobs.messages[next].rank > 0 || !c.jobs.messages[next].accepted) {
+		for next < jobs && (c.jobs.messages[next].released || !c.jobs.messages[next].accepted) {
 			next++
 		}
 		return next == jobs
 	})
 	c.await("the payments' receipts", func() bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Keys(c.books.unbooked)), func(id int) bool { return id < payments })
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(c.unbooked)), func(id int) bool { return id < payments })
 	})
 }
 
@@ -161,42 +162,51 @@ func (c *cluster) drain() {
 func (c *cluster) audit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.readBooks()
+	c.readDeadLetters()
+	var jobs, payments totals
+	c.jobs.audit(c.t, &jobs)
+	c.jobs.checkEndings(c.t)
+	c.payments.audit(c.t, &payments)
+	c.payments.checkEndings(c.t)
+	c.t.Logf("jobs: %v; %d were stored", jobs, c.jobs.storedTotal)
+	c.t.Logf("payments: %v; %d more were rolled back; %d receipts arrived", payments, c.rolledBack, c.receipts)
+}
+
+// readBooks records the transactions that were committed: the test's payments, and their bookings.
+func (c *cluster) readBooks() {
 	rows, _ := c.pool.Query(c.ctx, "SELECT id FROM payments") // CollectRows returns the error
 	committed, err := pgx.CollectRows(rows, pgx.RowTo[int])
 	check(c.t, err)
-	rows, _ = c.pool.Query(c.ctx, "SELECT number, payment FROM bookings")
+	for _, id := range committed {
+		c.payments.add(history.Event{Kind: history.Committed, Message: messageName(id), Key: paymentsTopic, Version: id})
+		c.payments.published(id, nil)
+	}
+	rows, _ = c.pool.Query(c.ctx, "SELECT number, payment FROM bookings ORDER BY number")
 	bookings, err := pgx.CollectRows(rows, pgx.RowToStructByPos[receipt])
 	check(c.t, err)
-	dead := c.readDeadLetters()
-
-	var sum totals
-	broken := slices.Concat(c.jobs.audit(&sum), c.jobs.wrongEndings(), c.books.audit(committed, bookings, dead))
-	c.t.Logf("jobs: %d, of which %d were stored; %d lost, %d out of order, %d duplicated",
-		sum.messages, c.jobs.storedTotal, sum.lost+sum.wronglyLost, sum.outOfOrder, sum.duplicated)
-	c.t.Logf("payments: %d committed, %d rolled back, %d duplicates published; %d booked, %d dead letters; receipts: %d, and %d duplicates",
-		len(committed), c.books.rolledBack, c.books.payments.duplicates, len(bookings), len(dead), len(c.books.receipts.ids), c.books.receipts.duplicates)
-	if len(broken) > 0 {
-		c.t.Errorf("%d messages broke a guarantee:\n%s", len(broken), strings.Join(broken[:min(len(broken), 20)], "\n"))
+	for _, r := range bookings {
+		c.payments.record(0, eventBooked, r.Payment)
+		c.payments.add(history.Event{Kind: history.Committed, Message: r.name(), Key: receiptsTopic, Version: r.Number})
 	}
 }
 
-// readDeadLetters records those of jobs, and returns those of payments.
-func (c *cluster) readDeadLetters() (payments map[int]bool) {
-	payments = map[int]bool{}
+// readDeadLetters records the dead letters of jobs and payments.
+func (c *cluster) readDeadLetters() {
 	for page := (journal.Page{Limit: 1000}); ; {
 		letters, err := c.journal.Admin().DeadLetters(c.ctx, journal.DeadLetterFilter{}, page)
 		check(c.t, err)
 		if len(letters) == 0 {
-			return payments
+			return
 		}
 		for _, l := range letters {
 			id, err := strconv.Atoi(string(l.Message.Payload))
 			check(c.t, err)
 			page.After = l.ID
 			if l.Subscription == c.config.Prefix+jobsTopic {
-				c.jobs.record(eventDead, id)
+				c.jobs.record(0, eventDead, id)
 			} else {
-				payments[id] = true
+				c.payments.record(0, eventDead, id)
 			}
 		}
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
@@ -57,13 +58,15 @@ type cluster struct {
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup
 
-	mu      sync.Mutex
-	jobs    ledger
-	forced  int // jobs below this ID are not skipped
-	books   books
-	members map[int]*member // by process ID
-	fault   fault           // the latest
-	trapped *member         // its victim
+	mu                   sync.Mutex
+	jobs                 ledger
+	forced               int          // jobs below this ID are not skipped
+	payments             ledger       // and their receipts
+	unbooked             map[int]bool // payments that are being sent or are committed, and need a receipt
+	receipts, rolledBack int
+	members              map[int]*member // by process ID
+	fault                fault           // the latest
+	trapped              *member         // its victim
 }
 
 // member is a replica's process.
@@ -83,8 +86,10 @@ type member struct {
 
 // newCluster returns once all replicas are ready.
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, server: postgres.New(t), broker: pulsar.Broker(t), members: map[int]*member{}}
-	c.jobs = ledger{mode: orderedStore, workload: mixed, guarantees: map[core.Stage]core.Guarantee{core.StageInFlight: {MayDuplicate: true}}}
+	c := &cluster{t: t, server: postgres.New(t), broker: pulsar.Broker(t), members: map[int]*member{}, unbooked: map[int]bool{}}
+	atLeastOnce := map[core.Stage]core.Guarantee{core.StageInFlight: {MayDuplicate: true}}
+	c.jobs = ledger{mode: orderedStore, workload: mixed, guarantees: atLeastOnce, keepsOrder: true}
+	c.payments = ledger{mode: local, workload: mixed, guarantees: atLeastOnce, inbox: true}
 	c.config = replica{
 		Plugin: plugin(t, "pulsar"), Settings: object{"url": c.broker.URL()}, Prefix: fmt.Sprintf("cluster%d-", clusters.Add(1)),
 		Database: c.server.Database(t), Dir: tempdir.Short(t),
@@ -128,11 +133,17 @@ func (c *cluster) startPeer() {
 	c.sender = host.To[int](h, e.To(c.config.Prefix+jobsTopic))
 	inOrder := host.Options(object{"subscription": "peer", "type": "exclusive"})
 	host.Handle(e.Subscription(c.config.Prefix+paymentsTopic, inOrder), func(_ context.Context, m *host.Message[int]) error {
-		c.locked(func() { c.books.payments.add(m.Value, m.Header(core.IDHeader)) })
+		c.locked(func() {
+			c.payments.add(history.Event{Kind: history.Arrived, Message: messageName(m.Value), ID: m.Header(core.IDHeader)})
+		})
 		return nil
 	})
 	host.Handle(e.Subscription(c.config.Prefix+receiptsTopic, inOrder), func(_ context.Context, m *host.Message[receipt]) error {
-		c.locked(func() { c.books.addReceipt(m.Value, m.Header(core.IDHeader)) })
+		c.locked(func() {
+			c.payments.add(history.Event{Kind: history.Arrived, Message: m.Value.name(), ID: m.Header(core.IDHeader)})
+			c.receipts++
+			delete(c.unbooked, m.Value.Payment)
+		})
 		return nil
 	})
 	c.tasks.Go(func() { c.cancel(h.Run(c.ctx)) })
@@ -231,8 +242,9 @@ func (c *cluster) record(m *member, event string, value int) {
 		m.plugin = value
 	case eventKill:
 		c.trapped, m.struck, m.job, m.retrying = m, time.Now(), value, c.fault.trap == inRetry && c.fault.kind != shutDown
+		c.addFault(c.fault.event(), m.process.Pid, "("+c.fault.String()+")")
 	default:
-		c.jobs.record(event, value)
+		c.jobs.record(m.process.Pid, event, value)
 		for _, victim := range c.members {
 			if victim.retrying && victim.job == value && victim != m && event != eventStored {
 				victim.retrying = false
@@ -240,6 +252,12 @@ func (c *cluster) record(m *member, event string, value int) {
 			}
 		}
 	}
+}
+
+// addFault records a fault in both histories.
+func (c *cluster) addFault(kind history.Kind, pid int, text string) {
+	c.jobs.addFault(kind, pid, text)
+	c.payments.addFault(kind, pid, text)
 }
 
 func (c *cluster) count(match func(*member) bool) (n int) {

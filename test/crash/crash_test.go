@@ -105,7 +105,7 @@ func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 func newSuite(t *testing.T, newSource func(*testing.T) source) *suite {
 	s := &suite{transport: strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), newSource: newSource}
 	t.Cleanup(func() {
-		t.Logf("%s, seed %d: %v", s.transport, *seed, s.sum)
+		t.Logf("%s, seed %d: %d kills, %v", s.transport, *seed, s.sum.kills, s.sum)
 		if s.sum.safe == 0 {
 			t.Error("Explain calls no message safe, so the test proves nothing")
 		}
@@ -139,9 +139,7 @@ func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
 		r.close()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if broken := r.audit(&s.sum); len(broken) > 0 {
-			t.Errorf("%d messages broke the guarantees %+v:\n%s", len(broken), r.guarantees, strings.Join(broken[:min(len(broken), 10)], "\n"))
-		}
+		r.audit(t, &s.sum)
 		if t.Failed() {
 			t.Logf("service log:\n%s", &r.log)
 		}

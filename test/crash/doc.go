@@ -8,17 +8,19 @@
 // and for a stage that the message passes through.
 //
 // The rounds cover native requeues, copies, and local retries with and without a journal.
-// Where order is kept, no message may first finish before an earlier one of its key.
+// Each round records a history, which package history checks. Where Explain promises key order
+// through restarts, an old message may finish after a newer one only if the newer one runs again.
+// NATS and RabbitMQ make no such promise.
 //
 // Fixed scenarios cover a burst of due retries, attempt limits across restarts, and a message
 // that crashes the host. Brokers keep their default queue limits.
 //
 // A further run has three replicas that share a PostgreSQL journal and read from Pulsar. Under load
 // it kills replicas permanently, shuts them down, freezes or isolates them past their lease, and
-// crashes the database. No message may be lost, and no key may finish out of order. A ledger that
-// is kept through the inbox must have exactly one effect for each message. Committed outbox
-// messages must arrive in commit order with stable IDs, and others must not arrive. The run reports
-// how long takeovers took.
+// crashes the database. No message may be lost. Keys must stay in order, except that a frozen
+// replica may finish the handlers that it was in. A ledger that is kept through the inbox must have
+// exactly one effect for each message. Committed outbox messages must arrive in commit order with
+// stable IDs, and others must not arrive. The run reports how long takeovers took.
 //
 // On NATS, RabbitMQ and Kafka, three members of one consumer group join, leave and crash under
 // load, and the broker is restarted and killed. No message may be lost.

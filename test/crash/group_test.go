@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 const (
@@ -139,6 +140,7 @@ func (g *group) join(in *instance) {
 
 func (g *group) leave(in *instance, signal syscall.Signal) {
 	g.t.Helper()
+	g.locked(func() { g.addFault(history.Note, in.host.Pid, signal.String()) })
 	check(g.t, in.host.Signal(signal))
 	g.await("an instance to exit", func() bool { return len(in.exited) > 0 })
 	err := <-in.exited
@@ -149,7 +151,10 @@ func (g *group) leave(in *instance, signal syscall.Signal) {
 
 func (g *group) killPlugin(in *instance) {
 	g.t.Helper()
-	g.locked(func() { g.up = false })
+	g.locked(func() {
+		g.up = false
+		g.addFault(history.Note, in.host.Pid, "plugin killed")
+	})
 	check(g.t, syscall.Kill(in.pluginPID, syscall.SIGKILL))
 	g.await("the plugin to restart", func() bool { in.pluginPID = g.victimPID; return g.up })
 }
@@ -158,9 +163,11 @@ func (g *group) killPlugin(in *instance) {
 // RabbitMQ can lose a quorum queue if it is killed just after creating it.
 func (g *group) restartBroker() {
 	g.t.Helper()
+	g.locked(func() { g.addFault(history.Note, 0, "broker shut down") })
 	check(g.t, g.broker.Process.Stop())
 	check(g.t, g.broker.Start())
 	g.awaitProgress()
+	g.locked(func() { g.addFault(history.Note, 0, "broker killed") })
 	g.broker.Process.Kill()
 	check(g.t, g.broker.Start())
 }

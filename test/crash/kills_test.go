@@ -57,7 +57,10 @@ func (s *suite) testKills(t *testing.T) {
 		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
 		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
 			r.killUnderLoad((*killCount + i) / rounds)
-			r.checkEndings()
+			// A broker also counts deliveries that no handler has seen, so only a journal's count is exact.
+			if r.mode.storesLocally() {
+				r.locked(func() { r.checkEndings(r.t) })
+			}
 		})
 	}
 }
@@ -122,14 +125,4 @@ func (r *round) supervise(s service) error {
 			return err
 		}
 	}
-}
-
-// checkEndings applies when the journal counts the attempts, because a broker also counts
-// deliveries that no handler has seen.
-func (r *round) checkEndings() {
-	r.locked(func() {
-		if wrong := r.wrongEndings(); r.mode.storesLocally() && len(wrong) > 0 {
-			r.t.Fatal(wrong[0])
-		}
-	})
 }

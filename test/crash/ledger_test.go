@@ -5,77 +5,140 @@ package crash
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// message is what the test knows about one ID.
+// shownViolations limits the output of a failed round.
+const shownViolations = 10
+
+// began is the origin of the times in a history.
+var began = time.Now()
+
+// messageEvents translates the events that concern one message.
+var messageEvents = map[string]history.Event{
+	eventStarted: {Kind: history.Started},
+	eventFailed:  {Kind: history.Finished, Outcome: history.Failed},
+	eventHandled: {Kind: history.Finished, Outcome: history.Succeeded},
+	eventGaveUp:  {Kind: history.Finished, Outcome: history.GaveUp},
+	eventStored:  {Kind: history.Stored},
+	eventDead:    {Kind: history.DeadLettered},
+	eventBooked:  {Kind: history.Effect},
+}
+
+// message is the progress of one ID.
 type message struct {
 	accepted      bool // the transport confirmed the publish
 	calm          bool // sent after the service recovered from the last kill
+	released      bool // the handler has succeeded or given up
 	stored        int
 	handled, dead int
-	rank          int      // 1 for the first message that the handler was done with, and so on; or 0
-	history       []string // EVENT@N, where N is the number of earlier kills
 }
 
 func (m *message) finished() int { return m.handled + m.dead }
 
-// ledger accounts for the messages of a round.
+// messageName is the name of an ID in a history.
+func messageName(id int) string { return "#" + strconv.Itoa(id) }
+
+func messageID(name string) int {
+	id, _ := strconv.Atoi(name[1:]) // the name comes from messageName
+	return id
+}
+
+// ledger records the history of a subscription, and the progress that a test waits for.
 type ledger struct {
-	mode                       mode
-	workload                   workload
-	guarantees                 map[core.Stage]core.Guarantee // for the round's victim
-	keepsOrder                 bool                          // Explain promises key order through restarts
-	messages                   []message                     // by ID
-	newest                     int                           // the highest ID that has reached the handler
-	ranked                     int
-	storedTotal, finishedTotal int // each message counts once
+	mode       mode
+	workload   workload
+	guarantees map[core.Stage]core.Guarantee // for the round's victim
+	keepsOrder bool                          // Explain promises key order through restarts
+	inbox      bool
+
+	events                     []history.Event
+	messages                   []message // by ID
+	newest                     int       // the highest ID that has reached the handler
+	storedTotal, finishedTotal int       // each message counts once
 	kills                      int
 	victimPID                  int  // of the victim that started last
 	up                         bool // the victim has started since the last kill
 	ready                      bool // the subscription has been open in the latest process
 }
 
-func (l *ledger) record(event string, id int) {
+func (l *ledger) add(e history.Event) {
+	e.At = time.Since(began)
+	l.events = append(l.events, e)
+}
+
+// addFault records a fault of a process, or of a server if pid is 0.
+func (l *ledger) addFault(kind history.Kind, pid int, text string) {
+	l.add(history.Event{Kind: kind, Process: processName(pid), Text: text})
+}
+
+func processName(pid int) string {
+	if pid == 0 {
+		return ""
+	}
+	return strconv.Itoa(pid)
+}
+
+// published records the result of a publish.
+func (l *ledger) published(id int, err error) {
+	l.messages[id].accepted = err == nil
+	e := history.Event{Kind: history.Published, Message: messageName(id), Text: "(" + l.workload.script(id).name + ")"}
+	if l.mode.Ordered {
+		e.Key, e.Version = strconv.Itoa(id%keys), id
+	}
+	if err != nil {
+		e.Outcome = history.Failed
+	}
+	l.add(e)
+}
+
+// record takes an event of a service's process, or of the test itself if pid is 0.
+func (l *ledger) record(pid int, event string, value int) {
 	switch event {
 	case eventReady:
 		l.ready = true
 	case eventUp:
-		l.up, l.victimPID = true, id
+		l.up, l.victimPID = true, value
 	case eventKill:
 		l.kills++
 		l.up = false
+		l.addFault(history.Killed, l.victimPID, "")
 	default:
-		l.recordMessage(event, id)
+		e := messageEvents[event]
+		e.Message, e.Process = messageName(value), processName(pid)
+		l.add(e)
+		l.advance(event, value)
 	}
 }
 
-func (l *ledger) recordMessage(event string, id int) {
+func (l *ledger) advance(event string, id int) {
 	m := &l.messages[id]
-	m.history = append(m.history, fmt.Sprintf("%s@%d", event, l.kills))
-	if event == eventStored {
+	before := m.finished()
+	switch event {
+	case eventStarted:
+		return
+	case eventStored:
 		m.stored++
 		if m.stored == 1 {
 			l.storedTotal++
 		}
 		return
-	}
-	l.newest = max(l.newest, id)
-	// A dead letter is read later than it is written, so its place is that of the last attempt.
-	if m.rank == 0 && (event == eventHandled || event == eventGaveUp) {
-		l.ranked++
-		m.rank = l.ranked
-	}
-	switch event {
-	case eventHandled:
+	case eventHandled, eventBooked:
+		m.released = true
 		m.handled++
+	case eventGaveUp:
+		m.released = true
 	case eventDead:
 		m.dead++
-	default:
-		return
 	}
-	if m.finished() == 1 {
+	l.newest = max(l.newest, id)
+	if before == 0 && m.finished() > 0 {
 		l.finishedTotal++
 	}
 }
@@ -109,79 +172,95 @@ func (l *ledger) complete() bool {
 	return true
 }
 
-// audit adds the round to sum and describes the messages that broke a guarantee.
-func (l *ledger) audit(sum *totals) (broken []string) {
-	sum.kills += l.kills
-	for id, m := range l.messages {
-		if !m.accepted && len(m.history) == 0 {
-			continue
-		}
-		sum.messages++
-		mayLose, mayDuplicate := l.allowed(id)
-		if !mayLose && !m.calm {
-			sum.safe++
-		}
-		switch n := m.finished(); {
-		case n == 0 && mayLose:
-			sum.lost++
-		case n == 0:
-			sum.wronglyLost++
-			broken = append(broken, "lost "+l.describe(id))
-		case n > 1 && mayDuplicate:
-			sum.duplicated++
-		case n > 1:
-			sum.wronglyDuplicated++
-			broken = append(broken, "duplicated "+l.describe(id))
-		}
+// audit checks the history against the guarantees, and adds it to sum.
+func (l *ledger) audit(t *testing.T, sum *totals) {
+	t.Helper()
+	violations := history.Check(l.events, history.Promises{
+		MayLose: func(name string) bool {
+			loss, _ := l.allowed(messageID(name))
+			return loss
+		},
+		MayDuplicate: func(name string) bool {
+			_, duplicate := l.allowed(messageID(name))
+			return duplicate
+		},
+		KeyOrder: l.keepsOrder,
+		Inbox:    l.inbox,
+	})
+	sum.add(l, len(violations))
+	if len(violations) > 0 {
+		t.Errorf("%d violations of the guarantees %+v", len(violations), l.guarantees)
 	}
-	if l.keepsOrder {
-		broken = append(broken, l.auditOrder(sum)...)
+	for _, v := range violations[:min(len(violations), shownViolations)] {
+		t.Error(v)
 	}
-	return broken
 }
 
-// auditOrder describes the messages that first finished before an earlier one of their key.
-// Duplicates may come at any time, and lost messages hold nothing up.
-func (l *ledger) auditOrder(sum *totals) (broken []string) {
-	latest := map[int]int{} // by key, the ID with the highest rank so far
-	for id, m := range l.messages {
-		if m.rank == 0 || !m.accepted { // a failed publish may still arrive, at any time
-			continue
-		}
-		sum.ordered++
-		if earlier, ok := latest[id%keys]; ok && l.messages[earlier].rank > m.rank {
-			sum.outOfOrder++
-			broken = append(broken, l.describe(id)+" overtook "+l.describe(earlier))
-		} else {
-			latest[id%keys] = id
-		}
-	}
-	return broken
-}
-
-// wrongEndings describes the messages whose attempts a kill has used up or added to.
-func (l *ledger) wrongEndings() (broken []string) {
+// checkEndings reports the first message whose attempts a fault has used up or added to.
+func (l *ledger) checkEndings(t *testing.T) {
+	t.Helper()
 	for id, m := range l.messages {
 		if dies := l.workload.script(id).dies(); dies && m.handled > 0 || !dies && m.dead > 0 {
-			broken = append(broken, "wrong ending for "+l.describe(id))
+			t.Error("wrong ending for", l.describe(id))
+			return
 		}
 	}
-	return broken
+}
+
+// trace lists the results of a message as EVENT@N, where N is the number of earlier kills.
+func (l *ledger) trace(id int) (trace []string) {
+	kills, name := 0, messageName(id)
+	for _, e := range l.events {
+		switch {
+		case e.Kind == history.Killed:
+			kills++
+		case e.Message != name || e.Kind == history.Published || e.Kind == history.Started:
+		case e.Kind == history.Finished:
+			trace = append(trace, fmt.Sprintf("%v@%d", e.Outcome, kills))
+		default:
+			trace = append(trace, fmt.Sprintf("%s@%d", e.Kind, kills))
+		}
+	}
+	return trace
 }
 
 func (l *ledger) describe(id int) string {
-	return fmt.Sprintf("message %d (%s) %v", id, l.workload.script(id).name, l.messages[id].history)
+	return fmt.Sprintf("message %d (%s) [%s]", id, l.workload.script(id).name, strings.Join(l.trace(id), ", "))
 }
 
+// totals show how much a run has put to the test.
 type totals struct {
-	kills, messages               int
-	safe                          int // sent during the kills, and not allowed to be lost
-	lost, wronglyLost             int
-	duplicated, wronglyDuplicated int
-	ordered, outOfOrder           int
+	kills, messages  int
+	safe             int // sent during the kills, and not allowed to be lost
+	ordered          int // checked for key order
+	lost, duplicated int // whether allowed or not
+	violations       int
+}
+
+func (t *totals) add(l *ledger, violations int) {
+	t.kills += l.kills
+	t.violations += violations
+	for id, m := range l.messages {
+		if !m.accepted && m.stored+m.finished() == 0 {
+			continue
+		}
+		t.messages++
+		if mayLose, _ := l.allowed(id); !mayLose && !m.calm {
+			t.safe++
+		}
+		if l.keepsOrder && m.accepted && m.released {
+			t.ordered++
+		}
+		switch n := m.finished(); {
+		case n == 0:
+			t.lost++
+		case n > 1:
+			t.duplicated++
+		}
+	}
 }
 
 func (t totals) String() string {
-	return fmt.Sprintf("%d kills, %d messages (%d safe); lost: %d allowed, %d forbidden; duplicated: %d allowed, %d forbidden; out of order: %d of %d",
-		t.kills, t.messages, t.safe, t.lost, t.wronglyLost, t.duplicated, t.wronglyDuplicated, t.outOfOrder, t.ordered)
+	return fmt.Sprintf("%d messages (%d safe, %d ordered), %d lost, %d duplicated; %d violations",
+		t.messages, t.safe, t.ordered, t.lost, t.duplicated, t.violations)
 }

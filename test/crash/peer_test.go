@@ -20,7 +20,7 @@ func (r *round) startPeer() {
 	h := host.New(append(patientOptions(slog.DiscardHandler), host.WithDrainLimit(waittest.Timeout))...)
 	dead := r.service.deadLetters(h).Subscription("dead", host.Options(object{"start": "beginning"}))
 	host.Handle(dead, func(_ context.Context, m *host.Message[int]) error {
-		r.locked(func() { r.record(eventDead, m.Value) })
+		r.locked(func() { r.record(0, eventDead, m.Value) })
 		return nil
 	})
 	r.publish = r.newPublisher(h)
@@ -57,7 +57,7 @@ func (r *round) send(calm bool) {
 	var id int
 	r.locked(func() { id, r.messages = len(r.messages), append(r.messages, message{calm: calm}) })
 	err := r.publish(id)
-	r.locked(func() { r.messages[id].accepted = err == nil })
+	r.locked(func() { r.published(id, err) })
 }
 
 // readStoredLetters follows the journal's dead letters until the round ends.
@@ -78,7 +78,7 @@ func (r *round) readStoredLetters() error {
 			if err != nil {
 				return err
 			}
-			r.locked(func() { r.record(eventDead, id) })
+			r.locked(func() { r.record(0, eventDead, id) })
 			page.After = l.ID
 		}
 	}

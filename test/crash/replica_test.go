@@ -37,6 +37,25 @@ const (
 	receiptsTopic = "receipts" // from the inbox's transactions
 )
 
+// Every booking locks the balance until it commits, so the numbers are in commit order.
+const (
+	booksSchema = `
+		CREATE TABLE payments (id int PRIMARY KEY);
+		CREATE TABLE bookings (number int PRIMARY KEY, payment int NOT NULL);
+		CREATE TABLE balance AS SELECT 0 AS booked`
+	bookPayment = `
+		WITH b AS (UPDATE balance SET booked = booked + 1 RETURNING booked)
+		INSERT INTO bookings SELECT booked, $1 FROM b RETURNING number`
+)
+
+// receipt is a row of the bookings, and the message that is published with it.
+type receipt struct{ Number, Payment int }
+
+// name is the receipt's name in a history.
+func (r receipt) name() string {
+	return fmt.Sprintf("receipt %d for %s", r.Number, messageName(r.Payment))
+}
+
 // A trap is a place where a replica can signal itself. The test sets one by creating a file, and
 // the replica that removes the file is the victim.
 type trap string
@@ -108,6 +127,7 @@ func (r *runningReplica) newHost() *host.Host {
 	jobs := source.Subscription(r.Prefix+jobsTopic, host.Options(object{"subscription": serviceName, "type": "key_shared"}))
 	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
 	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
+		r.events.report(eventStarted, m.Value)
 		r.reach(m.Attempt() > 1, inRetry, m.Value)
 		return s.handle(r.events, m)
 	}, s.rules(h)...)

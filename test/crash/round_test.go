@@ -110,7 +110,7 @@ func (r *round) stop(signal syscall.Signal) {
 	r.locked(func() { check(r.t, r.process.Signal(signal)) })
 	r.await(fmt.Sprintf("the exit after signal %d", signal), func() bool { return r.exited })
 	if signal == syscall.SIGKILL {
-		r.locked(func() { r.record(eventKill, 0) })
+		r.locked(func() { r.record(0, eventKill, 0) })
 	} else {
 		check(r.t, r.exitErr)
 	}
@@ -158,7 +158,7 @@ func (r *round) runProcess(s service) error {
 			r.t.Errorf("event %q: %v", lines.Text(), err)
 			continue
 		}
-		r.locked(func() { r.record(event, value) })
+		r.locked(func() { r.record(cmd.Process.Pid, event, value) })
 		select {
 		case r.progress <- struct{}{}:
 		default:

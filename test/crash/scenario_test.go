@@ -61,10 +61,10 @@ func testAttemptLimit(r *round) {
 	r.launch(r.runProcess)
 	r.finish()
 	r.locked(func() {
-		want := []string{"failed@0", "stored@0", "failed@0", "stored@0", "gave-up@1", "dead@1"}
-		for id, m := range r.messages {
+		want := []string{"failed@0", "stored@0", "failed@0", "stored@0", "gave up@1", "dead-lettered@1"}
+		for id := range r.messages {
 			// The dead letter has another reader, which may be ahead.
-			if !slices.Equal(slices.Sorted(slices.Values(m.history)), slices.Sorted(slices.Values(want))) {
+			if !slices.Equal(slices.Sorted(slices.Values(r.trace(id))), slices.Sorted(slices.Values(want))) {
 				r.t.Fatalf("got %s, want %v", r.describe(id), want)
 			}
 		}

@@ -28,13 +28,15 @@ const serviceEnv = "LONGSHORE_CRASH_SERVICE"
 // The service reports each event as a line "EVENT VALUE" on file descriptor 3.
 const (
 	eventReady   = "ready"
-	eventUp      = "up"     // the victim has started
-	eventKill    = "kill"   // the value is the point
-	eventFailed  = "failed" // from here on, the value is a message ID
+	eventUp      = "up"      // the victim has started
+	eventKill    = "kill"    // the value is the point
+	eventStarted = "started" // from here on, the value is a message ID
+	eventFailed  = "failed"
 	eventStored  = "stored" // the journal has committed a copy or a local retry
 	eventHandled = "handled"
 	eventGaveUp  = "gave-up" // the handler's result calls for a dead letter
 	eventDead    = "dead"    // the test has read a dead letter; the service does not report this
+	eventBooked  = "booked"  // likewise, the test has read an effect of the inbox
 )
 
 const workers = 4
@@ -105,6 +107,7 @@ func (s *service) newHost(j *journal.Journal, k *killer, log slog.Handler) *host
 	}
 	in := h.Endpoint("source", s.Source.Plugin, s.Source.Settings)
 	host.Handle(in.Subscription(s.Source.Topic, options...), func(_ context.Context, m *host.Message[int]) error {
+		k.report(eventStarted, m.Value)
 		if s.Culprit != nil {
 			s.Culprit.handle(h, k, m.Value)
 		}
