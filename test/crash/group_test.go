@@ -93,6 +93,7 @@ func (g *group) run(random *rand.Rand) {
 func (g *group) startLoad() (stop func()) {
 	const senders = 8
 	stopped, finished := make(chan struct{}), make(chan struct{}, senders)
+	g.locked(func() { g.loading = true })
 	for range senders {
 		g.tasks.Go(func() {
 			defer func() { finished <- struct{}{} }()
@@ -111,6 +112,7 @@ func (g *group) startLoad() (stop func()) {
 		for range senders {
 			<-finished
 		}
+		g.locked(func() { g.loading = false })
 	}
 }
 

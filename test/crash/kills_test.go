@@ -75,19 +75,22 @@ func (r *round) killUnderLoad(kills int) {
 	}
 	r.start(r.supervise)
 	recovered := make(chan struct{})
-	sent := false
+	r.locked(func() { r.loading = true })
 	r.tasks.Go(func() {
 		r.load(recovered)
-		r.locked(func() { sent = true })
+		r.locked(func() { r.loading = false })
 	})
 	for i := range kills {
 		r.await(fmt.Sprint("kill ", i+1), func() bool { return r.kills > i })
 	}
 	var next int
 	r.await("the last restart", func() bool { next = len(r.messages); return r.up })
-	r.await("a new message to arrive", func() bool { return r.newest >= next })
+	// A slow machine builds up a backlog during the restarts, so each step has its own timeout.
+	for id := range next + 1 {
+		r.await("a new message to arrive", func() bool { return r.newest >= id })
+	}
 	close(recovered)
-	r.await("the last messages to be sent", func() bool { return sent })
+	r.await("the last messages to be sent", func() bool { return !r.loading })
 	r.finish()
 }
 

@@ -45,6 +45,7 @@ type round struct {
 	ledger
 	process *os.Process
 	stdin   io.Writer
+	loading bool // messages are being sent until further notice
 	exited  bool
 	exitErr error
 }
@@ -186,7 +187,7 @@ func (r *round) await(what string, condition func() bool) {
 				if r.exited {
 					err = cmp.Or(err, r.exitErr)
 				}
-				if r.workload != mixed && r.workload != retried { // their load never ends by itself
+				if !r.loading { // a load makes progress forever
 					after = r.storedTotal + r.finishedTotal
 				}
 			})
