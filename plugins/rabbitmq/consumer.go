@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,20 +16,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-const (
-	// sparePrefetch is part of the initial prefetch, which is two messages per worker plus
-	// sparePrefetch. It is small so that a slow replica leaves the backlog to other replicas. Also,
-	// a restart increments the delivery count of every prefetched message.
-	sparePrefetch = 16
-	// prefetchBytes limits the growth of the prefetch when messages are large. RabbitMQ itself can
-	// limit the prefetch only by message count.
-	prefetchBytes = 32 << 20
-	// lastDeliveryWait is the timeout of awaitLastDeliveries. It allows for one round trip to the
-	// queue.
-	lastDeliveryWait = 100 * time.Millisecond
-	maxPrefetch      = 1<<16 - 1 // AMQP's limit
-	usualWindow      = 1024      // assumed if the host does not report its window
-)
+// lastDeliveryWait is the timeout of awaitLastDeliveries. It allows for one round trip to the queue.
+const lastDeliveryWait = 100 * time.Millisecond
 
 // consumer reads one queue on one channel.
 type consumer struct {
@@ -41,6 +28,7 @@ type consumer struct {
 	closed  chan *amqp.Error
 	arrived chan struct{} // wakes fetch
 	pumps   sync.WaitGroup
+	sharing sharing // used only by Read's goroutine
 
 	// settling prevents acks from being sent while grow raises the prefetch. Lock it before mu.
 	settling sync.Mutex
@@ -67,12 +55,6 @@ func newConsumer(s *session, sub *driver.Subscription, src *source, ch *amqp.Cha
 	return c
 }
 
-// prefetchLimit returns the maximum prefetch. It is twice the host's largest window, so that one
-// window of messages can be in transit while the host processes another.
-func (c *consumer) prefetchLimit() int {
-	return min(2*cmp.Or(c.sub.MaxWindow, usualWindow), maxPrefetch)
-}
-
 // consume starts an AMQP consumer, and then cancels the previous one. If it canceled first, the
 // broker would delete an auto-delete queue for having no consumers.
 func (c *consumer) consume() error {
@@ -81,17 +63,11 @@ func (c *consumer) consume() error {
 	c.firstTag = c.lastTag + 1
 	generation, prefetch := c.generation, c.prefetch
 	c.mu.Unlock()
-	if err := c.ch.Qos(prefetch, 0, false); err != nil {
-		return err
+	priority := 0
+	if c.sharing == singleActive {
+		priority = successorPriority
 	}
-	var args amqp.Table
-	if c.source.QueueType == classic {
-		// Ask the broker to cancel the consumer if the queue restarts. Otherwise the broker would
-		// resume the consumer silently, and we would not learn that its unacked deliveries are no
-		// longer valid.
-		args = amqp.Table{"x-cancel-on-ha-failover": true}
-	}
-	deliveries, err := c.ch.Consume(c.source.queue, consumerTag(generation), false, false, false, false, args)
+	deliveries, err := c.start(consumerTag(generation), prefetch, priority)
 	if err != nil {
 		return err
 	}
@@ -100,6 +76,24 @@ func (c *consumer) consume() error {
 		return nil
 	}
 	return c.ch.Cancel(consumerTag(generation-1), false)
+}
+
+// start adds an AMQP consumer to the channel.
+func (c *consumer) start(tag string, prefetch, priority int) (<-chan amqp.Delivery, error) {
+	if err := c.ch.Qos(prefetch, 0, false); err != nil {
+		return nil, err
+	}
+	args := amqp.Table{}
+	if priority != 0 {
+		args["x-priority"] = priority
+	}
+	if c.source.QueueType == classic {
+		// Ask the broker to cancel the consumer if the queue restarts. Otherwise the broker would
+		// resume the consumer silently, and we would not learn that its unacked deliveries are no
+		// longer valid.
+		args["x-cancel-on-ha-failover"] = true
+	}
+	return c.ch.Consume(c.source.queue, tag, false, false, false, false, args)
 }
 
 func consumerTag(generation int) string { return fmt.Sprint("longshore-", generation) }
@@ -166,11 +160,17 @@ func (c *consumer) closedBy(err error) error {
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	for !c.put(room) {
-		if err := c.grow(room); err != nil {
+		postponed, err := c.grow(room)
+		if err != nil {
 			return c.closedBy(err)
+		}
+		var again <-chan time.Time
+		if postponed {
+			again = time.NewTimer(probeInterval).C
 		}
 		select {
 		case <-c.arrived:
+		case <-again:
 		case <-ctx.Done():
 			return nil
 		}
@@ -190,65 +190,44 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	return n > 0
 }
 
-// grow raises the prefetch if it is exhausted while the host still has room. That happens when the
-// handler is fast, or when many messages are waiting for a delayed requeue.
-//
-// A quorum queue ignores prefetch changes for an existing consumer, so grow replaces the AMQP
-// consumer. Messages stay in order, because the old consumer has reached its prefetch limit and
-// receives no more.
-func (c *consumer) grow(room pluginapi.Room) error {
-	if c.source.Prefetch > 0 {
-		return nil
-	}
-	c.settling.Lock()
-	defer c.settling.Unlock()
-	c.mu.Lock()
-	usedUp := len(c.buffer) == 0 && c.prefetchUsedUp()
-	if usedUp {
-		c.prefetch = min(2*max(c.prefetch, room.Messages), c.prefetchLimit(), prefetchBytes/(c.size+1)+1)
-	}
-	c.mu.Unlock()
-	if !usedUp {
-		return nil
-	}
-	return c.consume()
-}
-
-// prefetchUsedUp reports whether the current AMQP consumer has reached its prefetch limit, so that
-// the broker sends nothing until it gets an ack. The caller must hold c.mu.
-func (c *consumer) prefetchUsedUp() bool {
-	older, _ := slices.BinarySearch(c.unacked, c.firstTag)
-	return len(c.unacked)-older >= c.prefetch
-}
-
-// awaitLastDeliveries waits briefly for the messages that the broker sends in response to the last
-// acks. If a message is in transit when the consumer is canceled, the broker requeues it separately
-// from the other unacked messages, which changes their order.
-func (c *consumer) awaitLastDeliveries() {
-	for end := time.Now().Add(lastDeliveryWait); time.Now().Before(end) && !c.ch.IsClosed(); time.Sleep(lastDeliveryWait / 50) {
-		c.mu.Lock()
-		done := c.lastTag == 0 || c.prefetchUsedUp()
-		c.mu.Unlock()
-		if done {
-			return
-		}
-	}
-}
-
+// close closes the channel, so that the broker requeues the unacked messages. It does not cancel the
+// consumer first, because a standby consumer would then get later messages ahead of those.
 func (c *consumer) close() {
 	c.mu.Lock()
-	last := c.generation
+	replaced, received := c.generation > 1, c.lastTag > 0
 	c.generation++ // so that pump does not report the close as a failure
 	c.mu.Unlock()
-	if last > 0 && c.source.QueueType == quorum {
-		c.awaitLastDeliveries()
-		// The broker buffers a channel's acks while a quorum queue is busy, and loses them if the
-		// channel closes first. Canceling the consumer makes a round trip to the queue, which lets
-		// the broker flush them.
-		_ = c.ch.Cancel(consumerTag(last), false)
+	if received && c.source.QueueType == quorum {
+		c.flushAcks(replaced)
 	}
 	_ = c.ch.Close() // if it fails, the connection is broken and the broker closes the channel
 	c.pumps.Wait()
+}
+
+// flushAcks waits for a quorum queue to apply the channel's acks. The broker buffers them while the
+// queue is busy, and loses them if the channel closes first.
+func (c *consumer) flushAcks(replaced bool) {
+	// A full prefetch shows that the queue has applied the acks, except those of replaced consumers.
+	if c.awaitLastDeliveries() && !replaced {
+		return
+	}
+	// Starting a consumer makes a round trip to the queue. With its low priority, it takes a
+	// message only if the current consumer can take no more, which keeps the order.
+	_, _ = c.start("longshore-flush", 1, -1)
+}
+
+// awaitLastDeliveries waits briefly for the messages that the broker sends in response to the last
+// acks. It reports whether they have used up the prefetch.
+func (c *consumer) awaitLastDeliveries() bool {
+	for end := time.Now().Add(lastDeliveryWait); time.Now().Before(end) && !c.ch.IsClosed(); time.Sleep(lastDeliveryWait / 50) {
+		c.mu.Lock()
+		usedUp := c.prefetchUsedUp()
+		c.mu.Unlock()
+		if usedUp {
+			return true
+		}
+	}
+	return false
 }
 
 // signal wakes the goroutine that waits on c, without blocking. c must have capacity 1.

@@ -172,6 +172,12 @@ func loginError(action, vhost string, err error) error {
 	return fmt.Errorf("%s: %w", action, err)
 }
 
+// isVersion3 reports whether the broker is RabbitMQ 3.
+func (c *connection) isVersion3() bool {
+	version, _ := c.Properties["version"].(string)
+	return strings.HasPrefix(version, "3.")
+}
+
 // err returns the reason why the connection was closed, or nil if it is open.
 func (c *connection) err() error {
 	select {

@@ -18,8 +18,7 @@ func (c *connection) createQueue(name, queueType string, limit int) (same bool, 
 	args := amqp.Table{amqp.QueueTypeArg: queueType}
 	// RabbitMQ 3 has no value that means unlimited. Its default is unlimited, so omit the argument
 	// in that case.
-	version, _ := c.Properties["version"].(string)
-	if queueType == quorum && (limit != noDeliveryLimit || !strings.HasPrefix(version, "3.")) {
+	if queueType == quorum && (limit != noDeliveryLimit || !c.isVersion3()) {
 		args["x-delivery-limit"] = limit
 	}
 	return c.create(func(ch *amqp.Channel) error {
