@@ -32,16 +32,27 @@ type consumer struct {
 
 	// settling prevents acks from being sent while grow raises the prefetch. Lock it before mu.
 	settling sync.Mutex
+	// calling is held during requests on ch, because the client cannot match concurrent requests to
+	// their answers. It is a channel, so that waiting can be canceled. Take it after settling.
+	calling chan struct{}
 
 	mu         sync.Mutex
 	generation int    // the number of the current AMQP consumer; see grow
 	prefetch   int    // of the current AMQP consumer
 	firstTag   uint64 // the lowest delivery tag that the current AMQP consumer can have
 	lastTag    uint64
-	unacked    []uint64 // delivery tags, in ascending order
-	size       int      // moving average of the message size in bytes
+	unacked    []arrival // in ascending order of tags
+	size       int       // moving average of the message size in bytes
 	buffer     []pluginapi.Delivery
 }
+
+// arrival records when a delivery arrived.
+type arrival struct {
+	tag     uint64
+	arrived time.Time
+}
+
+func compareTag(a arrival, tag uint64) int { return cmp.Compare(a.tag, tag) }
 
 // handle identifies a delivery.
 type handle struct {
@@ -50,7 +61,10 @@ type handle struct {
 }
 
 func newConsumer(s *session, sub *driver.Subscription, src *source, ch *amqp.Channel) *consumer {
-	c := &consumer{session: s, sub: sub, source: src, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)), arrived: make(chan struct{}, 1)}
+	c := &consumer{
+		session: s, sub: sub, source: src, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)),
+		arrived: make(chan struct{}, 1), calling: make(chan struct{}, 1),
+	}
 	c.prefetch = cmp.Or(src.Prefetch, min(2*sub.Workers+sparePrefetch, c.prefetchLimit()))
 	return c
 }
@@ -96,6 +110,11 @@ func (c *consumer) start(tag string, prefetch, priority int) (<-chan amqp.Delive
 	return c.ch.Consume(c.source.queue, tag, false, false, false, false, args)
 }
 
+// inspect returns the numbers of the queue's ready messages and consumers.
+func (c *consumer) inspect() (amqp.Queue, error) {
+	return c.ch.QueueDeclarePassive(c.source.queue, false, false, false, false, nil)
+}
+
 func consumerTag(generation int) string { return fmt.Sprint("longshore-", generation) }
 
 // pump moves an AMQP consumer's deliveries to the buffer, whose size is limited by the prefetch. If
@@ -126,7 +145,7 @@ func (c *consumer) add(d *amqp.Delivery) {
 	// them.
 	for c.lastTag < d.DeliveryTag {
 		c.lastTag++
-		c.unacked = append(c.unacked, c.lastTag)
+		c.unacked = append(c.unacked, arrival{c.lastTag, time.Now()})
 	}
 	c.size += (delivery.Message.Size() - c.size) / 8
 	c.buffer = append(c.buffer, delivery)
@@ -193,6 +212,8 @@ func (c *consumer) put(room pluginapi.Room) bool {
 // close closes the channel, so that the broker requeues the unacked messages. It does not cancel the
 // consumer first, because a standby consumer would then get later messages ahead of those.
 func (c *consumer) close() {
+	c.calling <- struct{}{}
+	defer func() { <-c.calling }()
 	c.mu.Lock()
 	replaced, received := c.generation > 1, c.lastTag > 0
 	c.generation++ // so that pump does not report the close as a failure
@@ -212,7 +233,8 @@ func (c *consumer) flushAcks(replaced bool) {
 		return
 	}
 	// Starting a consumer makes a round trip to the queue. With its low priority, it takes a
-	// message only if the current consumer can take no more, which keeps the order.
+	// message only if the current consumer can take no more. That message keeps its place, unless
+	// the queue is so slow that acks are still buffered.
 	_, _ = c.start("longshore-flush", 1, -1)
 }
 

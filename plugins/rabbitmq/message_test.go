@@ -14,7 +14,7 @@ import (
 )
 
 func TestAMultipleAckNeverCoversAnUnackedDelivery(t *testing.T) {
-	c := &consumer{unacked: []uint64{1, 2, 3, 4, 5, 6, 7}}
+	c := &consumer{unacked: []arrival{{tag: 1}, {tag: 2}, {tag: 3}, {tag: 4}, {tag: 5}, {tag: 6}, {tag: 7}}}
 	for _, step := range []struct {
 		tags   []uint64
 		oldest int

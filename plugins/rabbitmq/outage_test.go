@@ -13,23 +13,31 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-func TestTheNextServerTakesOver(t *testing.T) {
-	f := newFixture(t)
-	direct := string(f.set.URL)
-	first := tcpproxy.Start(t, strings.TrimPrefix(direct, "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
+// proxy starts a proxy for the fixture's broker.
+func (f *fixture) proxy() *tcpproxy.Proxy {
+	return tcpproxy.Start(f.t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
 		chunk := make([]byte, 4096)
 		n, err := from.Read(chunk)
 		return chunk[:n], 0, err
 	})
+}
+
+func TestTheNextServerTakesOver(t *testing.T) {
+	f := newFixture(t)
+	direct := string(f.set.URL)
+	first := f.proxy()
 	f.set.URL = settings.URL("amqp://" + first.Address() + ", " + direct)
 	queue := f.queue("q", "quorum")
 	f.inject("", queue, numbered(1)...)
@@ -87,5 +95,40 @@ func TestConsumingOutlastsARestartAnAlarmAndTheConsumerTimeout(t *testing.T) {
 	f.awaitVoid(sub)
 	if got := f.receive(sub, 1)[0].Attempt; got < 2 {
 		t.Errorf("the redelivery has attempt %d", got)
+	}
+}
+
+// The declared consumer timeout shortens each confirmation to a second. The connections outlast that.
+func TestAnOrderedHandlerIsCanceledWhileTheBrokerDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	for _, queueType := range []string{"quorum", "classic"} {
+		t.Run(queueType, func(t *testing.T) {
+			f := newFixture(t)
+			queue := f.queue("q", queueType, "x-single-active-consumer", true)
+			f.inject("", queue, numbered(1)...)
+			proxy := f.proxy()
+			f.set.URL = settings.URL("amqp://" + proxy.Address())
+			s, in := f.service()
+			options := settings.SubscribeOptions{QueueType: queueType, ConsumerTimeout: core.Duration(time.Second)}
+			stalled := false
+			finished := make(chan struct{}, 1)
+			host.Handle(in.Subscription(queue, host.Options(options)), func(ctx context.Context, _ *host.Message[[]byte]) error {
+				if stalled {
+					finished <- struct{}{}
+					return nil
+				}
+				stalled = true
+				proxy.Stall()
+				defer proxy.Resume()
+				<-ctx.Done()
+				return ctx.Err()
+			}, host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder())
+			s.Start()
+			waittest.Receive(t, finished)
+			if got := proxy.Accepted(); got != 2 {
+				t.Errorf("got %d connections, want 2: the handler ran until the connection was lost", got)
+			}
+			s.Stop()
+		})
 	}
 }

@@ -50,7 +50,7 @@ func (c *consumer) prefetchLimit() int {
 // prefetchUsedUp reports whether the current AMQP consumer has reached its prefetch limit, so that
 // the broker sends nothing until it gets an ack. The caller must hold c.mu.
 func (c *consumer) prefetchUsedUp() bool {
-	older, _ := slices.BinarySearch(c.unacked, c.firstTag)
+	older, _ := slices.BinarySearchFunc(c.unacked, c.firstTag, compareTag)
 	return len(c.unacked)-older >= c.prefetch
 }
 
@@ -73,6 +73,8 @@ func (c *consumer) grow(room pluginapi.Room) (postponed bool, err error) {
 	if !usedUp {
 		return false, nil
 	}
+	c.calling <- struct{}{}
+	defer func() { <-c.calling }()
 	if c.sharing == unknownSharing {
 		c.sharing, err = c.probe()
 		if err != nil || c.sharing == unknownSharing {
@@ -92,10 +94,10 @@ func (c *consumer) grow(room pluginapi.Room) (postponed bool, err error) {
 // adds a second consumer for a moment. If that gets nothing although messages are ready, it is a
 // standby. The result is unknownSharing if no message is ready.
 //
-// The prefetch must be used up, and the caller must hold c.settling.
+// The prefetch must be used up, and the caller must hold c.settling and c.calling.
 func (c *consumer) probe() (sharing, error) {
 	const tag = "longshore-probe"
-	if ready, err := c.hasReadyMessages(); !ready {
+	if q, err := c.inspect(); q.Messages == 0 {
 		return unknownSharing, err
 	}
 	deliveries, err := c.start(tag, 1, 0)
@@ -111,11 +113,11 @@ func (c *consumer) probe() (sharing, error) {
 		}
 	case <-time.After(probeTimeout):
 		// Ask again, because another consumer may have emptied the queue.
-		ready, err := c.hasReadyMessages()
+		q, err := c.inspect()
 		if err != nil {
 			return unknownSharing, err
 		}
-		if ready {
+		if q.Messages > 0 {
 			found = singleActive
 		}
 	}
@@ -127,9 +129,4 @@ func (c *consumer) probe() (sharing, error) {
 		found = competing
 	}
 	return found, nil
-}
-
-func (c *consumer) hasReadyMessages() (bool, error) {
-	q, err := c.ch.QueueDeclarePassive(c.source.queue, false, false, false, false, nil)
-	return q.Messages > 0, err
 }

@@ -46,6 +46,7 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 		return classify(action, err)
 	}
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
+	sub.OnConfirm(c.confirm)
 	sub.OnBacklog(func(ctx context.Context) (int, error) {
 		n, err := s.backlog(ctx, src.queue)
 		// While the broker is starting, it does not cancel the consumers of a deleted queue, so

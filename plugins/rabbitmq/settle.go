@@ -60,12 +60,12 @@ func (c *consumer) ack(tags []uint64) error {
 func (c *consumer) forget(tags []uint64) (oldest int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for oldest < min(len(tags), len(c.unacked)) && tags[oldest] == c.unacked[oldest] {
+	for oldest < min(len(tags), len(c.unacked)) && tags[oldest] == c.unacked[oldest].tag {
 		oldest++
 	}
 	c.unacked = c.unacked[oldest:]
 	for _, tag := range slices.Backward(tags[oldest:]) {
-		if i, found := slices.BinarySearch(c.unacked, tag); found {
+		if i, found := slices.BinarySearchFunc(c.unacked, tag, compareTag); found {
 			c.unacked = slices.Delete(c.unacked, i, i+1)
 		}
 	}
