@@ -189,7 +189,10 @@ func (w *worker) settleBatch() {
 	for i, m := range b.members {
 		r := &b.results[i]
 		r.PanicLogged = i > 0 && r.Stack != "" && r.Stack == b.results[i-1].Stack
-		if w.apply(m.job, m.s, r) {
+		if w.interrupted(r) {
+			d.putBack(m.job, m.s, 0)
+			d.executor.Put(m.s)
+		} else if r.Snooze && d.snooze(m.job, m.s, *r) || m.s.Settle(r) {
 			d.executor.Put(m.s)
 		}
 	}

@@ -52,6 +52,11 @@ func (w *worker) reassigned() bool {
 	return w.ctx.Err() != nil && errors.Is(context.Cause(w.ctx), settlement.ErrReassigned)
 }
 
+// interrupted reports whether a handler's result is only an effect of that cancellation.
+func (w *worker) interrupted(r *settlement.HandlerResult) bool {
+	return r.Outcome.Kind == core.OutcomeLeave && w.reassigned()
+}
+
 // renewContext prepares w.ctx for the next handler.
 func (w *worker) renewContext() {
 	if w.reassigned() {
@@ -80,14 +85,19 @@ func (w *worker) run() {
 			continue
 		}
 		var result settlement.HandlerResult
-		switch {
-		case !w.open():
-		case w.reassigned(): // while it waited to run alone
-			result.Outcome.Kind = core.OutcomeLeave
-		default:
+		if !w.open() {
+			w.settle(&result)
+			continue
+		}
+		if !w.reassigned() {
 			w.call = callSingle
 			result = w.d.c.Handle(w.ctx, &w.s.Delivery)
 			w.call = callNone
+		}
+		if w.interrupted(&result) {
+			w.endIsolation()
+			w.d.putBack(w.job, w.s, 0)
+			continue
 		}
 		w.settle(&result)
 	}
@@ -137,10 +147,8 @@ func (w *worker) open() (run bool) {
 	if w.s.Open() {
 		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
 	}
-	if w.leave != nil { // ownership may have ended while the crash mark was written
-		w.d.mu.Lock()
-		w.d.executor.StopReassigned()
-		w.d.mu.Unlock()
+	if w.leave != nil && w.d.c.KeepOrder { // the process may have frozen while it waited
+		w.s.CancelIfReassigned()
 	}
 	return run
 }
@@ -155,18 +163,12 @@ func (w *worker) endIsolation() {
 
 func (w *worker) settle(r *settlement.HandlerResult) {
 	w.endIsolation()
-	if !w.apply(w.job, w.s, r) {
+	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
+		return
+	}
+	if !w.s.Settle(r) {
 		w.s = w.d.executor.Get()
 	}
-}
-
-// apply acts on a handler's result, and reports whether s is unused again.
-func (w *worker) apply(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
-	if r.Outcome.Kind == core.OutcomeLeave && w.reassigned() {
-		w.d.putBack(j, s, 0)
-		return true
-	}
-	return r.Snooze && w.d.snooze(j, s, *r) || s.Settle(r)
 }
 
 // recoverExit continues, on a new goroutine, after user code ended the worker's.

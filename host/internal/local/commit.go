@@ -81,12 +81,17 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		if errors.Is(context.Cause(ctx), ErrWithdrawn) {
 			return batch.ErrRepeat
 		}
+		for i := range writes {
+			if w := &writes[i]; w.blocks != "" && f.shared == nil {
+				w.queue.undercounted = true
+			}
+		}
 		return err
 	}
 	f.mu.Lock()
 	f.staleStats = true
 	for i := range writes {
-		if w := &writes[i]; w.frees != "" {
+		if w := &writes[i]; w.frees != "" && !w.queue.undercounted {
 			w.queue.keys.add(w.frees, -1)
 		} else if w.op == opAdd {
 			w.queue.stats.Waiting++ // count it now, or the host would look idle until the stats are read

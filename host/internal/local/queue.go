@@ -24,6 +24,9 @@ type Queue struct {
 
 	// Only the feeder's goroutine uses these fields.
 	nextClaim, nextCorrection time.Time
+	// undercounted means that a failed write may have stored entries that its repeat stores again.
+	// No key is freed until the counts are reloaded.
+	undercounted bool
 
 	// Guarded by the feeder's lock.
 	keys    keyCounts
@@ -117,7 +120,7 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 			keys.add(w.blocks, 1)
 		}
 	}
-	q.keys = keys
+	q.keys, q.undercounted = keys, false
 	return nil
 }
 
@@ -127,7 +130,7 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 func (q *Queue) correctKeys(ctx context.Context) error {
 	const restPerLoad = 20 // reloading takes at most about a twentieth of the feeder's time
 	q.f.mu.Lock()
-	stale := len(q.keys.buckets) > q.stats.HeldKeys+len(q.f.writer.Queued())
+	stale := q.undercounted || len(q.keys.buckets) > q.stats.HeldKeys+len(q.f.writer.Queued())
 	q.f.mu.Unlock()
 	if !stale || time.Now().Before(q.nextCorrection) {
 		return nil

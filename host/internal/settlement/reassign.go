@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/lograte"
 )
 
-// The methods in this file need the lock, except onOwnershipAlarm.
+// The methods in this file need the lock, except CancelIfReassigned and onOwnershipAlarm.
 
 // ErrReassigned is the cause with which a handler is cancelled when its message is moving to
 // another replica.
@@ -36,6 +36,17 @@ func (s *Settlement) Run(cancel func(cause error)) {
 	s.cancel = cancel
 	if until, limited := s.item.OwnedUntil(); limited {
 		s.e.watchOwnership(until)
+	}
+}
+
+// CancelIfReassigned calls the function that was passed to Run, if that is due. It does not wait
+// for the timer, which after a freeze may fire later than the worker wakes.
+func (s *Settlement) CancelIfReassigned() {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	if err := s.reassigned(); err != nil && s.cancel != nil {
+		s.cancel(err)
+		s.cancel = nil
 	}
 }
 
