@@ -20,7 +20,7 @@ func ownershipCases() []Case {
 			ID: "unsettled/handover", Section: sectionHandover,
 			Claim:   "After announcing a handover, a plugin keeps the scopes until the host has settled their deliveries. The next consumer gets the released messages, but not the acked ones.",
 			Fix:     "Wait for the host's verdicts or the timeout, commit the acks, and only then let the scopes go.",
-			Applies: allConditions(ifSubscribes, ifAnyProfile("scopes that move between consumers", movesScopes)),
+			Applies: allConditions(ifSubscribes, ifAnyProfile("redelivery on rebalance", survivesReconnect)),
 			Needs:   needFeed, Run: caseHandover,
 		},
 		{
@@ -31,8 +31,6 @@ func ownershipCases() []Case {
 		},
 	}
 }
-
-func movesScopes(c core.Capabilities) bool { return redelivers(c) && mayRebalance(c) }
 
 func ifConfirmsOwnership(info *PluginInfo) string {
 	if !info.ConfirmsOwnership {
@@ -84,7 +82,7 @@ func caseHandover(t *Trial) {
 	s := p.Subscribe()
 	ms := t.messagesAcrossScopes()
 	t.FeedMessages(p, ms)
-	t.requireProfile(s.awaitKeys(Keys(ms)), "scopes that move between consumers", movesScopes)
+	t.requireProfile(s.awaitKeys(Keys(ms)), "redelivery on rebalance", survivesReconnect)
 	s.Credit(0, defaultWindowBytes)
 	s.Barrier()
 	t.FeedMessages(p, t.messagesAcrossScopes())
