@@ -16,7 +16,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,12 +113,11 @@ func (g *Guard) OnHeartbeat() {
 		g.owner = view.Lease.Owner
 		g.tasks.Go(func() { g.marks.reclaim(g.ctx) })
 	}
-	unheard := func(r shared.Replica) bool { return r.ID != g.owner && !r.Seen.After(g.loadedAt) }
 	if view.Crashes[running] > g.silent {
 		g.raiseAlert()
 		g.forgetLater()
 		g.unsure.Store(false)
-	} else if !slices.ContainsFunc(view.Replicas, unheard) {
+	} else if allHeardSince(view, g.loadedAt) {
 		g.unsure.Store(false)
 	}
 	g.silent = view.Crashes[running]

@@ -103,6 +103,24 @@ func TestSurvivorSuspectsRedeliveriesAndTheFirstMessagesOfEachPartition(t *testi
 	})
 }
 
+func TestNewPartitionIsSuspectedUntilTheOtherReplicasProveToBeAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := memjournal.New()
+		a, b := start(t, db), start(t, db)
+		from := func(partition string) crash.Delivery {
+			return crash.Delivery{Scope: partition, Received: time.Now(), Unsettled: core.UnsettledOnRebalance}
+		}
+		time.Sleep(time.Minute)
+		b.wantSuspects(t, from("its own"), 2000)
+		time.Sleep(3 * time.Second)
+		b.wantSuspects(t, from("its own"), 0)
+		a.journal.Kill()
+		time.Sleep(time.Second)
+		b.wantSuspects(t, from("its own"), 0)
+		b.wantSuspects(t, from("moved"), 2000)
+	})
+}
+
 func TestOnlyTheStartupAfterACrashLooksForItsCause(t *testing.T) {
 	for name, next := range map[string]func(*replica){
 		"restart":   (*replica).shutDown,

@@ -12,19 +12,20 @@ import (
 
 // Watch finds and isolates the suspects of one subscription.
 type Watch struct {
-	g      *Guard
-	prefix string
+	g          *Guard
+	prefix     string
+	partitions partitions
 }
 
 // Delivery describes a message that would be delivered again after a crash.
 type Delivery struct {
-	Scope  string
-	Stored bool // it comes from the journal
+	Scope    string
+	Received time.Time
+	Stored   bool // it comes from the journal
 	// Redelivered means that the broker's count shows an earlier delivery.
 	Redelivered bool
-	// ReturnsAtOnce means that the broker hands a crashed replica's messages to the others before
-	// they can notice the crash.
-	ReturnsAtOnce bool
+	// Unsettled says when the broker hands a crashed replica's messages to the others.
+	Unsettled core.Unsettled
 }
 
 // Mark is the crash mark of a message that is about to run. The zero Mark is no mark.
@@ -38,7 +39,10 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 	if g == nil {
 		return nil
 	}
-	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
+	return &Watch{
+		g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " ",
+		partitions: partitions{known: make(map[string]*partition)},
+	}
 }
 
 // Active reports whether any message can be a suspect. That is so after a crash, and always with a
@@ -51,7 +55,7 @@ func (w *Watch) CanMark() bool { return w.g.replicas == nil || w.g.replicas.View
 // Suspect counts a delivery, and reports whether it may have caused a crash.
 func (w *Watch) Suspect(d Delivery) bool {
 	g := w.g
-	if g.unsure.Load() || d.Redelivered && d.ReturnsAtOnce && g.replicas != nil && len(g.replicas.View().Replicas) > 1 {
+	if w.mayPrecedeAlert(d) || g.unsure.Load() {
 		return true
 	}
 	a := g.alert.Load()
@@ -63,6 +67,22 @@ func (w *Watch) Suspect(d Delivery) bool {
 		return false
 	}
 	return d.Redelivered || a.early(feed{watch: w, scope: d.Scope, stored: d.Stored})
+}
+
+// mayPrecedeAlert reports whether a delivery may come from a replica that has crashed too recently
+// to look silent.
+func (w *Watch) mayPrecedeAlert(d Delivery) bool {
+	if w.g.replicas == nil || d.Stored {
+		return false
+	}
+	view := w.g.replicas.View()
+	if len(view.Replicas) < 2 {
+		return false
+	}
+	if d.Unsettled == core.UnsettledOnRebalance {
+		return w.partitions.doubtful(d, view)
+	}
+	return d.Unsettled == core.UnsettledOnDisconnect && d.Redelivered
 }
 
 // AnyMarked reports whether Marked is worth the cost of a message ID.

@@ -93,8 +93,8 @@ func (s *Settlement) suspect(watch *crash.Watch) bool {
 		return true
 	}
 	d := crash.Delivery{
-		Scope: s.Delivery.Scope, Stored: s.stored(), Redelivered: s.fromPlugin() && count > 1,
-		ReturnsAtOnce: s.item.Caps.Unsettled == core.UnsettledOnDisconnect,
+		Scope: s.Delivery.Scope, Received: s.item.Received, Stored: s.stored(),
+		Redelivered: s.fromPlugin() && count > 1, Unsettled: s.item.Caps.Unsettled,
 	}
 	return watch.Suspect(d) || watch.AnyMarked() && watch.Marked(s.Delivery.ID())
 }
