@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// WriteLocal implements [localretry.Store]. A batch that adds entries never commits once ctx is
-// done, however long the link delays it.
+// WriteLocal implements [localretry.Store]. A batch that adds to an order key never commits once
+// ctx is done, however long the link delays it.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	changed := slices.Concat(b.Remove, b.Release)
 	for i := range b.Reschedule {
@@ -24,12 +24,17 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 		changed = append(changed, b.DeadLetters[i].Replaces)
 	}
 	return j.writeFenced(ctx, CallWriteLocal, changed, func(f fence) error {
-		if err := ctx.Err(); err != nil && len(b.Add) > 0 {
+		if err := ctx.Err(); err != nil && addsToKey(&b) {
 			return unavailable(CallWriteLocal, err)
 		}
 		j.applyLocal(f, &b)
 		return nil
 	})
+}
+
+func addsToKey(b *localretry.Batch) bool {
+	return slices.ContainsFunc(b.Add, func(e localretry.Entry) bool { return e.OrderKey != "" }) ||
+		slices.ContainsFunc(b.DeadLetters, func(l localretry.DeadLetter) bool { return l.HoldKey != "" })
 }
 
 func (j *Journal) applyLocal(f fence, b *localretry.Batch) {

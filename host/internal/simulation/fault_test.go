@@ -22,6 +22,8 @@ func (w *world) inject(f fault) {
 	switch {
 	case f.kind == rebalance:
 		w.broker.Rebalance(inputQueue)
+	case f.kind == void:
+		w.broker.Void(inputQueue, true, nil)
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case slices.Contains(journalFaults, f.kind):
@@ -122,7 +124,7 @@ func (p *process) callJournal(ctx context.Context, call memjournal.Call, transac
 	case f.kind != "":
 		delay = d.of("delay").duration(time.Millisecond, 2*time.Second)
 	case call != memjournal.CallStats && call != memjournal.CallReadOutbox && call != memjournal.CallOther: // those are polls, and a timer costs CPU
-		delay = d.of("delay").duration(200*time.Microsecond, 10*time.Millisecond)
+		delay = d.of("delay").duration(p.w.load.JournalLatency/20, p.w.load.JournalLatency)
 	}
 	before := time.Duration(float64(delay) * pick(d.of("before"), 0, 0.5, 1))
 

@@ -14,7 +14,8 @@ import (
 // maxLatency is the longest time that a frame takes between a plugin and the broker.
 const maxLatency = 5 * time.Millisecond
 
-// ownership follows the partitions of a group, and checks each handler start against them.
+// ownership follows the partitions of a group, and checks handler starts and journal writes
+// against them.
 // world.mu guards its fields.
 type ownership struct {
 	w           *world
@@ -75,6 +76,17 @@ func (o *ownership) checkStart(p *process, name string) {
 		w.fail("%s started %s during the handover of partition %s", p.name, name, at.partition)
 	}
 	t.highest = max(t.highest, at.offset)
+}
+
+// checkStore checks that a message enters a shared journal only from the owner of its partition.
+func (o *ownership) checkStore(process, name string) {
+	w, partition := o.w, o.places[name].partition
+	if !w.source().group || !w.keepsOrder() || w.Journal != "shared" || w.DeadLetters == "queue" {
+		return // a dead letter for a queue can be parked by any replica
+	}
+	if t := o.partitions[partition]; t == nil || t.owner != process {
+		w.fail("%s stored %s without owning partition %s", process, name, partition)
+	}
 }
 
 // isHandingOver reports whether a host must know of a handover, and have nothing between its

@@ -13,7 +13,9 @@ import (
 
 // loadTime is how long messages are published. A seed's CPU time grows with its simulated time,
 // because idle hosts poll.
-const loadTime = 16 * time.Second
+const loadTime = 14 * time.Second
+
+const maxFaults = 8
 
 // plan is what happens to the hosts.
 type plan struct {
@@ -23,12 +25,13 @@ type plan struct {
 	joins    []time.Duration // when each replica first starts
 }
 
-// load describes the handlers. Its fields are printed after a failure.
+// load describes the handlers and the database. Its fields are printed after a failure.
 type load struct {
-	Longest  time.Duration // of an ordinary run
-	Slow     float64       // the share of runs that take seconds
-	Failures float64       // the share of runs that fail
-	Snoozes  float64
+	Longest        time.Duration // of an ordinary run
+	Slow           float64       // the share of runs that take seconds
+	Failures       float64       // the share of runs that fail
+	Snoozes        float64
+	JournalLatency time.Duration // the longest without a fault
 }
 
 type message struct {
@@ -51,6 +54,7 @@ const (
 	killPlugin faultKind = "plugin kill"
 	outage     faultKind = "broker outage"
 	rebalance  faultKind = "rebalance"
+	void       faultKind = "void of all deliveries"
 
 	journalFails    faultKind = "journal fails"
 	journalHangs    faultKind = "journal hangs"
@@ -75,7 +79,7 @@ type fault struct {
 
 func (f fault) String() string {
 	s := fmt.Sprintf("%s for %v", f.kind, f.length.Round(time.Millisecond))
-	if f.kind == rebalance || f.kind == disconnect || f.kind == killPlugin {
+	if f.kind == rebalance || f.kind == void || f.kind == disconnect || f.kind == killPlugin {
 		s = string(f.kind)
 	}
 	if f.replica != everyReplica {
@@ -92,22 +96,19 @@ func replicaName(replica int) string { return string(rune('A' + replica)) }
 func drawPlan(d dice, c config) plan {
 	p := plan{messages: drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
 	p.load = load{
-		Longest:  pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
-		Slow:     pick(d.of("slow"), 0, 0, 0.04),
-		Failures: pick(d.of("failures"), 0, 0.1, 0.3, 0.3),
-		Snoozes:  pick(d.of("snoozes"), 0, 0, 0, 0.05),
+		Longest:        pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
+		Slow:           pick(d.of("slow"), 0, 0.02, 0.06),
+		Failures:       pick(d.of("failures"), 0, 0.1, 0.3, 0.3),
+		Snoozes:        pick(d.of("snoozes"), 0, 0, 0, 0.05),
+		JournalLatency: pick(d.of("journal latency"), 2*time.Millisecond, 20*time.Millisecond, 300*time.Millisecond),
 	}
 	for i := 1; i < c.Replicas; i++ {
 		if d.of("joins late").at(i).chance(0.3) {
 			p.joins[i] = p.busyMoment(d.of("join").at(i))
 		}
 	}
-	// Each plan uses only a few kinds, so that faults of one kind often meet.
-	var kinds []faultKind
-	for i := range d.of("kinds").between(1, 4) {
-		kinds = append(kinds, pick(d.of("kind").at(i), c.faultKinds()...))
-	}
-	for i := range d.of("faults").between(len(kinds), 7) {
+	kinds := c.drawFaultKinds(d.of("kinds"))
+	for i := range d.of("faults").between(len(kinds)+1, maxFaults) {
 		p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
 	}
 	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
@@ -142,10 +143,25 @@ func (p *plan) busyMoment(d dice) time.Duration {
 	return pick(d.of("message"), p.messages...).at + d.of("delay").duration(200*time.Microsecond, time.Second)
 }
 
+// drawFaultKinds returns only a few kinds, so that faults of one kind often meet. Some groups only
+// rebalance, because more is promised then.
+func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
+	if c.source().group && c.Replicas > 1 && d.of("calm").chance(0.15) {
+		return []faultKind{rebalance}
+	}
+	for i := range d.between(1, 4) {
+		kinds = append(kinds, pick(d.at(i), c.faultKinds()...))
+	}
+	return kinds
+}
+
 func (c config) faultKinds() []faultKind {
 	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage}
 	if c.source().group && c.Replicas > 1 {
 		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, cutOff)
+	}
+	if !c.source().group {
+		kinds = append(kinds, void, void)
 	}
 	if c.Journal != "none" {
 		kinds = append(kinds, journalFaults...)
@@ -164,8 +180,16 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
 		replica: d.of("replica").between(0, c.Replicas-1),
 	}
+	// Some faults strike while the system reacts to the start or the end of an earlier one.
+	if len(p.faults) > 0 && d.of("follows").chance(0.3) {
+		earlier := pick(d.of("earlier"), p.faults...)
+		after := earlier.at + pick(d.of("edge"), 0, earlier.length)
+		if after < 2*loadTime {
+			f.at = after + d.of("delay").duration(time.Millisecond, 4*time.Second)
+		}
+	}
 	switch {
-	case kind == rebalance || kind == outage:
+	case kind == rebalance || kind == void || kind == outage:
 		f.replica = everyReplica
 	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
 		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases

@@ -65,7 +65,7 @@ func simulate(t *testing.T, seed int) {
 	}
 	var report strings.Builder
 	fmt.Fprintf(&report, "seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, len(failures), seed)
-	fmt.Fprintf(&report, "configuration: %+v\nhandlers: %+v\n", w.config, w.load)
+	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\n", w.config, w.load)
 	for _, f := range w.faults {
 		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
 	}

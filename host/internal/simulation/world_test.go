@@ -179,6 +179,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 	default:
 		e.Kind, e.Text = history.Stored, ""
 		w.stored[e.Message] = true
+		w.owners.checkStore(c.Replica, e.Message)
 	}
 	w.record(e)
 }
