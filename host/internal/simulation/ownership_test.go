@@ -68,12 +68,12 @@ func (o *ownership) checkStart(p *process, name string) {
 	t := o.partitions[at.partition]
 	if t == nil || t.owner != p.name {
 		if w.keepsOrder() {
-			w.fail("%s started %s without owning partition %s", p.name, name, at.partition)
+			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, at.partition))
 		}
 		return
 	}
 	if o.isHandingOver(p, t) && at.offset > t.highest {
-		w.fail("%s started %s during the handover of partition %s", p.name, name, at.partition)
+		w.fail(name, fmt.Sprintf("%s started %s during the handover of partition %s", p.name, name, at.partition))
 	}
 	t.highest = max(t.highest, at.offset)
 }
@@ -85,7 +85,7 @@ func (o *ownership) checkStore(process, name string) {
 		return // a dead letter for a queue can be parked by any replica
 	}
 	if t := o.partitions[partition]; t == nil || t.owner != process {
-		w.fail("%s stored %s without owning partition %s", process, name, partition)
+		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, partition))
 	}
 }
 

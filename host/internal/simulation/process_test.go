@@ -97,7 +97,7 @@ func (p *process) run(ctx context.Context) {
 	// A host may fail to start during a fault, but must not give up once it runs.
 	if _, failedToStart := errors.AsType[*host.StartError](err); ctx.Err() == nil && p.life.Err() == nil && !failedToStart {
 		p.w.mu.Lock()
-		p.w.fail("%s stopped by itself: %v", p.name, err)
+		p.w.fail("", fmt.Sprintf("%s stopped by itself: %v", p.name, err))
 		p.w.mu.Unlock()
 	}
 	p.kill(fmt.Sprintf("(exit with error %v)", err))

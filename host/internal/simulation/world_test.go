@@ -23,8 +23,9 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// restartDelay is how long a replica stays down after its host has stopped by itself.
 	restartDelay = time.Second
-	// deliveryLimit stops a loop in which no simulated time passes.
-	deliveryLimit = 50_000
+	// maxSimultaneous is how many events at one instant count as an endless loop.
+	maxSimultaneous = 5000
+	excerptLines    = 25
 )
 
 // world is one run: the broker, the journal's database, the replicas and the history.
@@ -39,15 +40,16 @@ type world struct {
 	discards bool            // the policy drops a message whose handler fails
 	ending   context.Context // done once the hosts should stop for the last time
 
-	mu       sync.Mutex // never held during a call to the broker or the database
-	events   []history.Event
-	problems []string // what went wrong, apart from the history
-	replicas []replica
-	outages  int
-	runs     map[string]int  // handler runs by message
-	stored   map[string]bool // the messages that have been in the journal
-	excused  map[string]bool // outbox messages that were rightly parked
-	commits  int
+	mu           sync.Mutex // never held during a call to the broker or the database
+	events       []history.Event
+	simultaneous int      // the number of events at the time of the last
+	problems     []string // what went wrong, apart from the history
+	replicas     []replica
+	outages      int
+	runs         map[string]int  // handler runs by message
+	stored       map[string]bool // the messages that have been in the journal
+	excused      map[string]bool // outbox messages that were rightly parked
+	commits      int
 }
 
 // replica is a place that runs one process after another.
@@ -62,7 +64,7 @@ func newWorld(d dice, c config) *world {
 		replicas: make([]replica, c.Replicas), runs: map[string]int{}, stored: map[string]bool{}, excused: map[string]bool{},
 	}
 	w.owners = newOwnership(w)
-	w.broker.Limit(deliveryLimit)
+	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
 	w.broker.WatchGroups(w.owners.change)
 	w.db.Watch(w.journalChanged)
 	return w
@@ -88,7 +90,19 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // record adds an event to the history. The caller holds w.mu.
 func (w *world) record(e history.Event) {
 	e.At = w.now()
+	if w.events[len(w.events)-1].At != e.At {
+		w.simultaneous = 0
+	}
 	w.events = append(w.events, e)
+	w.simultaneous++
+	if w.simultaneous == maxSimultaneous {
+		w.fail("", "the hosts are in a loop that takes no time")
+		for _, r := range w.replicas {
+			if r.current != nil {
+				go r.current.kill("(to end the loop)")
+			}
+		}
+	}
 }
 
 func (w *world) lockAndRecord(e history.Event) {
@@ -97,11 +111,17 @@ func (w *world) lockAndRecord(e history.Event) {
 	w.record(e)
 }
 
-// fail reports a problem that the history's checker cannot see. The caller holds w.mu.
-func (w *world) fail(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	w.problems = append(w.problems, fmt.Sprintf("at %v, %s", w.now().Round(time.Microsecond), text))
-	w.record(history.Event{Kind: history.Note, Text: "PROBLEM: " + text})
+// fail reports a problem that the history's checker cannot see, with the latest events. If it
+// names a message, it leaves out the events of the others. The caller holds w.mu.
+func (w *world) fail(message, problem string) {
+	var lines []string
+	for i := len(w.events) - 1; i >= 0 && len(lines) < excerptLines; i-- {
+		if e := w.events[i]; message == "" || e.Message == "" || e.Message == message {
+			lines = append(lines, fmt.Sprintf("%7d %v", i, e))
+		}
+	}
+	slices.Reverse(lines)
+	w.problems = append(w.problems, "problem: "+problem+"\n"+strings.Join(lines, "\n"))
 }
 
 // run carries out the plan, lets the hosts finish their work, and stops them.
