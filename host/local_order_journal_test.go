@@ -4,11 +4,13 @@ package host_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/journal"
@@ -125,4 +127,37 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The source cannot confirm ownership, so the host cannot tell whether its prefetch has gone to
+// another replica.
+func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := acksOnly()
+		source.Unsettled, source.Order = core.UnsettledOnDisconnect, core.OrderTotal
+		r := newLocalRig(t, source, false)
+		var cutOff atomic.Bool
+		r.wrap = memjournal.New().Open("a", func(_ context.Context, _ memjournal.Call, transact func()) error {
+			if cutOff.Load() {
+				return errBroken
+			}
+			transact()
+			return nil
+		})
+		causes := make(chan error, 1)
+		r.start(func(ctx context.Context, _ *rawMessage) error {
+			if len(causes) == 0 {
+				cutOff.Store(true)
+				<-ctx.Done()
+				causes <- context.Cause(ctx)
+			}
+			return ctx.Err()
+		}, host.ByKey(), host.KeepOrder(), host.MaxAttempts(1))
+		r.send("a1", "a2")
+		r.expect("[a1#1@0s] 1", r.after(time.Minute), len(causes))
+
+		cutOff.Store(false)
+		r.expect("2 2 1", len(r.after(time.Minute)), r.acked(), len(r.log.lines("WARN", "L-STREAM")))
+		r.expect("true", errors.Is(<-causes, host.ErrReassigned))
+	})
 }

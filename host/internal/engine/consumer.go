@@ -93,7 +93,7 @@ func NewConsumer(o Options) *Consumer {
 		DrainLimit: o.DrainLimit,
 	}
 	if o.KeepOrder {
-		source.Owned = o.Local.SetOwnedUntil
+		source.Owned, source.Lease = o.Local.SetOwnedUntil, o.Local.LeaseEnd()
 	}
 	c.source = stream.NewSource(source)
 	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Sender: sender}, o.Options)

@@ -121,6 +121,15 @@ func (f *Feeder) lease() shared.Lease {
 	return f.shared.View().Lease
 }
 
+// LeaseEnd returns a function that tells when the replica's lease ends. It returns nil unless the
+// journal is shared.
+func (q *Queue) LeaseEnd() func() time.Time {
+	if q == nil || q.f.shared == nil {
+		return nil
+	}
+	return func() time.Time { return q.f.lease().Until }
+}
+
 // leased reports whether claims and lookups that were made under an earlier lease are still
 // valid.
 func (f *Feeder) leased(earlier shared.Lease) bool { return f.lease().Covers(earlier) }

@@ -51,7 +51,7 @@ const (
 )
 
 func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
-	c := &conn{
+	return &conn{
 		Attachment: a, source: s, mu: s.o.Lock, sink: sink,
 		window:   window{limit: limit, size: limit.Messages},
 		answers:  answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
@@ -59,9 +59,6 @@ func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
 		wake:     make(chan struct{}, 1),
 		done:     make(chan struct{}),
 	}
-	c.ownership.required = a.ConfirmsOwnership && s.o.Owned != nil
-	c.ownership.alarm.Fire = c.onOwnershipAlarm
-	return c
 }
 
 // ended reports whether the plugin has announced the end of the subscription.

@@ -43,9 +43,11 @@ type Options struct {
 	Goroutines   *sync.WaitGroup
 	// DrainLimit, if set, bounds a handover.
 	DrainLimit time.Duration
-	// Owned is set if the subscription keeps key order. It is called each time the plugin confirms
-	// ownership, and with a zero time when that plugin is lost.
+	// Owned is set if the subscription keeps key order. It is called each time ownership is
+	// extended, and with a zero time when the stream is detached.
 	Owned func(until time.Time)
+	// Lease is set if replicas share the journal. It returns when this replica's lease ends.
+	Lease func() time.Time
 	// Broken is called, unlocked, after a stream that failed or broke the protocol was
 	// detached.
 	Broken func(generation uint64, cause error)
@@ -148,7 +150,9 @@ func (s *Source) Attach(a Attachment, window frame.Credit, sink Sink) {
 	s.status.Unacked = 0
 	s.conn.out.stop = s.intake == intakeStopped
 	s.sendCredit()
-	s.conn.askOwnership()
+	if s.intake == intakeOpen {
+		s.conn.watchOwnership()
+	}
 	s.o.Goroutines.Go(s.conn.read)
 	s.o.Goroutines.Go(s.conn.write)
 	s.o.Lock.Notify()
@@ -166,6 +170,9 @@ func (s *Source) Grant() {
 	if s.intake == intakeWaiting {
 		s.intake = intakeOpen
 		s.sendCredit()
+		if s.conn != nil {
+			s.conn.watchOwnership()
+		}
 	}
 }
 
