@@ -58,7 +58,8 @@ type Action string
 
 // The actions.
 const (
-	Stored       Action = "stored"
+	Stored       Action = "stored" // as a local retry
+	Copied       Action = "stored as a copy"
 	Claimed      Action = "claimed"
 	Rescheduled  Action = "rescheduled"
 	Released     Action = "released"

@@ -82,7 +82,11 @@ func (d *Database) insert(replica string, e *entry) *entry {
 	}
 	e.id = d.newID()
 	d.entries = append(d.entries, e)
-	d.report(replica, Stored, e.message())
+	if e.local {
+		d.report(replica, Stored, e.message())
+	} else {
+		d.report(replica, Copied, e.message())
+	}
 	return e
 }
 

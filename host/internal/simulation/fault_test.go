@@ -13,11 +13,17 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
+// triggerWait is how long a fault waits for its trigger before it strikes anyway.
+const triggerWait = 2 * time.Second
+
 var errJournal = errors.New("injected journal failure")
 
 // inject waits for a fault's time, causes the fault, and returns when it is over.
 func (w *world) inject(f fault) {
 	w.sleepUntil(f.at)
+	if f.trigger != "" {
+		w.awaitTrigger(&f)
+	}
 	w.lockAndRecord(history.Event{Kind: history.Note, Text: "FAULT: " + f.String()})
 	switch {
 	case f.kind == rebalance:
@@ -36,6 +42,20 @@ func (w *world) inject(f fault) {
 			p.inject(f)
 		}
 	}
+}
+
+// awaitTrigger waits for the call that triggers f, and aims f at the caller.
+func (w *world) awaitTrigger(f *fault) {
+	timer := time.NewTimer(triggerWait)
+	defer timer.Stop()
+	select {
+	case p := <-w.calls[f.trigger]:
+		if f.replica != everyReplica {
+			f.replica = p.replica
+		}
+	case <-timer.C:
+	}
+	f.trigger = ""
 }
 
 func (w *world) takeBrokerDown(length time.Duration) {
@@ -115,6 +135,10 @@ func (p *process) journalFault(d dice, call memjournal.Call) fault {
 
 // callJournal implements memjournal.Link.
 func (p *process) callJournal(ctx context.Context, call memjournal.Call, transact func()) error {
+	select {
+	case p.w.calls[call] <- p:
+	default:
+	}
 	d := p.dice.of(string(call)).at(int(p.w.now()))
 	f := p.journalFault(d.of("fault"), call)
 	var delay time.Duration

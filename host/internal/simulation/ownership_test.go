@@ -81,8 +81,8 @@ func (o *ownership) checkStart(p *process, name string) {
 // checkStore checks that a message enters a shared journal only from the owner of its partition.
 func (o *ownership) checkStore(process, name string) {
 	w, partition := o.w, o.places[name].partition
-	if !w.source().group || !w.keepsOrder() || w.Journal != "shared" || w.DeadLetters == "queue" {
-		return // a dead letter for a queue can be parked by any replica
+	if !w.source().group || !w.keepsOrder() || w.Journal != "shared" {
+		return
 	}
 	if t := o.partitions[partition]; t == nil || t.owner != process {
 		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, partition))

@@ -72,6 +72,9 @@ type fault struct {
 	at, length time.Duration
 	replica    int
 
+	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
+	trigger memjournal.Call
+
 	// A journal fault affects a share of these calls, or of all calls if there are none.
 	calls []memjournal.Call
 	share float64
@@ -84,6 +87,9 @@ func (f fault) String() string {
 	}
 	if f.replica != everyReplica {
 		s += " on " + replicaName(f.replica)
+	}
+	if f.trigger != "" {
+		s += fmt.Sprintf(", or at the next %s call", f.trigger)
 	}
 	if f.share > 0 {
 		s += fmt.Sprintf(" in %.0f%% of calls %v", 100*f.share, f.calls)
@@ -108,6 +114,10 @@ func drawPlan(d dice, c config) plan {
 		}
 	}
 	kinds := c.drawFaultKinds(d.of("kinds"))
+	if slices.Equal(kinds, []faultKind{rebalance}) { // a handover needs a backlog to matter
+		p.load.Longest = 2 * time.Second
+		p.load.Failures = pick(d.of("failures"), 0, 0, 0.2)
+	}
 	for i := range d.of("faults").between(len(kinds)+1, maxFaults) {
 		p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
 	}
@@ -158,7 +168,7 @@ func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
 func (c config) faultKinds() []faultKind {
 	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage}
 	if c.source().group && c.Replicas > 1 {
-		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, cutOff)
+		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, freeze, freeze, cutOff, cutOff)
 	}
 	if !c.source().group {
 		kinds = append(kinds, void, void)
@@ -188,6 +198,9 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 			f.at = after + d.of("delay").duration(time.Millisecond, 4*time.Second)
 		}
 	}
+	if c.Journal != "none" && !slices.Contains(journalFaults, kind) && d.of("triggered").chance(0.5) {
+		f.trigger = c.drawTrigger(d.of("trigger"))
+	}
 	switch {
 	case kind == rebalance || kind == void || kind == outage:
 		f.replica = everyReplica
@@ -199,6 +212,20 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		f.calls = pick(d.of("calls"), nil, nil, writeCalls, writeCalls, keyCalls, []memjournal.Call{memjournal.CallHeartbeat})
 	}
 	return f
+}
+
+func (c config) drawTrigger(d dice) memjournal.Call {
+	calls := []memjournal.Call{memjournal.CallWriteLocal, memjournal.CallWriteLocal, memjournal.CallClaim}
+	if c.Order != "keep" {
+		calls = append(calls, memjournal.CallWrite)
+	}
+	if c.Inbox {
+		calls = append(calls, memjournal.CallBeginInbox, memjournal.CallCommitInbox)
+	}
+	if c.Outbox {
+		calls = append(calls, memjournal.CallSettleOutbox)
+	}
+	return pick(d, calls...)
 }
 
 var (

@@ -37,8 +37,9 @@ type world struct {
 	broker   *memory.Broker
 	db       *memjournal.Database
 	owners   *ownership
-	discards bool            // the policy drops a message whose handler fails
-	ending   context.Context // done once the hosts should stop for the last time
+	discards bool                              // the policy drops a message whose handler fails
+	calls    map[memjournal.Call]chan *process // for the faults that wait for a call
+	ending   context.Context                   // done once the hosts should stop for the last time
 
 	mu           sync.Mutex // never held during a call to the broker or the database
 	events       []history.Event
@@ -64,6 +65,10 @@ func newWorld(d dice, c config) *world {
 		replicas: make([]replica, c.Replicas), runs: map[string]int{}, stored: map[string]bool{}, excused: map[string]bool{},
 	}
 	w.owners = newOwnership(w)
+	w.calls = make(map[memjournal.Call]chan *process)
+	for _, f := range w.faults {
+		w.calls[f.trigger] = make(chan *process)
+	}
 	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
 	w.broker.WatchGroups(w.owners.change)
 	w.db.Watch(w.journalChanged)
@@ -191,7 +196,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 	switch {
 	case c.Action == memjournal.DeadLettered:
 		e.Kind, e.Text = history.DeadLettered, ""
-	case c.Action != memjournal.Stored:
+	case c.Action != memjournal.Stored && c.Action != memjournal.Copied:
 	case isOutput(e.Message):
 		// A stalled relay parks messages after the publish timeout, and others overtake them.
 		e.Text = "parked"
@@ -199,6 +204,8 @@ func (w *world) journalChanged(c memjournal.Change) {
 	default:
 		e.Kind, e.Text = history.Stored, ""
 		w.stored[e.Message] = true
+	}
+	if c.Action == memjournal.Stored {
 		w.owners.checkStore(c.Replica, e.Message)
 	}
 	w.record(e)
