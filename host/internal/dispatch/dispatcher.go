@@ -171,7 +171,7 @@ func (d *Dispatcher) Wake() {
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
 	// A handover does not wait for a pause to end.
-	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.suspended()) {
+	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.held()) {
 		return false
 	}
 	var extra jobExtra
@@ -198,6 +198,11 @@ func (d *Dispatcher) suspended() bool {
 	if phase := d.executor.Phase(); phase != settlement.Running {
 		return phase >= settlement.Cancelled
 	}
+	return d.held()
+}
+
+// held reports whether something other than shutdown keeps handlers from being called.
+func (d *Dispatcher) held() bool {
 	return d.paused || d.halted || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
 }
 

@@ -173,6 +173,26 @@ func TestHandoverCancelsHandlersBeforeItsTimeoutOrTheDrainLimit(t *testing.T) {
 	}
 }
 
+func TestShutdownFinishesUpToTheHighestStartedMessageForHalfTheDrainLimit(t *testing.T) {
+	for name, tt := range map[string]struct{ first, handlers, verdicts string }{
+		"in time":  {"a1 3s", "a1@3s, a2@4s", "a1 ack, a2 ack, a3 release"},
+		"too slow": {"a1 9s", "a1@9s", "a1 ack, a2 release, a3 release"},
+		"snoozed":  {"a1 3s snooze", "", "a1 release, a2 release, a3 release"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, func(s *setup) { s.o.DrainLimit, s.o.KeepOrder = 10*time.Second, true })
+				g.send("p0", tt.first, "a2 1s", "b1 1s", "a3 1s")
+				g.expectAfter(2*time.Second, "b1@1s", "b1 ack")
+				if left := g.consumer.Drain(t.Context()); !left.Empty() {
+					t.Errorf("shutdown abandoned %+v", left)
+				}
+				g.expectAfter(0, tt.handlers, tt.verdicts)
+			})
+		})
+	}
+}
+
 func TestBatchThatAHandoverCancelsRepeatsItsOtherPartitionsMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g *group

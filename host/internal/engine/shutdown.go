@@ -20,12 +20,13 @@ const (
 )
 
 // StopIntake asks the plugin for no more deliveries. Unstarted and held deliveries are
-// left to the broker, unless that would lose them.
+// left to the broker, unless that would lose them or a handover needs them.
 func (c *Consumer) StopIntake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.executor.Phase() == settlement.Running {
 		c.source.Stop()
+		c.source.HandOverAll()
 		c.dispatcher.Enter(settlement.Draining)
 	}
 }

@@ -92,6 +92,8 @@ type Dispatcher interface {
 	ReleaseKey(key string, wake bool)
 	// Halt starts no more deliveries before the shutdown that is about to begin.
 	Halt()
+	// Sweep drops the queued deliveries that are Unwanted.
+	Sweep(mark func(*stream.Item))
 	// Wake reports that Executor.Congested has ended.
 	Wake()
 }

@@ -35,6 +35,10 @@ func (s *Settlement) finish() (reusable bool) {
 		s.item.GiveBack()
 	}
 	result, isLost := r.classify(&s.decision, s.item != nil && s.item.Returns())
+	if s.item != nil && s.item.Leaving() && r.effects.has(interrupted|stale|released) {
+		s.item.LeaveToNextOwner()
+		e.Dispatcher.Sweep(nil)
+	}
 	s.recycleItem()
 	e.tally.add(result, isLost)
 	if isLost && r.effects.has(interrupted) {

@@ -19,7 +19,7 @@ type Phase uint32
 // The phases, in order.
 const (
 	Running   Phase = iota
-	Draining        // only deliveries that would otherwise be lost are started
+	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started
 	Cancelled       // handlers' contexts have ended; only a success still counts
 	Closed          // nothing waits any more
 )
@@ -99,7 +99,13 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 		return true
 	}
 	phase := e.Phase()
-	return item.Void() == core.VoidReturns || phase >= Cancelled || phase == Draining && item.Returns() || item.LeftToNextOwner()
+	switch {
+	case item.Void() == core.VoidReturns, phase >= Cancelled:
+		return true
+	case item.Leaving():
+		return item.LeftToNextOwner()
+	}
+	return phase == Draining && item.Returns()
 }
 
 // Discard ends an unwanted item. One that the broker redelivers gets no verdict, which

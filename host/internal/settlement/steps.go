@@ -73,7 +73,8 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return s.handOver()
 		case core.ActStop:
-			if s.OwnsKey { // the next message of the key must not overtake this one
+			// The next message of the key must not overtake this one, and no handover can pass it.
+			if s.OwnsKey || s.decision.Source.Unsettled == core.UnsettledOnRebalance {
 				s.e.Lock.Lock()
 				s.e.Dispatcher.Halt()
 				s.e.Lock.Unlock()

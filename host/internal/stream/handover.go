@@ -12,6 +12,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
+// maxShutdownCatchUp is how long a shutdown starts messages for a handover, unless half of the
+// drain limit is less.
+const maxShutdownCatchUp = 10 * time.Second
+
 // CancelLead returns how long before the end of a timeout handlers are cancelled, so that they
 // can return in time.
 func CancelLead(timeout time.Duration) time.Duration { return min(timeout/10, time.Second) }
@@ -24,8 +28,8 @@ type handover struct {
 	last uint64
 	// overdue means that the time is almost up, so handlers are cancelled and nothing is stored.
 	overdue  bool
-	deadline time.Time
-	items    int // that are not recycled
+	deadline time.Time // zero if only shutdown has begun it
+	items    int       // that are not recycled
 	alarm    clock.Alarm
 }
 
@@ -52,23 +56,58 @@ func (c *conn) onHandover(m *transportpb.Handover) {
 		timeout = min(timeout, limit)
 	}
 	deadline := time.Now().Add(timeout)
+	for _, h := range c.beginHandovers(func(i *Item) bool { return slices.Contains(m.GetScopes(), i.scope) }) {
+		if h.deadline.IsZero() {
+			h.deadline = deadline
+			c.source.o.Clock.Set(&h.alarm, deadline.Add(-CancelLead(timeout)))
+		}
+	}
+	c.sink.Sweep(nil)
+	c.sink.Wake()
+}
+
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. The next
+// owner then need not repeat messages that finished behind an unstarted one.
+func (s *Source) HandOverAll() {
+	c := s.conn
+	if c == nil {
+		return
+	}
+	wait := maxShutdownCatchUp
+	if s.o.DrainLimit > 0 {
+		wait = min(wait, s.o.DrainLimit/2)
+	}
+	handovers := c.beginHandovers(func(i *Item) bool {
+		return i.Caps.Unsettled == core.UnsettledOnRebalance && i.Caps.Ack == core.AckCumulative
+	})
+	for _, h := range handovers {
+		if h.deadline.IsZero() {
+			s.o.Clock.Set(&h.alarm, time.Now().Add(wait))
+		}
+	}
+}
+
+// beginHandovers marks the matching items as leaving, and returns their handovers by scope.
+func (c *conn) beginHandovers(match func(*Item) bool) map[string]*handover {
 	handovers := make(map[string]*handover)
 	for i := c.window.first; i != nil; i = i.next {
-		if i.Leaving() || i.Void() != core.VoidLive || !i.Returns() || !slices.Contains(m.GetScopes(), i.scope) {
+		if i.Void() != core.VoidLive || !i.Returns() || !match(i) {
+			continue
+		}
+		if i.Leaving() {
+			handovers[i.scope] = i.handover
 			continue
 		}
 		h := handovers[i.scope]
 		if h == nil {
-			h = &handover{conn: c, last: c.started.highest(i.scope), deadline: deadline}
+			h = &handover{conn: c, last: c.started.highest(i.scope)}
 			h.alarm.Fire = h.onAlarm
-			c.source.o.Clock.Set(&h.alarm, deadline.Add(-CancelLead(timeout)))
 			handovers[i.scope] = h
 		}
 		i.handover = h
 		h.items++
 	}
-	c.sink.Sweep(nil)
-	c.sink.Wake()
+	return handovers
 }
 
 // onAlarm first cancels the work that is left, and at the deadline gives it back.
@@ -79,6 +118,8 @@ func (h *handover) onAlarm() {
 	switch {
 	case h.items == 0:
 		return
+	case h.deadline.IsZero(): // shutdown cancels the handlers by itself
+		h.last = 0
 	case !h.overdue:
 		h.overdue, h.last = true, 0
 		c.source.o.Clock.Set(&h.alarm, h.deadline)
