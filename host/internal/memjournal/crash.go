@@ -44,7 +44,7 @@ func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error
 		return err
 	}
 	d := j.db
-	return j.transact(ctx, CallOther, func() {
+	return j.transact(ctx, CallCrashMark, func() {
 		if count != 0 && !d.isLive(owner) {
 			return
 		}

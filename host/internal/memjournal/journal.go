@@ -38,6 +38,7 @@ const (
 	CallSettleOutbox Call = "settle-outbox"
 	CallBeginInbox   Call = "begin-inbox"
 	CallCommitInbox  Call = "commit-inbox"
+	CallCrashMark    Call = "crash-mark"
 	CallOther        Call = "other"
 )
 

@@ -58,21 +58,19 @@ func (o *ownership) change(c memory.GroupChange) {
 	}
 }
 
-// checkStart checks a handler start for a message that came from the broker. A message from the
-// journal can run anywhere, and a copy has a partition of its own.
+// checkStart checks the start of a handler. A message from the journal can run anywhere, and a
+// copy has a partition of its own.
 func (o *ownership) checkStart(p *process, name string) {
 	w, at := o.w, o.places[name]
-	if !w.source().group || w.stored[name] || w.runs[name] > 1 && w.Order != "keep" {
-		return
-	}
+	fromPartition := w.source().group && !w.stored[name] && (w.runs[name] == 1 || w.Order == "keep")
 	t := o.partitions[at.partition]
 	if t == nil || t.owner != p.name {
-		if w.keepsOrder() {
+		if fromPartition && w.keepsOrder() {
 			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, at.partition))
 		}
 		return
 	}
-	if o.isHandingOver(p, t) && at.offset > t.highest {
+	if fromPartition && o.isHandingOver(t) && at.offset > t.highest {
 		w.fail(name, fmt.Sprintf("%s started %s during the handover of partition %s", p.name, name, at.partition))
 	}
 	t.highest = max(t.highest, at.offset)
@@ -89,11 +87,12 @@ func (o *ownership) checkStore(process, name string) {
 	}
 }
 
-// isHandingOver reports whether a host must know of a handover, and have nothing between its
-// queue and its handlers. The inbox and the checks after a crash use the journal there.
-func (o *ownership) isHandingOver(p *process, t *tenure) bool {
+// isHandingOver reports whether the owner must know of a handover, and every message that it had
+// begun by then must have reached a handler. Journal calls can lie between: for a crash mark, for
+// the inbox, or to store a message behind a failed one.
+func (o *ownership) isHandingOver(t *tenure) bool {
 	w := o.w
-	known := max(t.revokedAt, p.frozenUntil, p.cutUntil) + 2*maxLatency
+	known := t.revokedAt + 2*maxLatency + 3*w.load.JournalLatency
 	return t.revokedAt > 0 && w.now() > known && w.isCalm() && !w.Inbox && w.load.Failures == 0
 }
 
