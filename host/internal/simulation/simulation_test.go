@@ -49,15 +49,15 @@ func TestSimulation(t *testing.T) {
 
 func simulate(t *testing.T, seed int) {
 	d := dice(0).at(seed)
-	c, explained := acceptedConfig(t, d)
+	c, table := acceptedConfig(t, d)
 	w := newWorld(d, c)
-	w.discards = slices.ContainsFunc(explained.Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
+	w.followPolicy(&table)
 	w.run()
 	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
 
 	events := w.checkedEvents()
 	failures := w.problems
-	for _, v := range history.Check(events, w.promises(explained.Guarantees)) {
+	for _, v := range history.Check(events, w.promises(table.Profiles[0].Guarantees)) {
 		failures = append(failures, v.String())
 	}
 	if len(failures) == 0 {
@@ -80,19 +80,29 @@ func simulate(t *testing.T, seed int) {
 }
 
 // acceptedConfig draws a configuration that the host accepts, and returns it with its explanation.
-func acceptedConfig(t *testing.T, d dice) (config, core.Profile) {
+func acceptedConfig(t *testing.T, d dice) (config, core.Table) {
 	var refusals []error
 	for i := range maxDraws {
 		c := drawConfig(d.of("config").at(i))
 		w := newWorld(d, c)
 		tables, err := w.newProcess(0, 0).host.Explain(t.Context())
 		if err == nil {
-			return c, tables[0].Profiles[0]
+			return c, tables[0]
 		}
 		refusals = append(refusals, err)
 	}
 	t.Fatalf("the host refused every configuration: %v", refusals)
-	return config{}, core.Profile{}
+	return config{}, core.Table{}
+}
+
+// followPolicy adapts the handlers to a policy that cannot retry. It either drops a failed message,
+// or leaves it unacked until a reconnect. The second would stall the run, so no handler fails then.
+func (w *world) followPolicy(table *core.Table) {
+	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
+	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
+	if neverRetries && !w.discards {
+		w.load.Failures = 0
+	}
 }
 
 // promises applies the guarantees to the faults of a run. The broker never loses what it has
@@ -114,10 +124,20 @@ func (w *world) promises(guarantees []core.Guarantee) history.Promises {
 	}
 }
 
-// checkedEvents returns the history, in which rightly parked messages have no place in the order.
+// checkedEvents returns the history, in which the messages that may be overtaken have no key.
 func (w *world) checkedEvents() []history.Event {
+	// Without identities, the inbox cannot recognise the redelivery of a message that gave up.
+	gaveUp := make(map[string]bool)
+	for _, e := range w.events {
+		if e.Outcome == history.GaveUp || e.Outcome == history.Dropped {
+			gaveUp[e.Message] = true
+		}
+		if e.Kind == history.Effect && gaveUp[e.Message] && !w.Identities {
+			w.excused[e.Message] = true
+		}
+	}
 	for i := range w.events {
-		if e := &w.events[i]; e.Kind == history.Committed && w.excused[e.Message] {
+		if e := &w.events[i]; w.excused[e.Message] {
 			e.Key = ""
 		}
 	}

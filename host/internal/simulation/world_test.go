@@ -49,7 +49,7 @@ type world struct {
 	outages      int
 	runs         map[string]int  // handler runs by message
 	stored       map[string]bool // the messages that have been in the journal
-	excused      map[string]bool // outbox messages that were rightly parked
+	excused      map[string]bool // the messages that have no place in an order
 	commits      int
 }
 
