@@ -128,6 +128,9 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result 
 	}
 	m := r.newMessage(d)
 	r.call(ctx, m, &result)
+	if r.rules.inbox != nil {
+		r.markIfGivenUp(ctx, d, &result)
+	}
 	// After a panic, user code may still refer to m, so it is not reused.
 	if result.Outcome.Cause != core.CausePanic {
 		r.release(m)

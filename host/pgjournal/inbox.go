@@ -38,7 +38,7 @@ func (handlerTx) Commit(context.Context) error   { return errHostOwnsTx }
 func (handlerTx) Rollback(context.Context) error { return errHostOwnsTx }
 
 // BeginInbox implements shared.Store.
-func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
+func (s sharedStore) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
 		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
@@ -53,12 +53,20 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time
 		return nil, d.inboxError("begin", err)
 	}
 	t := inboxTx{d, conn, tx}
-	tag, err := tx.Exec(ctx, insertMark, lockReplica, int32(lease.Owner), digest(d.service, string(mark))[:markBytes], d.service, retention.Microseconds())
-	if err == nil && tag.RowsAffected() > 0 {
+	query, args := insertMark+" RETURNING false", []any{lockReplica, int32(lease.Owner), d.inboxMark(mark), d.service, retention.Microseconds()}
+	if unless != nil {
+		query, args = insertMark+" RETURNING EXISTS (SELECT FROM longshore.inbox other WHERE other.mark = $6)", append(args, d.inboxMark(unless))
+	}
+	var excluded bool
+	err = tx.QueryRow(ctx, query, args...).Scan(&excluded)
+	if err == nil && !excluded {
 		return t, nil
 	}
 	defer t.Rollback()
 	if err == nil {
+		return nil, shared.ErrExcluded
+	}
+	if errors.Is(err, pgx.ErrNoRows) {
 		err = tx.Commit(ctx) // a duplicate
 	}
 	return nil, d.inboxError("begin", d.inbox.check(conn.Conn(), err))
@@ -80,6 +88,8 @@ const detectLostClient = `set_config('tcp_keepalives_idle', '15', true) idle, se
 // markBytes is the length of the hash that is stored as an inbox mark. It makes
 // collisions impossible in practice, and keeps the index small.
 const markBytes = 20
+
+func (d *database) inboxMark(mark []byte) []byte { return digest(d.service, string(mark))[:markBytes] }
 
 // inboxTx holds its connection until Commit has run the COMMIT statement, or until Rollback.
 type inboxTx struct {

@@ -170,3 +170,27 @@ func TestTakeoverEndsAFrozenInboxTransaction(t *testing.T) {
 	a.until("the lost connection has cost no attempt", func(h host.Health) bool { return h.Endpoints[0].Subscriptions[0].Counters.Acked == 1 })
 	wantLedger(t, pool, "b")
 }
+
+// The inbox would skip the later messages of its key, so its effect would be the last.
+func TestRedeliveredDeadLetterDoesNotRunUnderKeepOrderUntilItIsReplayed(t *testing.T) {
+	t.Parallel()
+	pool := newLedger(t)
+	var failed atomic.Bool
+	n := newNode(t, pool).start(func(ctx context.Context, m *rawMessage) error {
+		if !failed.Swap(true) {
+			return errRefused
+		}
+		return book(ctx, m)
+	}, host.Inbox(), host.ByKey(), host.KeepOrder(), host.MaxAttempts(1), host.StoreDeadLetters())
+	n.broker.Double("orders", 1)
+	n.broker.Deliver("orders", identified("1", "old").With("partition-key", "k"))
+	n.broker.WaitVerdicts(t, "orders", 2)
+	n.service.Wait()
+	wantLedger(t, pool, "")
+
+	replays, err := admin.RequestReplay(t.Context(), journal.DeadLetterFilter{}, dlq.ReplayOptions{})
+	waittest.Until(t, "the replay has committed", func() bool {
+		var rows int
+		return pool.QueryRow(t.Context(), "SELECT count(*) FROM ledger").Scan(&rows) == nil && rows == 1
+	})
+}

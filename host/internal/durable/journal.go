@@ -66,6 +66,6 @@ func (j *Journal) SetPaused(ctx context.Context, at core.Destination, paused boo
 }
 
 // BeginInbox calls shared.Store.BeginInbox. The journal must be shared.
-func (j *Journal) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
-	return j.shared.BeginInbox(ctx, mark, retention)
+func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+	return j.shared.BeginInbox(ctx, mark, unless, retention)
 }

@@ -132,10 +132,10 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	w, now := q.result(e, l), time.Now()
 	switch {
 	case l.Line == nil:
-	case w.frees != "":
+	// After any other result, the rest of the line waits for its commit. A crash would otherwise
+	// run this entry again, after later ones that do not run again.
+	case w.op == opRemove && l.Verdict.Kind == core.VerdictAck:
 		q.followers = min(q.followers+1, maxClaimed)
-		w.followsLetter = l.Line.DeadLettered
-		l.Line.DeadLettered = l.Line.DeadLettered || w.op == opDeadLetter
 	default:
 		l.Line.Stopped, q.followers = true, max(q.followers-1, 0)
 	}

@@ -24,9 +24,6 @@ type write struct {
 	done          func(error) // nil unless a delivery waits for the result
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
 	fence         *Fence      // nil unless the write depends on owning its message
-	// followsLetter means that an earlier write replaces an entry of the same line with a dead
-	// letter. If this removal went ahead and the host crashed, that entry would run after this one.
-	followsLetter bool
 }
 
 type op uint8
@@ -39,7 +36,7 @@ const (
 	opDeadLetter
 )
 
-func (w write) isRemoval() bool { return w.op == opRemove && !w.followsLetter }
+func (w write) isRemoval() bool { return w.op == opRemove }
 
 // finish reports the write's result to the delivery that waits for it, if there is one.
 func (w write) finish(err error) {

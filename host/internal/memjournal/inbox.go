@@ -37,17 +37,19 @@ func OnCommit(ctx context.Context, work func()) {
 }
 
 // BeginInbox implements [shared.Store].
-func (j *Journal) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
+func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := j.db, j.View().Lease
 	if !lease.Valid() {
 		return nil, unavailable(CallBeginInbox, errLeaseExpired)
 	}
 	t := &inboxTx{j: j, owner: lease.Owner, mark: string(mark), expires: time.Now().Add(retention), ended: make(chan struct{})}
 	for {
+		var excluded bool
 		holder, err := query(ctx, j, CallBeginInbox, func() *inboxTx {
 			if d.open[t.mark] == nil && !time.Now().Before(d.inbox[t.mark]) {
 				d.open[t.mark] = t
 			}
+			excluded = unless != nil && time.Now().Before(d.inbox[string(unless)])
 			return d.open[t.mark]
 		})
 		switch {
@@ -56,6 +58,9 @@ func (j *Journal) BeginInbox(ctx context.Context, mark []byte, retention time.Du
 			return nil, err
 		case holder == nil:
 			return nil, nil
+		case holder == t && excluded:
+			t.Rollback()
+			return nil, shared.ErrExcluded
 		case holder == t:
 			return t, nil
 		}

@@ -32,6 +32,7 @@ type Delivery struct {
 	// These are set only under Options.Inbox, and only until the handler has returned.
 	FirstIdentity []byte // like Identity, but the same in a replay
 	Carry         []byte
+	Replayed      bool // it is a stored dead letter
 }
 
 // ID returns the ID of the message, which it computes once.

@@ -63,7 +63,7 @@ func (s *Settlement) Open() bool {
 		d.MessageID = s.item.Local.MessageID // an edited dead letter keeps its ID
 	}
 	if e.o.Inbox {
-		d.FirstIdentity, d.Carry = in.Identity, in.Carry
+		d.FirstIdentity, d.Carry, d.Replayed = in.Identity, in.Carry, s.replayed()
 		if s.replayed() && s.item.Local.Identity != nil {
 			d.FirstIdentity = s.item.Local.Identity
 		}

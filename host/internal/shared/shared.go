@@ -20,6 +20,9 @@ import (
 // message.
 var ErrUnavailable = errors.New("the database is unavailable")
 
+// ErrExcluded is the error of BeginInbox if the mark that it was to look for is there.
+var ErrExcluded = errors.New("another inbox mark excludes this one")
+
 // Journal is implemented by a host.Journal that replicas share.
 type Journal interface{ Shared() Store }
 
@@ -30,8 +33,9 @@ type Store interface {
 	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts a mark. It waits for any other transaction with
-	// the same mark, and returns nil if the mark is already committed.
-	BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (InboxTx, error)
+	// the same mark, and returns nil if the mark is already committed. Otherwise it fails with
+	// ErrExcluded if the mark unless is committed. unless may be nil.
+	BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (InboxTx, error)
 }
 
 // Membership is a host's place among the replicas of its service.

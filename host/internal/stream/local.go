@@ -52,10 +52,8 @@ type Past struct {
 // Line links local retries of one ordering key that were injected together.
 type Line struct {
 	Key string
-	// Stopped means that one of them stays in the journal, so the later ones must not run.
+	// Stopped means that one of them did not succeed, so the later ones must not run.
 	Stopped bool
-	// DeadLettered means that a dead letter replaces one of them.
-	DeadLettered bool
 }
 
 // Line returns the line of a stored retry, or nil if the item is in none.
