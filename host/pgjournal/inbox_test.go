@@ -188,7 +188,8 @@ func TestRedeliveredDeadLetterDoesNotRunUnderKeepOrderUntilItIsReplayed(t *testi
 	n.service.Wait()
 	wantLedger(t, pool, "")
 
-	replays, err := admin.RequestReplay(t.Context(), journal.DeadLetterFilter{}, dlq.ReplayOptions{})
+	_, err := n.journal.Admin().RequestReplay(t.Context(), journal.DeadLetterFilter{}, dlq.ReplayOptions{})
+	succeed(t, err)
 	waittest.Until(t, "the replay has committed", func() bool {
 		var rows int
 		return pool.QueryRow(t.Context(), "SELECT count(*) FROM ledger").Scan(&rows) == nil && rows == 1
