@@ -105,13 +105,15 @@ func (c *consumer) probe() (sharing, error) {
 		return unknownSharing, err
 	}
 	found := unknownSharing
+	timeout := time.NewTimer(probeTimeout)
+	defer timeout.Stop()
 	select {
 	case d, open := <-deliveries:
 		if open {
 			c.add(&d)
 			found = competing
 		}
-	case <-time.After(probeTimeout):
+	case <-timeout.C:
 		// Ask again, because another consumer may have emptied the queue.
 		q, err := c.inspect()
 		if err != nil {
