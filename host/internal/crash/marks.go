@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 const (
@@ -88,20 +89,9 @@ func (m *marks) crashes(ctx context.Context, key string) (int, error) {
 		if certain || waited >= maxDoubt {
 			return count, nil
 		}
-		if err := sleep(ctx, doubtPoll); err != nil {
-			return 0, err
+		if !backoff.Sleep(ctx, doubtPoll) {
+			return 0, ctx.Err()
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
