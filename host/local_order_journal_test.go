@@ -161,3 +161,20 @@ func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing
 		r.expect("true", errors.Is(<-causes, host.ErrReassigned))
 	})
 }
+
+func TestRetryRunsOnceIfItFinishesBeforeItsUnansweredWriteIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), false)
+		var replyLost atomic.Bool
+		r.wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
+			transact()
+			if c == memjournal.CallWriteLocal && !replyLost.Swap(true) {
+				return errBroken
+			}
+			return nil
+		})
+		r.start(failsAsNamed, host.LocalRetries(), host.MaxAttempts(3), host.StoreDeadLetters())
+		r.send("a1!1")
+		r.expect("[a1!1#1@0s a1!1#2@0s] 1", r.after(time.Minute), r.acked())
+	})
+}

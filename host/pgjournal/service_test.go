@@ -61,7 +61,9 @@ func (n *node) start(handler host.Handler[[]byte], rules ...host.Rule) *node {
 
 func (n *node) until(what string, done func(h host.Health) bool) {
 	n.t.Helper()
-	waittest.Until(n.t, what, func() bool { return done(n.Health()) })
+	if !waittest.Within(waittest.Timeout, func() bool { return done(n.Health()) }) {
+		n.t.Fatalf("timed out waiting until %s; health is %+v", what, n.Health())
+	}
 }
 
 func (n *node) published(name string) (payloads []string) {

@@ -165,7 +165,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 	case kind != core.VerdictAck && kind != core.VerdictReject:
 		w.op = opRelease
 	case l.Letter == nil:
-		w.op, w.frees = opRemove, e.OrderKey
+		w.op, w.entry.Key, w.frees = opRemove, e.Key, e.OrderKey
 	default:
 		w.op, w.letter = opDeadLetter, &localretry.DeadLetter{Letter: *l.Letter, Replaces: e.ID}
 		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // the transport does not identify redeliveries

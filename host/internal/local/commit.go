@@ -24,6 +24,8 @@ type write struct {
 	done          func(error) // nil unless a delivery waits for the result
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
 	fence         *Fence      // nil unless the write depends on owning its message
+	repeated      bool        // a commit of this write has failed, but may have taken effect
+	finished      bool        // the entry that this write adds has already run to its end
 }
 
 type op uint8
@@ -57,11 +59,14 @@ func (f *Feeder) enqueue(w write) {
 
 // apply stores writes in one transaction, and finishes them if that succeeds.
 func (f *Feeder) apply(ctx context.Context, writes []write) error {
+	markFinished(writes)
 	var b localretry.Batch
 	for i := range writes {
 		switch w := &writes[i]; w.op {
 		case opAdd:
-			b.Add = append(b.Add, w.entry)
+			if !w.finished {
+				b.Add = append(b.Add, w.entry)
+			}
 		case opReschedule:
 			b.Reschedule = append(b.Reschedule, w.entry)
 		case opRelease:
@@ -79,7 +84,9 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			return batch.ErrRepeat
 		}
 		for i := range writes {
-			if w := &writes[i]; w.blocks != "" && f.shared == nil {
+			w := &writes[i]
+			w.repeated = true
+			if w.blocks != "" && f.shared == nil {
 				w.queue.undercounted = true
 			}
 		}
@@ -99,4 +106,24 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		writes[i].finish(nil)
 	}
 	return nil
+}
+
+// markFinished finds the repeated writes that would add an entry again after its removal. That
+// happens if a commit's reply is lost, and the entry runs before the write is repeated. An entry
+// that became a dead letter is not finished, because a failover may have lost both.
+func markFinished(writes []write) {
+	type identity struct {
+		queue *Queue
+		key   string
+	}
+	repeats := make(map[identity]*write)
+	for i := range writes {
+		w := &writes[i]
+		id := identity{w.queue, w.entry.Key}
+		if w.op == opAdd && w.repeated && id.key != "" {
+			repeats[id] = w
+		} else if w.op == opRemove && repeats[id] != nil {
+			repeats[id].finished = true
+		}
+	}
 }
