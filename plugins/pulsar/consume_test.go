@@ -95,7 +95,7 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 }
 
 // With an odd queue size, the permits run out between the two chunks of a message.
-func TestChunkTimerLosesNothingWhileTheQueueIsFull(t *testing.T) {
+func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 	t.Parallel()
 	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		const n, size = 40, 1000
@@ -105,8 +105,15 @@ func TestChunkTimerLosesNothingWhileTheQueueIsFull(t *testing.T) {
 			messages = append(messages, &lib.ProducerMessage{Payload: fmt.Appendf(nil, "%*d", size, i)})
 		}
 		s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 2}, "t", messages...)
-		e := servicetest.Configure(t, pulsar.New(), settings.Settings{URL: settings.URL(s.b.URL()), DefaultSubscription: sub}, nil, s.Log)
-		pulsar.SetChunkTimeout(e, time.Microsecond)
+		timerFired := func() bool { return len(s.Log.Lines("chunk", "position=")) > 0 }
+		var chunks atomic.Int64
+		p := proxy.StartChanging(t, s.b.Address(), func(kind int, _ []byte) {
+			if kind == proxy.Message && chunks.Add(1) == 2 { // a full queue delays it in the same way
+				waittest.Within(waittest.Timeout, timerFired)
+			}
+		})
+		e := servicetest.Configure(t, pulsar.New(), settings.Settings{URL: settings.URL(p.URL()), DefaultSubscription: sub}, nil, s.Log)
+		pulsar.SetChunkTimeout(e, time.Second)
 		c, err := e.Connect(t.Context(), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -119,7 +126,7 @@ func TestChunkTimerLosesNothingWhileTheQueueIsFull(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		waittest.Until(t, "the timer fires", func() bool { return len(s.Log.Lines("chunk", "position=")) > 0 })
+		waittest.Until(t, "the timer fires", timerFired)
 		for got := map[string]bool{}; len(got) < n; {
 			b, err := paused.Receive(ctx, pluginapi.Room{Messages: n, Bytes: n * size})
 			if err != nil {
