@@ -60,6 +60,7 @@ func (w *worker) gather() bool {
 	d, b := w.d, &w.batch
 	d.mu.Lock() // no defer: Batch.Open may end the goroutine while unlocked
 	w.endCall()
+	w.renewContext()
 	for !d.closed() {
 		if d.gathering != b && (d.gathering != nil || !d.queue.ready() || d.blocked()) {
 			w.sleep()
@@ -78,7 +79,6 @@ func (w *worker) gather() bool {
 			w.awaitMore(wait)
 		default:
 			d.gathering = nil
-			w.renewContext()
 			for _, m := range b.members {
 				d.breaker.startProbe(m.s) // it may have gathered before the breaker opened
 				m.s.Run(w.cancel)

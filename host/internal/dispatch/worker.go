@@ -94,12 +94,7 @@ func (w *worker) run() {
 			result = w.d.c.Handle(w.ctx, &w.s.Delivery)
 			w.call = callNone
 		}
-		if w.interrupted(&result) {
-			w.endIsolation()
-			w.d.putBack(w.job, w.s, 0)
-			continue
-		}
-		w.settle(&result)
+		w.finishCall(&result)
 	}
 }
 
@@ -161,6 +156,17 @@ func (w *worker) endIsolation() {
 	}
 }
 
+// finishCall settles a handler's result. If a reassignment interrupted the handler, it puts the
+// delivery back instead.
+func (w *worker) finishCall(r *settlement.HandlerResult) {
+	if w.interrupted(r) {
+		w.endIsolation()
+		w.d.putBack(w.job, w.s, 0)
+		return
+	}
+	w.settle(r)
+}
+
 func (w *worker) settle(r *settlement.HandlerResult) {
 	w.endIsolation()
 	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
@@ -193,7 +199,7 @@ func (w *worker) recoverExit(stack string) {
 			result = c.Exited(w.ctx, &w.s.Delivery)
 		}
 		result.Stack = stack
-		w.settle(&result)
+		w.finishCall(&result)
 	}
 	w.run()
 }

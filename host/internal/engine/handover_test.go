@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -42,7 +43,8 @@ func newGroup(t *testing.T, change ...func(*setup)) *group {
 }
 
 // send delivers messages such as "a1 5s" to a partition. The letter is the key, and the handler
-// takes that long. It then snoozes if "snooze" follows. With "deaf" it ignores its context.
+// takes that long. It then snoozes if "snooze" follows. With "deaf" it ignores its context, and
+// with "exit" it calls runtime.Goexit when it is cancelled.
 func (g *group) send(partition string, texts ...string) {
 	for _, text := range texts {
 		d := message(text, "key", text[:1])
@@ -64,6 +66,9 @@ func (g *group) handle(ctx context.Context, d *settlement.Delivery) settlement.H
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), settlement.ErrReassigned) {
 			g.record(words[0] + " cancelled")
+		}
+		if slices.Contains(words, "exit") {
+			runtime.Goexit()
 		}
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
 	}
@@ -245,6 +250,22 @@ func TestKeyOrderRunsNothingWhileOwnershipIsUnconfirmed(t *testing.T) {
 
 		g.setOwnedFor(30 * time.Second)
 		g.expectAfter(time.Minute, "a2@2m20s, a3@2m21s, b1@2m1s", "a2 ack, a3 ack, b1 ack")
+	})
+}
+
+func TestHandlerThatExitsWhenItIsCancelledRunsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, confirming, func(s *setup) {
+			s.o.Exited = func(context.Context, *settlement.Delivery) settlement.HandlerResult {
+				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
+			}
+		})
+		g.setOwnedFor(0)
+		g.send("p0", "a1 40s exit", "a2 1s")
+		g.expectAfter(time.Minute-100*time.Millisecond, "a1 cancelled@27s", "")
+
+		g.setOwnedFor(30 * time.Second)
+		g.expectAfter(time.Minute, "a1@1m40s, a2@1m41s", "a1 ack, a2 ack")
 	})
 }
 
