@@ -20,6 +20,10 @@ var ErrClosed = errors.New("journal is closed")
 // the queue, even after Stop.
 var ErrRepeat = errors.New("the commit was interrupted")
 
+// ErrWithdrawn is the result of a write that was dropped because its message goes back to the
+// broker.
+var ErrWithdrawn = errors.New("the message goes back to the broker")
+
 // Options configure a Writer for writes of type W.
 type Options[W any] struct {
 	// Lock is the owner's lock, which also guards the queue. The writer notifies it when

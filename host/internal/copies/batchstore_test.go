@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/batch"
 )
 
 func TestRecordWaitsOnDiskUntilItIsDue(t *testing.T) {
@@ -112,7 +113,7 @@ func TestWithdrawnRecordIsNotStored(t *testing.T) {
 		r := record("a", time.Hour)
 		saved := p.save(r)
 		p.do(func() { r.Withdraw(); p.disk = diskWorks })
-		if err := <-saved; !errors.Is(err, ErrWithdrawn) {
+		if err := <-saved; !errors.Is(err, batch.ErrWithdrawn) {
 			t.Errorf("got %v, want ErrWithdrawn", err)
 		}
 		p.expect(t, 0, 0)

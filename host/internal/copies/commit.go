@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/batch"
 )
 
 // write is a queued change to a BatchStore's journal.
@@ -53,7 +54,7 @@ func (b *BatchStore) skip(w write) bool {
 	var err error
 	id, seen := b.claims.recent(w.Record.Key)
 	if w.Record.withdrawn.Load() {
-		id, err = "", ErrWithdrawn
+		id, err = "", batch.ErrWithdrawn
 	} else if !seen {
 		return false
 	}

@@ -3,7 +3,6 @@
 package copies
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -63,9 +62,6 @@ type Outcome struct {
 func (o Outcome) Published() bool {
 	return o.Result == core.ResultDone || o.Result == core.ResultUnknown
 }
-
-// ErrWithdrawn is the result of a write that was skipped because of Withdraw.
-var ErrWithdrawn = errors.New("the broker redelivers the message")
 
 // Withdraw lets a Store skip saving the record, because the broker has taken the message back.
 func (r *Record) Withdraw() { r.withdrawn.Store(true) }

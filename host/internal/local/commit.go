@@ -80,7 +80,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 	ctx, cancel := f.fenceCommit(ctx, writes)
 	defer cancel()
 	if err := f.store.WriteLocal(ctx, b); err != nil {
-		if errors.Is(context.Cause(ctx), ErrWithdrawn) {
+		if errors.Is(context.Cause(ctx), batch.ErrWithdrawn) {
 			return batch.ErrRepeat
 		}
 		for i := range writes {

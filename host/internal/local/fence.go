@@ -4,15 +4,11 @@ package local
 
 import (
 	"context"
-	"errors"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 )
-
-// ErrWithdrawn is the result of a write that was dropped because its message goes back to the
-// broker.
-var ErrWithdrawn = errors.New("the message goes back to the broker")
 
 // Fence lets one write be committed only while this replica owns its message. Once the broker has
 // given the key to another replica, a stored message would run after newer ones.
@@ -39,7 +35,7 @@ func (n *Fence) Withdraw() {
 	defer f.mu.Unlock()
 	n.withdrawn = true
 	if n.cancelCommit != nil {
-		n.cancelCommit(ErrWithdrawn)
+		n.cancelCommit(batch.ErrWithdrawn)
 	}
 	f.writer.Wake()
 }
@@ -83,7 +79,7 @@ func (f *Feeder) skip(w write) bool {
 		return false
 	}
 	done := w.done
-	f.mu.After(func() { done(ErrWithdrawn) })
+	f.mu.After(func() { done(batch.ErrWithdrawn) })
 	return true
 }
 
@@ -107,7 +103,7 @@ func (f *Feeder) fenceCommit(ctx context.Context, writes []write) (context.Conte
 			n.cancelCommit = cancel
 			deadline = clock.Earliest(deadline, n.queue.ownedUntil)
 			if n.withdrawn || !n.queue.owned() { // since the writer took it
-				cancel(ErrWithdrawn)
+				cancel(batch.ErrWithdrawn)
 			}
 		}
 	}

@@ -132,7 +132,7 @@ func (q *Queue) LeaseEnd() func() time.Time {
 
 // leased reports whether claims and lookups that were made under an earlier lease are still
 // valid.
-func (f *Feeder) leased(earlier shared.Lease) bool { return f.lease().Covers(earlier) }
+func (f *Feeder) leased(earlier shared.Lease) bool { return time.Now().Before(f.leasedUntil(earlier)) }
 
 // leasedUntil returns when the claims that were made under an earlier lease end, or zero if they
 // were taken over.

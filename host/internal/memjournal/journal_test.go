@@ -83,7 +83,7 @@ func TestTakeoverMovesClaimsAndFencesTheOldOwner(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		a.cut.Store(false)
 		time.Sleep(2 * time.Second)
-		if got := a.claim(); len(got) != 0 || a.View().Lease.Covers(lease) {
+		if got := a.claim(); len(got) != 0 || a.View().Lease.Owner == lease.Owner {
 			t.Fatalf("after the takeover: got claims %v and lease %v, want no claims and a new lease", got, a.View().Lease)
 		}
 		a.check(a.WriteLocal(t.Context(), localretry.Batch{Remove: []string{lost[0].ID}}))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
@@ -141,7 +142,7 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 		e.Lock.Unlock()
 		switch {
 		case !s.claim(token):
-		case errors.Is(err, local.ErrWithdrawn):
+		case errors.Is(err, batch.ErrWithdrawn):
 			s.resume(core.ResultStaleReturns)
 		default:
 			s.onWritten(err)

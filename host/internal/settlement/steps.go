@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -203,7 +203,7 @@ func (s *Settlement) writeJournal() {
 	done := func(err error) {
 		switch {
 		case !s.claim(token):
-		case errors.Is(err, copies.ErrWithdrawn):
+		case errors.Is(err, batch.ErrWithdrawn):
 			s.resume(core.ResultStaleReturns)
 		case err != nil && action == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
 			s.resume(core.ResultCut) // the plan's last resort may be an ack, which shutdown must not cause

@@ -91,11 +91,6 @@ type Lease struct {
 // Valid reports whether the lease has not run out.
 func (l Lease) Valid() bool { return time.Now().Before(l.Until) }
 
-// Covers reports whether work that was claimed or looked up under an earlier lease may start now.
-func (l Lease) Covers(earlier Lease) bool {
-	return l.Owner == earlier.Owner && l.Valid()
-}
-
 // Replica is a live host of the service.
 type Replica struct {
 	ID            int64
