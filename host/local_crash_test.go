@@ -246,17 +246,30 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 }
 
 func TestRedeliveriesUseNoAttemptsOfAStoredLocalRetry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newLocalRig(t, hosttest.Group(), true)
-		r.start(func(ctx context.Context, m *rawMessage) error {
-			time.Sleep(time.Second)
-			return failsAsNamed(ctx, m)
-		}, host.LocalRetries(), host.MaxAttempts(2), host.StoreDeadLetters())
-		r.send("a!1")
-		for range 3 {
-			r.broker.TakeBack("orders")
-			r.after(time.Second)
-		}
-		r.expect("[a!1#2@4s] []", r.after(time.Minute), r.deadLetters())
-	})
+	for name, tt := range map[string]struct {
+		ackTimeout time.Duration
+		want       string
+	}{
+		"no ack timeout":     {0, "[a!1#2@4s] []"},
+		"ack timeout met":    {time.Hour, "[a!1#2@4s] []"},
+		"ack timeout missed": {time.Second, "[] [a!1]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				source := hosttest.Group()
+				source.MaxHold = tt.ackTimeout
+				r := newLocalRig(t, source, true)
+				r.start(func(ctx context.Context, m *rawMessage) error {
+					time.Sleep(time.Second)
+					return failsAsNamed(ctx, m)
+				}, host.LocalRetries(), host.MaxAttempts(2), host.StoreDeadLetters())
+				r.send("a!1")
+				for range 3 {
+					r.broker.TakeBack("orders")
+					r.after(time.Second)
+				}
+				r.expect(tt.want, r.after(time.Minute), r.deadLetters())
+			})
+		})
+	}
 }

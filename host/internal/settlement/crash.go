@@ -141,6 +141,12 @@ func (s *Settlement) correctCount() {
 	}
 }
 
+// usesBrokersCount reports whether the attempt that has just ended counts if the broker redelivers
+// its message. With local retries, a redelivery after a lost connection or plugin costs nothing.
+func (s *Settlement) usesBrokersCount() bool {
+	return !s.e.o.Policy.Local || time.Since(s.Delivery.Received) >= UsableHold(&s.decision.Source)
+}
+
 func (s *Settlement) identity() []byte {
 	if len(s.Delivery.Identity) > 0 {
 		return s.Delivery.Identity

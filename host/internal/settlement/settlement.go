@@ -110,7 +110,7 @@ func (s *Settlement) Open() bool {
 // whether s is unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
-	if s.lastAttempt {
+	if s.lastAttempt && s.usesBrokersCount() {
 		s.e.history.lastAttempts.update(s.identity(), increment)
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
