@@ -111,6 +111,9 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 // markFinished finds the repeated writes that would add an entry again after its removal. That
 // happens if a commit's reply is lost, and the entry runs before the write is repeated. An entry
 // that became a dead letter is not finished, because a failover may have lost both.
+//
+// Entries with an ordering key are left to the journal. Dropping one here would let the repeat of
+// an earlier one become its key's last.
 func markFinished(writes []write) {
 	type identity struct {
 		queue *Queue
@@ -120,7 +123,7 @@ func markFinished(writes []write) {
 	for i := range writes {
 		w := &writes[i]
 		id := identity{w.queue, w.entry.Key}
-		if w.op == opAdd && w.repeated && id.key != "" {
+		if w.op == opAdd && w.repeated && id.key != "" && w.entry.OrderKey == "" {
 			repeats[id] = w
 		} else if w.op == opRemove && repeats[id] != nil {
 			repeats[id].finished = true

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// Another replica has run the first entry. If only that were stored again, it would run last.
+func TestRepeatedWriteKeepsAFinishedEntryBehindAnEarlierOneOfItsKey(t *testing.T) {
+	writes := []write{
+		{op: opAdd, repeated: true, entry: localretry.Entry{Key: "first", OrderKey: "a"}},
+		{op: opAdd, repeated: true, entry: localretry.Entry{Key: "second", OrderKey: "a"}},
+		{op: opRemove, entry: localretry.Entry{Key: "second"}},
+	}
+	markFinished(writes)
+	if writes[1].finished && !writes[0].finished {
+		t.Error("the second entry is dropped, but the first is stored again")
+	}
+}
