@@ -142,6 +142,8 @@ const (
 	LogCrash              // L-CRASH: the previous run crashed, or a message was identified as the cause of crashes
 	LogAdmin              // L-ADMIN: a request to the admin API changed or exported something
 	LogReassigned         // L-REASSIGN: handlers were cancelled, or messages wait, because another replica may get their messages
+	LogStall              // L-STALL: work has waited for a minute without progress, or moves again
+	LogSlow               // L-SLOW: a handler has run for a minute
 )
 
 // Step is one step of a plan.

@@ -23,6 +23,8 @@ type Health struct {
 	// shutdown, if any. While the host is serving, Reason reports a failing journal, or
 	// waiting retries that have filled the memory limit or a window.
 	Reason string `json:"reason,omitempty"`
+	// Stalls lists this replica's stalls, oldest first, up to 100. A stall does not change Ready.
+	Stalls []Stall `json:"stalls,omitempty"`
 	// Waiting is the number of delayed retries and delayed publishes that the host holds.
 	Waiting int `json:"waiting"`
 	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
@@ -48,6 +50,23 @@ type Health struct {
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`
+}
+
+// Stall is work that has waited for a minute without any progress. A pause, an open circuit
+// breaker, a rate limit, a backoff or a long handler is not a stall. The host looks for stalls
+// every 5 s while it is serving.
+type Stall struct {
+	// WaitsFor is "broker", "destination", "journal" or "pool", the journal's connection pool.
+	WaitsFor string `json:"waits_for"`
+	// Endpoint, Subscription and Destination say where the work waits. Each is empty if the
+	// stall is not limited to one.
+	Endpoint     string `json:"endpoint,omitempty"`
+	Subscription string `json:"subscription,omitempty"`
+	Destination  string `json:"destination,omitempty"`
+	// Reason describes the waiting work, and includes the latest error if there is one.
+	Reason string `json:"reason"`
+	// Since is when the work last made progress, or began to wait.
+	Since time.Time `json:"since"`
 }
 
 // Replica is a running host of a service whose journal is shared.
@@ -95,6 +114,17 @@ type EndpointHealth struct {
 	Subscriptions []SubscriptionHealth `json:"subscriptions"` // in order of declaration
 	// Panic is the first line of the plugin's latest panic, until the endpoint is up again.
 	Panic string `json:"panic,omitempty"`
+	// Failing lists the destinations that do not accept messages although the endpoint is
+	// connected. It does not change [Health.Ready].
+	Failing []FailingDestination `json:"failing,omitempty"`
+}
+
+// FailingDestination is a topic, queue or subject that is missing, full or not answering.
+type FailingDestination struct {
+	Name    string    `json:"name"`
+	Reason  string    `json:"reason"` // the latest error
+	Since   time.Time `json:"since"`
+	Waiting int       `json:"waiting"` // publishes that wait for it in memory
 }
 
 // EndpointState is the status of an endpoint.
@@ -157,6 +187,9 @@ type SubscriptionHealth struct {
 	// Backlog counts the messages that the subscription's consumer group has not finished, as
 	// the broker reported it in the last few seconds. It is nil if that is unknown.
 	Backlog *int `json:"backlog,omitempty"`
+	// OldestHandler is when the oldest running handler started, up to 5 s late. It is zero if
+	// none is running, and may be zero if all started in the last 5 s.
+	OldestHandler time.Time `json:"oldest_handler,omitzero"`
 }
 
 // SubscriptionState is the status of a subscription.
