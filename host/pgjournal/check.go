@@ -22,15 +22,16 @@ const (
 )
 
 // Check returns the live replicas of the service, oldest first, and warnings about conditions in
-// the database that slow the journal down or let a failover lose messages. Each warning ends with
-// its fix.
+// the database that slow the journal down or let a failover lose messages, and about a missing
+// migration. Each warning ends with its fix.
 func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings []string, err error) {
 	var live []shared.Replica
-	var pid int
+	var pid, version int
 	var replication replication
 	if err := j.db.transact(ctx, 0, func(b *pgx.Batch) {
 		j.db.readReplicas(b, &live)
 		replication.read(b)
+		b.Queue("SELECT max(version) FROM longshore.migrations").QueryRow(scanInto(&version))
 		queueEach(b, `SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND coalesce(backend_xmin, backend_xid) IS NOT NULL
 			AND (xact_start < now() - $1::interval OR greatest(age(backend_xmin), age(backend_xid)) > $2) AND pid <> pg_backend_pid()
 			ORDER BY age(backend_xid) DESC NULLS LAST, xact_start LIMIT 1`, []any{oldTransaction, oldTransactionAge}, []any{&pid}, func() {
@@ -42,6 +43,10 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 	}
 	if warning := replication.warning(); warning != "" {
 		warnings = append(warnings, warning)
+	}
+	if version < len(migrations) {
+		warnings = append(warnings, fmt.Sprintf(`the schema has version %d, which works, but the latest is %d: `+
+			`run "longshore journal migrate", or start the service with migrations on, as the owner of the tables`, version, len(migrations)))
 	}
 	self := j.replica.view.Load().Lease.Owner
 	for _, r := range live {

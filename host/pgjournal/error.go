@@ -20,6 +20,7 @@ var fixBySQLState = map[string]string{
 	"3D000": "create the database, or correct its name",
 	"42501": `grant the privileges in docs/postgres.md, and run "longshore journal migrate" as a role that may create tables`,
 	"25006": "connect to the primary server",
+	"55000": `if a table lacks a replica identity, run "longshore journal migrate"`,
 	"53100": "free some disk space on the server",
 	"53300": "raise max_connections, or use PgBouncer",
 	"26000": namedStatementsFix,
@@ -71,4 +72,10 @@ func isUnavailable(err error) bool {
 func isReadOnly(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && e.Code == "25006"
+}
+
+// isDenied reports whether err is a refusal for lack of a privilege.
+func isDenied(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "42501"
 }

@@ -32,7 +32,7 @@ type Option func(*options)
 
 type options struct{ noMigration bool }
 
-// WithoutMigration makes [Open] fail if the schema is missing or out of date, instead of
+// WithoutMigration makes [Open] fail if the schema is missing or too old to use, instead of
 // updating it. Use it when the service's role may not create tables, and run [Migrate] or
 // "longshore journal migrate" before each deploy.
 func WithoutMigration() Option { return func(o *options) { o.noMigration = true } }

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or out of date.
+// ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or too old.
 var ErrNeedsMigration = errors.New("the schema needs a migration")
 
 // minServerVersion is PostgreSQL 14, in the form of server_version_num.
@@ -26,6 +26,8 @@ var (
 	messagesSchema string
 	//go:embed schema/2_edits.sql
 	editsSchema string
+	//go:embed schema/3_primary_key.sql
+	primaryKeySchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -38,7 +40,11 @@ type migration struct {
 }
 
 // migrations[n] upgrades version n to n+1.
-var migrations = []migration{{replicasSchema + messagesSchema, 1}, {editsSchema, 1}}
+var migrations = []migration{{replicasSchema + messagesSchema, 1}, {editsSchema, 1}, {primaryKeySchema, 1}}
+
+// minSchema is the oldest schema that this program works with. The later steps add nothing that
+// its statements use.
+const minSchema = 2
 
 // Migrate creates or updates the schema "longshore", which all services in the database share,
 // and returns its versions before and after. It is safe to run at any time, also from several
@@ -65,8 +71,11 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 	case err != nil || version >= len(migrations):
 	case migrate:
 		_, err = d.migrate(ctx)
-	default:
-		err = fmt.Errorf(`%w: it has version %d, and this program needs %d: run "longshore journal migrate"`, ErrNeedsMigration, version, len(migrations))
+		if version >= minSchema && isDenied(err) { // another role owns the tables; Check reports the missing steps
+			err = nil
+		}
+	case version < minSchema:
+		err = fmt.Errorf(`%w: it has version %d, and this program needs %d: run "longshore journal migrate"`, ErrNeedsMigration, version, minSchema)
 	}
 	if err != nil {
 		return err

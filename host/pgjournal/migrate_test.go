@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -19,8 +20,11 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func wantRefusal(t *testing.T, pool *pgxpool.Pool, want string, opts ...Option) {
@@ -65,6 +69,100 @@ func TestNewerSchemaIsUsedWhileItIsCompatible(t *testing.T) {
 	n.awaitPublished("events", "x")
 	execute(t, pool, fmt.Sprintf("INSERT INTO longshore.migrations VALUES (%d, %d)", current+2, current+1))
 	wantRefusal(t, pool, "upgrade longshore")
+}
+
+// installSchema creates the schema as it was at an earlier version.
+func installSchema(t *testing.T, pool *pgxpool.Pool, version int) {
+	t.Helper()
+	for i, m := range migrations[:version] {
+		execute(t, pool, m.script)
+		execute(t, pool, fmt.Sprintf("INSERT INTO longshore.migrations VALUES (%d, %d)", i+1, m.oldestCompatible))
+	}
+}
+
+// PostgreSQL refuses to change the rows of a published table that has none.
+func TestEveryTableHasAPrimaryKey(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	open(t, pool, "shop")
+	var without []string
+	succeed(t, pool.QueryRow(t.Context(), `SELECT ARRAY(SELECT relname::text FROM pg_class c WHERE relnamespace = 'longshore'::regnamespace
+		AND relkind IN ('r', 'p') AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary))`).Scan(&without))
+	if len(without) > 0 {
+		t.Errorf("the tables %q have no primary key", without)
+	}
+}
+
+func TestMigrationKeepsHeldKeysAndLetsAPublishedJournalDeleteLetters(t *testing.T) {
+	t.Parallel()
+	ctx, pool := t.Context(), newPool(t)
+	installSchema(t, pool, 2)
+	execute(t, pool, "CREATE PUBLICATION p FOR ALL TABLES")
+	j := open(t, pool, "shop", WithoutMigration())
+	admin := j.Admin()
+	holding := func(letter, key string) localretry.DeadLetter {
+		return localretry.DeadLetter{HoldKey: key, Letter: dlq.Letter{Key: letter, Endpoint: "bus", Subscription: "orders", Time: time.Now()}}
+	}
+	// One letter holds two keys, two letters hold one key, and one write is repeated.
+	batch := localretry.Batch{DeadLetters: []localretry.DeadLetter{holding("1", "a"), holding("1", "b"), holding("2", "b"), holding("2", "b")}}
+	succeed(t, j.WriteLocal(ctx, batch))
+	if _, err := admin.DeleteDeadLetters(ctx, journal.DeadLetterFilter{}); err == nil || !strings.Contains(err.Error(), "longshore journal migrate") {
+		t.Errorf("got %v before the migration, want an error that asks for it", err)
+	}
+	if _, warnings, err := j.Check(ctx); err != nil || !strings.Contains(strings.Join(warnings, " "), "longshore journal migrate") {
+		t.Errorf("got the warnings %q, %v, want one that asks for the migration", warnings, err)
+	}
+
+	_, _, err := Migrate(ctx, pool)
+	succeed(t, err, j.WriteLocal(ctx, batch))
+	held := make(map[string]int)
+	count := func(key string, n int) { held[key] = n }
+	succeed(t, j.HeldKeys(ctx, "bus", "orders", count))
+	if want := map[string]int{"a": 1, "b": 2}; !maps.Equal(held, want) {
+		t.Errorf("got the held keys %v, want %v", held, want)
+	}
+	clear(held)
+	deleted, err := admin.DeleteDeadLetters(ctx, journal.DeadLetterFilter{})
+	succeed(t, err, j.HeldKeys(ctx, "bus", "orders", count))
+	if deleted != 2 || len(held) > 0 {
+		t.Errorf("deleted %d letters and left the keys %v, want 2 and none", deleted, held)
+	}
+}
+
+func TestMigrationThatWaitsForAReaderDoesNotBlockReplicas(t *testing.T) {
+	t.Parallel()
+	ctx, pool := t.Context(), poolOfSize(t, 4)
+	installSchema(t, pool, 2)
+	j := open(t, pool, "shop", WithoutMigration())
+	backup, err := pool.Begin(ctx)
+	succeed(t, err)
+	defer backup.Rollback(ctx)
+	_, err = backup.Exec(ctx, "SELECT FROM longshore.holds")
+	succeed(t, err)
+	migrated := make(chan error, 1)
+	go func() {
+		_, _, err := Migrate(ctx, pool)
+		migrated <- err
+	}()
+	waittest.Until(t, "the migration waits", func() (waits bool) {
+		pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'longshore.holds'::regclass AND NOT granted)").Scan(&waits)
+		return waits
+	})
+	write, cancel := context.WithTimeout(ctx, waittest.Timeout)
+	defer cancel()
+	succeed(t, j.WriteLocal(write, localretry.Batch{DeadLetters: []localretry.DeadLetter{{HoldKey: "a", Letter: dlq.Letter{Time: time.Now()}}}}))
+	succeed(t, backup.Rollback(ctx), waittest.Receive(t, migrated))
+}
+
+func TestRoleThatCannotMigrateStartsOnASchemaThatStillWorks(t *testing.T) {
+	t.Parallel()
+	url := server.Database(t)
+	owner := postgres.Pool(t, url)
+	installSchema(t, owner, minSchema)
+	execute(t, owner, `DROP ROLE IF EXISTS writer; CREATE ROLE writer LOGIN PASSWORD 'x'; GRANT USAGE ON SCHEMA longshore TO writer;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore TO writer`)
+	t.Cleanup(func() { owner.Exec(context.Background(), "DROP OWNED BY writer") })
+	open(t, postgres.Pool(t, strings.Replace(url, "postgres@", "writer:x@", 1)), "shop")
 }
 
 func TestCopyWithAHistoryStaysReadableForSchema1(t *testing.T) {

@@ -1,0 +1,22 @@
+-- SPDX-License-Identifier: Apache-2.0
+
+-- Running replicas would queue behind a wait for this lock, so wait only briefly at a time.
+DO $$ DECLARE
+	previous text := current_setting('lock_timeout');
+BEGIN
+	PERFORM set_config('lock_timeout', '100ms', true);
+	LOOP
+		BEGIN
+			LOCK longshore.holds;
+			EXIT;
+		EXCEPTION WHEN lock_not_available THEN
+			PERFORM pg_sleep(0.4);
+		END;
+	END LOOP;
+	PERFORM set_config('lock_timeout', previous, true);
+END $$;
+
+-- PostgreSQL refuses to update or delete rows of a published table that has no primary key. The
+-- index that this one replaces has kept the same pair of columns unique.
+ALTER TABLE longshore.holds ADD PRIMARY KEY (letter, line);
+DROP INDEX longshore.holds_letter;
