@@ -58,6 +58,7 @@ type servedSubscription struct {
 	causeHeaders    bool
 
 	forwardOptions []byte
+	disconnects    disconnectCounts
 
 	consumer            *engine.Consumer
 	stream              *endpoint.Subscription // keeps consumer attached to the plugin

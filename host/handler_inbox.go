@@ -17,8 +17,7 @@ import (
 const (
 	// inboxTimeout limits the wait for an inbox transaction, which may be blocked by an
 	// outage, a full pool or a duplicate that is being handled. After the timeout the
-	// message is snoozed. The default of 100 snoozes then covers an outage of about 50
-	// minutes.
+	// message is snoozed, which frees its worker.
 	inboxTimeout = 30 * time.Second
 	inboxPause   = 250 * time.Millisecond
 )
@@ -45,12 +44,17 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 	} else if err == nil {
 		result.Outcome.Kind = core.OutcomeAck
 	}
+	err = om.blameDisconnects(ctx, e.delivery, mark, err)
 	if errors.Is(err, shared.ErrUnavailable) {
-		err = Snooze(restartSnooze, err)
-	}
-	if err != nil {
+		*result = om.waitForDatabase(ctx, e.delivery, err)
+	} else if err != nil {
 		*result = om.classify(ctx, e.delivery, err)
 	}
+}
+
+// waitForDatabase returns a snooze that never costs an attempt.
+func (om *outcomeMapper) waitForDatabase(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
+	return om.classify(ctx, d, Snooze(restartSnooze, err))
 }
 
 // beginInbox starts the inbox transaction for a message. It returns nil, nil if the
@@ -116,7 +120,7 @@ func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delive
 		err = tx.Commit(ctx, nil)
 	}
 	if errors.Is(err, shared.ErrUnavailable) || err != nil && ctx.Err() != nil {
-		*result = om.classify(ctx, d, Snooze(restartSnooze, err))
+		*result = om.waitForDatabase(ctx, d, err)
 	}
 }
 
@@ -137,12 +141,7 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 		e.guard.inbox = tx
 	}
 	if err := handler(tx.Context(ctx)); err != nil {
-		// If the connection was lost, report an outage. A handler timeout also closes
-		// the connection, but it counts as a handler failure.
-		if explicit, _ := outcomeIn(err); tx.Rollback() && explicit == nil && !errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("%w: %w", shared.ErrUnavailable, err)
-		}
-		return err
+		return abortInbox(tx, err)
 	}
 	om.fillAck(e, result)
 	if result.Outcome.Kind != core.OutcomeAck {
@@ -171,6 +170,20 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 		defer om.served.endpoint.run.durable.ExpectOutbox()
 	}
 	return tx.Commit(ctx, messages)
+}
+
+// abortInbox rolls back after the handler has returned err. If the transaction had already ended,
+// it adds the reason, which is the likely cause of err.
+func abortInbox(tx shared.InboxTx, err error) error {
+	ended := tx.Abort()
+	if explicit, _ := outcomeIn(err); ended == nil || explicit != nil {
+		return err
+	}
+	// The driver closes the connection when the context of a query ends.
+	if errors.Is(ended, shared.ErrDisconnected) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
+		return err
+	}
+	return fmt.Errorf("%w; the handler returned: %w", ended, err)
 }
 
 // savepoint returns a function that undoes the database work of a failed handler call, because

@@ -28,8 +28,9 @@ type InboxOption func(*inboxRules) *problem
 //
 // A message is identified by its [core.IDHeader], or else by the transport's own ID. A
 // message with neither fails without reaching the handler; see [InboxID]. While the
-// database is unavailable, messages are snoozed. They use up no attempts until they
-// reach the [SnoozeLimit], by default after about 50 minutes.
+// database is unavailable or all connections are in use, messages wait and use up no
+// attempts. A handler fails if it exceeds one of the database's transaction timeouts, or
+// if it loses its connection three times in a row while the database is working.
 //
 // Inbox needs a PostgreSQL journal, and cannot be used with [HandleBatch].
 func Inbox(opts ...InboxOption) Rule {
@@ -64,13 +65,42 @@ func InboxRetention(d time.Duration) InboxOption {
 	}
 }
 
-// inboxFindings reports an Inbox rule without a PostgreSQL journal.
+// inboxFindings reports an Inbox rule without a PostgreSQL journal, or with too few connections.
 func (s *servedSubscription) inboxFindings() []Finding {
-	if s.rules().inbox == nil || s.journal().IsShared() {
+	if s.rules().inbox == nil {
 		return nil
 	}
 	f := s.newFinding()
 	f.Option, f.Places = "Inbox", locationStrings(s.locationOf("Inbox"))
-	f.Message, f.Fix = "needs a PostgreSQL journal", "pass the result of pgjournal.Open to WithJournal"
+	if !s.journal().IsShared() {
+		f.Message, f.Fix = "needs a PostgreSQL journal", "pass the result of pgjournal.Open to WithJournal"
+		return []Finding{f}
+	}
+	size := s.journal().InboxLimit()
+	workers, busiest := s.endpoint.run.host.inboxWorkers()
+	if size == 0 || workers <= size || s.config != busiest { // the subscriptions share the pool, so one warning is enough
+		return nil
+	}
+	f.Warning = true
+	f.Message = fmt.Sprintf("the service has %d inbox workers, but the pool's size lets only %d run at once", workers, size)
+	f.Fix = fmt.Sprintf("set pool_max_conns=%d in the database's URL, or lower Workers", workers)
 	return []Finding{f}
+}
+
+// inboxWorkers returns the number of workers that use the inbox, and the subscription with the most.
+func (h *Host) inboxWorkers() (total int, busiest *Subscription) {
+	most := 0
+	for _, e := range h.endpoints {
+		for _, s := range e.subs {
+			if s.handler == nil || s.handler.rules.inbox == nil {
+				continue
+			}
+			workers := max(s.handler.rules.workers, 1)
+			total += workers
+			if workers > most {
+				most, busiest = workers, s
+			}
+		}
+	}
+	return total, busiest
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
@@ -28,6 +29,8 @@ func InboxTx(ctx context.Context) pgx.Tx {
 	return tx
 }
 
+var errLeaseExpired = errors.New("this replica's lease has expired")
+
 var errHostOwnsTx = errors.New("the host ends the inbox transaction; return nil to commit it, or an error to roll it back")
 
 // handlerTx is the transaction that a handler gets. It refuses Commit and Rollback, so
@@ -37,22 +40,39 @@ type handlerTx struct{ pgx.Tx }
 func (handlerTx) Commit(context.Context) error   { return errHostOwnsTx }
 func (handlerTx) Rollback(context.Context) error { return errHostOwnsTx }
 
+// InboxLimit implements shared.Store.
+func (s sharedStore) InboxLimit() int {
+	if s.j == nil { // a host that only checks its configuration has no open journal
+		return 0
+	}
+	return int(s.j.db.inbox.Stat().MaxConns())
+}
+
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+	tx, err := s.beginInbox(ctx, mark, unless, retention)
+	if err == nil || errors.Is(err, shared.ErrExcluded) {
+		return tx, err
+	}
+	// The handler has not run yet, so even a refusal such as a lock timeout is not its fault.
+	return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
+}
+
+func (s sharedStore) beginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
-		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
+		return nil, errLeaseExpired
 	}
-	conn, err := d.inbox.Acquire(ctx)
+	conn, err := s.acquireForInbox(ctx)
 	if err != nil {
-		return nil, d.inboxError("begin", err)
+		return nil, err
 	}
 	tx, err := conn.Begin(ctx)
 	if err != nil {
 		conn.Release()
-		return nil, d.inboxError("begin", err)
+		return nil, err
 	}
-	t := inboxTx{d, conn, tx}
+	t := inboxTx{d, s.j.replica, conn, conn.Conn().PgConn(), tx}
 	query, args := insertMark+" RETURNING false", []any{lockReplica, int32(lease.Owner), d.inboxMark(mark), d.service, retention.Microseconds()}
 	if unless != nil {
 		query, args = insertMark+" RETURNING EXISTS (SELECT FROM longshore.inbox other WHERE other.mark = $6)", append(args, d.inboxMark(unless))
@@ -69,7 +89,21 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark, unless []byte, retent
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = tx.Commit(ctx) // a duplicate
 	}
-	return nil, d.inboxError("begin", d.inbox.check(conn.Conn(), err))
+	return nil, d.inbox.check(conn.Conn(), err)
+}
+
+// acquireForInbox returns a connection. If the wait for one ends while the database is working and
+// other transactions have them all, the error matches shared.ErrPoolFull.
+func (s sharedStore) acquireForInbox(ctx context.Context) (*pgxpool.Conn, error) {
+	pool := s.j.db.inbox
+	conn, err := pool.Acquire(ctx)
+	if err == nil || ctx.Err() == nil || !s.j.replica.healthy() {
+		return conn, err
+	}
+	if stat := pool.Stat(); stat.AcquiredConns() == stat.MaxConns() {
+		return nil, fmt.Errorf("%w (%d): raise pool_max_conns, or lower Workers", shared.ErrPoolFull, stat.MaxConns())
+	}
+	return nil, err
 }
 
 // insertMark inserts an inbox mark, or locks the existing one. The lock is written to the WAL, so
@@ -93,9 +127,11 @@ func (d *database) inboxMark(mark []byte) []byte { return digest(d.service, stri
 
 // inboxTx holds its connection until Commit has run the COMMIT statement, or until Rollback.
 type inboxTx struct {
-	db   *database
-	conn *pgxpool.Conn
-	tx   pgx.Tx
+	db      *database
+	replica *replica
+	conn    *pgxpool.Conn
+	raw     *pgconn.PgConn // of conn
+	tx      pgx.Tx
 }
 
 func (t inboxTx) Context(ctx context.Context) context.Context {
@@ -104,7 +140,7 @@ func (t inboxTx) Context(ctx context.Context) context.Context {
 
 func (t inboxTx) Savepoint(ctx context.Context) (undo func(), err error) {
 	if _, err := t.tx.Exec(ctx, "SAVEPOINT longshore_call"); err != nil {
-		return nil, t.db.inboxError("continue", err)
+		return nil, t.explain("continue", err)
 	}
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
@@ -120,26 +156,27 @@ func (t inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
 	}
 	if b.Len() > 0 {
 		if err := t.tx.SendBatch(ctx, &b).Close(); err != nil {
-			return t.db.inboxError("commit", err)
+			return t.explain("commit", err)
 		}
 	}
 	defer t.conn.Release()
-	return t.db.inboxError("commit", t.db.inbox.check(t.conn.Conn(), t.tx.Commit(ctx)))
+	return t.explain("commit", t.db.inbox.check(t.conn.Conn(), t.tx.Commit(ctx)))
 }
 
-func (t inboxTx) Rollback() (lost bool) {
+func (t inboxTx) Abort() error {
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
 	defer t.conn.Release()
-	return isUnavailable(t.tx.Rollback(ctx))
+	err := t.tx.Rollback(ctx)
+	if err == nil || !isUnavailable(err) && exceededTimeout(t.raw) == nil {
+		return nil
+	}
+	return t.explain("roll back", err)
 }
 
-func (d *database) inboxError(step string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case isUnavailable(err):
-		return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, d.wrapError(err))
-	}
-	return fmt.Errorf("%s inbox transaction: %w", step, d.wrapError(err))
+func (t inboxTx) Rollback() {
+	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+	defer cancel()
+	defer t.conn.Release()
+	_ = t.tx.Rollback(ctx) // a failure closes the connection, which also rolls back
 }

@@ -34,6 +34,7 @@ func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinde
 		finder.configure(&conn.Config)
 		p.sockets.track(&conn.Config)
 		noticeCancelledWaits(&conn.Config)
+		noticeTimeouts(&conn.Config)
 		return nil
 	}
 	p.Pool, err = pgxpool.NewWithConfig(ctx, c)

@@ -58,6 +58,12 @@ func newReplica(db *database) *replica {
 	return r
 }
 
+// healthy reports whether the latest heartbeat has succeeded, and is recent enough for a lease.
+func (r *replica) healthy() bool {
+	view := r.view.Load()
+	return view.Err == nil && view.Lease.Valid()
+}
+
 // ownerID returns the replica ID that is recorded on claims. Normally Join has
 // registered the replica. Otherwise, as when a wrapper type hides Journal.Shared, the
 // first call registers it.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -37,12 +39,13 @@ type node struct {
 	bus     *host.Endpoint
 	orders  *host.Subscription
 	service *hosttest.Service
+	log     servicetest.Log
 }
 
 func newNode(t *testing.T, pool *pgxpool.Pool, opts ...host.Option) *node {
 	t.Helper()
 	n := &node{t: t, journal: open(t, pool, "shop"), broker: hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))}
-	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(slog.New(slog.NewTextHandler(t.Output(), nil))))...)
+	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &n.log), nil))))...)
 	n.bus = n.Endpoint("bus", host.Plugin{Name: "mqtt"}, nil)
 	n.broker.Source("orders", hosttest.Session())
 	return n

@@ -69,3 +69,6 @@ func (j *Journal) SetPaused(ctx context.Context, at core.Destination, paused boo
 func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	return j.shared.BeginInbox(ctx, mark, unless, retention)
 }
+
+// InboxLimit calls shared.Store.InboxLimit. The journal must be shared.
+func (j *Journal) InboxLimit() int { return j.shared.InboxLimit() }

@@ -72,6 +72,9 @@ func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention
 	}
 }
 
+// InboxLimit implements [shared.Store]. There is no limit.
+func (*Journal) InboxLimit() int { return 0 }
+
 func (t *inboxTx) Context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, inboxKey{}, t)
 }
@@ -110,13 +113,18 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 	return err
 }
 
-// Rollback bypasses the link, because a database also rolls back when it loses the connection.
-func (t *inboxTx) Rollback() (lost bool) {
+// Abort bypasses the link, because a database also rolls back when it loses the connection.
+func (t *inboxTx) Abort() error {
 	t.j.db.mu.Lock()
 	defer t.j.db.mu.Unlock()
 	t.end()
-	return t.terminated
+	if t.terminated {
+		return unavailable(CallCommitInbox, errTerminated)
+	}
+	return nil
 }
+
+func (t *inboxTx) Rollback() { _ = t.Abort() } // the caller has no use for the reason
 
 // end unlocks the mark, and reports whether the transaction was still open.
 func (t *inboxTx) end() bool {

@@ -20,6 +20,10 @@ import (
 // message.
 var ErrUnavailable = errors.New("the database is unavailable")
 
+// ErrDisconnected accompanies ErrUnavailable if an inbox transaction has lost its connection
+// although the database still answers. The handler may have caused that.
+var ErrDisconnected = errors.New("the inbox transaction lost its connection")
+
 // ErrExcluded is the error of BeginInbox if the mark that it was to look for is there.
 var ErrExcluded = errors.New("another inbox mark excludes this one")
 
@@ -34,8 +38,11 @@ type Store interface {
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts a mark. It waits for any other transaction with
 	// the same mark, and returns nil if the mark is already committed. Otherwise it fails with
-	// ErrExcluded if the mark unless is committed. unless may be nil.
+	// ErrExcluded if the mark unless is committed. unless may be nil. All other errors match
+	// ErrUnavailable.
 	BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (InboxTx, error)
+	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
+	InboxLimit() int
 }
 
 // Membership is a host's place among the replicas of its service.
@@ -133,8 +140,11 @@ type InboxTx interface {
 	Savepoint(ctx context.Context) (undo func(), err error)
 	// Commit adds messages to the outbox and commits.
 	Commit(ctx context.Context, messages []Outgoing) error
-	// Rollback reports whether the connection was lost. It does nothing after Commit.
-	Rollback() (lost bool)
+	// Abort rolls back after a handler has failed. If the transaction had already ended, it
+	// returns the reason.
+	Abort() error
+	// Rollback does nothing after Commit or Abort.
+	Rollback()
 }
 
 // NewKeys returns a source of unique keys for entries that have none. A commit whose reply is
