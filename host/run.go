@@ -132,7 +132,7 @@ func (r *run) ready() bool {
 	}
 	for _, s := range r.subs {
 		state := s.consumer.State()
-		if over := state.Ended && state.Fault == nil; !over && (!state.Attached || state.Ended) {
+		if over := state.Ended && state.Fault == nil; !over && (!state.Attached || state.Ended || s.stream.HasProblem()) {
 			return false
 		}
 	}

@@ -241,7 +241,8 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		return nil, closedFault("connect")
 	}
 	s.registerCallbacks(d, conn)
-	return &transportpb.ConnectResponse{Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn)}, nil
+	_, finds := conn.(DestinationFinder)
+	return &transportpb.ConnectResponse{Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds}, nil
 }
 
 func (s *server) addresses(conn Conn) []string {

@@ -122,9 +122,8 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 		return err
 	}
 	defer s.unregister(r.Start.GetRegistration().GetId(), sub)
-	if source := sub.features.stats; source != nil {
-		go s.supervision.watchStats(sub.ctx, r.Start.GetRegistration().GetId(), source)
-	}
+	health := s.supervision.watch(sub, r.Start)
+	defer health.close() // before the registration can be opened again
 	return sub.run()
 }
 

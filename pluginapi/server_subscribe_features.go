@@ -16,6 +16,7 @@ type features struct {
 	finisher     Finisher
 	holder       Holder
 	stats        StatsReporter
+	problems     ProblemReporter
 	requester    HandoverRequester
 	confirmer    OwnershipConfirmer
 	deferrer     resultDeferrer
@@ -48,6 +49,7 @@ func featuresOf(s Subscription) features {
 	f.finisher, _ = s.(Finisher)
 	f.holder, _ = s.(Holder)
 	f.stats, _ = s.(StatsReporter)
+	f.problems, _ = s.(ProblemReporter)
 	f.requester, _ = s.(HandoverRequester)
 	f.confirmer, _ = s.(OwnershipConfirmer)
 	return f
@@ -55,5 +57,5 @@ func featuresOf(s Subscription) features {
 
 // passedThrough returns the features that a wrapper leaves to the subscription inside it.
 func (f features) passedThrough() features {
-	return features{stopper: f.stopper, stats: f.stats, requester: f.requester, confirmer: f.confirmer}
+	return features{stopper: f.stopper, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
 }

@@ -3,14 +3,12 @@
 package pluginapi
 
 import (
-	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -29,12 +27,9 @@ const maxResumeBytes = 1 << 20
 // since an overloaded transport may discard every message.
 const lossInterval = 100 * time.Millisecond
 
-// statsInterval is how often a subscription is asked for its [Stats].
-const statsInterval = time.Second
-
 // supervision is the state of the Supervise stream, on which the plugin reports its
 // health to the host. It covers heartbeats, link states, resume state, subscription
-// statistics and the number of lost messages. The stream never calls the transport, so
+// health and the number of lost messages. The stream never calls the transport, so
 // heartbeats are answered even if the transport hangs.
 type supervision struct {
 	log  *slog.Logger
@@ -49,13 +44,17 @@ type supervision struct {
 	lastLinkState    *transportpb.LinkState // the latest link state, resent when a new stream opens
 	resume           []byte                 // the latest resume state
 	resumeSent       bool                   // the host has the latest resume state
-	stats            map[uint32]Stats       // statistics not yet sent, by registration id
+
+	stats      map[uint32]*transportpb.SubscriptionStats // not yet sent, by registration id
+	connection LinkState                                 // as the transport last reported it
+	down       []*subscriptionHealth                     // subscriptions whose problem the host learns from the link state, oldest first
 }
 
 func (s *supervision) init(log *slog.Logger) {
 	s.wake, s.log = make(chan struct{}, 1), log
 	s.lost.changed = make(chan struct{}, 1)
-	s.stats = make(map[uint32]Stats)
+	s.stats = make(map[uint32]*transportpb.SubscriptionStats)
+	s.connection.Up = true
 }
 
 func (s *supervision) signal() {
@@ -66,16 +65,29 @@ func (s *supervision) signal() {
 }
 
 func (s *supervision) reportLinkState(st LinkState) {
-	m := &transportpb.LinkState{Up: st.Up, Reason: convert.ValidUTF8(truncate(st.Reason, maxFieldText))}
 	s.mu.Lock()
-	s.lastLinkState = m
-	s.queuedLinkStates = append(s.queuedLinkStates, m)
+	defer s.mu.Unlock()
+	s.connection = st
+	s.queueLinkState()
+}
+
+// queueLinkState queues the current link state for the host. The caller holds s.mu.
+func (s *supervision) queueLinkState() {
+	st := s.connection
+	if st.Up && len(s.down) > 0 {
+		newest := s.down[len(s.down)-1]
+		st = LinkState{Reason: "read " + newest.name + ": " + newest.problem}
+	}
+	s.lastLinkState = &transportpb.LinkState{Up: st.Up, Reason: reasonText(st.Reason)}
+	s.queuedLinkStates = append(s.queuedLinkStates, s.lastLinkState)
 	if len(s.queuedLinkStates) > maxQueuedEvents {
 		s.queuedLinkStates = s.queuedLinkStates[1:]
 	}
-	s.mu.Unlock()
 	s.signal()
 }
+
+// reasonText makes a transport's reason fit to send to the host.
+func reasonText(reason string) string { return convert.ValidUTF8(truncate(reason, maxFieldText)) }
 
 func (s *supervision) reportResumeState(resume []byte) {
 	if len(resume) > maxResumeBytes {
@@ -87,32 +99,6 @@ func (s *supervision) reportResumeState(resume []byte) {
 	s.resumeSent = false
 	s.mu.Unlock()
 	s.signal()
-}
-
-// watchStats reports each change in a subscription's statistics, and reports zeros when
-// ctx ends.
-func (s *supervision) watchStats(ctx context.Context, registration uint32, source StatsReporter) {
-	var last Stats
-	report := func(now Stats) {
-		if now == last {
-			return
-		}
-		s.mu.Lock()
-		last, s.stats[registration] = now, now
-		s.mu.Unlock()
-		s.signal()
-	}
-	ticker := time.NewTicker(statsInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			_ = guard.Transport(s.log, "Stats", func() { report(source.Stats()) }) // ignore a panic, which the guard has logged
-		case <-ctx.Done():
-			report(Stats{})
-			return
-		}
-	}
 }
 
 // takeResumeState returns the current resume state and marks it as sent.
@@ -138,12 +124,8 @@ func (s *supervision) next() *transportpb.SuperviseResponse {
 		s.resumeSent = true
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Resume{Resume: s.resume}}
 	}
-	for id, stats := range s.stats {
+	for id, m := range s.stats {
 		delete(s.stats, id)
-		m := &transportpb.SubscriptionStats{Registration: id, Uncommitted: uint64(max(stats.Uncommitted, 0))}
-		if stats.HasBacklog {
-			m.Backlog = new(uint64(max(stats.Backlog, 0)))
-		}
 		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Stats{Stats: m}}
 	}
 	return nil

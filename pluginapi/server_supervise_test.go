@@ -60,6 +60,8 @@ func (w *watcher) next() string {
 		return fmt.Sprintf("link %v %s", p.Link.GetUp(), p.Link.GetReason())
 	case *transportpb.SuperviseResponse_Resume:
 		return "resume " + string(p.Resume)
+	case *transportpb.SuperviseResponse_Stats:
+		return fmt.Sprintf("problem %q", p.Stats.GetProblem())
 	}
 	return fmt.Sprint("end ", r == nil)
 }
@@ -127,6 +129,56 @@ func TestLinkStatesAndResumeBytes(t *testing.T) {
 	third := b.supervise() // it hears how things stand
 	if got := third.next(); got != "link false gone" {
 		t.Errorf("third stream: %s", got)
+	}
+}
+
+// troubled is a subscription that passes on its report function.
+type troubled struct {
+	Subscription
+	reports chan func(error)
+}
+
+func (s troubled) ReportProblem(report func(error)) { s.reports <- report }
+
+func TestSubscriptionProblemTakesTheLinkDownOnlyForAnOlderHost(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		accepts          bool
+		down, up, closed []string
+	}{
+		{"current host", true, []string{`problem "gone"`}, []string{"link true "}, []string{`problem ""`}},
+		{"older host", false, []string{"link false read a: gone", `problem "gone"`}, []string{"link false read a: gone"}, []string{"link true ", `problem ""`}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			tr, reports := newQueueTransport(fullCapabilities()), make(chan func(error), 1)
+			tr.spec.LinkStates = true
+			tr.wrap = func(s Subscription) Subscription { return troubled{s, reports} }
+			b := serve(t, tr).connect()
+			w := b.supervise()
+			expect := func(events ...string) {
+				t.Helper()
+				for _, want := range events {
+					if got := w.next(); got != want {
+						t.Fatalf("got %s, want %s", got, want)
+					}
+				}
+			}
+			st := b.start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "a"}, AcceptsProblem: test.accepts})
+			report := waittest.Receive(t, reports)
+			report(errors.New("gone"))
+			expect(test.down...)
+			tr.report(LinkState{Reason: "cut"})
+			expect("link false cut")
+			tr.report(LinkState{Up: true})
+			expect(test.up...)
+			st.cancel()
+			expect(test.closed...)
+			report(errors.New("too late"))
+			tr.keep([]byte("last"))
+			expect("resume last")
+			w.beat(1)
+			expect("beat 1")
+		})
 	}
 }
 

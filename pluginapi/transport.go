@@ -133,7 +133,9 @@ type Addresser interface {
 	Addresses() []string
 }
 
-// LinkState is the state of an endpoint's connection to its broker or peers.
+// LinkState is the state of an endpoint's connection to its broker or peers. Report it as down
+// also if the broker as a whole cannot work, as after losing its quorum. Do not report it as down
+// for one destination or subscription; see [Receipt] and [ProblemReporter].
 type LinkState struct {
 	Up     bool
 	Reason string // one line; empty when up
@@ -263,11 +265,18 @@ type ReceiptStatus uint8
 const (
 	ReceiptUnspecified ReceiptStatus = iota
 	ReceiptConfirmed                 // the publish met the destination's [core.Confirm] level
-	ReceiptRefused                   // not sent; Fault.Transient says whether to retry
+	ReceiptRefused                   // not sent; the fault says who is to blame
 	ReceiptUnknown                   // may or may not have been sent
 )
 
-// Receipt is the result of publishing one [Outgoing].
+// Receipt is the result of publishing one [Outgoing]. Its fault tells the host who is to blame:
+//
+//   - The message: FaultTooLarge, FaultInvalid, FaultUnsupported, and any fault that is neither
+//     Transient nor listed below. Only these cost the message an attempt.
+//   - The destination: FaultNotFound, FaultDenied, FaultExhausted, FaultConflict,
+//     FaultUnavailable, FaultTimeout and other Transient faults. The destination's messages wait
+//     in order, and other destinations continue.
+//   - The connection: the same faults while the [LinkState] is down. All messages wait.
 type Receipt struct {
 	Status   ReceiptStatus
 	Fault    *core.Fault // the cause, if refused or unknown

@@ -97,6 +97,30 @@ type OwnershipConfirmer interface {
 	ConfirmOwnership(ctx context.Context) (time.Duration, error)
 }
 
+// ProblemReporter is a [Subscription] that can be unable to receive while the connection works,
+// for example because its topic was deleted. The host shows that subscription as down and is
+// not ready, but publishes and other subscriptions continue. The transport must keep trying by
+// itself. Use [LinkReporter] only for problems of the whole connection.
+//
+// ReportProblem is called once, after Subscribe. Call report with the cause, and with nil when
+// the subscription has recovered. report never blocks, and may be called from any goroutine.
+// A host that is too old to know such problems sees the link as down instead.
+type ProblemReporter interface {
+	ReportProblem(report func(error))
+}
+
+// DestinationFinder is a [Conn] that can ask its broker whether a destination exists. The host
+// uses it to warn of missing destinations at startup and in "longshore doctor".
+//
+// FindDestination must not create or publish anything. It returns nil if the destination exists,
+// or if a publish would create it. If the destination is missing, it returns a [*Fault] with
+// [core.FaultNotFound], whose message ends with the fix. Any other error means that the transport
+// cannot tell. Calls may overlap, and must return when ctx is done or the connection closes.
+// Inspect may never have seen the destination, so its For field is empty.
+type DestinationFinder interface {
+	FindDestination(ctx context.Context, destination Target) error
+}
+
 // StatsReporter is a [Subscription] with statistics for the host's health and metrics.
 // Stats is called about once a second, concurrently with the other methods, and must
 // not block.
@@ -111,7 +135,8 @@ type Stats struct {
 	// acked.
 	Uncommitted int
 	// Backlog counts the messages that the subscription's group has not finished, as the broker
-	// reports it. It is valid only if HasBacklog is set.
+	// reports it. It is valid only if HasBacklog is set. Clear HasBacklog while the number cannot
+	// be refreshed.
 	Backlog    int
 	HasBacklog bool
 }

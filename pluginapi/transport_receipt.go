@@ -6,8 +6,8 @@ package pluginapi
 // as the destination declares in core.Publishing.Confirms.
 func Confirmed() Receipt { return Receipt{Status: ReceiptConfirmed} }
 
-// Refused returns the receipt for a message that was not sent. The host retries if
-// why.Transient is set.
+// Refused returns the receipt for a message that was not sent. See [Receipt] for how
+// the host treats each kind of fault.
 func Refused(why *Fault) Receipt { return Receipt{Status: ReceiptRefused, Fault: why} }
 
 // Unknown returns the receipt for a message that may or may not have been sent. The

@@ -4,6 +4,7 @@ package driver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -39,7 +40,9 @@ func newConn(catalog catalog, link *link, lost *pluginapi.LossCounter, resume []
 	return c
 }
 
-func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.link.health.reportTo(report) }
+func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
+	c.link.health.reportTo(func(problem error) { report(linkState(problem)) })
+}
 
 func (c *conn) ReportResume(keep func([]byte)) { keep(c.resume) }
 
@@ -147,6 +150,26 @@ func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message,
 		err = toFault(err)
 	}
 	return reply, err
+}
+
+// FindDestination never fails the session, because the check is only advice.
+func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
+	if _, err := c.catalog.destination(to.Name); err != nil {
+		return err
+	}
+	s, err := c.link.acquire()
+	if err != nil {
+		return toFault(errors.New(err.Error())) // a NotFound fault from Dial is not about this destination
+	}
+	defer s.release()
+	finder, ok := s.Session.(pluginapi.DestinationFinder)
+	if !ok {
+		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot look for destinations"}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	return finder.FindDestination(ctx, to)
 }
 
 // Close lets every Read finish while the connection is still open, so that it can commit and

@@ -26,8 +26,10 @@
 //     or FaultDenied, only that Read starts again. Any other fault from Read ends the
 //     subscription.
 //
-// The endpoint is unready meanwhile, with the error as the reason. Errors of the first Dial,
-// and of a subscription's first Read before it calls Poll, go to the host instead.
+// The host is not ready meanwhile, and shows the error as the reason. A broken connection marks
+// the whole endpoint as disconnected. A fault from Read marks only its subscription as down.
+// Errors of the first Dial, and of a subscription's first Read before it calls Poll, go to the host
+// instead. The host repeats that Read until its connect timeout, if the error is plain or Transient.
 //
 // When Read ends, its unsettled deliveries become void and never reach Settle. The next
 // Read must get them again, for example by starting at the last commit. With

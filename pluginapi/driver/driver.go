@@ -72,7 +72,8 @@ type Source struct {
 }
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The
-// package overview explains how their errors are handled.
+// package overview explains how their errors are handled. It may also implement [Pinger] and
+// [pluginapi.DestinationFinder].
 type Session interface {
 	// Read runs one subscription. It opens a consumer, returns the result of
 	// [Subscription.Poll], and closes the consumer in a deferred call. ctx ends after
@@ -99,8 +100,9 @@ type Session interface {
 
 // Pinger is a [Session] that can check its connection. Ping is called once a second,
 // and its context ends after ten seconds. A plain error causes a reconnect. A fault
-// only makes the endpoint unready until Ping succeeds, which suits a client that
-// reconnects by itself.
+// only makes the endpoint unready until Ping succeeds. That suits a client that
+// reconnects by itself, and a broker that has lost its quorum. For a problem of one
+// subscription, use [Subscription.SetProblem] instead.
 type Pinger interface {
 	Ping(ctx context.Context) error
 }

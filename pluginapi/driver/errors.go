@@ -18,6 +18,9 @@ var ErrStale = errors.New("delivery is no longer outstanding")
 // Receipt returns the receipt for the result of a publish. nil confirms the message, and a
 // [*pluginapi.Fault] says that it was not sent. After a timeout or a plain error it may have
 // been sent.
+//
+// A plain error reconnects the whole endpoint, as does any unknown receipt with FaultUnavailable.
+// Use a fault for a problem of one message or destination; see [pluginapi.Receipt] for the codes.
 func Receipt(err error) pluginapi.Receipt {
 	switch {
 	case err == nil:

@@ -58,6 +58,7 @@ type broker struct {
 	reading  *driver.Subscription
 	receipts []func(pluginapi.Receipt) // of the messages passed to Send
 	link     pluginapi.LinkState
+	problem  error // of the subscription
 	lost     pluginapi.LossCounter
 }
 
@@ -103,6 +104,9 @@ func runConfirming(t *testing.T, caps core.Capabilities, confirm func(context.Co
 			t.Fatal(err)
 		}
 		defer b.sub.Close(t.Context())
+		if reporter, ok := b.sub.(pluginapi.ProblemReporter); ok { // a wrapper hides it from all but the SDK
+			reporter.ReportProblem(func(err error) { b.set(&b.problem, err) })
+		}
 		b.wantCalls("dial", "read")
 		test(t, b)
 	})
@@ -261,6 +265,15 @@ func (b *broker) wantLink(reason string) {
 	defer b.mu.Unlock()
 	if want := (pluginapi.LinkState{Up: reason == "", Reason: reason}); b.link != want {
 		b.t.Errorf("got link %+v, want %+v", b.link, want)
+	}
+}
+
+// wantProblem checks why the subscription is down. nil means up.
+func (b *broker) wantProblem(want error) {
+	b.t.Helper()
+	synctest.Wait()
+	if got := b.get(&b.problem); !errors.Is(got, want) {
+		b.t.Errorf("got problem %v, want %v", got, want)
 	}
 }
 

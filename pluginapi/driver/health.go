@@ -3,51 +3,40 @@
 package driver
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// health combines the problems of the connection and the subscriptions into one link state.
-// The link is up if there are none. Otherwise the newest one is the reason.
+// health holds the problem of the connection or of one subscription, and reports its changes.
 type health struct {
-	mu       sync.Mutex
-	problems []problem
-	report   func(pluginapi.LinkState) // never blocks
-	reported pluginapi.LinkState
+	mu      sync.Mutex
+	problem error       // nil while healthy
+	report  func(error) // never blocks
 }
 
-type problem struct {
-	owner  any
-	reason string
-}
-
-// reportTo reports the current state and every later change.
-func (h *health) reportTo(report func(pluginapi.LinkState)) {
+// reportTo reports the current problem and every later change.
+func (h *health) reportTo(report func(error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.report, h.reported = report, h.state()
-	report(h.reported)
+	h.report = report
+	report(h.problem)
 }
 
-// set replaces the problem of owner. A nil err clears it.
-func (h *health) set(owner any, err error) {
+// set replaces the problem. A nil err clears it.
+func (h *health) set(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.problems = slices.DeleteFunc(h.problems, func(p problem) bool { return p.owner == owner })
-	if err != nil {
-		h.problems = append(h.problems, problem{owner, err.Error()})
-	}
-	if state := h.state(); h.report != nil && state != h.reported {
-		h.reported = state
-		h.report(state)
+	changed := linkState(err) != linkState(h.problem)
+	h.problem = err
+	if changed && h.report != nil {
+		h.report(err)
 	}
 }
 
-func (h *health) state() pluginapi.LinkState {
-	if len(h.problems) == 0 {
+func linkState(problem error) pluginapi.LinkState {
+	if problem == nil {
 		return pluginapi.LinkState{Up: true}
 	}
-	return pluginapi.LinkState{Reason: h.problems[len(h.problems)-1].reason}
+	return pluginapi.LinkState{Reason: problem.Error()}
 }

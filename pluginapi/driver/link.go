@@ -104,7 +104,7 @@ func (l *link) watch(ctx context.Context, s *session) {
 		switch {
 		case ctx.Err() != nil:
 		case err == nil || isFault(err):
-			l.health.set(l, err)
+			l.health.set(err)
 		default:
 			s.fail(err)
 			return
@@ -144,7 +144,7 @@ func (l *link) set(s *session, cause error) {
 	close(l.changed)
 	l.changed = make(chan struct{})
 	l.mu.Unlock()
-	l.health.set(l, cause)
+	l.health.set(cause)
 }
 
 // acquire returns the current session, which the caller must release, or a transient fault.

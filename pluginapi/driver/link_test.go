@@ -3,6 +3,7 @@
 package driver_test
 
 import (
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -70,17 +71,55 @@ func TestQuickReconnectFailsNoPublishAndNoLeasedVerdict(t *testing.T) {
 }
 
 func TestDeniedReadStartsAgainOnTheSameSession(t *testing.T) {
-	run(t, queue, func(t *testing.T, b *broker) {
+	run(t, leased, func(t *testing.T, b *broker) {
 		denied := &core.Fault{Code: core.FaultDenied, Message: "no permission"}
 		b.set(&b.readErr, denied)
 		b.reading.Fail(denied)
 		time.Sleep(time.Minute)
-		b.wantLink("read in: no permission")
+		b.wantProblem(denied)
+		b.wantLink("")
 		b.set(&b.readErr, nil)
 		time.Sleep(3 * time.Second)
-		b.wantLink("")
+		b.wantProblem(nil)
 		b.forget("read", "read ends")
 		b.wantCalls()
+	})
+}
+
+func TestSetProblemLastsUntilItIsClearedOrALaterReadSucceeds(t *testing.T) {
+	run(t, leased, func(t *testing.T, b *broker) {
+		first, noGroup := b.reading, errors.New("cannot join the group")
+		first.SetProblem(noGroup)
+		b.deliver("a1")
+		b.wantProblem(noGroup)
+		b.wantLink("")
+		first.SetProblem(nil)
+		b.wantProblem(nil)
+		b.wantCalls()
+
+		first.SetProblem(noGroup)
+		first.Fail(errBroken)
+		b.wantProblem(noGroup)
+		time.Sleep(time.Second)
+		first.SetProblem(noGroup) // too late
+		b.wantProblem(nil)
+	})
+}
+
+func TestFailingOrSilentDestinationLeavesTheConnectionAndTheOthersAlone(t *testing.T) {
+	run(t, queue, func(t *testing.T, b *broker) {
+		b.publish(core.Message{Name: "silent"})
+		for _, code := range []core.FaultCode{core.FaultNotFound, core.FaultDenied, core.FaultExhausted, core.FaultUnavailable, core.FaultTimeout} {
+			b.publish(core.Message{Name: "failing"})
+			b.receipts[len(b.receipts)-1](driver.Receipt(&core.Fault{Code: code, Transient: true}))
+		}
+		time.Sleep(time.Minute)
+		receipts := b.publish(text("1"))
+		b.receipts[len(b.receipts)-1](driver.Receipt(nil))
+		wantReceipts(t, receipts, "confirmed")
+		b.wantLink("")
+		b.forget("send ")
+		b.wantCalls("send 1")
 	})
 }
 

@@ -3,9 +3,9 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,7 +30,11 @@ type reader struct {
 	confirms bool                         // the first Read called OnConfirm
 	openedAt time.Time                    // when the first Poll began
 	current  atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
-	mu       sync.Mutex                   // guards the first write of buffer, and orders this reader's calls of health.set
+	health   health
+
+	mu      sync.Mutex // guards the fields below and the first write of buffer
+	failure error      // why the last Read ended, until the next one has recovered
+	problem error      // from the running Read's SetProblem
 }
 
 func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
@@ -41,7 +45,6 @@ func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps co
 
 func (r *reader) run() {
 	defer close(r.stopped)
-	defer r.link.health.set(r, nil)
 	s, err := r.link.acquire()
 	if err != nil {
 		r.opened <- err
@@ -60,11 +63,11 @@ func (r *reader) run() {
 			r.buffer.end(toFault(err))
 			return
 		case isFault(err): // after a plain error, the link reports the outage and backs off instead
-			r.mu.Lock()
-			r.link.health.set(r, fmt.Errorf("read %s: %w", r.registration.Name, err))
-			r.mu.Unlock()
+			r.readFailed(err)
 			delays.ResetIfStable(time.Since(began))
 			backoff.Sleep(r.ctx, delays.Next())
+		default:
+			r.readFailed(nil)
 		}
 	}
 }
@@ -133,12 +136,32 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	}
 }
 
-// recovered clears the reader's problem from the link state, unless the Read of sub has
-// already failed.
+// readFailed records that a Read has ended and will start again. fault is nil if the connection
+// was to blame. An earlier problem then stays until the next Read has recovered.
+func (r *reader) readFailed(fault error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failure = cmp.Or(fault, r.problem, r.failure)
+	r.problem = nil
+	r.health.set(r.failure)
+}
+
+// recovered clears the failure of the previous Read, unless the Read of sub has failed too.
 func (r *reader) recovered(sub *Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if sub.ctx.Err() == nil {
-		r.link.health.set(r, nil)
+		r.failure = nil
+		r.health.set(r.problem)
+	}
+}
+
+// setProblem records a problem that the Read of sub reports, unless that Read has ended.
+func (r *reader) setProblem(sub *Subscription, problem error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if sub.ctx.Err() == nil {
+		r.problem = problem
+		r.health.set(cmp.Or(problem, r.failure))
 	}
 }

@@ -42,12 +42,14 @@ func (s *stream) StopIntake() { s.buffer.interruptFetch() }
 func (s *stream) Stats() pluginapi.Stats {
 	stats := pluginapi.Stats{Uncommitted: s.buffer.uncommitted()}
 	if sub := s.current.Load(); sub != nil {
-		if n := sub.backlog.Load(); n != nil {
-			stats.Backlog, stats.HasBacklog = *n, true
+		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
+			stats.Backlog, stats.HasBacklog = b.messages, true
 		}
 	}
 	return stats
 }
+
+func (s *stream) ReportProblem(report func(error)) { s.health.reportTo(report) }
 
 func (s *stream) SetHandoverFunc(handOver func(ctx context.Context, scopes []string) error) {
 	s.buffer.update(func() { s.buffer.requestHandover = handOver })

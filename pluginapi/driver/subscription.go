@@ -22,6 +22,9 @@ const (
 	recoveryTime = 500 * time.Millisecond
 	// backlogInterval is the time between requests for the backlog, and the timeout of each.
 	backlogInterval = 5 * time.Second
+	// backlogLifetime is how long a backlog stays known. By then the next request has outlasted its
+	// timeout, as it does in a client that takes no context.
+	backlogLifetime = 2 * backlogInterval
 )
 
 // Subscription is the input to one call of [Session.Read].
@@ -44,7 +47,13 @@ type Subscription struct {
 	confirm func(context.Context) (time.Duration, error)
 
 	countBacklog func(context.Context) (int, error)
-	backlog      atomic.Pointer[int] // nil while unknown
+	backlog      atomic.Pointer[backlog] // nil while unknown
+}
+
+// backlog is a result of the OnBacklog function.
+type backlog struct {
+	messages  int
+	countedAt time.Time
 }
 
 // Poll tells the host that the subscription is open, and then calls fetch whenever the host
@@ -146,6 +155,12 @@ func (s *Subscription) SourceLost() {
 // fetch would not notice while the host has no room. It may be called from any goroutine.
 func (s *Subscription) Fail(err error) { s.cancel(err) }
 
+// SetProblem marks the subscription as down, with err as the reason, while Read continues. Use it
+// for a problem that the client overcomes by itself, such as a group that it cannot join yet. A nil
+// err clears the problem, and so does a later Read that succeeds. Other subscriptions and
+// publishes are not affected. It may be called from any goroutine.
+func (s *Subscription) SetProblem(err error) { s.reader.setProblem(s, err) }
+
 // Report tells the host of an error that concerns no delivery. Call it only from fetch.
 func (s *Subscription) Report(r pluginapi.Report) { s.reader.buffer.report(r) }
 
@@ -174,7 +189,7 @@ func (s *Subscription) OnConfirm(confirm func(ctx context.Context) (time.Duratio
 // OnBacklog sets the function that asks the broker how many messages the subscription's group
 // has not finished. The host shows the number in its health and metrics. Call OnBacklog before
 // Poll. count runs every five seconds, concurrently with fetch, and must return when its context
-// ends. Its error only makes the backlog unknown.
+// ends. The backlog is unknown after an error, and while count is overdue.
 func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
 	s.countBacklog = count
 }
@@ -195,6 +210,6 @@ func (s *Subscription) watchBacklog() {
 			s.backlog.Store(nil)
 			continue
 		}
-		s.backlog.Store(&n)
+		s.backlog.Store(&backlog{messages: n, countedAt: time.Now()})
 	}
 }

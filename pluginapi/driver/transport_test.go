@@ -112,7 +112,7 @@ func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
 	})
 }
 
-// counter is a session that knows its backlog, unless that is negative.
+// counter is a session that knows its backlog, unless that is negative. At -2, the request hangs.
 type counter struct {
 	session
 	backlog atomic.Int64
@@ -120,6 +120,9 @@ type counter struct {
 
 func (c *counter) Read(ctx context.Context, sub *driver.Subscription) error {
 	sub.OnBacklog(func(context.Context) (int, error) {
+		for c.backlog.Load() == -2 {
+			time.Sleep(time.Second)
+		}
 		if n := c.backlog.Load(); n >= 0 {
 			return int(n), nil
 		}
@@ -137,9 +140,9 @@ func TestHostShowsTheBacklogWhileTheBrokerTellsIt(t *testing.T) {
 		for _, step := range []struct {
 			atBroker int64
 			want     *int
-		}{{0, new(0)}, {42, new(42)}, {-1, nil}, {7, new(7)}} {
+		}{{0, new(0)}, {42, new(42)}, {-1, nil}, {7, new(7)}, {-2, nil}, {0, new(0)}} {
 			c.backlog.Store(step.atBroker)
-			time.Sleep(7 * time.Second)
+			time.Sleep(12 * time.Second)
 			if diff := cmp.Diff(h.Health().Endpoints[0].Subscriptions[0].Backlog, step.want); diff != "" {
 				t.Errorf("backlog with %d at the broker (-got +want):\n%s", step.atBroker, diff)
 			}

@@ -6,9 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -79,6 +82,7 @@ func (s *Supervisor) connect(ctx context.Context, g *Generation) error {
 		s.setResume(r.GetResume())
 	}
 	s.setAddresses(g, r.GetAddresses())
+	g.FindsDestinations = r.GetFindsDestinations()
 	return nil
 }
 
@@ -100,12 +104,20 @@ func (s *Supervisor) setResume(resume []byte) {
 	s.resumeState = append([]byte(nil), resume...)
 }
 
-// subscribe opens all subscriptions that have not ended, and attaches their
-// consumers once all of them are open.
+// subscribe opens all subscriptions that have not ended, and attaches their consumers once all
+// of them are open. After a restart, it leaves a subscription that the broker refuses for now to
+// ReopenFailed, so that the rest of the endpoint can work.
 func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	if s.o.Host.Stopping() {
 		return nil // shutdown may still publish copies, but receives no more messages
 	}
+	s.mu.Lock()
+	wasUp := s.history.Generation > 0
+	s.mu.Unlock()
+	// Startup does not wait for an optional endpoint, whose plugin is restarted instead.
+	retries := !wasUp && !s.o.Restart.Optional
+	retrying, stopRetrying := context.WithTimeout(ctx, s.o.ConnectTimeout)
+	defer stopRetrying()
 	attachments := make([]*stream.Attachment, len(s.subs))
 	errs := make([]error, len(s.subs))
 	var all sync.WaitGroup
@@ -113,24 +125,72 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 		if sub.ReachedEnd() {
 			continue
 		}
-		all.Go(func() { attachments[i], errs[i] = sub.open(ctx, g) })
+		all.Go(func() {
+			attachments[i], errs[i] = sub.open(ctx, g)
+			if retries && isTransient(errs[i]) {
+				attachments[i], errs[i] = sub.retryOpen(retrying, g, errs[i])
+			}
+			if errs[i] != nil && !isTransient(errs[i]) {
+				stopRetrying() // startup will fail anyway
+			}
+		})
 	}
 	all.Wait()
-	if err := errors.Join(errs...); err != nil {
+	if slices.ContainsFunc(errs, func(err error) bool { return err != nil && (!wasUp || !mayRecover(err)) }) {
 		for _, at := range attachments {
 			if at != nil {
 				at.Cancel()
 			}
 		}
-		return err
+		return errors.Join(errs...)
 	}
 	for i, sub := range s.subs {
-		if attachments[i] != nil {
+		switch {
+		case attachments[i] != nil:
 			sub.setFatalError(nil)
-			sub.o.Consumer.Attach(*attachments[i])
+			sub.attach(attachments[i])
+		case errs[i] != nil:
+			sub.setUnopened(sub.unopened.Load(), errs[i])
+			sub.setFatalError(nil)
 		}
 	}
 	return nil
+}
+
+// retryOpen opens the subscription again, while that fails with a transient fault and ctx lasts.
+// cause is the error of the first attempt.
+func (sub *Subscription) retryOpen(ctx context.Context, g *Generation, cause error) (*stream.Attachment, error) {
+	sub.supervisor.o.Log.Warn("subscription could not be opened; trying again", "subscription", sub.name(), "error", cause)
+	delays := backoff.Sequence{First: minReopenDelay, Limit: maxStartupDelay}
+	for backoff.Sleep(ctx, delays.Next()) {
+		at, err := sub.open(ctx, g)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return nil, cause // the broker's last answer says more than a timeout
+		case !isTransient(err):
+			return at, err
+		}
+		cause = err
+	}
+	return nil, cause
+}
+
+// isTransient reports whether the plugin gave err as a transient fault.
+func isTransient(err error) bool {
+	f, ok := errors.AsType[*core.Fault](err)
+	return ok && f.Transient
+}
+
+// mayRecover reports whether a subscription that was open before should wait after err. Its topic
+// may be created again, and its permissions restored.
+func mayRecover(err error) bool {
+	f, ok := errors.AsType[*core.Fault](err)
+	return ok && (f.Transient || f.Code == core.FaultNotFound || f.Code == core.FaultDenied)
+}
+
+func (sub *Subscription) attach(at *stream.Attachment) {
+	sub.o.Consumer.Attach(*at)
+	sub.unopened.Store(nil)
 }
 
 // open opens the subscription's stream on a generation and validates the capabilities
@@ -154,7 +214,7 @@ func (sub *Subscription) startStream(ctx context.Context, g *Generation) (*strea
 		return nil, err
 	}
 	if err := messages.Send(&frame.SubscribeRequest{
-		Start: &transportpb.SubscribeStart{Registration: sub.o.Registration, AcceptsHandover: true},
+		Start: &transportpb.SubscribeStart{Registration: sub.o.Registration, AcceptsHandover: true, AcceptsProblem: true},
 	}); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,8 @@ import (
 const (
 	minReopenDelay = 250 * time.Millisecond
 	maxReopenDelay = 30 * time.Second
+	// maxStartupDelay replaces maxReopenDelay at startup, which has a timeout.
+	maxStartupDelay = 2 * time.Second
 )
 
 // SubscriptionOptions describe a subscription.
@@ -39,7 +41,9 @@ type Subscription struct {
 	reopening   atomic.Bool
 	fatalErr    error // guarded by the supervisor's lock
 	stats       atomic.Pointer[transportpb.SubscriptionStats]
-	staleBefore atomic.Uint64 // the value of Counters.Stale when the current generation came up
+	problem     atomic.Pointer[problem] // as the plugin reports it; nil while there is none
+	unopened    atomic.Pointer[problem] // why a restarted plugin has not opened the subscription yet; otherwise nil
+	staleBefore atomic.Uint64           // the value of Counters.Stale when the current generation came up
 }
 
 // AddSubscription adds a subscription. The calls must be in the order of the registrations' IDs.
@@ -50,9 +54,16 @@ func (s *Supervisor) AddSubscription(o SubscriptionOptions) *Subscription {
 }
 
 // ReopenFailed reopens the subscriptions that have ended with a transient fault, and gives up on
-// those with a permanent one. Call it whenever a consumer's state may have changed.
+// those with a permanent one. It also opens those that a restarted plugin could not open. Call it
+// whenever a consumer's state may have changed.
 func (s *Supervisor) ReopenFailed() {
 	for _, sub := range s.subs {
+		if sub.unopened.Load() != nil {
+			if sub.FatalError() == nil && !sub.reopening.Swap(true) {
+				s.o.Host.Goroutines.Go(sub.keepReopening)
+			}
+			continue
+		}
 		state := sub.o.Consumer.State()
 		if !state.Ended || state.Fault == nil || sub.FatalError() != nil || sub.reopening.Swap(true) {
 			continue
@@ -119,7 +130,8 @@ func (sub *Subscription) keepReopening() {
 		case <-host.Lifetime.Done():
 			return
 		}
-		if host.Stopping() || !sub.o.Consumer.State().Ended {
+		unopened := sub.unopened.Load()
+		if host.Stopping() || unopened == nil && !sub.o.Consumer.State().Ended {
 			return // a plugin restart has already reopened the subscription
 		}
 		err := sub.reopen(host.Lifetime)
@@ -127,11 +139,15 @@ func (sub *Subscription) keepReopening() {
 			return
 		}
 		var f *core.Fault
-		if errors.As(err, &f) && !f.Transient {
+		switch {
+		case unopened != nil && mayRecover(err):
+			sub.setUnopened(unopened, err)
+		case errors.As(err, &f) && !f.Transient:
 			sub.failPermanently(err)
 			return
+		default:
+			sub.supervisor.o.Log.Warn("subscription could not be opened", "subscription", sub.name(), "error", err)
 		}
-		sub.supervisor.o.Log.Warn("subscription could not be opened", "subscription", sub.name(), "error", err)
 		timer.Reset(backoff.Delay(pause, maxReopenDelay, failures))
 	}
 }
@@ -151,7 +167,7 @@ func (sub *Subscription) reopen(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.live == g {
-		sub.o.Consumer.Attach(*at)
+		sub.attach(at)
 	} else {
 		at.Cancel()
 	}

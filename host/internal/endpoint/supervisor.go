@@ -95,6 +95,8 @@ type Generation struct {
 	Context context.Context
 	// Addresses are those that the plugin listens on.
 	Addresses []string
+	// FindsDestinations reports that the plugin answers FindDestination.
+	FindsDestinations bool
 
 	cancel context.CancelFunc
 }
@@ -133,7 +135,8 @@ func (s *Supervisor) Current() *Generation {
 	return s.live
 }
 
-// Ready reports whether the plugin is running and connected.
+// Ready reports whether the plugin is running and connected. A subscription may still be down;
+// see [Subscription.Problem].
 func (s *Supervisor) Ready() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -209,10 +212,11 @@ func (s *Supervisor) reportOpened(err error) {
 	}
 }
 
-// onStats records the plugin's figures for a subscription.
+// onStats records the plugin's figures for a subscription, and its problem.
 func (s *Supervisor) onStats(stats *transportpb.SubscriptionStats) {
 	if id := stats.GetRegistration(); int(id) < len(s.subs) {
 		s.subs[id].stats.Store(stats)
+		s.subs[id].setProblem(stats.GetProblem())
 	}
 }
 
@@ -224,6 +228,9 @@ func (s *Supervisor) onDown(g process.Generation, cause error) {
 		sub.stats.Store(nil) // the next process reports only changes
 	}
 	s.detach(cause)
+	for _, sub := range s.subs {
+		sub.problem.Store(nil) // after detach, or the host would be ready for a moment
+	}
 	s.o.Host.Changed()
 }
 

@@ -52,6 +52,10 @@ func (c *client) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 	return call[transportpb.RequestResponse](ctx, c, "Request", r)
 }
 
+func (c *client) FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error) {
+	return call[transportpb.FindDestinationResponse](ctx, c, "FindDestination", r)
+}
+
 func (c *client) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	return call[transportpb.CloseResponse](ctx, c, "Close", r)
 }

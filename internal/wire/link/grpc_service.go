@@ -30,6 +30,7 @@ func serviceDesc() *grpc.ServiceDesc {
 			unaryMethod("Inspect", Server.Inspect),
 			unaryMethod("Connect", Server.Connect),
 			unaryMethod("Request", Server.Request),
+			unaryMethod("FindDestination", Server.FindDestination),
 			unaryMethod("Close", Server.Close),
 		},
 		Streams: []grpc.StreamDesc{

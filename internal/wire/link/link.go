@@ -28,6 +28,7 @@ type Link interface {
 	// Publish opens the endpoint's publish stream; ctx ends it.
 	Publish(ctx context.Context) (PublishStream, error)
 	Request(ctx context.Context, r *transportpb.RequestRequest) (*transportpb.RequestResponse, error)
+	FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error)
 	Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error)
 	Supervise(ctx context.Context) (SuperviseStream, error)
 }
@@ -68,6 +69,7 @@ type Server interface {
 	Subscribe(s ServerSubscribeStream) error
 	Publish(s ServerPublishStream) error
 	Request(ctx context.Context, r *transportpb.RequestRequest) (*transportpb.RequestResponse, error)
+	FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error)
 	Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error)
 	Supervise(s ServerSuperviseStream) error
 }

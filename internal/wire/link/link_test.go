@@ -58,6 +58,10 @@ func (s *server) Request(ctx context.Context, r *pb.RequestRequest) (*pb.Request
 	return s.request(ctx, r)
 }
 
+func (s *server) FindDestination(context.Context, *pb.FindDestinationRequest) (*pb.FindDestinationResponse, error) {
+	return nil, errUnsupported
+}
+
 func (s *server) Close(context.Context, *pb.CloseRequest) (*pb.CloseResponse, error) {
 	return &pb.CloseResponse{Resume: []byte("port 4711")}, nil
 }

@@ -151,6 +151,11 @@ func (l *LocalLink) Request(ctx context.Context, r *transportpb.RequestRequest) 
 	return localCall(ctx, l, r, l.server.Request)
 }
 
+// FindDestination implements [Link].
+func (l *LocalLink) FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error) {
+	return localCall(ctx, l, r, l.server.FindDestination)
+}
+
 // Close implements [Link].
 func (l *LocalLink) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	return localCall(ctx, l, r, l.server.Close)

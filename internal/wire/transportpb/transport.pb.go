@@ -2499,9 +2499,11 @@ type ConnectResponse struct {
 	// Addresses that the endpoint listens on, with the actual ports. The host exposes
 	// them to the service and never dials them. At most 64, each at most 1,024 bytes
 	// of printable text.
-	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// The plugin answers FindDestination.
+	FindsDestinations bool `protobuf:"varint,3,opt,name=finds_destinations,json=findsDestinations,proto3" json:"finds_destinations,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ConnectResponse) Reset() {
@@ -2546,6 +2548,13 @@ func (x *ConnectResponse) GetAddresses() []string {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *ConnectResponse) GetFindsDestinations() bool {
+	if x != nil {
+		return x.FindsDestinations
+	}
+	return false
 }
 
 // SubscribeRequest is a host message on a subscription's stream.
@@ -2710,8 +2719,11 @@ type SubscribeStart struct {
 	Registration *Registration `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
 	// The host acts on Handover. Otherwise the plugin must not send it.
 	AcceptsHandover bool `protobuf:"varint,2,opt,name=accepts_handover,json=acceptsHandover,proto3" json:"accepts_handover,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The host acts on SubscriptionStats.problem. Otherwise the plugin must report a
+	// subscription's problem as a link that is down.
+	AcceptsProblem bool `protobuf:"varint,3,opt,name=accepts_problem,json=acceptsProblem,proto3" json:"accepts_problem,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SubscribeStart) Reset() {
@@ -2754,6 +2766,13 @@ func (x *SubscribeStart) GetRegistration() *Registration {
 func (x *SubscribeStart) GetAcceptsHandover() bool {
 	if x != nil {
 		return x.AcceptsHandover
+	}
+	return false
+}
+
+func (x *SubscribeStart) GetAcceptsProblem() bool {
+	if x != nil {
+		return x.AcceptsProblem
 	}
 	return false
 }
@@ -4474,6 +4493,100 @@ func (x *RequestResponse) GetReply() *Message {
 	return nil
 }
 
+// FindDestinationRequest names a destination to look for.
+type FindDestinationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The destination. Inspect may never have seen it, so its "for" is empty.
+	Destination   *Target `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindDestinationRequest) Reset() {
+	*x = FindDestinationRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindDestinationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindDestinationRequest) ProtoMessage() {}
+
+func (x *FindDestinationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindDestinationRequest.ProtoReflect.Descriptor instead.
+func (*FindDestinationRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *FindDestinationRequest) GetDestination() *Target {
+	if x != nil {
+		return x.Destination
+	}
+	return nil
+}
+
+// FindDestinationResponse answers FindDestination.
+type FindDestinationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset if the destination exists, or a publish would create it. NOT_FOUND if it
+	// is missing; the message then ends with the fix. Any other code means that the
+	// plugin cannot tell.
+	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindDestinationResponse) Reset() {
+	*x = FindDestinationResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindDestinationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindDestinationResponse) ProtoMessage() {}
+
+func (x *FindDestinationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindDestinationResponse.ProtoReflect.Descriptor instead.
+func (*FindDestinationResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *FindDestinationResponse) GetFault() *Fault {
+	if x != nil {
+		return x.Fault
+	}
+	return nil
+}
+
 // CloseRequest ends the endpoint.
 type CloseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4485,7 +4598,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4497,7 +4610,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4510,7 +4623,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CloseRequest) GetLimit() int64 {
@@ -4533,7 +4646,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +4658,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +4671,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CloseResponse) GetResume() []byte {
@@ -4591,7 +4704,7 @@ type SuperviseRequest struct {
 
 func (x *SuperviseRequest) Reset() {
 	*x = SuperviseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4603,7 +4716,7 @@ func (x *SuperviseRequest) String() string {
 func (*SuperviseRequest) ProtoMessage() {}
 
 func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4616,7 +4729,7 @@ func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseRequest.ProtoReflect.Descriptor instead.
 func (*SuperviseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SuperviseRequest) GetPart() isSuperviseRequest_Part {
@@ -4675,7 +4788,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4687,7 +4800,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4700,7 +4813,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{49}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LinkState) GetUp() bool {
@@ -4736,7 +4849,7 @@ type SuperviseResponse struct {
 
 func (x *SuperviseResponse) Reset() {
 	*x = SuperviseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4861,7 @@ func (x *SuperviseResponse) String() string {
 func (*SuperviseResponse) ProtoMessage() {}
 
 func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4874,7 @@ func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseResponse.ProtoReflect.Descriptor instead.
 func (*SuperviseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SuperviseResponse) GetPart() isSuperviseResponse_Part {
@@ -4864,14 +4977,17 @@ type SubscriptionStats struct {
 	Uncommitted uint64 `protobuf:"varint,2,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
 	// Messages that the subscription's group has not finished, as the broker
 	// reports it. Absent if unknown.
-	Backlog       *uint64 `protobuf:"varint,3,opt,name=backlog,proto3,oneof" json:"backlog,omitempty"`
+	Backlog *uint64 `protobuf:"varint,3,opt,name=backlog,proto3,oneof" json:"backlog,omitempty"`
+	// Why the subscription cannot receive although its stream is open, in one line.
+	// Empty if it can. The plugin keeps trying by itself.
+	Problem       string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
 	*x = SubscriptionStats{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +4999,7 @@ func (x *SubscriptionStats) String() string {
 func (*SubscriptionStats) ProtoMessage() {}
 
 func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5012,7 @@ func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
 func (*SubscriptionStats) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SubscriptionStats) GetRegistration() uint32 {
@@ -4918,6 +5034,13 @@ func (x *SubscriptionStats) GetBacklog() uint64 {
 		return *x.Backlog
 	}
 	return 0
+}
+
+func (x *SubscriptionStats) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
 }
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
@@ -5058,10 +5181,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"G\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\"v\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
-	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x98\x03\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
+	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
@@ -5069,10 +5193,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04seek\x18\x04 \x01(\v2\x1c.longshore.transport.v1.SeekH\x00R\x04seek\x12;\n" +
 	"\x04stop\x18\x05 \x01(\v2%.longshore.transport.v1.SubscribeStopH\x00R\x04stop\x12W\n" +
 	"\x11confirm_ownership\x18\x06 \x01(\v2(.longshore.transport.v1.ConfirmOwnershipH\x00R\x10confirmOwnershipB\x06\n" +
-	"\x04part\"\x85\x01\n" +
+	"\x04part\"\xae\x01\n" +
 	"\x0eSubscribeStart\x12H\n" +
 	"\fregistration\x18\x01 \x01(\v2$.longshore.transport.v1.RegistrationR\fregistration\x12)\n" +
-	"\x10accepts_handover\x18\x02 \x01(\bR\x0facceptsHandover\":\n" +
+	"\x10accepts_handover\x18\x02 \x01(\bR\x0facceptsHandover\x12'\n" +
+	"\x0faccepts_problem\x18\x03 \x01(\bR\x0eacceptsProblem\":\n" +
 	"\x06Credit\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x04R\bmessages\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xd4\x01\n" +
@@ -5182,7 +5307,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\boutgoing\x18\x01 \x01(\v2 .longshore.transport.v1.OutgoingR\boutgoing\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x03R\atimeout\"H\n" +
 	"\x0fRequestResponse\x125\n" +
-	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"$\n" +
+	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"Z\n" +
+	"\x16FindDestinationRequest\x12@\n" +
+	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\"N\n" +
+	"\x17FindDestinationResponse\x123\n" +
+	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"$\n" +
 	"\fCloseRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\";\n" +
 	"\rCloseResponse\x12\x16\n" +
@@ -5201,11 +5330,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\x84\x01\n" +
+	"\x04part\"\x9e\x01\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
-	"\abacklog\x18\x03 \x01(\x04H\x00R\abacklog\x88\x01\x01B\n" +
+	"\abacklog\x18\x03 \x01(\x04H\x00R\abacklog\x88\x01\x01\x12\x18\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblemB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +
@@ -5296,7 +5426,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x1aRECEIPT_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18RECEIPT_STATUS_CONFIRMED\x10\x01\x12\x1a\n" +
 	"\x16RECEIPT_STATUS_REFUSED\x10\x02\x12\x1a\n" +
-	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xe9\x06\n" +
+	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xdd\a\n" +
 	"\x10TransportService\x12]\n" +
 	"\bDescribe\x12'.longshore.transport.v1.DescribeRequest\x1a(.longshore.transport.v1.DescribeResponse\x12`\n" +
 	"\tConfigure\x12(.longshore.transport.v1.ConfigureRequest\x1a).longshore.transport.v1.ConfigureResponse\x12Z\n" +
@@ -5304,7 +5434,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aConnect\x12&.longshore.transport.v1.ConnectRequest\x1a'.longshore.transport.v1.ConnectResponse\x12d\n" +
 	"\tSubscribe\x12(.longshore.transport.v1.SubscribeRequest\x1a).longshore.transport.v1.SubscribeResponse(\x010\x01\x12^\n" +
 	"\aPublish\x12&.longshore.transport.v1.PublishRequest\x1a'.longshore.transport.v1.PublishResponse(\x010\x01\x12Z\n" +
-	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12T\n" +
+	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12r\n" +
+	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12T\n" +
 	"\x05Close\x12$.longshore.transport.v1.CloseRequest\x1a%.longshore.transport.v1.CloseResponse\x12d\n" +
 	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BIZGgithub.com/longshore-go/longshore/internal/wire/transportpb;transportpbb\x06proto3"
 
@@ -5321,76 +5452,78 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
-	(AckMode)(0),               // 0: longshore.transport.v1.AckMode
-	(RequeueMode)(0),           // 1: longshore.transport.v1.RequeueMode
-	(RejectMode)(0),            // 2: longshore.transport.v1.RejectMode
-	(CountMode)(0),             // 3: longshore.transport.v1.CountMode
-	(Unsettled)(0),             // 4: longshore.transport.v1.Unsettled
-	(OrderMode)(0),             // 5: longshore.transport.v1.OrderMode
-	(Confirm)(0),               // 6: longshore.transport.v1.Confirm
-	(Retention)(0),             // 7: longshore.transport.v1.Retention
-	(HeaderMode)(0),            // 8: longshore.transport.v1.HeaderMode
-	(FaultCode)(0),             // 9: longshore.transport.v1.FaultCode
-	(RestartMode)(0),           // 10: longshore.transport.v1.RestartMode
-	(Purpose)(0),               // 11: longshore.transport.v1.Purpose
-	(VerdictKind)(0),           // 12: longshore.transport.v1.VerdictKind
-	(PositionKind)(0),          // 13: longshore.transport.v1.PositionKind
-	(SettleStatus)(0),          // 14: longshore.transport.v1.SettleStatus
-	(ReceiptStatus)(0),         // 15: longshore.transport.v1.ReceiptStatus
-	(*Header)(nil),             // 16: longshore.transport.v1.Header
-	(*Message)(nil),            // 17: longshore.transport.v1.Message
-	(*Capabilities)(nil),       // 18: longshore.transport.v1.Capabilities
-	(*Publishing)(nil),         // 19: longshore.transport.v1.Publishing
-	(*Diagnostic)(nil),         // 20: longshore.transport.v1.Diagnostic
-	(*Fault)(nil),              // 21: longshore.transport.v1.Fault
-	(*DescribeRequest)(nil),    // 22: longshore.transport.v1.DescribeRequest
-	(*DescribeResponse)(nil),   // 23: longshore.transport.v1.DescribeResponse
-	(*ConfigureRequest)(nil),   // 24: longshore.transport.v1.ConfigureRequest
-	(*ConfigureResponse)(nil),  // 25: longshore.transport.v1.ConfigureResponse
-	(*Finding)(nil),            // 26: longshore.transport.v1.Finding
-	(*Registration)(nil),       // 27: longshore.transport.v1.Registration
-	(*Target)(nil),             // 28: longshore.transport.v1.Target
-	(*InspectRequest)(nil),     // 29: longshore.transport.v1.InspectRequest
-	(*RegistrationReport)(nil), // 30: longshore.transport.v1.RegistrationReport
-	(*TargetReport)(nil),       // 31: longshore.transport.v1.TargetReport
-	(*InspectResponse)(nil),    // 32: longshore.transport.v1.InspectResponse
-	(*ConnectRequest)(nil),     // 33: longshore.transport.v1.ConnectRequest
-	(*ConnectResponse)(nil),    // 34: longshore.transport.v1.ConnectResponse
-	(*SubscribeRequest)(nil),   // 35: longshore.transport.v1.SubscribeRequest
-	(*SubscribeStart)(nil),     // 36: longshore.transport.v1.SubscribeStart
-	(*Credit)(nil),             // 37: longshore.transport.v1.Credit
-	(*VerdictRun)(nil),         // 38: longshore.transport.v1.VerdictRun
-	(*Settle)(nil),             // 39: longshore.transport.v1.Settle
-	(*Seek)(nil),               // 40: longshore.transport.v1.Seek
-	(*SubscribeStop)(nil),      // 41: longshore.transport.v1.SubscribeStop
-	(*ConfirmOwnership)(nil),   // 42: longshore.transport.v1.ConfirmOwnership
-	(*SubscribeResponse)(nil),  // 43: longshore.transport.v1.SubscribeResponse
-	(*Started)(nil),            // 44: longshore.transport.v1.Started
-	(*Delivery)(nil),           // 45: longshore.transport.v1.Delivery
-	(*Deliveries)(nil),         // 46: longshore.transport.v1.Deliveries
-	(*SettleResult)(nil),       // 47: longshore.transport.v1.SettleResult
-	(*Settled)(nil),            // 48: longshore.transport.v1.Settled
-	(*Void)(nil),               // 49: longshore.transport.v1.Void
-	(*Handover)(nil),           // 50: longshore.transport.v1.Handover
-	(*Ownership)(nil),          // 51: longshore.transport.v1.Ownership
-	(*Sought)(nil),             // 52: longshore.transport.v1.Sought
-	(*CaughtUp)(nil),           // 53: longshore.transport.v1.CaughtUp
-	(*Report)(nil),             // 54: longshore.transport.v1.Report
-	(*Ended)(nil),              // 55: longshore.transport.v1.Ended
-	(*Outgoing)(nil),           // 56: longshore.transport.v1.Outgoing
-	(*PublishRequest)(nil),     // 57: longshore.transport.v1.PublishRequest
-	(*Receipt)(nil),            // 58: longshore.transport.v1.Receipt
-	(*PublishResponse)(nil),    // 59: longshore.transport.v1.PublishResponse
-	(*RequestRequest)(nil),     // 60: longshore.transport.v1.RequestRequest
-	(*RequestResponse)(nil),    // 61: longshore.transport.v1.RequestResponse
-	(*CloseRequest)(nil),       // 62: longshore.transport.v1.CloseRequest
-	(*CloseResponse)(nil),      // 63: longshore.transport.v1.CloseResponse
-	(*SuperviseRequest)(nil),   // 64: longshore.transport.v1.SuperviseRequest
-	(*LinkState)(nil),          // 65: longshore.transport.v1.LinkState
-	(*SuperviseResponse)(nil),  // 66: longshore.transport.v1.SuperviseResponse
-	(*SubscriptionStats)(nil),  // 67: longshore.transport.v1.SubscriptionStats
+	(AckMode)(0),                    // 0: longshore.transport.v1.AckMode
+	(RequeueMode)(0),                // 1: longshore.transport.v1.RequeueMode
+	(RejectMode)(0),                 // 2: longshore.transport.v1.RejectMode
+	(CountMode)(0),                  // 3: longshore.transport.v1.CountMode
+	(Unsettled)(0),                  // 4: longshore.transport.v1.Unsettled
+	(OrderMode)(0),                  // 5: longshore.transport.v1.OrderMode
+	(Confirm)(0),                    // 6: longshore.transport.v1.Confirm
+	(Retention)(0),                  // 7: longshore.transport.v1.Retention
+	(HeaderMode)(0),                 // 8: longshore.transport.v1.HeaderMode
+	(FaultCode)(0),                  // 9: longshore.transport.v1.FaultCode
+	(RestartMode)(0),                // 10: longshore.transport.v1.RestartMode
+	(Purpose)(0),                    // 11: longshore.transport.v1.Purpose
+	(VerdictKind)(0),                // 12: longshore.transport.v1.VerdictKind
+	(PositionKind)(0),               // 13: longshore.transport.v1.PositionKind
+	(SettleStatus)(0),               // 14: longshore.transport.v1.SettleStatus
+	(ReceiptStatus)(0),              // 15: longshore.transport.v1.ReceiptStatus
+	(*Header)(nil),                  // 16: longshore.transport.v1.Header
+	(*Message)(nil),                 // 17: longshore.transport.v1.Message
+	(*Capabilities)(nil),            // 18: longshore.transport.v1.Capabilities
+	(*Publishing)(nil),              // 19: longshore.transport.v1.Publishing
+	(*Diagnostic)(nil),              // 20: longshore.transport.v1.Diagnostic
+	(*Fault)(nil),                   // 21: longshore.transport.v1.Fault
+	(*DescribeRequest)(nil),         // 22: longshore.transport.v1.DescribeRequest
+	(*DescribeResponse)(nil),        // 23: longshore.transport.v1.DescribeResponse
+	(*ConfigureRequest)(nil),        // 24: longshore.transport.v1.ConfigureRequest
+	(*ConfigureResponse)(nil),       // 25: longshore.transport.v1.ConfigureResponse
+	(*Finding)(nil),                 // 26: longshore.transport.v1.Finding
+	(*Registration)(nil),            // 27: longshore.transport.v1.Registration
+	(*Target)(nil),                  // 28: longshore.transport.v1.Target
+	(*InspectRequest)(nil),          // 29: longshore.transport.v1.InspectRequest
+	(*RegistrationReport)(nil),      // 30: longshore.transport.v1.RegistrationReport
+	(*TargetReport)(nil),            // 31: longshore.transport.v1.TargetReport
+	(*InspectResponse)(nil),         // 32: longshore.transport.v1.InspectResponse
+	(*ConnectRequest)(nil),          // 33: longshore.transport.v1.ConnectRequest
+	(*ConnectResponse)(nil),         // 34: longshore.transport.v1.ConnectResponse
+	(*SubscribeRequest)(nil),        // 35: longshore.transport.v1.SubscribeRequest
+	(*SubscribeStart)(nil),          // 36: longshore.transport.v1.SubscribeStart
+	(*Credit)(nil),                  // 37: longshore.transport.v1.Credit
+	(*VerdictRun)(nil),              // 38: longshore.transport.v1.VerdictRun
+	(*Settle)(nil),                  // 39: longshore.transport.v1.Settle
+	(*Seek)(nil),                    // 40: longshore.transport.v1.Seek
+	(*SubscribeStop)(nil),           // 41: longshore.transport.v1.SubscribeStop
+	(*ConfirmOwnership)(nil),        // 42: longshore.transport.v1.ConfirmOwnership
+	(*SubscribeResponse)(nil),       // 43: longshore.transport.v1.SubscribeResponse
+	(*Started)(nil),                 // 44: longshore.transport.v1.Started
+	(*Delivery)(nil),                // 45: longshore.transport.v1.Delivery
+	(*Deliveries)(nil),              // 46: longshore.transport.v1.Deliveries
+	(*SettleResult)(nil),            // 47: longshore.transport.v1.SettleResult
+	(*Settled)(nil),                 // 48: longshore.transport.v1.Settled
+	(*Void)(nil),                    // 49: longshore.transport.v1.Void
+	(*Handover)(nil),                // 50: longshore.transport.v1.Handover
+	(*Ownership)(nil),               // 51: longshore.transport.v1.Ownership
+	(*Sought)(nil),                  // 52: longshore.transport.v1.Sought
+	(*CaughtUp)(nil),                // 53: longshore.transport.v1.CaughtUp
+	(*Report)(nil),                  // 54: longshore.transport.v1.Report
+	(*Ended)(nil),                   // 55: longshore.transport.v1.Ended
+	(*Outgoing)(nil),                // 56: longshore.transport.v1.Outgoing
+	(*PublishRequest)(nil),          // 57: longshore.transport.v1.PublishRequest
+	(*Receipt)(nil),                 // 58: longshore.transport.v1.Receipt
+	(*PublishResponse)(nil),         // 59: longshore.transport.v1.PublishResponse
+	(*RequestRequest)(nil),          // 60: longshore.transport.v1.RequestRequest
+	(*RequestResponse)(nil),         // 61: longshore.transport.v1.RequestResponse
+	(*FindDestinationRequest)(nil),  // 62: longshore.transport.v1.FindDestinationRequest
+	(*FindDestinationResponse)(nil), // 63: longshore.transport.v1.FindDestinationResponse
+	(*CloseRequest)(nil),            // 64: longshore.transport.v1.CloseRequest
+	(*CloseResponse)(nil),           // 65: longshore.transport.v1.CloseResponse
+	(*SuperviseRequest)(nil),        // 66: longshore.transport.v1.SuperviseRequest
+	(*LinkState)(nil),               // 67: longshore.transport.v1.LinkState
+	(*SuperviseResponse)(nil),       // 68: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),       // 69: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
@@ -5461,31 +5594,35 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	58, // 65: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
 	56, // 66: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
 	17, // 67: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	65, // 68: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	67, // 69: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 70: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	24, // 71: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	29, // 72: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	33, // 73: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	35, // 74: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	57, // 75: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	60, // 76: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	62, // 77: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	64, // 78: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 79: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	25, // 80: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	32, // 81: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	34, // 82: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	43, // 83: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	59, // 84: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	61, // 85: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	63, // 86: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	66, // 87: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	79, // [79:88] is the sub-list for method output_type
-	70, // [70:79] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	28, // 68: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
+	21, // 69: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
+	67, // 70: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	69, // 71: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 72: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	24, // 73: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	29, // 74: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	33, // 75: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	35, // 76: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	57, // 77: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	60, // 78: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	62, // 79: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	64, // 80: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	66, // 81: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 82: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	25, // 83: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	32, // 84: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	34, // 85: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	43, // 86: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	59, // 87: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	61, // 88: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	63, // 89: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	65, // 90: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	68, // 91: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	82, // [82:92] is the sub-list for method output_type
+	72, // [72:82] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -5513,25 +5650,25 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeResponse_Handover)(nil),
 		(*SubscribeResponse_Ownership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[48].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[50].OneofWrappers = []any{
 		(*SuperviseRequest_Beat)(nil),
 		(*SuperviseRequest_LogLevel)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[50].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[52].OneofWrappers = []any{
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[51].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// statsInterval is how often a subscription is asked for its [Stats].
+const statsInterval = time.Second
+
+// subscriptionHealth reports one subscription's statistics and problem on the Supervise stream.
+type subscriptionHealth struct {
+	supervision    *supervision
+	id             uint32
+	name           string
+	acceptsProblem bool // the host acts on SubscriptionStats.problem
+
+	// The supervision's lock guards these fields.
+	stats   Stats
+	problem string
+	closed  bool
+}
+
+// watch starts to report the health of sub. The caller must close the result.
+func (s *supervision) watch(sub *subscription, start *transportpb.SubscribeStart) *subscriptionHealth {
+	r := start.GetRegistration()
+	h := &subscriptionHealth{supervision: s, id: r.GetId(), name: r.GetName(), acceptsProblem: start.GetAcceptsProblem()}
+	if source := sub.features.problems; source != nil {
+		_ = guard.Transport(sub.log, "ReportProblem", func() { source.ReportProblem(h.reportProblem) }) // ignore a panic, which the guard has logged
+	}
+	if source := sub.features.stats; source != nil {
+		go h.pollStats(sub.ctx, source)
+	}
+	return h
+}
+
+func (h *subscriptionHealth) pollStats(ctx context.Context, source StatsReporter) {
+	s := h.supervision
+	ticker := time.NewTicker(statsInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		var stats Stats
+		_ = guard.Transport(s.log, "Stats", func() { stats = source.Stats() }) // after a panic, the figures are unknown
+		s.mu.Lock()
+		h.set(stats, h.problem)
+		s.mu.Unlock()
+	}
+}
+
+func (h *subscriptionHealth) reportProblem(err error) {
+	problem := ""
+	if err != nil {
+		problem = cmp.Or(reasonText(err.Error()), "the transport gave no reason")
+	}
+	h.supervision.mu.Lock()
+	defer h.supervision.mu.Unlock()
+	h.set(h.stats, problem)
+}
+
+// close clears what the host knows, and ignores later reports.
+func (h *subscriptionHealth) close() {
+	h.supervision.mu.Lock()
+	defer h.supervision.mu.Unlock()
+	h.set(Stats{}, "")
+	h.closed = true
+}
+
+// set queues a change for the host. The caller holds the supervision's lock.
+func (h *subscriptionHealth) set(stats Stats, problem string) {
+	if h.closed || stats == h.stats && problem == h.problem {
+		return
+	}
+	s, problemChanged := h.supervision, problem != h.problem
+	h.stats, h.problem = stats, problem
+	m := &transportpb.SubscriptionStats{Registration: h.id, Uncommitted: uint64(max(stats.Uncommitted, 0)), Problem: problem}
+	if stats.HasBacklog {
+		m.Backlog = new(uint64(max(stats.Backlog, 0)))
+	}
+	s.stats[h.id] = m
+	s.signal()
+	if h.acceptsProblem || !problemChanged {
+		return
+	}
+	// An older host ignores the problem, and would stay ready unless the link went down.
+	s.down = slices.DeleteFunc(s.down, func(other *subscriptionHealth) bool { return other == h })
+	if problem != "" {
+		s.down = append(s.down, h)
+	}
+	s.queueLinkState()
+}
