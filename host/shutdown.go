@@ -107,11 +107,12 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	r.stopGoroutines()
 }
 
-// abandonStart cleans up after a startup that failed once the engine was built.
-func (r *run) abandonStart() {
+// abandonStart cleans up after a startup that failed once the engine was built, and returns cause.
+func (r *run) abandonStart(cause error) error {
 	r.state.Store(stateStopping)
-	r.host.setState(StateStopping, nil)
+	r.host.setState(StateStopping, cause)
 	r.close(context.Background(), new(unfinishedWork))
+	return cause
 }
 
 // stopGoroutines cancels r.lifetime and waits for the goroutines in r.goroutines.

@@ -32,15 +32,14 @@ func (r *run) start(ctx context.Context) error {
 	}
 	refused = r.awaitOpen(ctx)
 	if ctx.Err() != nil || len(refused) > 0 {
-		r.abandonStart()
-		return startError(ctx, refused)
+		return r.abandonStart(startError(ctx, refused))
 	}
 	if err := r.durable.Load(ctx); err != nil {
-		r.abandonStart()
-		return startError(ctx, []Finding{{
+		return r.abandonStart(startError(ctx, []Finding{{
 			Option: "WithJournal", Message: err.Error(), Err: err, Fix: "repair the journal, or start without it",
-		}})
+		}}))
 	}
+	r.checkDestinations(ctx)
 	r.host.run.Store(r)
 	r.bindPublishers() // before the host reports ready, and before any handler runs
 	r.state.Store(stateServing)
@@ -62,11 +61,15 @@ func startError(ctx context.Context, refused []Finding) error {
 	return &StartError{Findings: refused}
 }
 
+func (r *run) logWarning(f Finding) {
+	r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
+		"subscription", f.Subscription, "option", f.Option, "fix", f.Fix,
+		"place", strings.Join(f.Places, " and "))
+}
+
 func (r *run) logStartup(found []Finding) {
 	for _, f := range found {
-		r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
-			"subscription", f.Subscription, "option", f.Option, "fix", f.Fix,
-			"place", strings.Join(f.Places, " and "))
+		r.logWarning(f)
 	}
 	for _, s := range r.subs {
 		log := s.endpoint.log.With("subscription", s.config.name)

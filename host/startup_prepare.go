@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -39,7 +40,13 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.eachEndpoint(func(a *attachedEndpoint) []Finding { return a.startPlugin(ctx) })...)
 	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
-	return append(found, r.check(found)...)
+	found = append(found, r.check(found)...)
+	if list := destination.Lister(ctx); list != nil && len(errorsOnly(found)) == 0 {
+		for _, a := range r.endpoints {
+			list(a.config.name, a.fixedDestinations())
+		}
+	}
+	return found
 }
 
 // inspectAll has every plugin validate its subscriptions and destinations. The first

@@ -51,6 +51,8 @@ func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bo
 		return "", warning{err}
 	case transport == "mqtt": // its topics need not exist
 		return "connected to mqtt", err
+	case len(e.destinations.results) > 0:
+		return "connected to " + transport + "; subscriptions were not checked", err
 	}
 	return "connected to " + transport + "; topics and queues were not checked", err
 }

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -21,11 +23,13 @@ import (
 // cause.
 const connectGrace = 10 * time.Second
 
-// endpoint holds the arguments of a call of Host.Endpoint.
+// endpoint holds the arguments of a call of Host.Endpoint, and the destinations on it.
 type endpoint struct {
 	name     string
 	plugin   host.Plugin
 	settings any
+
+	destinations *destinations
 }
 
 func (e endpoint) transport() string {
@@ -51,8 +55,9 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 	return settings, nil
 }
 
-// probe connects to e in a host of its own, and disconnects. If subscribe is not nil, it may
-// add subscriptions first.
+// probe connects to e in a host of its own, looks for its destinations, and disconnects. If
+// subscribe is not nil, it may add subscriptions first. The host declares no destinations, because
+// a transport may create them when it connects.
 func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Object, timeout time.Duration, subscribe func(*host.Endpoint)) error {
 	h := host.New(host.WithLogger(s.Log), host.WithConnectLimit(timeout+connectGrace))
 	e.plugin.Optional = false // an optional endpoint would hide the error
@@ -63,16 +68,24 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if settings["connect_timeout"] != nil {
 		timeout += connectGrace
 	}
-	ctx, stop := context.WithTimeout(ctx, timeout)
+	var finder link.Link // set before the host is ready, if the plugin can look for destinations
+	running, stop := context.WithCancel(destination.WithChecker(ctx, func(plugin link.Link) { finder = plugin }))
 	defer stop()
+	connecting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	ran := make(chan error, 1)
-	go func() { ran <- h.Run(ctx) }()
-	connected := h.WaitReady(ctx) == nil
-	if connected { // otherwise Run returns by itself, and stopping it would hide its error
+	go func() { ran <- h.Run(running) }()
+	connected := h.WaitReady(connecting) == nil
+	if connected && finder != nil {
+		e.destinations.find(ctx, finder, s.Timeout)
+	}
+	// After a failure Run returns by itself, and stopping it early would hide its error.
+	defer context.AfterFunc(connecting, stop)()
+	if connected {
 		stop()
 	}
 	err := <-ran
-	if !connected && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if !connected && errors.Is(connecting.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("not connected after %v; check the address, or raise --timeout", timeout)
 	}
 	refused, ok := errors.AsType[*host.StartError](err)

@@ -19,11 +19,12 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/destination"
 )
 
 // The help texts and defaults of the command's flags.
 const (
-	StrictHelp     = "also fail if the configuration can lose messages or multiply retries"
+	StrictHelp     = "also fail if a destination is missing, or the configuration can lose messages or multiply retries"
 	OfflineHelp    = "check only the configuration, and skip the journal and all connections"
 	TimeoutHelp    = "timeout for each connection"
 	DefaultTimeout = 10 * time.Second
@@ -41,14 +42,16 @@ type Service struct {
 	Timeout time.Duration
 }
 
-// CheckService checks a service's plugins, policies, journal and endpoints.
+// CheckService checks a service's plugins, policies, journal, endpoints and destinations.
 func (r *Report) CheckService(ctx context.Context, s Service) {
 	var endpoints []endpoint
 	h, problems := s.NewHost(s.Journal.Unopened(), host.WithPlugins(func(name string, p host.Plugin, settings any) (host.Plugin, any) {
-		endpoints = append(endpoints, endpoint{name, p, settings})
+		endpoints = append(endpoints, endpoint{name: name, plugin: p, settings: settings})
 		return p, settings
 	}))
-	broken := r.checkConfiguration(ctx, h, problems, s.Format)
+	fixed := map[string][]destination.Fixed{}
+	listing := destination.WithLister(ctx, func(endpoint string, all []destination.Fixed) { fixed[endpoint] = all })
+	broken := r.checkConfiguration(listing, h, problems, s.Format)
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
@@ -67,10 +70,12 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 			r.Skip("endpoint "+e.name, "fix its configuration first")
 			continue
 		}
+		e.destinations = &destinations{fixed: fixed[e.name]}
 		detail, err := s.checkEndpoint(ctx, e, func() bool {
 			return slices.ContainsFunc(tables(), func(t core.Table) bool { return t.Endpoint == e.name })
 		})
 		r.Add("endpoint "+e.name, detail, err)
+		r.addDestinations(e.destinations.results, s.Format)
 	}
 }
 

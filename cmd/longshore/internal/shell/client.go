@@ -15,7 +15,9 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 const (
@@ -177,7 +179,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	defer stop()
 	ran := make(chan error, 1)
 	go func() {
-		ran <- h.Run(ctx)
+		ran <- h.Run(destination.WithChecker(ctx, func(link.Link) {})) // a publish itself reports a missing destination
 		stop()
 	}()
 	timeout := c.target.Timeout

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/internal/destination"
+)
+
+// checkDestinations warns of fixed destinations that do not exist. It asks the brokers in the
+// background, so that a slow one cannot delay startup.
+func (r *run) checkDestinations(ctx context.Context) {
+	check := destination.Checker(ctx)
+	for _, a := range r.endpoints {
+		if check == nil {
+			r.goroutines.Go(func() { a.warnOfMissingDestinations(ctx) })
+		} else if g := a.supervisor.Current(); g != nil && g.FindsDestinations {
+			check(g.Link())
+		}
+	}
+}
+
+func (a *attachedEndpoint) warnOfMissingDestinations(ctx context.Context) {
+	fixed := a.fixedDestinations()
+	if len(fixed) == 0 {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(a.run.lifetime, cancel)()
+	g := a.awaitGeneration(ctx)
+	if g == nil || !g.FindsDestinations {
+		return
+	}
+	ctx, done := context.WithTimeout(ctx, a.run.opts.connectLimit)
+	defer done()
+	for _, result := range destination.Find(ctx, g.Link(), fixed) {
+		switch {
+		case result.Missing:
+			message, fix := result.Problem()
+			for _, u := range result.Uses {
+				a.run.logWarning(Finding{
+					Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places,
+					Message: errtext.Screenful(message), Fix: errtext.Screenful(fix),
+				})
+			}
+		case result.Err != nil:
+			a.log.Debug("destination could not be checked", "destination", result.To.Name, "error", errtext.Sanitize(result.Err))
+		}
+	}
+}
+
+// awaitGeneration returns the live plugin, or nil if ctx ends first. Only an optional endpoint
+// is likely to have none at startup.
+func (a *attachedEndpoint) awaitGeneration(ctx context.Context) *endpoint.Generation {
+	for {
+		changed := a.run.host.changed.next()
+		if g := a.supervisor.Current(); g != nil {
+			return g
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// fixedDestinations returns the endpoint's destinations that the configuration names.
+func (a *attachedEndpoint) fixedDestinations() []destination.Fixed {
+	var all []destination.Fixed
+	for i, target := range a.usage.request.GetDestinations() {
+		d := destination.Fixed{To: core.Destination{Endpoint: a.config.name, Name: target.GetName()}, Target: target}
+		for _, u := range a.usage.users[i] {
+			if u.namesDestination() {
+				f := u.newFinding(a)
+				d.Uses = append(d.Uses, destination.Use{Endpoint: f.Endpoint, Subscription: f.Subscription, Option: f.Option, Places: f.Places})
+			}
+		}
+		if len(d.Uses) > 0 {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// namesDestination reports whether the user wrote the destination's name. The host also inspects
+// an example of a forward's template, and a subscription's own address.
+func (u destinationUser) namesDestination() bool {
+	switch u.option {
+	case "Forward":
+		return u.sub.rules().forwardTemplate == nil
+	case "RetryTo":
+		return u.sub.rules().retryTo.Name != ""
+	default:
+		return true
+	}
+}

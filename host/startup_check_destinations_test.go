@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+var errNoQueue = &core.Fault{Code: core.FaultNotFound, Message: "no such queue; create it"}
+
+func TestStartupWarnsOfMissingDestinationsWithoutWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s := new(topicBroker), newService()
+		for _, name := range []string{"dead", "forward", "retry", "events", "in.copy"} {
+			b.faults.Store(name, errNoQueue)
+		}
+		b.faults.Store("secret", &core.Fault{Code: core.FaultDenied, Message: "no permission"})
+		e := b.attach(s, false)
+		host.Handle(e.Subscription("orders"), acks, host.MaxAttempts(3), host.DeadLetterTo(e.To("dead")), host.RetryTo(e.To("retry")), host.Forward(e.To("forward")))
+		host.Handle(e.Subscription("in"), acks, host.ForwardWith(e.To("{name}.copy"), host.Forwarding{Template: true}))
+		for _, name := range []string{"events", "present", "secret", "silent"} {
+			host.To[[]byte](s.Host, e.To(name))
+		}
+		s.run(t)
+		synctest.Wait()
+		if !s.Ready() {
+			t.Fatal("the host waits for the check")
+		}
+		time.Sleep(time.Minute)
+		for name, option := range map[string]string{"dead": "DeadLetterTo", "retry": "RetryTo", "forward": "Forward", "events": "To"} {
+			if got := s.log.lines("WARN", "L-CHECK", name+"@e: no such queue", "option="+option, `fix="create it"`); len(got) != 1 {
+				t.Errorf("got %q, want one warning about %s", got, name)
+			}
+		}
+		if got := s.log.lines("no such queue"); len(got) != 4 || len(s.log.lines("WARN", "secret"))+len(s.log.lines("WARN", "silent")) > 0 {
+			t.Error("a template or an inconclusive answer caused a warning")
+		}
+		s.shutDown(t)
+	})
+}
+
+func TestDestinationsOfAnOptionalEndpointAreCheckedOnceItIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s := new(topicBroker), newService()
+		b.faults.Store("dial", unavailable("no broker"))
+		b.faults.Store("events", errNoQueue)
+		host.To[[]byte](s.Host, b.attach(s, true).To("events"))
+		s.run(t)
+		time.Sleep(time.Second)
+		b.faults.Delete("dial")
+		time.Sleep(2 * time.Minute)
+		if got := s.log.lines("events@e: no such queue"); len(got) != 1 {
+			t.Errorf("got %q, want one warning", got)
+		}
+		s.shutDown(t)
+	})
+}

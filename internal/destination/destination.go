@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package destination checks that a service's fixed destinations exist. The host does that at
+// startup. The doctor does it on a connection of its own, and reaches into the host through
+// contexts, which keeps that out of the public API.
+package destination
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// maxConcurrent limits the requests in flight, since each may take a channel at the broker.
+const maxConcurrent = 8
+
+// Fixed is a destination that the configuration names.
+type Fixed struct {
+	To     core.Destination
+	Target *transportpb.Target
+	Uses   []Use
+}
+
+// Use is a rule or publisher that names a destination. Its fields are those of host.Finding.
+type Use struct {
+	Endpoint, Subscription, Option string
+	Places                         []string
+}
+
+// Result is what a plugin has found out about a destination.
+type Result struct {
+	Fixed
+	// Missing reports that the destination does not exist, and that a publish would not create it.
+	Missing bool
+	// Err describes a missing destination, or why the plugin cannot tell. It is nil if the
+	// destination exists or would be created.
+	Err error
+}
+
+// Problem returns what is wrong with a missing destination, and the fix.
+func (r Result) Problem() (message, fix string) {
+	message, fix, _ = strings.Cut(r.Err.Error(), "; ")
+	return r.To.String() + ": " + message, fix
+}
+
+// Find asks a connected plugin about each destination, until ctx is done.
+func Find(ctx context.Context, plugin link.Link, all []Fixed) []Result {
+	results := make([]Result, len(all))
+	slots := make(chan struct{}, maxConcurrent)
+	var requests sync.WaitGroup
+	for i, d := range all {
+		slots <- struct{}{}
+		requests.Go(func() {
+			results[i] = find(ctx, plugin, d)
+			<-slots
+		})
+	}
+	requests.Wait()
+	return results
+}
+
+var errNoAnswer = errors.New("the broker did not answer in time")
+
+func find(ctx context.Context, plugin link.Link, d Fixed) Result {
+	target := &transportpb.Target{Name: d.Target.GetName(), Purpose: d.Target.GetPurpose(), Options: d.Target.GetOptions()}
+	r, err := plugin.FindDestination(ctx, &transportpb.FindDestinationRequest{Destination: target})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return Result{Fixed: d, Err: errNoAnswer}
+	case err != nil, r.GetFault() == nil:
+		return Result{Fixed: d, Err: err}
+	}
+	fault := convert.ToFault(r.GetFault())
+	return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Err: fault}
+}
