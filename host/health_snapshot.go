@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -31,6 +32,9 @@ func (h *Host) Health() Health {
 		now.Waiting += r.retryingInPlace()
 		if now.State == StateServing {
 			now.Reason = r.retryProblem(stored.Err)
+			for _, s := range r.stalls.Stalls() {
+				now.Stalls = append(now.Stalls, Stall(s))
+			}
 		}
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
@@ -62,15 +66,15 @@ func (r *run) retryProblem(journalErr error) string {
 		if waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
 			return fmt.Sprintf("subscription %s: %v", s.config.name, copies.ErrFull)
 		}
-		if reason := s.stallReason(s.consumer.Waiting()); reason != "" {
+		if reason := s.fullReason(s.consumer.Waiting()); reason != "" {
 			return fmt.Sprintf("subscription %s: %s", s.config.name, reason)
 		}
 	}
 	return ""
 }
 
-// stallReason returns why waiting retries keep new messages from arriving, or "".
-func (s *servedSubscription) stallReason(waiting dispatch.Waiting) string {
+// fullReason returns why waiting retries keep new messages from arriving, or "".
+func (s *servedSubscription) fullReason(waiting dispatch.Waiting) string {
 	switch {
 	case waiting.Full:
 		return dispatch.WindowFull
@@ -144,14 +148,16 @@ func (a *attachedEndpoint) health(host Health) EndpointHealth {
 // health returns the subscription's health, given the endpoint's and the host's.
 func (s *servedSubscription) health(st *endpoint.Status, host Health) SubscriptionHealth {
 	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.stream.FatalError()
+	delays := s.consumer.Delays()
+	problemSince, problem := s.problem(&consumer)
 	out := SubscriptionHealth{
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
-		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused,
+		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
 		LocalRetries: waiting.Retries, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked,
 	}
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))
-		if stats.Backlog != nil {
+		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date
 			out.Backlog = new(int(min(stats.GetBacklog(), math.MaxInt)))
 		}
 	}
@@ -180,8 +186,8 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		down(consumer.Since, consumer.Fault.Error())
 	case st.State != endpoint.Up:
 		down(st.DownSince, st.Reason)
-	case !consumer.Attached:
-		down(consumer.Since, "its stream has ended")
+	case problem != "":
+		down(problemSince, problem)
 	case consumer.Paused:
 		out.State = SubscriptionPaused
 	case consumer.Circuit != dispatch.CircuitClosed:
@@ -190,7 +196,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		out.State = SubscriptionCaughtUp
 	}
 	if out.State == SubscriptionOpen {
-		out.Reason = s.stallReason(waiting)
+		out.Reason = cmp.Or(s.fullReason(waiting), delays.Blocked)
 	}
 	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
 		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -24,6 +25,7 @@ type run struct {
 	log      *slog.Logger
 	clock    *clock.Clock
 	durable  *durable.Runtime
+	stalls   stall.Tracker
 	warnings []Finding // the warnings of the startup checks
 
 	state       atomic.Int32
@@ -52,6 +54,7 @@ func newRun(h *Host) *run {
 		changed:  make(chan struct{}, 1),
 		failed:   make(chan error, 1),
 	}
+	r.stalls.Log = r.log
 	r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	return r
 }
@@ -85,6 +88,7 @@ func (h *Host) Run(ctx context.Context) error {
 	if err == nil {
 		defer h.run.Store(nil)
 		defer r.unbindPublishers()
+		r.goroutines.Go(r.watchStalls)
 		err = r.stop(r.serve(ctx))
 	}
 	h.setState(StateStopped, err)

@@ -60,6 +60,7 @@ func (w *worker) gather() bool {
 	d, b := w.d, &w.batch
 	d.mu.Lock() // no defer: Batch.Open may end the goroutine while unlocked
 	w.endCall()
+	w.running = runningCall{}
 	w.renewContext()
 	for !d.closed() {
 		if d.gathering != b && (d.gathering != nil || !d.queue.ready() || d.blocked()) {
@@ -84,6 +85,7 @@ func (w *worker) gather() bool {
 				m.s.Run(w.cancel)
 			}
 			w.startCall(len(b.members))
+			w.running.first, w.running.messages = b.members[0].s, len(b.members)
 			d.Wake()
 			d.mu.Unlock()
 			return true

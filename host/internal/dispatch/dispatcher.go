@@ -78,6 +78,7 @@ type Dispatcher struct {
 type pool struct {
 	goroutines    *sync.WaitGroup
 	started, idle int
+	all           []*worker
 	work          chan struct{} // wakes an idle worker
 	more          chan struct{} // wakes the worker that gathers a batch
 	closed        chan struct{}

@@ -26,6 +26,8 @@ type worker struct {
 	watch stopwatch
 	leave func() // ends the isolation of a message that may crash the host
 
+	running runningCall // guarded by the lock
+
 	// ctx is the context of its handlers. It is replaced after a message's reassignment has
 	// cancelled it.
 	ctx    context.Context //nolint:containedctx // outlives a handler, which saves an allocation for each
@@ -44,6 +46,7 @@ const (
 func newWorker(d *Dispatcher) *worker {
 	w := &worker{d: d, s: d.executor.Get()}
 	w.ctx, w.cancel = context.WithCancelCause(d.ctx)
+	d.workers.all = append(d.workers.all, w)
 	return w
 }
 
@@ -104,11 +107,13 @@ func (w *worker) next() (ok bool) {
 	d.mu.Lock()
 	d.queue.release(&w.keys)
 	w.endCall()
+	w.running = runningCall{}
 	for !d.closed() {
 		if w.job, ok = d.take(w.s, &w.keys); ok {
 			w.renewContext()
 			if !w.job.diverted {
 				w.s.Run(w.cancel)
+				w.running.first = w.s
 			}
 			w.startCall(1)
 			d.Wake()

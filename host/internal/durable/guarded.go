@@ -35,48 +35,64 @@ func Query[T any](method func() (T, error)) (T, error) {
 	return result, err
 }
 
-// guardedLetters turns the panics of a dead-letter store into errors.
-type guardedLetters struct{ store dlq.Store }
+// guardedCall is like Call, and records the result in c.
+func guardedCall(c *call, method func() error) error {
+	return c.do(func() error { return Call(method) })
+}
+
+// guardedQuery is like Query, and records the result in c.
+func guardedQuery[T any](c *call, method func() (T, error)) (T, error) {
+	return query(c, func() (T, error) { return Query(method) })
+}
+
+// guardedLetters turns the panics of a dead-letter store into errors, and records the calls.
+type guardedLetters struct {
+	store dlq.Store
+	calls *calls
+}
 
 func (g guardedLetters) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
-	return Query(func() ([]dlq.Replay, error) { return g.store.RunningReplays(ctx) })
+	return guardedQuery(g.calls.findReplays, func() ([]dlq.Replay, error) { return g.store.RunningReplays(ctx) })
 }
 
 func (g guardedLetters) ReadReplay(ctx context.Context, id, after string, n, size int) ([]dlq.Letter, error) {
-	return Query(func() ([]dlq.Letter, error) { return g.store.ReadReplay(ctx, id, after, n, size) })
+	return guardedQuery(g.calls.readReplay, func() ([]dlq.Letter, error) { return g.store.ReadReplay(ctx, id, after, n, size) })
 }
 
 func (g guardedLetters) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
-	return Call(func() error { return g.store.RecordReplay(ctx, id, p) })
+	return guardedCall(g.calls.recordReplay, func() error { return g.store.RecordReplay(ctx, id, p) })
 }
 
 func (g guardedLetters) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
-	return Query(func() (int, error) { return g.store.ExpireDeadLetters(ctx, t) })
+	return guardedQuery(g.calls.expire, func() (int, error) { return g.store.ExpireDeadLetters(ctx, t) })
 }
 
-// guardedLocal turns the panics of a store of local retries into errors.
-type guardedLocal struct{ store localretry.Store }
+// guardedLocal turns the panics of a store of local retries into errors, and records the calls.
+type guardedLocal struct {
+	store localretry.Store
+	calls *calls
+}
 
 func (g guardedLocal) WriteLocal(ctx context.Context, b localretry.Batch) error {
-	return Call(func() error { return g.store.WriteLocal(ctx, b) })
+	return guardedCall(g.calls.writeLocal, func() error { return g.store.WriteLocal(ctx, b) })
 }
 
 func (g guardedLocal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
-	return Query(func() ([]localretry.Entry, error) { return g.store.ClaimLocal(ctx, c) })
+	return guardedQuery(g.calls.claimLocal, func() ([]localretry.Entry, error) { return g.store.ClaimLocal(ctx, c) })
 }
 
 func (g guardedLocal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
-	return Query(func() ([]localretry.Stats, error) { return g.store.LocalStats(ctx) })
+	return guardedQuery(g.calls.readLocal, func() ([]localretry.Stats, error) { return g.store.LocalStats(ctx) })
 }
 
 func (g guardedLocal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(string, int)) error {
-	return Call(func() error { return g.store.HeldKeys(ctx, endpoint, subscription, each) })
+	return guardedCall(g.calls.lookUpKeys, func() error { return g.store.HeldKeys(ctx, endpoint, subscription, each) })
 }
 
 func (g guardedLocal) CrashMarks(ctx context.Context) (map[string]int, error) {
-	return Query(func() (map[string]int, error) { return g.store.CrashMarks(ctx) })
+	return guardedQuery(g.calls.readMarks, func() (map[string]int, error) { return g.store.CrashMarks(ctx) })
 }
 
 func (g guardedLocal) SetCrashMark(ctx context.Context, key string, count int) error {
-	return Call(func() error { return g.store.SetCrashMark(ctx, key, count) })
+	return guardedCall(g.calls.writeMark, func() error { return g.store.SetCrashMark(ctx, key, count) })
 }

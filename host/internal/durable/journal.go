@@ -22,21 +22,25 @@ type Journal struct {
 	counter dlq.Counter
 	local   localretry.Store
 	shared  shared.Store
+	calls   *calls
 }
 
 // Resolve finds the abilities of j, a host.Journal. The interfaces for copies use types of package
 // host, so the caller adapts them. batches is nil unless j is a host.BatchJournal.
 func Resolve(j any, plain copies.Journal, batches copies.BatchJournal) Journal {
-	resolved := Journal{plain: plain, batches: batches}
+	resolved := Journal{plain: plain, calls: newCalls()}
+	if batches != nil {
+		resolved.batches = watchedBatches{batches, resolved.calls}
+	}
 	resolved.counter, _ = j.(dlq.Counter)
 	if replicated, ok := j.(shared.Journal); ok {
-		resolved.shared = replicated.Shared()
+		resolved.shared = watchedShared{replicated.Shared(), resolved.calls}
 	}
 	// Dead letters are written in batches, and a local retry can end as a dead letter.
 	if letters, ok := j.(dlq.Store); ok && batches != nil {
-		resolved.letters = guardedLetters{letters}
+		resolved.letters = guardedLetters{letters, resolved.calls}
 		if local, ok := j.(localretry.Store); ok {
-			resolved.local = guardedLocal{local}
+			resolved.local = guardedLocal{local, resolved.calls}
 		}
 	}
 	return resolved

@@ -60,6 +60,7 @@ type Consumer struct {
 	source     *stream.Source
 	executor   *settlement.Executor
 	dispatcher *dispatch.Dispatcher
+	progress   progress
 }
 
 // State is a snapshot of a Consumer.
@@ -78,6 +79,12 @@ type State struct {
 	Reporting  bool   // see settlement.Executor.Reporting
 	Unacked    uint64 // see stream.Status
 	Position   string // of the newest delivery
+}
+
+// Delays describes work that takes long without being stalled.
+type Delays struct {
+	OldestHandler time.Time // see dispatch.Dispatcher.OldestHandler
+	Blocked       string    // see stall.Intake.Blocked
 }
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
@@ -189,6 +196,13 @@ func (c *Consumer) State() State {
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 	}
+}
+
+// Delays returns a snapshot.
+func (c *Consumer) Delays() Delays {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Delays{OldestHandler: c.dispatcher.OldestHandler(), Blocked: c.progress.intake.Blocked()}
 }
 
 func (c *Consumer) locked(f func()) {

@@ -1,0 +1,330 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestDisconnectedBrokerIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Queue(), false)
+		r.start(acks)
+		r.broker.Down()
+		r.expectStall(t, "broker in//: endpoint in is disconnected", r.broker.Up)
+	})
+}
+
+func TestSubscriptionThatCannotBeReopenedIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var down blocker
+		q, gone := newFrozenQueues(), &core.Fault{Code: core.FaultNotFound, Transient: true, Message: "no such stream"}
+		q.subscribed = func(context.Context, pluginapi.Registration) error {
+			if down.Load() {
+				return gone
+			}
+			return nil
+		}
+		q.backlog(0)
+		s := q.serve(t, acks)
+		s.stallsAfter(2 * time.Second)
+		down.Store(true)
+		q.fail("orders", gone)
+		s.expectStall(t, "broker in/orders/: subscription orders on in is down", func() {
+			if n := s.Health().Endpoints[0].Subscriptions[0].Backlog; n != nil {
+				t.Errorf("the backlog is %d, want it unknown", *n)
+			}
+			down.heal()
+		})
+	})
+}
+
+func TestDeadLetterThatCannotBePublishedIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		o.in.source.Ack, o.in.source.Requeue, o.in.source.Reject = core.AckCumulative, core.RequeueNone, core.RejectNone
+		heal := o.out.FailPublishes("next", memory.PublishFault{
+			Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultTooLarge, Message: "2 MB is too much"},
+			Only: func(m memory.Message) bool { return string(m.Payload) == "large" },
+		})
+		host.Handle(o.orders, retries, host.MaxAttempts(1), host.DeadLetterTo(o.to))
+		o.serve(t)
+		o.in.put("orders", "large")
+		go func() { // other dead letters do not hide it
+			for range 200 {
+				o.in.put("orders", "small")
+				time.Sleep(time.Second)
+			}
+		}()
+		o.expectStall(t, "destination out//next: 1 message waits in subscription orders for a dead letter to be published: ", func() {
+			if h := o.Health(); !h.Ready || !strings.Contains(h.Stalls[0].Reason, "2 MB is too much") {
+				t.Errorf("got %+v, want a ready host and the error", h)
+			}
+			heal()
+		})
+	})
+}
+
+func TestFrozenBrokerIsAStall(t *testing.T) {
+	for want, h := range map[string]host.Handler[[]byte]{
+		"the transport has not completed the latest acks":  acks,
+		"1 message waits for the answer to an ack or nack": retries,
+	} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newFrozenQueues()
+				s := q.serve(t, h, host.MaxAttempts(2))
+				q.acks.Store(true)
+				q.put("orders", "1")
+				s.expectStall(t, "broker in/orders/: "+want, q.acks.heal)
+			})
+		})
+	}
+}
+
+func TestUnconfirmedOwnershipIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFrozenQueues()
+		q.source.Order = core.OrderTotal
+		q.unconfirmed.Store(true)
+		s := q.serve(t, acks, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2))
+		q.put("orders", "1")
+		s.expectStall(t, "broker in/orders/: 1 message waits until the broker confirms", q.unconfirmed.heal)
+	})
+}
+
+func TestBacklogWithoutDeliveriesIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFrozenQueues()
+		q.source.Exclusive = true
+		q.backlog(7)
+		s := q.serve(t, acks)
+		s.expectStall(t, "broker in/orders/: the broker reports a backlog of 7", func() { q.backlog(0) })
+	})
+}
+
+func TestReadingThatStopsBehindALongHandlerIsOnlyAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFrozenQueues()
+		q.stats.Store(&pluginapi.Stats{Uncommitted: 4096})
+		s := q.serve(t, sleeps(time.Hour))
+		q.put("orders", "1")
+		s.expectNoStall(t)
+		if got := s.Health().Endpoints[0].Subscriptions[0].Reason; !strings.HasPrefix(got, "reading has stopped") {
+			t.Errorf("the reason is %q", got)
+		}
+	})
+}
+
+func TestJournalCallThatFailsOrHangsIsAStall(t *testing.T) {
+	retried := []host.Rule{host.LocalRetries(), host.MaxAttempts(2), every(time.Second)}
+	inbox := []host.Rule{host.Inbox()}
+	for name, c := range map[string]struct {
+		call  memjournal.Call
+		err   error
+		rules []host.Rule
+		want  string
+	}{
+		"write fails":   {memjournal.CallWriteLocal, errStuck, retried, "journal //: cannot write local retries: "},
+		"write hangs":   {memjournal.CallWriteLocal, nil, retried, "journal in/orders/: 1 message waits for a journal write"},
+		"dead letter":   {memjournal.CallWrite, nil, []host.Rule{host.MaxAttempts(1), host.StoreDeadLetters()}, "journal //: cannot write retries and dead letters: the journal does not answer"},
+		"lookup hangs":  {memjournal.CallLookup, nil, append(retried, host.ByKey(), host.KeepOrder()), "journal //: cannot look up ordering keys"},
+		"heartbeat":     {memjournal.CallHeartbeat, errStuck, retried, "journal //: the journal fails: "},
+		"inbox":         {memjournal.CallBeginInbox, errStuck, inbox, "journal //: cannot begin an inbox transaction"},
+		"inbox commit":  {memjournal.CallCommitInbox, errStuck, inbox, "journal //: cannot commit an inbox transaction"},
+		"pool is empty": {memjournal.CallBeginInbox, shared.ErrPoolFull, inbox, "pool //: cannot begin an inbox transaction"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var fault blocker
+				r := newLocalRig(t, acksOnly(), false)
+				r.wrap = memjournal.New().Open("a", fault.failing(c.call, c.err))
+				t.Cleanup(fault.heal)
+				if c.call == memjournal.CallCommitInbox {
+					r.start(acks, c.rules...)
+				} else {
+					r.start(failsAsNamed, c.rules...)
+				}
+				fault.Store(true)
+				r.broker.Deliver("orders", hosttest.Text("a!1").With("partition-key", "a").With(core.IDHeader, "1"))
+				r.expectStall(t, c.want, fault.heal)
+			})
+		})
+	}
+}
+
+// balkingJournal fails to start replays, or quietly claims no retries.
+type balkingJournal struct {
+	memjournal.Unshared
+	replays, claims blocker
+}
+
+func (j *balkingJournal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
+	if j.replays.Load() {
+		return nil, errors.New("table holds has no replica identity")
+	}
+	return j.Unshared.RunningReplays(ctx)
+}
+
+func (j *balkingJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	if j.claims.Load() {
+		return nil, nil
+	}
+	return j.Unshared.ClaimLocal(ctx, c)
+}
+
+func (j *balkingJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
+	if j.claims.Load() {
+		return nil, nil
+	}
+	return j.Unshared.Claim(ctx, c)
+}
+
+func newBalkingRig(t *testing.T) (*localRig, *balkingJournal) {
+	r, j := newLocalRig(t, hosttest.Queue(), false), &balkingJournal{Unshared: memjournal.New().Open("a", nil).Alone()}
+	r.wrap = j
+	return r, j
+}
+
+func TestReplayerThatKeepsFailingIsAStallOfAReadyHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, j := newBalkingRig(t)
+		r.start(acks)
+		j.replays.Store(true)
+		r.expectStall(t, "journal //: cannot start or continue replays: table holds has no replica identity", func() {
+			r.expect("true", r.Ready())
+			j.replays.heal()
+		})
+	})
+}
+
+func TestDueRetriesThatAreNotClaimedAreAStall(t *testing.T) {
+	for want, rules := range map[string][]host.Rule{
+		"journal in/orders/: local retries are due": {host.LocalRetries()},
+		"journal //: stored retries are due":        nil,
+	} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, j := newBalkingRig(t)
+				r.start(failsAsNamed, append(rules, host.MaxAttempts(2), every(time.Second))...)
+				j.claims.Store(true)
+				r.send("a!1")
+				r.expectStall(t, want, j.claims.heal)
+			})
+		})
+	}
+}
+
+func TestOutboxThatDoesNotMoveIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hidden blocker
+		r, db := newLocalRig(t, acksOnly(), false), memjournal.New()
+		r.wrap = db.Open("a", func(_ context.Context, call memjournal.Call, transact func()) error {
+			if call != memjournal.CallReadOutbox || !hidden.Load() { // otherwise it finds nothing
+				transact()
+			}
+			return nil
+		})
+		r.start(acks)
+		hidden.Store(true)
+		outbox{t, db}.commit(dest("in", "events"), "1", "2")
+		r.expectStall(t, "journal in//: 2 messages wait in the outbox", hidden.heal)
+	})
+}
+
+func sleeps(d time.Duration) host.Handler[[]byte] {
+	return func(ctx context.Context, _ *rawMessage) error {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+		return nil
+	}
+}
+
+func TestDeliberateWaitsAreNoStall(t *testing.T) {
+	retried := func(d time.Duration, more ...host.Rule) []host.Rule {
+		return append(more, host.LocalRetries(), host.MaxAttempts(9), every(d))
+	}
+	for name, c := range map[string]struct {
+		handler host.Handler[[]byte]
+		rules   []host.Rule
+		pause   bool
+	}{
+		"pause with due retries": {retries, retried(time.Second), true},
+		"circuit breaker":        {retries, retried(time.Second, host.CircuitBreaker(host.Circuit{Share: 1, Of: 2, Pause: time.Hour, Longest: time.Hour})), false},
+		"rate limit":             {retries, retried(time.Second, host.RateLimit(0.001, 2)), false},
+		"backoff":                {retries, retried(time.Hour, host.ByKey(), host.KeepOrder()), false},
+		"backoff of copies":      {retries, []host.Rule{host.MaxAttempts(9), every(time.Hour)}, false},
+		"long handler":           {sleeps(time.Hour), nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withAndWithoutJournal(t, hosttest.Queue(), func(t *testing.T, r *localRig) {
+				if r.store != nil {
+					r.wrap = memjournal.New().Open("a", nil)
+				}
+				r.start(c.handler, c.rules...)
+				r.send("a1", "a2", "b1")
+				if c.pause {
+					r.sub.Pause()
+				}
+				r.expectNoStall(t)
+			})
+		})
+	}
+}
+
+func TestSlowDestinationIsNoStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := newQueues(), newService(host.WithPublishLimit(time.Hour))
+		q.published = func(pluginapi.Outgoing) *pluginapi.Receipt {
+			time.Sleep(7 * time.Second)
+			return nil
+		}
+		in := attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders", host.Window(64, 1<<20)), acks, host.Forward(in.To("next")))
+		s.serve(t)
+		q.put("orders", slices.Repeat([]string{"order"}, 40)...)
+		s.expectNoStall(t)
+	})
+}
+
+func TestLongHandlerIsLoggedOnceWithItsMessageID(t *testing.T) {
+	handle := sleeps(3 * time.Minute)
+	for name, register := range map[string]func(*host.Subscription){
+		"single": func(s *host.Subscription) { host.Handle(s, handle) },
+		"batch": func(s *host.Subscription) {
+			host.HandleBatch(s, 5, time.Second, func(ctx context.Context, ms []*rawMessage) []error { return []error{handle(ctx, ms[0])} })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, hosttest.Queue(), false)
+				register(r.declare())
+				r.serve(t)
+				r.after(time.Second)
+				r.broker.Deliver("orders", hosttest.Text("a").With(core.IDHeader, "order-7"))
+				r.after(time.Minute)
+				r.expect("56s 0", time.Since(r.health().OldestHandler).Round(time.Second), len(r.log.lines("L-SLOW")))
+				r.after(5 * time.Minute)
+				r.expect("true 1", r.health().OldestHandler.IsZero(), len(r.log.lines("L-SLOW", "message_id=order-7", "subscription=orders")))
+			})
+		})
+	}
+}

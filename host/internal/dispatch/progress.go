@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stall"
+)
+
+// runningCall is a worker's current handler call. Samples time it, so that a call does not have to
+// read the clock.
+type runningCall struct {
+	first    *settlement.Settlement // nil between calls
+	messages int
+	since    time.Time // of the first sample that found it
+	samples  int
+}
+
+// SampleHandlers notes the running handlers, and logs those that have now run for a minute. Call
+// it every stall.Interval.
+func (d *Dispatcher) SampleHandlers() {
+	for _, w := range d.workers.all {
+		c := &w.running
+		if c.first == nil {
+			continue
+		}
+		if c.samples == 0 {
+			c.since = time.Now()
+		}
+		if c.samples == stall.Samples {
+			d.logSlow(*c)
+		}
+		c.samples++
+	}
+}
+
+func (d *Dispatcher) logSlow(c runningCall) {
+	id := c.first.Identify()
+	if id == nil {
+		return
+	}
+	d.mu.After(func() {
+		attrs := []any{"message_id", id(), "duration", time.Since(c.since).Round(time.Second)}
+		if d.c.Batch != nil {
+			attrs = append(attrs, "count", c.messages)
+		}
+		lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogSlow, "handler is still running", attrs...)
+	})
+}
+
+// OldestHandler returns when a sample first found the oldest running handler, or zero.
+func (d *Dispatcher) OldestHandler() (since time.Time) {
+	for _, w := range d.workers.all {
+		since = clock.Earliest(since, w.running.since)
+	}
+	return since
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// watchedBatches records the calls to a store of copies.
+type watchedBatches struct {
+	store copies.BatchJournal
+	calls *calls
+}
+
+func (w watchedBatches) Write(ctx context.Context, add, reschedule []copies.Entry, remove []string, dead []dlq.Letter) ([]string, error) {
+	return query(w.calls.writeCopies, func() ([]string, error) { return w.store.Write(ctx, add, reschedule, remove, dead) })
+}
+
+func (w watchedBatches) Claim(ctx context.Context, c copies.Claim) ([]*copies.Record, error) {
+	return query(w.calls.claimCopies, func() ([]*copies.Record, error) { return w.store.Claim(ctx, c) })
+}
+
+func (w watchedBatches) Stats(ctx context.Context) ([]copies.Stats, error) {
+	return query(w.calls.readCopies, func() ([]copies.Stats, error) { return w.store.Stats(ctx) })
+}
+
+// watchedShared records those calls to a shared journal that messages wait for.
+type watchedShared struct {
+	shared.Store
+	calls *calls
+}
+
+func (w watchedShared) BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error) {
+	return query(w.calls.lookUpKeys, func() ([]string, error) { return w.Store.BlockedAmong(ctx, at, keys) })
+}
+
+func (w watchedShared) CrashCount(ctx context.Context, key string, within time.Duration) (int, bool, error) {
+	w.calls.readMarks.begin()
+	count, certain, err := w.Store.CrashCount(ctx, key, within)
+	w.calls.readMarks.end(err)
+	return count, certain, err
+}
+
+func (w watchedShared) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]shared.Outgoing, bool, error) {
+	w.calls.readOutbox.begin()
+	lanes, more, err := w.Store.ReadOutbox(ctx, endpoint, busy, n)
+	w.calls.readOutbox.end(err)
+	return lanes, more, err
+}
+
+func (w watchedShared) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+	err := w.calls.settleOutbox.do(func() error { return w.Store.SettleOutbox(ctx, done) })
+	if err == nil {
+		w.calls.addRelayed(done)
+	}
+	return err
+}
+
+func (w watchedShared) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+	w.calls.beginInbox.begin()
+	tx, err := w.Store.BeginInbox(ctx, mark, unless, retention)
+	w.calls.beginInbox.end(outageOnly(err))
+	if tx == nil {
+		return nil, err
+	}
+	return watchedTx{tx, w.calls.commitInbox}, err
+}
+
+type watchedTx struct {
+	shared.InboxTx
+	commit *call
+}
+
+func (w watchedTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+	w.commit.begin()
+	err := w.InboxTx.Commit(ctx, messages)
+	w.commit.end(outageOnly(err))
+	return err
+}
+
+// outageOnly returns nil for an error that is the message's or the handler's fault.
+func outageOnly(err error) error {
+	if errors.Is(err, shared.ErrUnavailable) || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}

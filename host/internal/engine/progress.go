@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Surroundings is what the host knows about a subscription, and its consumer does not.
+type Surroundings struct {
+	// Reachable means that the endpoint is up, and that the plugin reports no problem with the
+	// subscription. Otherwise the host reports the wait for the broker.
+	Reachable bool
+	// Alone is stall.Reading.Alone.
+	Alone bool
+	// Stats are the plugin's figures, or nil.
+	Stats *transportpb.SubscriptionStats
+}
+
+// progress is what a consumer remembers from one sample to the next.
+type progress struct {
+	pending pendingWatch // used by Sample alone
+
+	// Guarded by the lock.
+	acks   stream.AckWatch
+	intake stall.Intake
+}
+
+// Sample returns the subscription's waiting work, and logs long handlers. One goroutine calls it,
+// every stall.Interval.
+func (c *Consumer) Sample(around Surroundings) []stall.Wait {
+	pending := c.executor.Pending()
+	c.mu.Lock()
+	c.dispatcher.SampleHandlers()
+	counters, flow := c.executor.Counters(), c.source.Flow()
+	var first, last []stall.Wait
+	if around.Reachable {
+		first = c.ownershipWaits(&flow, &counters)
+		last = c.verdictWaits(&flow, &counters)
+	}
+	last = append(last, c.intakeWaits(&flow, &counters, around)...)
+	last = append(last, c.retryWaits(&flow)...)
+	c.mu.Unlock()
+	// A cause comes before its effects, since a place reports only its first stall.
+	waits := append(first, c.progress.pending.sample(c, pending, finished(&counters))...)
+	return append(waits, last...)
+}
+
+// Delivered returns how many messages the plugin has delivered on the current stream.
+func (c *Consumer) Delivered() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.source.Flow().Delivered
+}
+
+// finished counts the deliveries that were settled, and did not just go back to the broker.
+func finished(n *settlement.Counters) uint64 {
+	return n.Acked + n.Retried + n.Dropped + n.DeadLettered + n.Parked
+}
+
+func (c *Consumer) place() stall.Place {
+	return stall.Place{Endpoint: c.o.Endpoint, Subscription: c.o.Subscription}
+}
+
+// The remaining methods need the lock.
+
+func (c *Consumer) ownershipWaits(flow *stream.Flow, n *settlement.Counters) []stall.Wait {
+	if !flow.Open || !c.source.Unconfirmed() {
+		return nil
+	}
+	w := stall.Wait{Place: c.place(), Check: "ownership", Progress: finished(n), For: stall.Broker}
+	if flow.Leased {
+		w.For = stall.Journal
+	}
+	w.Reason = fmt.Sprintf("%s until the %s confirms that this replica still owns the keys", stall.Messages(flow.Unsettled), w.For)
+	return []stall.Wait{w}
+}
+
+func (c *Consumer) verdictWaits(flow *stream.Flow, n *settlement.Counters) []stall.Wait {
+	outstanding, passed := c.progress.acks.Check(c.source, n.Received-n.InWork)
+	if !outstanding {
+		return nil
+	}
+	return []stall.Wait{{
+		Place: c.place(), Check: "acks", Progress: [2]uint64{passed, flow.Delivered}, For: stall.Broker,
+		Reason: "the transport has not completed the latest acks",
+	}}
+}
+
+func (c *Consumer) intakeWaits(flow *stream.Flow, n *settlement.Counters, around Surroundings) []stall.Wait {
+	if !around.Reachable || !flow.Open || around.Stats == nil {
+		c.progress.intake.Pause()
+		return nil
+	}
+	w, waits := c.progress.intake.Sample(stall.Reading{
+		Profiles: flow.Profiles, Delivered: flow.Delivered, Busy: flow.Unsettled > 0, Released: n.Released + n.Failed,
+		Delaying: time.Now().Before(c.source.RetriesDue()), Alone: around.Alone,
+		Backlog: around.Stats.Backlog, Uncommitted: around.Stats.GetUncommitted(),
+	})
+	if !waits {
+		return nil
+	}
+	w.Place = c.place()
+	return []stall.Wait{w}
+}
+
+// retryWaits reports due retries that stay in the journal although there is room for them.
+func (c *Consumer) retryWaits(flow *stream.Flow) []stall.Wait {
+	due := c.o.Local.Stats().NextDue
+	if _, running := c.dispatcher.Stored(); !running || flow.Injected > 0 || due.IsZero() || due.After(time.Now()) {
+		return nil
+	}
+	return []stall.Wait{{
+		Place: c.place(), Check: "due retries", For: stall.Journal,
+		Progress: [2]uint64{uint64(due.UnixNano()), c.o.Local.Target.Injected()}, // another replica may claim them
+		Reason:   "local retries are due, but cannot be claimed",
+	}}
+}

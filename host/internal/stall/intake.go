@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stall
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// minGrowth is how much a backlog must grow to prove that it has messages for this replica.
+	// The broker would have sent it some of so many, however many replicas compete for them.
+	minGrowth = 100
+	// minUncommitted is the least number of uncommitted messages at which a transport stops reading.
+	minUncommitted = 4096
+)
+
+// Reading is one sample of a subscription that has free credit.
+type Reading struct {
+	Profiles  []core.Capabilities
+	Delivered uint64 // by the plugin, on the current stream
+	Busy      bool   // some of those deliveries are in flight
+	Released  uint64 // deliveries that were left unsettled with the broker
+	Delaying  bool   // requeued messages are not due yet
+	Alone     bool   // the journal shows that no other replica has the subscription
+
+	Backlog     *uint64 // nil if unknown
+	Uncommitted uint64
+}
+
+// Intake judges why a subscription gets no deliveries. Its zero value is ready to use.
+//
+// A backlog alone proves little, because it can include delayed messages, transaction markers, and
+// the messages and partitions of other replicas.
+type Intake struct {
+	known  bool // the broker has reported a backlog at some time
+	latest Reading
+	// The remaining fields start over with each delivery, and each time the backlog shrinks.
+	moves  uint64
+	lowest uint64 // the backlog then
+	quiet  int    // samples since the last delivery
+}
+
+// Pause notes a sample in which the subscription could not take deliveries.
+func (in *Intake) Pause() {
+	in.latest, in.quiet = Reading{}, 0
+}
+
+// Sample returns what the subscription waits for, if anything. Its Place is unset.
+func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
+	in.note(r)
+	w = Wait{For: Broker, Progress: in.moves}
+	switch {
+	case r.Busy:
+		return w, false
+	case in.blocked():
+		w.Check, w.Reason = "commit", in.blockedReason()
+	case r.Backlog == nil && in.known:
+		w.Check, w.Reason = "silence", "the broker delivers nothing, and no longer reports the backlog"
+	case r.Backlog != nil && in.hasUnread():
+		w.Check, w.Reason = "backlog", fmt.Sprintf("the broker reports a backlog of %d, but delivers nothing", *r.Backlog)
+	default:
+		return w, false
+	}
+	return w, true
+}
+
+// Blocked returns why reading has stopped behind an unsettled message for a minute, or "". That is
+// no stall while the message is in a handler or waits for a retry.
+func (in *Intake) Blocked() string {
+	if in.quiet < Samples || !in.blocked() {
+		return ""
+	}
+	return in.blockedReason()
+}
+
+func (in *Intake) note(r Reading) {
+	before := in.latest
+	in.latest, in.known = r, in.known || r.Backlog != nil
+	delivered := r.Delivered != before.Delivered || r.Uncommitted != before.Uncommitted
+	in.quiet++
+	if delivered {
+		in.quiet = 0
+	}
+	if delivered || r.Backlog != nil && (before.Backlog == nil || *r.Backlog < *before.Backlog) {
+		in.moves++
+		if r.Backlog != nil {
+			in.lowest = *r.Backlog
+		}
+	}
+}
+
+// blocked reports whether the transport may have stopped reading because it cannot commit.
+func (in *Intake) blocked() bool {
+	r := &in.latest
+	return r.Uncommitted >= minUncommitted && (r.Backlog == nil || *r.Backlog > r.Uncommitted)
+}
+
+func (in *Intake) blockedReason() string {
+	return fmt.Sprintf("reading has stopped, because %d messages cannot be committed until an earlier one is settled", in.latest.Uncommitted)
+}
+
+// hasUnread reports whether the known backlog has messages that this replica should get now.
+func (in *Intake) hasUnread() bool {
+	r := &in.latest
+	some := func(has func(core.Capabilities) bool) bool { return slices.ContainsFunc(r.Profiles, has) }
+	alone := r.Alone || !some(func(c core.Capabilities) bool { return !c.Exclusive })
+	grown := *r.Backlog >= in.lowest+minGrowth
+	switch {
+	case r.Delaying, *r.Backlog <= r.Released:
+		return false
+	case !alone:
+		// An ordered source gives each partition to one replica. A replica that has never had a
+		// delivery may be a standby.
+		return grown && r.Delivered > 0 && !some(func(c core.Capabilities) bool { return c.Order != core.OrderNone })
+	default:
+		// An earlier run may have delayed messages, and a log has offsets without a message.
+		return grown || !some(func(c core.Capabilities) bool { return c.Requeue == core.RequeueDelayed || c.Ack == core.AckCumulative })
+	}
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import "github.com/longshore-go/longshore/core"
+
+// Flow is a snapshot of the current stream, for stall detection.
+type Flow struct {
+	// Open means that a stream is attached, has not ended, and is neither paused nor seeking.
+	Open      bool
+	Profiles  []core.Capabilities
+	Delivered uint64 // by the plugin, on this stream
+	Unsettled int    // of those, the ones that use credit
+	Injected  int    // local deliveries in flight
+	// Leased means that the journal's lease, and not the broker, confirms ownership.
+	Leased bool
+}
+
+// Flow returns a snapshot.
+func (s *Source) Flow() Flow {
+	f := Flow{Injected: s.injected}
+	if c := s.conn; c != nil {
+		f.Open = s.intake == intakeOpen && !s.withheld && !s.Seeking() && !c.ended()
+		f.Profiles, f.Delivered, f.Unsettled = c.Profiles, c.lastID, int(c.window.used.Messages)
+		f.Leased = !c.ConfirmsOwnership
+	}
+	return f
+}
+
+// Injected returns how many deliveries were injected so far. The caller holds the lock.
+func (in *Injector) Injected() uint64 { return in.conn.lastID }
+
+// AckWatch finds out whether a plugin still applies verdicts. Most get no answer, so it sends a
+// fence behind them. Its zero value is ready to use.
+type AckWatch struct {
+	fenced  *conn  // the stream with an unanswered fence, or nil
+	settled uint64 // the argument of Check when the last fence was sent
+	passed  uint64
+}
+
+// Check reports whether verdicts may be outstanding, and how many fences have been answered.
+// settled is any number that grows with each verdict.
+func (w *AckWatch) Check(s *Source, settled uint64) (outstanding bool, passed uint64) {
+	c := s.conn
+	if c == nil || c.state != connOpen || c.ended() {
+		return false, w.passed
+	}
+	if w.fenced != c && settled != w.settled {
+		w.fenced, w.settled = c, settled
+		c.fence(func() {
+			w.fenced = nil
+			w.passed++
+		})
+	}
+	return w.fenced == c, w.passed
+}
