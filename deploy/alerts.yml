@@ -17,6 +17,33 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is not ready. /readyz gives the reason."
 
+      # Includes a broker that answers but has lost its quorum. The delay outlasts a leader election.
+      - alert: LongshoreBrokerUnavailable
+        expr: longshore_link_up == 0 and longshore_plugin_up == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker of {{ $labels.endpoint }} is unreachable, blocks publishers or has no quorum. /readyz gives the reason."
+
+      - alert: LongshoreStalled
+        expr: max by (job, waits_for, endpoint, subscription) (longshore_stall_age_seconds) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has waited for a {{ $labels.waits_for }} for {{ $value | humanizeDuration }}. longshore status gives the reason."
+
+      - alert: LongshoreDestinationFailing
+        expr: max by (job, endpoint) (longshore_destinations_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Destinations on {{ $labels.endpoint }} do not accept messages. longshore status names them."
+
+      - alert: LongshoreHandlerSlow
+        expr: max by (job, endpoint, subscription) (longshore_handler_oldest_age_seconds) > 600
+        labels: {severity: warning}
+        annotations:
+          summary: "A handler of {{ $labels.subscription }} has run for {{ $value | humanizeDuration }}. L-SLOW in the log names its message."
+
       - alert: LongshorePluginRestarting
         expr: increase(longshore_plugin_restarts_total[10m]) > 3
         labels: {severity: warning}

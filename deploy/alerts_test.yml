@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Run with: promtool test rules alerts_test.yml
 rule_files: [alerts.yml]
+evaluation_interval: 15s
 tests:
   - name: only new losses alert
     interval: 1m
@@ -37,6 +38,61 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, instance: a}
             exp_annotations: {summary: 'shop is not ready. /readyz gives the reason.'}
+
+  - name: a broker loses its quorum for 90 seconds, unlike a leader election or a plugin restart
+    interval: 15s
+    input_series:
+      - {series: 'longshore_link_up{job="shop",instance="a",endpoint="rabbit"}', values: '1x3 0 1x3 0x5 1x10'}
+      - {series: 'longshore_plugin_up{job="shop",instance="a",endpoint="rabbit"}', values: '1x30'}
+      - {series: 'longshore_link_up{job="shop",instance="a",endpoint="crashed"}', values: '0x30'}
+      - {series: 'longshore_plugin_up{job="shop",instance="a",endpoint="crashed"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LongshoreBrokerUnavailable}
+      - eval_time: 3m30s
+        alertname: LongshoreBrokerUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: a, endpoint: rabbit}
+            exp_annotations: {summary: 'The broker of rabbit is unreachable, blocks publishers or has no quorum. /readyz gives the reason.'}
+      - {eval_time: 4m, alertname: LongshoreBrokerUnavailable}
+
+  - name: replicas with one stall alert once, until it ends
+    interval: 1m
+    input_series:
+      - {series: 'longshore_stall_age_seconds{job="shop",instance="a",waits_for="destination"}', values: '0x10'}
+      - {series: 'longshore_stall_age_seconds{job="shop",instance="a",waits_for="destination",endpoint="nats"}', values: '_ _ 60 120 stale'}
+      - {series: 'longshore_stall_age_seconds{job="shop",instance="b",waits_for="destination",endpoint="nats"}', values: '_ _ _ 60 stale'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LongshoreStalled}
+      - eval_time: 3m
+        alertname: LongshoreStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, waits_for: destination, endpoint: nats}
+            exp_annotations: {summary: 'shop has waited for a destination for 2m 0s. longshore status gives the reason.'}
+      - {eval_time: 4m, alertname: LongshoreStalled}
+
+  - name: a destination may fail briefly
+    interval: 1m
+    input_series:
+      - {series: 'longshore_destinations_failing{job="shop",instance="a",endpoint="nats"}', values: '1x7 0 2x15'}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: LongshoreDestinationFailing}
+      - eval_time: 20m
+        alertname: LongshoreDestinationFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: nats}
+            exp_annotations: {summary: 'Destinations on nats do not accept messages. longshore status names them.'}
+
+  - name: a handler may take some minutes
+    interval: 1m
+    input_series:
+      - {series: 'longshore_handler_oldest_age_seconds{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0+60x15'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LongshoreHandlerSlow}
+      - eval_time: 11m
+        alertname: LongshoreHandlerSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations: {summary: 'A handler of orders has run for 11m 0s. L-SLOW in the log names its message.'}
 
   - name: one plugin restart is ignored
     interval: 1m

@@ -122,6 +122,19 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 	expect(t, 3, "pass another address", "run", file, "--admin", other.Listener.Addr().String())
 }
 
+func TestStatusShowsStallsOfAReadyService(t *testing.T) {
+	t.Parallel()
+	stalled := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"state":"serving","ready":true,"reasons":["stalled for 2 min"],
+			"stalls":[{"waits_for":"destination","endpoint":"nats","destination":"dead","since":"2026-01-02T03:04:05Z"}],
+			"endpoints":[{"name":"nats","subscriptions":[{"name":"orders"},{"name":"audit","backlog":0}]}]}`)
+	}))
+	defer stalled.Close()
+	for _, want := range []string{"Ready\n  stalled for 2 min\n", "2026-01-02T03:04:05Z  destination  nats      -             dead\n", "orders        nats      unknown"} {
+		expect(t, 0, want, "status", stalled.URL+"#token=any")
+	}
+}
+
 func TestDemoConsoleHasLiveTraffic(t *testing.T) {
 	t.Parallel()
 	cmd := command(t, "demo", "--console")

@@ -140,6 +140,37 @@ func TestReasonsNameEachProblemOnce(t *testing.T) {
 	equal(t, got, []string{"journal failed", "endpoint a is restarting: exited: panic: boom", "subscription orders on b is down: denied"})
 }
 
+func TestReasonsExplainStallsAndWarnings(t *testing.T) {
+	since := time.Now().Add(-3*time.Minute - time.Second)
+	got := reasons(host.Health{
+		State: host.StateServing, Parked: 2, Orphaned: 20,
+		Stalls: []host.Stall{
+			{WaitsFor: "broker", Endpoint: "a", Reason: "endpoint a is disconnected: no quorum", Since: since},
+			{WaitsFor: "destination", Endpoint: "b", Destination: "dead", Reason: "not found", Since: since},
+			{WaitsFor: "broker", Endpoint: "b", Subscription: "orders", Reason: "no acks", Since: since},
+			{WaitsFor: "pool", Reason: "full", Since: since},
+		},
+		Endpoints: []host.EndpointHealth{
+			{Name: "a", State: host.EndpointDisconnected, Reason: "no quorum"},
+			{
+				Name: "b", State: host.EndpointUp,
+				Failing:       []host.FailingDestination{{Name: "dead", Reason: "not found"}, {Name: "next", Reason: "full", Waiting: 4}},
+				Subscriptions: []host.SubscriptionHealth{{Name: "slow", OldestHandler: since}, {Name: "quick", OldestHandler: time.Now()}},
+			},
+		},
+	})
+	equal(t, got, []string{
+		"stalled for 3 min at endpoint a, waiting for the broker: endpoint a is disconnected: no quorum",
+		"stalled for 3 min at destination dead on b: not found",
+		"stalled for 3 min at subscription orders on b, waiting for the broker: no acks",
+		"stalled for 3 min, waiting for the pool: full",
+		"destination next on b is failing, with 4 waiting: full",
+		"a handler of slow on b has been running for 3 min; the log names its message under L-SLOW",
+		"stored messages that could not be published, and will be tried again: 2",
+		"stored messages whose endpoint or subscription is not configured or is lost: 20",
+	})
+}
+
 func TestPauseAndResume(t *testing.T) {
 	f := newFixture(t)
 	hosttest.Start(t, f.host)

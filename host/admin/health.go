@@ -3,7 +3,6 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
 
 	"github.com/longshore-go/longshore/host"
@@ -13,7 +12,8 @@ import (
 type Readiness struct {
 	Ready bool       `json:"ready"`
 	State host.State `json:"state"`
-	// Reasons lists why the host is not ready. For a ready host it lists warnings.
+	// Reasons lists why the host is not ready, and warnings such as stalls and failing
+	// destinations, which leave it ready.
 	Reasons []string `json:"reasons"`
 }
 
@@ -47,33 +47,4 @@ func readyz(h *host.Host) http.HandlerFunc {
 		}
 		writeJSON(w, code, Readiness{Ready: health.Ready, State: health.State, Reasons: reasons(health)})
 	}
-}
-
-func reasons(h host.Health) []string {
-	all := []string{}
-	add := func(reason string, details ...string) {
-		for _, d := range details {
-			if d != "" {
-				reason += ": " + d
-			}
-		}
-		all = append(all, reason)
-	}
-	if h.State != host.StateServing {
-		add(fmt.Sprintf("host is %s", h.State), h.Reason)
-	} else if h.Reason != "" {
-		add(h.Reason)
-	}
-	for _, e := range h.Endpoints {
-		if e.State != host.EndpointUp {
-			add(fmt.Sprintf("endpoint %s is %s", e.Name, e.State), e.Reason, e.Panic)
-			continue // its subscriptions would repeat the reason
-		}
-		for _, s := range e.Subscriptions {
-			if s.Reason != "" {
-				add(fmt.Sprintf("subscription %s on %s is %s", s.Name, e.Name, s.State), s.Reason)
-			}
-		}
-	}
-	return all
 }

@@ -44,6 +44,14 @@ func (c *collection) gauge(in instrument, value int, attrs ...attribute.KeyValue
 	c.add(c.gauges, in, int64(value), attribute.NewSet(attrs...))
 }
 
+// maxGauge is like gauge, but keeps the highest value of a series instead of the sum.
+func (c *collection) maxGauge(in instrument, value int, attrs ...attribute.KeyValue) {
+	set := attribute.NewSet(attrs...)
+	c.add(c.gauges, in, 0, set)
+	point := &c.gauges[in][c.index[series{in.name, set.Equivalent()}]]
+	point.Value = max(point.Value, int64(value))
+}
+
 // secondsSince returns the age of t, or 0 if t is zero.
 func (c *collection) secondsSince(t time.Time) int {
 	if t.IsZero() {

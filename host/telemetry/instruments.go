@@ -9,6 +9,7 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 const (
@@ -28,6 +29,7 @@ var (
 	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints or subscriptions that are not configured or are lost."}
 	outbox   = instrument{"longshore.outbox.pending", unitMessage, "Committed outbox messages that are not yet published, up to 10,000."}
 
+	stallAge      = instrument{"longshore.stall.age", unitSecond, "How long stalled work has made no progress, or 0."}
 	overdue       = instrument{"longshore.retry.overdue", unitSecond, "How long the oldest stored retry has been due without starting."}
 	deadLetters   = instrument{"longshore.dead_letters.stored", unitMessage, "Dead letters in the journal."}
 	deadLetterAge = instrument{"longshore.dead_letters.oldest_age", unitSecond, "Age of the oldest dead letter in the journal."}
@@ -37,12 +39,14 @@ var (
 	restarts    = instrument{"longshore.plugin.restarts", "{restart}", "Attempts to restart the plugin."}
 	pluginLost  = instrument{"longshore.plugin.lost.messages", unitMessage, "Messages that the plugin discarded."}
 	unconfirmed = instrument{"longshore.publish.pending", unitMessage, "Publishes that await a receipt."}
+	failing     = instrument{"longshore.destinations.failing", "{destination}", "Destinations that refuse messages or do not answer."}
 
 	subscriptionState = instrument{"longshore.subscription.state", "", "1 for the subscription's current state, else 0."}
 	settlements       = instrument{"longshore.settlements", unitMessage, "Finished deliveries by result."}
 	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
 	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
 	backlog           = instrument{"longshore.backlog.messages", unitMessage, "Messages that the consumer group has not finished, as the broker reports it."}
+	handlerAge        = instrument{"longshore.handler.oldest_age", unitSecond, "How long the oldest running handler has run, or 0."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
 	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
@@ -65,6 +69,7 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(orphaned, h.Orphaned)
 	c.gauge(outbox, h.Outbox)
 	c.gauge(overdue, c.secondsSince(h.OverdueSince))
+	collectStalls(c, h.Stalls)
 	// A series with empty labels counts the dead letters of subscriptions that are no longer configured.
 	others, counted := h.DeadLetters, map[subscriptionKey]bool{}
 	for _, e := range h.Endpoints {
@@ -83,11 +88,27 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(deadLetterAge, c.secondsSince(h.OldestDeadLetter))
 }
 
+// collectStalls omits the destinations, whose names can come from messages. Each kind of stall
+// always has a series with empty labels, so that the metric exists.
+func collectStalls(c *collection, stalls []host.Stall) {
+	add := func(s host.Stall) {
+		c.maxGauge(stallAge, c.secondsSince(s.Since), attribute.String("waits_for", s.WaitsFor),
+			attribute.String("endpoint", s.Endpoint), attribute.String("subscription", s.Subscription))
+	}
+	for _, kind := range []string{stall.Broker, stall.Destination, stall.Journal, stall.Pool} {
+		add(host.Stall{WaitsFor: kind})
+	}
+	for _, s := range stalls {
+		add(s)
+	}
+}
+
 func (m *Metrics) collectEndpoint(c *collection, e *host.EndpointHealth) {
 	endpoint := attribute.String("endpoint", e.Name)
 	c.gauge(pluginUp, oneIf(e.State == host.EndpointUp || e.State == host.EndpointDisconnected), endpoint)
 	c.gauge(linkUp, oneIf(e.State == host.EndpointUp), endpoint)
 	c.gauge(unconfirmed, int(e.Published.Missing), endpoint)
+	c.gauge(failing, len(e.Failing), endpoint)
 	c.counter(restarts, e.Restarts, endpoint)
 	c.counter(pluginLost, e.Lost, endpoint)
 
@@ -116,6 +137,7 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
 	}
 	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
+	c.maxGauge(handlerAge, c.secondsSince(s.OldestHandler), endpoint, subscription)
 	c.gauge(uncommitted, s.Uncommitted, endpoint, subscription)
 	if s.Backlog != nil {
 		c.gauge(backlog, *s.Backlog, endpoint, subscription)

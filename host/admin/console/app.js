@@ -101,9 +101,10 @@ function show(route, { state, problems, content, status }) {
     document.body.classList.toggle("read-only", Boolean(status.read_only));
   }
   if (content) byId("search").hidden = !status?.journal;
-  const notices = problems.map((text) => h(`p.notice.${state === "ready" ? "warn" : "bad"}`, {}, text));
+  const tone = state === "ready" && !status?.stalls ? "warn" : "bad";
+  const notices = problems.map((text) => h(`p.notice.${tone}`, {}, text));
   render(byId("nav"), tabs);
-  render(byId("state"), [status?.read_only && badge("read-only"), badge(state)]);
+  render(byId("state"), [status?.read_only && badge("read-only"), status?.stalls && badge("stalled"), badge(state)]);
   render(byId("problems"), notices);
   if (content) render(byId("view"), content);
 }

@@ -24,6 +24,7 @@ function plugin(e, about) {
     h("span.muted", {}, "State changed ", time(e.since)),
     facts({
       Problem: e.reason,
+      Failing: e.failing?.map((d) => h("p.bad", {}, `${d.name}, since `, time(d.since), `: ${d.reason}`)),
       Transport: [e.transport, " ", h("span.muted", {}, about?.version)],
       Restarts: number(e.restarts),
       Published: `${number(confirmed)} confirmed, ${number(refused)} refused, ${number(unknown)} unknown`,

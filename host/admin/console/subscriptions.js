@@ -9,7 +9,7 @@ import { number } from "./format.js";
 import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
 import { replicasCard } from "./replicas.js";
 import { localCard } from "./retries.js";
-import { badge, card, empty, facts, heading, link, source, table } from "./widgets.js";
+import { badge, card, empty, facts, heading, link, source, table, time } from "./widgets.js";
 
 const replicaNote = "The counters are this replica's. Pause and Resume apply to all replicas.";
 
@@ -28,7 +28,7 @@ export async function subscriptionsView(status) {
       (s) => link(source(s), "subscriptions/show", { endpoint: s.endpoint, subscription: s.name }),
       "wide",
     ],
-    ["State", (s) => badge(s.state)],
+    ["State", (s) => state(status, s)],
     ["Rate", sparkline],
     ["Acked", (s) => number(s.counters.acked), "right"],
     ["Retried", (s) => number(s.counters.retried), "right"],
@@ -53,7 +53,7 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
   const explained = tables?.find((t) => t.subscription === subscription);
   const deadLetters = status.journal && link("Show dead letters", "dead-letters", { endpoint, subscription });
-  const subtitle = [`Subscription on ${endpoint} `, badge(s.state), status.replicas && ` ${replicaNote}`];
+  const subtitle = [`Subscription on ${endpoint} `, state(status, s), status.replicas && ` ${replicaNote}`];
   return [
     heading(subscription, subtitle, [deadLetters, pauseButton(status, s)]),
     traffic(status, s),
@@ -63,7 +63,13 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   ];
 }
 
-/** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number}} [only] */
+/** @param {Status} status @param {Source & {state: string}} s */
+function state({ stalls }, s) {
+  const stalled = stalls?.some((stall) => stall.endpoint === s.endpoint && stall.subscription === s.subscription);
+  return [badge(s.state), stalled && [" ", badge("stalled")]];
+}
+
+/** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number, oldest_handler?: string}} [only] */
 function traffic(status, only) {
   const totals = {
     Received: number(total(status, "received", only)),
@@ -74,6 +80,7 @@ function traffic(status, only) {
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
     Backlog: only?.backlog === undefined ? undefined : number(only.backlog),
+    "Oldest handler started": only?.oldest_handler && time(only.oldest_handler),
   };
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
 }

@@ -5,6 +5,7 @@
 export interface Status {
   ready: boolean;
   reasons: string[];
+  stalls?: { endpoint?: string; subscription?: string }[];
   journal: boolean;
   name?: string;
   read_only?: boolean;
@@ -34,6 +35,7 @@ export interface EndpointHealth {
   stderr?: string[];
   published: Record<"confirmed" | "refused" | "unknown", number>;
   subscriptions: Subscription[];
+  failing?: { name: string; reason: string; since: string; waiting: number }[];
 }
 
 export interface Subscription {
@@ -44,6 +46,7 @@ export interface Subscription {
   held_keys?: number;
   held?: number;
   backlog?: number;
+  oldest_handler?: string;
   dead_letters?: number;
   counters: Counters;
 }

@@ -7,7 +7,7 @@ import { fromNow } from "./format.js";
 const tones = {
   good: ["ready", "up", "open", "caught up", "done"],
   warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped"],
-  bad: ["not ready", "offline", "down", "lost"],
+  bad: ["not ready", "offline", "down", "lost", "stalled"],
 };
 
 /** @param {string} state */

@@ -175,6 +175,37 @@ func TestBacklogIsExportedOnlyWhileKnown(t *testing.T) {
 	}
 }
 
+func TestStallsAreExportedWithoutDestinationNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ago := func(d time.Duration) time.Time { return time.Now().Add(-d * time.Second) }
+		metrics := telemetry.NewMetrics()
+		metrics.Bind(func() host.Health {
+			return host.Health{
+				Stalls: []host.Stall{
+					{WaitsFor: "destination", Endpoint: "shop", Destination: "unbounded-1", Since: ago(90)},
+					{WaitsFor: "destination", Endpoint: "shop", Destination: "unbounded-2", Since: ago(70)},
+					{WaitsFor: "pool", Since: ago(80)},
+				},
+				Endpoints: []host.EndpointHealth{{
+					Name: "shop", Failing: []host.FailingDestination{{Name: "unbounded-1"}, {Name: "unbounded-2"}},
+					Subscriptions: []host.SubscriptionHealth{{Name: "orders", OldestHandler: ago(30)}},
+				}},
+			}
+		})
+		page := scrape(t, metrics)
+		expect(t, page, map[string]float64{
+			`longshore_stall_age_seconds{endpoint="shop".*"destination"`: 90,
+			`longshore_stall_age_seconds{.*"pool"`:                       80,
+			`longshore_stall_age_seconds{.*"journal"`:                    0,
+			`longshore_destinations_failing{`:                            2,
+			`longshore_handler_oldest_age_seconds{`:                      30,
+		})
+		if strings.Contains(page, "unbounded") {
+			t.Errorf("a label has a destination's name:\n%s", page)
+		}
+	})
+}
+
 func TestHostsCannotShareMetrics(t *testing.T) {
 	metrics := telemetry.NewMetrics()
 	host.New(host.WithMeter(metrics))

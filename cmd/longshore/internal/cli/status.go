@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -38,7 +39,8 @@ func (a *App) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status ADDRESS",
 		Short: "Show the state of a running service",
-		Long: `Show whether a service started with --admin is ready, and if not, why.
+		Long: `Show whether a service started with --admin is ready, and if not, why. Stalls,
+failing destinations and long handlers are listed too, but leave it ready.
 
 ADDRESS is the service's host:port, or the console link that it printed. With the
 admin token, the output also lists endpoints, subscriptions, their counters, and
@@ -192,15 +194,8 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 			}
 		}
 	}
-	title = "\nSUBSCRIPTION\tENDPOINT\tBACKLOG\n"
-	for _, e := range s.Endpoints {
-		for _, sub := range e.Subscriptions {
-			if sub.Backlog != nil {
-				fmt.Fprintf(text, "%s%s\t%s\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), *sub.Backlog)
-				title = ""
-			}
-		}
-	}
+	writeBacklogs(text, s)
+	writeStalls(text, s.Stalls)
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
 	if wait := time.Since(s.OverdueSince); !s.OverdueSince.IsZero() && wait >= time.Second {
 		fmt.Fprintf(text, "The oldest retry is overdue by %v.\n", wait.Round(time.Second))
@@ -210,6 +205,37 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 	}
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
+	}
+}
+
+// writeBacklogs lists the subscriptions, unless none has a known backlog or a running handler.
+func writeBacklogs(text *strings.Builder, s admin.Status) {
+	var rows strings.Builder
+	var needed bool
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			backlog, handler := "unknown", "-"
+			if sub.Backlog != nil {
+				backlog, needed = strconv.Itoa(*sub.Backlog), true
+			}
+			if !sub.OldestHandler.IsZero() {
+				handler, needed = max(time.Since(sub.OldestHandler), 0).Round(time.Second).String(), true
+			}
+			fmt.Fprintf(&rows, "%s\t%s\t%s\t%s\n", escapeStatusText(sub.Name), escapeStatusText(e.Name), backlog, handler)
+		}
+	}
+	if needed {
+		text.WriteString("\nSUBSCRIPTION\tENDPOINT\tBACKLOG\tOLDEST HANDLER\n" + rows.String())
+	}
+}
+
+func writeStalls(text *strings.Builder, stalls []host.Stall) {
+	if len(stalls) > 0 {
+		text.WriteString("\nSTALLED SINCE\tWAITS FOR\tENDPOINT\tSUBSCRIPTION\tDESTINATION\n")
+	}
+	cell := func(name string) string { return escapeStatusText(cmp.Or(name, "-")) }
+	for _, s := range stalls {
+		fmt.Fprintf(text, "%s\t%s\t%s\t%s\t%s\n", s.Since.UTC().Format(time.RFC3339), cell(s.WaitsFor), cell(s.Endpoint), cell(s.Subscription), cell(s.Destination))
 	}
 }
 
