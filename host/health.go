@@ -212,8 +212,8 @@ const (
 	SubscriptionCaughtUp SubscriptionState = "caught up"
 	// SubscriptionEnded means all messages were delivered and no more will arrive.
 	SubscriptionEnded SubscriptionState = "ended"
-	// SubscriptionDown means the endpoint is not up, or the subscription failed and
-	// has not been reopened.
+	// SubscriptionDown means the endpoint is not up, or the transport cannot read this
+	// subscription, for example because its topic was deleted.
 	SubscriptionDown SubscriptionState = "down"
 	// SubscriptionStopped means shutdown has stopped deliveries.
 	SubscriptionStopped SubscriptionState = "stopped"

@@ -91,6 +91,7 @@ func (s *servedSubscription) wantsMessages() bool {
 
 // problem returns why the subscription cannot read even if its endpoint is up, or "".
 func (s *servedSubscription) problem(consumer *engine.State) (since time.Time, reason string) {
+	reported, reportedSince := s.stream.Problem()
 	switch lost := s.stream.FatalError(); {
 	case consumer.Ended && consumer.Fault == nil:
 		return time.Time{}, ""
@@ -98,6 +99,8 @@ func (s *servedSubscription) problem(consumer *engine.State) (since time.Time, r
 		return consumer.Since, lost.Error()
 	case consumer.Ended:
 		return consumer.Since, consumer.Fault.Error()
+	case reported != "":
+		return reportedSince, reported
 	case !consumer.Attached:
 		return consumer.Since, "its stream has ended"
 	default:

@@ -92,12 +92,13 @@ func (b *blocker) failing(only memjournal.Call, err error) memjournal.Link {
 	}
 }
 
-// frozenQueues is a transport that reports statistics, confirms ownership, and can stop doing so
-// or stop settling, while it stays connected.
+// frozenQueues is a transport that can stop settling or confirming ownership while it stays
+// connected. It also reports statistics and problems.
 type frozenQueues struct {
 	*queues
 	stats             atomic.Pointer[pluginapi.Stats]
 	acks, unconfirmed blocker
+	report            atomic.Pointer[func(error)]
 }
 
 func newFrozenQueues() *frozenQueues {
@@ -142,6 +143,8 @@ type frozenSub struct {
 }
 
 func (s frozenSub) Stats() pluginapi.Stats { return *s.frozen.stats.Load() }
+
+func (s frozenSub) ReportProblem(report func(error)) { s.frozen.report.Store(&report) }
 
 func (s frozenSub) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.frozen.acks.wait(ctx)

@@ -55,6 +55,20 @@ func TestSubscriptionThatCannotBeReopenedIsAStall(t *testing.T) {
 	})
 }
 
+func TestProblemOfASubscriptionShowsAtOnceAndBecomesAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFrozenQueues()
+		s, report := q.serve(t, acks), *q.report.Load()
+		report(errStuck)
+		synctest.Wait()
+		e := s.Health().Endpoints[0]
+		if sub := e.Subscriptions[0]; e.State != host.EndpointUp || sub.State != host.SubscriptionDown || sub.Reason != "stuck" {
+			t.Errorf("got %+v, want only the subscription down", e)
+		}
+		s.expectStall(t, "broker in/orders/: subscription orders on in is down: stuck", func() { report(nil) })
+	})
+}
+
 func TestDeadLetterThatCannotBePublishedIsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutage(t, false)
@@ -144,7 +158,7 @@ func TestJournalCallThatFailsOrHangsIsAStall(t *testing.T) {
 		"write fails":   {memjournal.CallWriteLocal, errStuck, retried, "journal //: cannot write local retries: "},
 		"write hangs":   {memjournal.CallWriteLocal, nil, retried, "journal in/orders/: 1 message waits for a journal write"},
 		"dead letter":   {memjournal.CallWrite, nil, []host.Rule{host.MaxAttempts(1), host.StoreDeadLetters()}, "journal //: cannot write retries and dead letters: the journal does not answer"},
-		"lookup hangs":  {memjournal.CallLookup, nil, append(retried, host.ByKey(), host.KeepOrder()), "journal //: cannot look up ordering keys"},
+		"lookup hangs":  {memjournal.CallLookup, nil, append(retried, host.ByKey(), host.KeepOrder()), "journal in/orders/: 1 message waits for a lookup of ordering keys"},
 		"heartbeat":     {memjournal.CallHeartbeat, errStuck, retried, "journal //: the journal fails: "},
 		"inbox":         {memjournal.CallBeginInbox, errStuck, inbox, "journal //: cannot begin an inbox transaction"},
 		"inbox commit":  {memjournal.CallCommitInbox, errStuck, inbox, "journal //: cannot commit an inbox transaction"},

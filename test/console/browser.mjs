@@ -314,6 +314,18 @@ test("lists replicas as text, and says what a pause applies to", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
+test("shows a stall of a ready service on the first page, as text", async () => {
+  const status = await (await page.waitForResponse(/v1\/status/)).json();
+  const reason = `stalled for 2 min at subscription orders on in, waiting for the broker: ${markup}`;
+  const stalled = { ...status, reasons: [reason], stalls: [{ endpoint: "in", subscription: "orders" }] };
+  await page.route(/v1\/status/, (route) => route.fulfill({ json: stalled }));
+  await open("subscriptions");
+  await see(reason);
+  await row("orders on in").getByText("stalled").waitFor();
+  assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["stalled", "ready"]);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("follows the system theme until it is switched", async () => {
   const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
   const light = await background();

@@ -54,6 +54,16 @@ func (d *Dispatcher) logSlow(c runningCall) {
 	})
 }
 
+// Unstarted returns how many deliveries are queued while nothing runs, and while no pause, circuit
+// breaker, rate limit or snooze explains that. lookup means that the first waits for the journal.
+func (d *Dispatcher) Unstarted() (n int, lookup bool) {
+	if d.paused || d.breaker.state == CircuitOpen || d.limiter.throttled || len(d.snoozed) > 0 || !d.executor.Idle() {
+		return 0, false
+	}
+	q := &d.queue
+	return q.len(), q.arrived.len() > 0 && !q.arrived.first().lookup.Done()
+}
+
 // OldestHandler returns when a sample first found the oldest running handler, or zero.
 func (d *Dispatcher) OldestHandler() (since time.Time) {
 	for _, w := range d.workers.all {

@@ -42,7 +42,7 @@ func (c *Consumer) Sample(around Surroundings) []stall.Wait {
 	var first, last []stall.Wait
 	if around.Reachable {
 		first = c.ownershipWaits(&flow, &counters)
-		last = c.verdictWaits(&flow, &counters)
+		last = append(c.verdictWaits(&flow, &counters), c.queueWaits(&counters)...)
 	}
 	last = append(last, c.intakeWaits(&flow, &counters, around)...)
 	last = append(last, c.retryWaits(&flow)...)
@@ -91,6 +91,22 @@ func (c *Consumer) verdictWaits(flow *stream.Flow, n *settlement.Counters) []sta
 		Place: c.place(), Check: "acks", Progress: [2]uint64{passed, flow.Delivered}, For: stall.Broker,
 		Reason: "the transport has not completed the latest acks",
 	}}
+}
+
+// queueWaits reports deliveries that no worker starts, whatever the cause.
+func (c *Consumer) queueWaits(n *settlement.Counters) []stall.Wait {
+	queued, lookup := c.dispatcher.Unstarted()
+	if queued == 0 {
+		return nil
+	}
+	w := stall.Wait{Place: c.place(), Check: "queue", Progress: finished(n), For: stall.Broker, Reason: stall.Messages(queued) + " to start"}
+	switch {
+	case lookup:
+		w.For, w.Reason = stall.Journal, stall.Messages(queued)+" for a lookup of ordering keys"
+	case c.source.Seeking():
+		w.Reason = stall.Messages(queued) + " for a seek to finish"
+	}
+	return []stall.Wait{w}
 }
 
 func (c *Consumer) intakeWaits(flow *stream.Flow, n *settlement.Counters, around Surroundings) []stall.Wait {
