@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package nats_test
+
+import (
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestFindDestinationLooksForAStreamAndCreatesNone(t *testing.T) {
+	f := newFixture(t)
+	find := func(autoCreate bool, subject string) error {
+		f.settings.AutoCreate = autoCreate
+		return f.connect().(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: subject})
+	}
+	subject := f.name + ".dead"
+	check(t, find(true, subject))
+	wantFault(t, find(true, "_INBOX.dead"), core.FaultNotFound, "add the subject to a stream")
+	wantFault(t, find(false, subject), core.FaultNotFound, "auto_create")
+	f.createStream(jetstream.StreamConfig{})
+	check(t, find(false, subject))
+}
