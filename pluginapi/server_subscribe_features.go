@@ -59,3 +59,9 @@ func featuresOf(s Subscription) features {
 func (f features) passedThrough() features {
 	return features{stopper: f.stopper, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
 }
+
+func (f features) reportProblem(report func(error)) {
+	if f.problems != nil {
+		f.problems.ReportProblem(report)
+	}
+}

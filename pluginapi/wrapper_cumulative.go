@@ -55,6 +55,9 @@ type ackNode struct {
 	prev, next *ackNode
 }
 
+// ReportProblem lets a transport's tests watch the wrapped subscription without a host.
+func (c *cumulative) ReportProblem(report func(error)) { c.sourceFeatures.reportProblem(report) }
+
 func (c *cumulative) features() features {
 	f := c.sourceFeatures.passedThrough()
 	f.releaser, f.finisher, f.checkWrapped = c, c.sourceFeatures.finisher, c.sourceFeatures.checkWrapped

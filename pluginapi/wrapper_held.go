@@ -84,6 +84,9 @@ type held struct {
 	heldAtShutdown []any // handles of the deliveries whose requeue was still waiting at shutdown
 }
 
+// ReportProblem lets a transport's tests watch the wrapped subscription without a host.
+func (h *held) ReportProblem(report func(error)) { h.sourceFeatures.reportProblem(report) }
+
 func (h *held) features() features {
 	f := h.sourceFeatures.passedThrough()
 	f.deferrer, f.checkWrapped = h, h.checkWrapped

@@ -7,6 +7,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -41,6 +42,8 @@ func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 			var state atomic.Pointer[pluginapi.LinkState]
 			conn.(pluginapi.LinkReporter).ReportLink(func(now pluginapi.LinkState) { state.Store(&now) })
 			r := s.subscribe(conn, "s", "{}")
+			var problem atomic.Pointer[error] // a refused read concerns only its subscription
+			r.Subscription.(pluginapi.ProblemReporter).ReportProblem(func(err error) { problem.Store(&err) })
 			receiveUntil := func(what string, so func() bool) {
 				s.until(what, func() bool {
 					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -61,10 +64,12 @@ func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 					t.Fatalf("got receipt %+v, %v, want a transient fault", got, got.Fault)
 				}
 			}
-			receiveUntil("the link is down with the reason", func() bool { return strings.Contains(state.Load().Reason, c.reason) })
+			receiveUntil("the link or the subscription is down with the reason", func() bool {
+				return strings.Contains(fmt.Sprint(state.Load().Reason, *problem.Load()), c.reason)
+			})
 
 			s.do(c.end)
-			receiveUntil("the link is up", func() bool { return state.Load().Up })
+			receiveUntil("both are up", func() bool { return state.Load().Up && *problem.Load() == nil })
 			publish(conn, text("s", "after"))
 			if got := string(r.next().Message.Payload); got != "after" {
 				t.Errorf("got %q, want after", got)

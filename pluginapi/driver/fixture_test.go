@@ -104,9 +104,7 @@ func runConfirming(t *testing.T, caps core.Capabilities, confirm func(context.Co
 			t.Fatal(err)
 		}
 		defer b.sub.Close(t.Context())
-		if reporter, ok := b.sub.(pluginapi.ProblemReporter); ok { // a wrapper hides it from all but the SDK
-			reporter.ReportProblem(func(err error) { b.set(&b.problem, err) })
-		}
+		b.sub.(pluginapi.ProblemReporter).ReportProblem(func(err error) { b.set(&b.problem, err) })
 		b.wantCalls("dial", "read")
 		test(t, b)
 	})

@@ -71,7 +71,7 @@ func TestQuickReconnectFailsNoPublishAndNoLeasedVerdict(t *testing.T) {
 }
 
 func TestDeniedReadStartsAgainOnTheSameSession(t *testing.T) {
-	run(t, leased, func(t *testing.T, b *broker) {
+	run(t, queue, func(t *testing.T, b *broker) {
 		denied := &core.Fault{Code: core.FaultDenied, Message: "no permission"}
 		b.set(&b.readErr, denied)
 		b.reading.Fail(denied)
@@ -87,7 +87,7 @@ func TestDeniedReadStartsAgainOnTheSameSession(t *testing.T) {
 }
 
 func TestSetProblemLastsUntilItIsClearedOrALaterReadSucceeds(t *testing.T) {
-	run(t, leased, func(t *testing.T, b *broker) {
+	run(t, group, func(t *testing.T, b *broker) {
 		first, noGroup := b.reading, errors.New("cannot join the group")
 		first.SetProblem(noGroup)
 		b.deliver("a1")
