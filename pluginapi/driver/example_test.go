@@ -131,3 +131,15 @@ func watchGroup(ctx context.Context, client groupClient, sub *driver.Subscriptio
 		return sessionTimeout, client.Heartbeat(ctx)
 	})
 }
+
+// strictSession stands for a session whose broker does not create queues.
+type strictSession struct{ session }
+
+var _ pluginapi.DestinationFinder = (*strictSession)(nil)
+
+func (s *strictSession) FindDestination(_ context.Context, to pluginapi.Target) error {
+	if _, ok := s.queues.Load(to.Name); !ok {
+		return &core.Fault{Code: core.FaultNotFound, Message: "there is no such queue; create it"}
+	}
+	return nil
+}
