@@ -14,9 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -147,5 +151,44 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	outage := expect(t, 1, "journal", "status", a.url+"#token="+a.token, "-o", "json")
 	if all := status + report + outage + a.output.String() + b.output.String(); strings.Contains(all, "hush") {
 		t.Errorf("the password is shown:\n%s", all)
+	}
+}
+
+func TestMistypedOutboxMessagesAreShownMovedAndCancelled(t *testing.T) {
+	ctx, url := t.Context(), postgres.New(t, "fsync=off").Database(t)
+	pool := postgres.Pool(t, url)
+	publish := func(service, endpoint, payload string) {
+		t.Helper()
+		j, err := pgjournal.Open(ctx, pool, service)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer j.Close(ctx)
+		if err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			return host.PublishTx(ctx, j.Tx(tx), core.Destination{Endpoint: endpoint, Name: "events"}, []byte(payload))
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := journaled(t, onPostgres(storingService, url))
+	publish("orders", "ni", "first")
+	expect(t, 0, "first", "retries", "list", url)
+	publish("odrers", "in", "second")
+	publish("orders", "junk", "third")
+
+	for _, want := range []string{"ni (orphaned)", "odrers (unknown)", `move JOURNAL --from-service "odrers"`} {
+		expect(t, 0, want, "retries", "list", file)
+	}
+	expect(t, 0, "--from-service odrers", "doctor", file)
+	expect(t, 3, `lacks the endpoint "ni", so it never publishes`, "doctor", file, "--strict")
+
+	expect(t, 0, "Moved 1 outbox message.", "retries", "move", file, "--endpoint", "ni", "--to-endpoint", "in")
+	expect(t, 0, "Moved 1 outbox message.", "retries", "move", url, "--service", "orders", "--from-service", "odrers")
+	cancel := []string{"retries", "cancel", file, "--outbox", "--endpoint", "junk"}
+	expect(t, 2, "add --yes", cancel...)
+	expect(t, 0, "Would cancel 1 outbox message.", append(cancel, "--dry-run")...)
+	expect(t, 0, "Cancelled 1 outbox message.", append(cancel, "--yes")...)
+	if got := listRetries(t, file).Outbox; len(got) != 1 || got[0].Endpoint != "in" || got[0].Waiting != 2 || got[0].Orphaned {
+		t.Errorf("got the outbox %+v, want 2 messages for the endpoint in", got)
 	}
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"io"
 	"path/filepath"
 	"regexp"
@@ -258,4 +259,38 @@ subscriptions:
 	awaitResponse(t, url+"api/v1/held-keys", token, `"held":1,"dead_letter":"1"`)
 	expect(t, 0, "", "dlq", "delete", file, "1", "--yes")
 	output.waitFor(t, "| shipped |")
+}
+
+func TestRetriesMoveGivesARenamedSubscriptionItsRetries(t *testing.T) {
+	file := journaled(t, journaledService)
+	j := holdJournal(t)
+	retry := func(endpoint, payload string) localretry.Entry {
+		return localretry.Entry{Endpoint: endpoint, Subscription: "old", Attempts: 1, Due: time.Now(), Message: core.Message{Name: "old", Payload: []byte(payload)}}
+	}
+	letter := localretry.DeadLetter{Letter: dlq.Letter{Endpoint: "gone", Subscription: "old", Time: time.Now()}}
+	batch := localretry.Batch{Add: []localretry.Entry{retry("in", "a"), retry("gone", "b")}, DeadLetters: []localretry.DeadLetter{letter}}
+	if err := errors.Join(j.WriteLocal(t.Context(), batch), j.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"move":                                              "the old name is missing",
+		"move --subscription old":                           "the new name is missing",
+		"move --endpoint gone --to orders":                  "add --subscription or --destination",
+		"move --subscription old --to orders":               `add --endpoint with one of ["gone" "in"]`,
+		"move --endpoint in --subscription old --to odrers": `--to "orders" --to-endpoint in`,
+		"move --endpoint gone --to-endpoint ni":             `has no endpoint "ni"`,
+		"move --from-service shop":                          "a SQLite journal has no outbox",
+		"cancel --from-service shop":                        "add --outbox",
+		"cancel --outbox":                                   "no outbox messages are selected",
+		"cancel --outbox --endpoint in --state held":        "takes no IDs or filters of retries",
+	} {
+		expect(t, 2, want, slices.Concat([]string{"retries"}, slices.Insert(strings.Fields(args), 1, file))...)
+	}
+	expect(t, 0, "longshore retries move", "doctor", file)
+	expect(t, 0, "Moved 1 retry and 1 dead letter.", "retries", "move", file, "--endpoint", "gone", "--to-endpoint", "in")
+	expect(t, 0, `"retries": 2`, "retries", "move", file, "--subscription", "old", "--to", "orders", "-o", "json")
+	expect(t, 0, "Moved nothing.", "retries", "move", file, "--subscription", "old", "--to", "orders")
+	if diff := cmp.Diff([]string{"a", "b"}, payloadsByKey(t, expect(t, 0, "", "run", file))["shipped"]); diff != "" {
+		t.Errorf("shipped (-want +got):\n%s", diff)
+	}
 }

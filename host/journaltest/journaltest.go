@@ -33,8 +33,8 @@ type Store struct {
 // t.Parallel.
 //
 // A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store, an
-// Inspector or a [journal.Editor] that the store lacks. IDs can have any form. Times may be
-// rounded to a second.
+// Inspector, a [journal.Editor] or a method like [journal.Admin.Move] that the store lacks. IDs
+// can have any form. Times may be rounded to a second.
 func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 	for _, c := range allChecks() {
 		t.Run(c.name, func(t *testing.T) { c.run(t, create(t)) })
@@ -42,7 +42,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 }
 
 func allChecks() []check {
-	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, modelChecks())
+	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, moveChecks, modelChecks())
 }
 
 // requirements is the set of optional interfaces that a check needs.
@@ -54,6 +54,7 @@ const (
 	needsLocal
 	needsInspector
 	needsEditor
+	needsMover
 )
 
 // check is one subtest.
@@ -86,6 +87,7 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		{needsLocal, s.local != nil, "localretry.Store"},
 		{needsInspector, s.admin != nil, "journal.Inspector"},
 		{needsEditor, s.editor != nil, "journal.Editor"},
+		{needsMover, s.mover != nil, "Move method"},
 	} {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)

@@ -29,6 +29,7 @@ type suite struct {
 	local   localretry.Store
 	admin   journal.Inspector
 	editor  journal.Editor
+	mover   mover
 }
 
 func (s *suite) open() {
@@ -44,6 +45,7 @@ func (s *suite) open() {
 	s.letters, _ = s.plain.(dlq.Store)
 	s.local, _ = s.plain.(localretry.Store)
 	s.editor, _ = s.admin.(journal.Editor)
+	s.mover, _ = s.admin.(mover)
 }
 
 func (s *suite) close() {

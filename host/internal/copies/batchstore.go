@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
@@ -80,8 +80,9 @@ type BatchOptions struct {
 // Failed writes are tried again until shutdown, while their deliveries stay unsettled.
 // The credit windows therefore bound the queue.
 type BatchStore struct {
-	o      BatchOptions
-	health *batch.Health
+	o       BatchOptions
+	health  *batch.Health
+	orphans *orphan.Log
 
 	mu     monitor.Monitor
 	writer *batch.Writer[write]
@@ -93,6 +94,8 @@ type BatchStore struct {
 func NewBatchStore(o BatchOptions) *BatchStore {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
 	b := &BatchStore{o: o, health: newHealth(o.Logger), claims: newClaims()}
+	b.orphans = orphan.NewLog(o.Logger, "journal holds retries for an endpoint that is not configured; they are kept",
+		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore retries cancel")
 	b.writer = batch.NewWriter(batch.Options[write]{
 		Lock: &b.mu, Health: b.health,
 		Apply: b.apply, Refuse: write.refuse, IsRemoval: write.isRemoval, Skip: b.skip,
@@ -105,17 +108,10 @@ func (*BatchStore) Offloads() bool { return true }
 
 // Load implements Store.
 func (b *BatchStore) Load(ctx context.Context, to Loader) error {
-	stats, err := b.o.Journal.Stats(ctx)
-	if err != nil {
+	if _, err := b.o.Journal.Stats(ctx); err != nil {
 		return fmt.Errorf("read stored retries: %w", err)
 	}
-	for _, s := range stats {
-		if !b.o.Configured(s.Endpoint) {
-			lograte.Log(b.o.Logger, slog.LevelWarn, core.LogJournal, "journal holds retries for an endpoint that is not configured; they are kept",
-				"endpoint", s.Endpoint, "count", s.Waiting+s.Parked, "fix", "add the endpoint again, or remove them with longshore retries cancel")
-		}
-	}
-	_, err = b.claimDue(ctx, to)
+	_, err := b.claimDue(ctx, to)
 	b.health.Set(err)
 	b.writer.Start(func(ctx context.Context) (time.Duration, error) {
 		writeErr := b.writer.Commit(ctx)
@@ -204,10 +200,13 @@ func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 		return 0, err
 	}
 	var status Status
+	orphans := make(orphan.Counts)
+	defer b.orphans.Update(orphans)
 	wait = batch.PollInterval
 	for _, s := range stats {
 		if !b.o.Configured(s.Endpoint) {
 			status.Orphaned += s.Waiting + s.Parked
+			orphans[core.Destination{Endpoint: s.Endpoint}] = s.Waiting + s.Parked
 			continue
 		}
 		status.Waiting += s.Waiting

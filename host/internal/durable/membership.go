@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -26,6 +27,7 @@ type membership struct {
 	subscriptions []Subscription
 	joined        bool
 	previous      shared.View // only onHeartbeat uses it
+	orphans       *orphan.Log // likewise
 }
 
 func (m *membership) addEndpoint(name string) {
@@ -70,6 +72,7 @@ func (m *membership) onHeartbeat(current *shared.View) {
 	}
 	if current.Err == nil {
 		m.logDepartures(current)
+		m.logOrphanedOutbox(current)
 	}
 	m.previous = *current
 	m.guard.OnHeartbeat()

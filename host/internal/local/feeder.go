@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -30,12 +30,12 @@ import (
 //  3. Stop ends the claiming. Writes continue.
 //  4. Close writes the remaining results.
 type Feeder struct {
-	store  localretry.Store
-	shared shared.Store  // nil unless replicas share the journal
-	newKey func() string // nil unless replicas share the journal
-	log    *slog.Logger
-	queues map[core.Destination]*Queue
-	health *batch.Health
+	store   localretry.Store
+	shared  shared.Store  // nil unless replicas share the journal
+	newKey  func() string // nil unless replicas share the journal
+	queues  map[core.Destination]*Queue
+	health  *batch.Health
+	orphans *orphan.Log
 
 	mu     monitor.Monitor // also guards the queues
 	writer *batch.Writer[write]
@@ -55,7 +55,9 @@ type Status struct {
 
 // NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
 func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) *Feeder {
-	f := &Feeder{store: store, log: log, queues: make(map[core.Destination]*Queue)}
+	f := &Feeder{store: store, queues: make(map[core.Destination]*Queue)}
+	f.orphans = orphan.NewLog(log, "journal holds retries for a subscription that is not configured; they are kept",
+		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore retries cancel")
 	f.health = &batch.Health{
 		Log:       log,
 		Failed:    "journal failed; local retries wait, and failed messages stay unacked",
@@ -81,11 +83,7 @@ func (f *Feeder) Load(ctx context.Context) error {
 	}
 	stats, err := f.readStats(ctx)
 	for _, s := range stats {
-		if q := f.queueOf(&s); q == nil {
-			lograte.Log(f.log, slog.LevelWarn, core.LogJournal, "journal holds retries for a subscription that is not configured; they are kept",
-				"endpoint", s.Endpoint, "subscription", s.Subscription, "count", s.Waiting,
-				"fix", "add the subscription again, or remove them with longshore retries cancel")
-		} else if s.HeldKeys > 0 && err == nil {
+		if q := f.queueOf(&s); q != nil && s.HeldKeys > 0 && err == nil {
 			err = q.loadKeys(ctx)
 		}
 	}
@@ -179,6 +177,7 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 		}
 	}
 	for _, q := range f.queues {
+		q.noticeMovedKeys()
 		err = cmp.Or(err, q.correctKeys(ctx))
 	}
 	return wait, cmp.Or(writeErr, err)
@@ -189,6 +188,8 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 	if err != nil {
 		return nil, err
 	}
+	orphans := make(orphan.Counts)
+	defer f.orphans.Update(orphans) // after the lock is released
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.orphaned = 0
@@ -200,6 +201,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 			q.stats = s
 		} else {
 			f.orphaned += s.Waiting
+			orphans[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}] = s.Waiting
 		}
 	}
 	return stats, nil

@@ -12,23 +12,49 @@ const keyBuckets = 1 << 19
 type keyCounts struct {
 	seed    maphash.Seed
 	buckets map[uint32]int32
+	total   int // the sum of the buckets
+	surplus int // by how much total exceeded the journal's count at the latest comparison
 }
 
 func newKeyCounts() keyCounts {
 	return keyCounts{seed: maphash.MakeSeed(), buckets: make(map[uint32]int32)}
 }
 
-func (c keyCounts) bucket(key string) uint32 { return uint32(maphash.String(c.seed, key) % keyBuckets) }
+func (c *keyCounts) bucket(key string) uint32 {
+	return uint32(maphash.String(c.seed, key) % keyBuckets)
+}
 
-func (c keyCounts) has(key string) bool { return c.buckets[c.bucket(key)] > 0 }
+func (c *keyCounts) has(key string) bool { return c.buckets[c.bucket(key)] > 0 }
 
-func (c keyCounts) add(key string, n int) {
+func (c *keyCounts) add(key string, n int) {
 	if key == "" {
 		return
 	}
 	b := c.bucket(key)
+	c.total += max(n, -int(c.buckets[b]))
 	c.buckets[b] += int32(n)
 	if c.buckets[b] <= 0 {
 		delete(c.buckets, b)
 	}
+}
+
+// noticeMovedKeys has the key counts reloaded if the journal has gained entries that this host did
+// not store, as when an operator moves another subscription's retries here. The queue's stats must
+// include all committed writes.
+func (q *Queue) noticeMovedKeys() {
+	if !q.keepOrder || q.f.shared != nil {
+		return
+	}
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	surplus := q.keys.total - q.stats.Held - q.stats.HeldKeys
+	for _, w := range q.f.writer.Queued() {
+		if w.queue == q && w.blocks != "" {
+			surplus--
+		}
+	}
+	if surplus < q.keys.surplus {
+		q.undercounted = true
+	}
+	q.keys.surplus = surplus
 }

@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
 // replicas. It neither migrates the schema nor registers as a replica.
-func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration, tables func() []core.Table) {
+func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration, names configuredNames) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	j, err := postgres.Open(ctx, c.WithoutMigration())
@@ -31,7 +31,10 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 	}
 	replicas, warnings, err := j.Check(ctx)
 	if err == nil {
-		err = r.checkOrphans(ctx, j.Admin(), tables)
+		err = r.checkOrphans(ctx, j.Admin(), names)
+	}
+	if err == nil {
+		err = r.checkOutbox(ctx, j.Admin().(outboxadmin.Admin), names)
 	}
 	err = errors.Join(err, j.Close())
 	r.Add("journal", "service "+c.Service+" in PostgreSQL", err)
@@ -41,10 +44,10 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 	for _, text := range warnings {
 		r.Warn("journal", text)
 	}
-	var names []string
+	var running []string
 	for _, replica := range replicas {
 		// Report.Text escapes other control characters, but keeps line breaks.
-		names = append(names, strings.ReplaceAll(replica.Name, "\n", " "))
+		running = append(running, strings.ReplaceAll(replica.Name, "\n", " "))
 	}
-	r.Add("replicas", cmp.Or(strings.Join(names, ", "), "none is running"), nil)
+	r.Add("replicas", cmp.Or(strings.Join(running, ", "), "none is running"), nil)
 }

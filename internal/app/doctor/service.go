@@ -60,10 +60,11 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		all, _ := h.Explain(ctx) // an error is already reported
 		return all
 	})
+	names := configuredNames{endpoints, tables}
 	if s.Journal.Postgres != "" {
-		r.checkPostgres(ctx, s.Journal, s.Timeout, tables)
+		r.checkPostgres(ctx, s.Journal, s.Timeout, names)
 	} else if s.Journal.Path != "" {
-		r.checkJournal(ctx, s.Journal.Path, tables)
+		r.checkJournal(ctx, s.Journal.Path, names)
 	}
 	for _, e := range endpoints {
 		if broken[e.name] {
@@ -111,29 +112,16 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 
 // checkJournal checks that a SQLite journal can be opened or created. It neither
 // creates the file nor takes its lock.
-func (r *Report) checkJournal(ctx context.Context, path string, tables func() []core.Table) {
+func (r *Report) checkJournal(ctx context.Context, path string, names configuredNames) {
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		r.Add("journal", path+" will be created", checkDirectory(filepath.Dir(path)))
 		return
 	}
 	if err == nil {
-		err = errors.Join(r.checkOrphans(ctx, admin, tables), admin.Close())
+		err = errors.Join(r.checkOrphans(ctx, admin, names), admin.Close())
 	}
 	r.Add("journal", path, err)
-}
-
-// checkOrphans warns of waiting retries whose subscription is gone, as after a rename.
-func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, tables func() []core.Table) error {
-	stats, err := j.LocalStats(ctx)
-	for _, s := range stats {
-		isOwner := func(t core.Table) bool { return t.Endpoint == s.Endpoint && t.Subscription == s.Subscription }
-		if s.Waiting > 0 && len(tables()) > 0 && !slices.ContainsFunc(tables(), isOwner) {
-			r.Warn("journal", fmt.Sprintf("this service lacks the subscription %q on the endpoint %q, so it cannot run its waiting retries (%d); "+
-				"keep that subscription until they have finished, or cancel them", s.Subscription, s.Endpoint, s.Waiting))
-		}
-	}
-	return err
 }
 
 // checkDirectory checks that this user can create files in dir.

@@ -51,23 +51,30 @@ func (j *Journal) Close() error {
 	return j.Journal.Close(context.Background()) // it has its own timeout
 }
 
-// Services returns the sorted names of the services that have a replica or have stored a message.
-// It ignores c.Service, and does not change the schema.
-func Services(ctx context.Context, c storage.Config) (names []string, err error) {
+// Services returns the sorted names of the services that have a replica or have stored a retry or
+// dead letter. others have only used the outbox, so their names may be mistyped. It ignores
+// c.Service, and does not change the schema.
+func Services(ctx context.Context, c storage.Config) (names, others []string, err error) {
 	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // for its checks of the server, schema and role
 	if errors.Is(err, pgjournal.ErrNeedsMigration) {
-		return nil, fmt.Errorf("%w, or start the service", err)
+		return nil, nil, fmt.Errorf("%w, or start the service", err)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	const query = "SELECT ARRAY(SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas ORDER BY 1)"
-	if err = j.pool.QueryRow(ctx, query).Scan(&names); err != nil {
+	const query = `WITH RECURSIVE outboxes (service) AS (
+			SELECT min(service) FROM longshore.outbox
+			UNION ALL
+			SELECT (SELECT min(service) FROM longshore.outbox WHERE service > o.service) FROM outboxes o WHERE o.service IS NOT NULL
+		), known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
+		SELECT ARRAY(SELECT service FROM known ORDER BY 1),
+			ARRAY(SELECT service FROM outboxes WHERE service IS NOT NULL UNION SELECT service FROM longshore.relays EXCEPT SELECT service FROM known ORDER BY 1)`
+	if err = j.pool.QueryRow(ctx, query).Scan(&names, &others); err != nil {
 		err = fmt.Errorf("list the services: %w", err)
 	}
-	return names, errors.Join(err, j.Close())
+	return names, others, errors.Join(err, j.Close())
 }
 
 // Migrate updates the schema, and returns its versions before and after.

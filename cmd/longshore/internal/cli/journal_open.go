@@ -92,9 +92,12 @@ func openError(f *config.File, err error) error {
 
 // chooseService checks --service against the database, or finds the only service in it.
 func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error) {
-	known, err := postgres.Services(cmd.Context(), c)
+	known, others, err := postgres.Services(cmd.Context(), c)
 	if err != nil {
 		return "", openError(nil, err)
+	}
+	if len(known) == 0 && c.Service == "" {
+		known = others
 	}
 	list := strings.Join(known, ", ")
 	switch {
@@ -104,7 +107,7 @@ func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error
 		err = errors.New("no service is running on this database or has stored anything in it: check the URL, or add --service NAME")
 	case c.Service == "":
 		err = errors.New("the database holds several services: add --service with one of " + list)
-	case len(known) == 0 || slices.Contains(known, c.Service):
+	case len(known) == 0 || slices.Contains(known, c.Service) || slices.Contains(others, c.Service):
 	case cmd.Name() == "import": // the database does not know a stopped service that has stored nothing
 		a.note(fmt.Sprintf("The service %q is new to this database. Known services: %s.\n", c.Service, list))
 	default:

@@ -16,8 +16,8 @@ import (
 func (a *App) retriesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retries",
-		Short: "List, run or cancel the retries in a service's journal",
-		Long: `List, run or cancel the retries in a service's journal, whether or not the
+		Short: "List, run, move or cancel the retries in a service's journal",
+		Long: `List, run, move or cancel the retries in a service's journal, whether or not the
 service is running. A retry is in one of these states:
 
   waiting     it has not started, usually because of its retry delay
@@ -30,11 +30,12 @@ service is running. A retry is in one of these states:
 		Example: `  longshore retries list service.yaml --state parked
   longshore retries show retries.db 17
   longshore retries run-now service.yaml --all
+  longshore retries move service.yaml --subscription orders --to orders-v2
   longshore retries cancel service.yaml 17 18`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesCancelCommand())
+	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesMoveCommand(), a.retriesCancelCommand())
 	addServiceFlag(cmd)
 	return cmd
 }
@@ -47,7 +48,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list JOURNAL",
-		Short: "List stored retries, oldest first, and the keys they block",
+		Short: "List stored retries, oldest first, the keys they block, and the outbox",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {

@@ -54,6 +54,7 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 	var (
 		sel         retrySelection
 		output      string
+		outbox      outboxSelection
 		dryRun, yes bool
 	)
 	cmd := &cobra.Command{
@@ -64,8 +65,17 @@ filters, or with --all. Filters and --all need confirmation.
 
 Retries that the service is running or publishing are skipped, and the exit
 status is 1. With keep_order, cancelling a retry unblocks the next message with
-the same key.`,
+the same key.
+
+With --outbox, delete unpublished outbox messages instead. Select them with
+--endpoint, --destination and --from-service. One that the service is publishing
+at that moment may still be sent.`,
+		Example: `  longshore retries cancel service.yaml 17 18
+  longshore retries cancel service.yaml --outbox --endpoint brokr`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
+			if outbox.selected {
+				return a.cancelOutbox(cmd, s, outbox.filter(sel.Endpoint), output, dryRun, yes)
+			}
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
 			}
@@ -92,6 +102,7 @@ the same key.`,
 		}),
 	}
 	sel.requireArgs(cmd)
+	outbox.addTo(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the selected retries and change nothing")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	outputFlag(cmd, &output, "text", "json")

@@ -44,7 +44,11 @@ func (s *Store) UnknownNames(ctx context.Context, endpoint, subscription string)
 	for _, t := range copies {
 		add(t.Endpoint, "")
 	}
-	err = cmp.Or(groupsErr, localErr, copiesErr)
+	outbox, outboxErr := s.outboxTotals(ctx)
+	for _, t := range outbox {
+		add(t.Endpoint, "")
+	}
+	err = cmp.Or(groupsErr, localErr, copiesErr, outboxErr)
 	// Copies are not counted by subscription, so look for this one, and then sample the others.
 	for _, f := range []journal.Filter{{Subscription: subscription}, {}} {
 		if err == nil && len(copies) > 0 && subscription != "" && !subscriptions[subscription] {
@@ -84,16 +88,21 @@ func (s *Store) CheckTargets(ctx context.Context, f journal.DeadLetterFilter, o 
 			return "", err
 		}
 	}
-	var known []string
-	for _, sub := range s.file.Subscriptions {
-		known = append(known, fmt.Sprintf("--to %q --to-endpoint %s", sub.Name, sub.From))
-	}
-	text := fmt.Sprintf("%s has no subscription %q on the endpoint %q. Use dlq replay with one of:\n  %s",
-		s.file.Name(), missing.Name, missing.Endpoint, strings.Join(known, "\n  "))
+	text := s.unknownTarget("dlq replay", missing)
 	if named {
 		return "", fmt.Errorf("%w: %s", ErrUnknownTarget, text)
 	}
 	return text + "\n", nil
+}
+
+// unknownTarget says that the service file lacks a subscription, and lists the flags for the others.
+func (s *Store) unknownTarget(command string, missing core.Destination) string {
+	var known []string
+	for _, sub := range s.file.Subscriptions {
+		known = append(known, fmt.Sprintf("--to %q --to-endpoint %s", sub.Name, sub.From))
+	}
+	return fmt.Sprintf("%s has no subscription %q on the endpoint %q. Use %s with one of:\n  %s",
+		s.file.Name(), missing.Name, missing.Endpoint, command, strings.Join(known, "\n  "))
 }
 
 // ErrUnknownTarget means that a replay names a subscription that the service file lacks.

@@ -20,6 +20,8 @@ type Page struct {
 
 	LocalTotals []LocalTotal `json:"local_totals"` // counts for the whole journal, ignoring the filter
 	HeldKeys    []HeldKey    `json:"held_keys"`    // sorted by number of held messages, largest first
+
+	Outbox []OutboxTotal `json:"outbox,omitempty"` // ignores the filter
 }
 
 // Total counts the copies for one destination endpoint.

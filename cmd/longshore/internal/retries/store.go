@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
 )
 
 // batchSize limits the entries that one journal call reads or cancels.
@@ -32,7 +33,9 @@ type Store struct {
 	journal.Inspector
 	journal.Editor
 	io.Closer
-	file *config.File // nil without a service file
+	mover  mover
+	outbox outboxadmin.Admin // nil for SQLite
+	file   *config.File      // nil without a service file
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is
 	// reported as orphaned.
@@ -56,7 +59,7 @@ func Open(ctx context.Context, c storage.Config, f *config.File) (*Store, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Inspector: admin, Editor: admin, Closer: admin, file: f}, nil
+	return &Store{Inspector: admin, Editor: admin, Closer: admin, mover: admin, file: f}, nil
 }
 
 func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store, error) {
@@ -67,7 +70,8 @@ func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{Inspector: j.Admin(), Editor: j.Admin().(journal.Editor), Closer: j, file: f}
+	admin := j.Admin()
+	s := &Store{Inspector: admin, Editor: admin.(journal.Editor), Closer: j, mover: admin.(mover), outbox: admin.(outboxadmin.Admin), file: f}
 	if s.hasRunningReplicas, err = s.HostRunning(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -96,6 +100,9 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limi
 	}
 	if err == nil {
 		p.HeldKeys, err = s.heldKeys(ctx, f, max(limit, shownKeys+1))
+	}
+	if err == nil {
+		p.Outbox, err = s.outboxTotals(ctx)
 	}
 	return p, err
 }

@@ -26,12 +26,15 @@ const (
 )
 
 func orphanedNote(missing string) string {
-	return "not in the service file; add the " + missing + " again or cancel its retries"
+	return "not in the service file; add the " + missing + " again, or move or cancel its retries"
 }
 
-// Text formats the page as a table, followed by the held keys and the journal's totals.
+// Text formats the page as a table, followed by the held keys, the journal's totals and the outbox.
 func (p Page) Text(now time.Time) string {
 	if len(p.Totals) == 0 && len(p.LocalTotals) == 0 && len(p.Retries) == 0 {
+		if len(p.Outbox) > 0 {
+			return "No retries are stored.\n" + align(outboxText(p.Outbox))
+		}
 		return "The journal is empty.\n"
 	}
 	var b strings.Builder
@@ -69,6 +72,7 @@ func (p Page) Text(now time.Time) string {
 	for _, t := range p.LocalTotals {
 		b.WriteString(t.text())
 	}
+	b.WriteString(outboxText(p.Outbox))
 	return align(b.String())
 }
 

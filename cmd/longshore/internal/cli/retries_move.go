@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+)
+
+func (a *App) retriesMoveCommand() *cobra.Command {
+	var (
+		m      retries.Move
+		output string
+	)
+	cmd := &cobra.Command{
+		Use:   "move JOURNAL",
+		Short: "Move stored messages from a renamed or mistyped name to the right one",
+		Long: `Move stored messages from a renamed or mistyped name to the right one. They keep
+their order, attempts and due times.
+
+  --subscription  moves its retries, held keys and dead letters
+  --endpoint      alone, does that for all its subscriptions, and moves the
+                  copies and outbox messages that go to it
+  --destination   moves the outbox messages for one topic or queue
+  --from-service  moves the outbox messages that were stored under another
+                  service's name into this service
+
+First stop the instances that use the old endpoint or subscription. Those with
+the new name can keep running, and notice within a second.`,
+		Example: `  longshore retries move service.yaml --subscription orders --to orders-v2
+  longshore retries move service.yaml --endpoint brokr --to-endpoint broker
+  longshore retries move service.yaml --endpoint broker --destination odrers --to orders
+  longshore retries move "$DATABASE_URL" --service shop --from-service shpo`,
+		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error { return checkMoveFlags(m) }),
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
+			moved, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Moved, error) { return s.Move(ctx, m) })
+			if err != nil && moved == (retries.Moved{}) {
+				return usageIfInvalid(err)
+			}
+			return errors.Join(err, a.print(output, moved, moved.Text()))
+		}),
+	}
+	flags := cmd.Flags()
+	flags.Var((*nameValue)(&m.Endpoint), "endpoint", "move from the endpoint `NAME`")
+	flags.Var((*nameValue)(&m.Subscription), "subscription", "move from the subscription `NAME`")
+	flags.Var((*nameValue)(&m.Destination), "destination", "move the outbox messages for the topic or queue `NAME`")
+	flags.Var((*nameValue)(&m.FromService), "from-service", "move the outbox messages of the service `NAME`")
+	flags.Var((*nameValue)(&m.To), "to", "the new `NAME` of the subscription or destination")
+	flags.Var((*nameValue)(&m.ToEndpoint), "to-endpoint", "the new `NAME` of the endpoint")
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+func checkMoveFlags(m retries.Move) error {
+	named := m.Subscription != "" || m.Destination != ""
+	switch {
+	case m.Subscription != "" && (m.Destination != "" || m.FromService != ""):
+		return errors.New("--destination and --from-service select outbox messages, which have no subscription: remove --subscription")
+	case !named && m.Endpoint == "" && m.FromService == "":
+		return errors.New("the old name is missing: give --subscription, --endpoint or --from-service")
+	case m.To != "" && !named:
+		return errors.New("--to renames a subscription or destination: add --subscription or --destination, or use --to-endpoint")
+	case m.Endpoint == "" && m.Subscription == "" && (m.Destination != "" || m.ToEndpoint != ""):
+		return errors.New("the old endpoint is missing: add --endpoint")
+	case m.To == "" && m.ToEndpoint == "" && m.FromService == "":
+		return errors.New("the new name is missing: add --to or --to-endpoint")
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/term"
+)
+
+var errNoOutbox = invalidError("a SQLite journal has no outbox: give the service's PostgreSQL journal")
+
+// OutboxTotal counts the unpublished outbox messages for one endpoint.
+type OutboxTotal struct {
+	Service        string              `json:"service"`
+	Endpoint       string              `json:"endpoint"`
+	Waiting        int                 `json:"waiting"`
+	Orphaned       bool                `json:"orphaned"`        // the service lacks the endpoint, or is unknown
+	UnknownService bool                `json:"unknown_service"` // another service, of which the database has no other record
+	Destinations   []OutboxDestination `json:"destinations"`    // the few with the oldest messages
+}
+
+// OutboxDestination counts the unpublished outbox messages for one topic or queue.
+type OutboxDestination struct {
+	Name      string `json:"name"`
+	Waiting   int    `json:"waiting"`
+	MessageID string `json:"message_id,omitempty"` // of the oldest message
+
+	preview string
+}
+
+// Outbox returns the journal's outbox, or an error if it has none.
+func (s *Store) Outbox() (outboxadmin.Admin, error) {
+	if s.outbox == nil {
+		return nil, errNoOutbox
+	}
+	return s.outbox, nil
+}
+
+func (s *Store) outboxTotals(ctx context.Context) (totals []OutboxTotal, err error) {
+	if s.outbox == nil {
+		return nil, nil
+	}
+	backlogs, err := s.outbox.OutboxBacklogs(ctx)
+	for _, b := range backlogs {
+		t := OutboxTotal{Service: b.Service, Endpoint: b.Endpoint, Waiting: b.Messages, UnknownService: b.UnknownService}
+		t.Orphaned = b.UnknownService || s.hasRunningReplicas && !b.Served || s.lacksEndpoint(b.Endpoint)
+		for _, d := range b.Destinations {
+			t.Destinations = append(t.Destinations, OutboxDestination{d.Name, d.Messages, d.FirstID, term.Escape(string(d.Preview), cellLimit)})
+		}
+		totals = append(totals, t)
+	}
+	return totals, err
+}
+
+// outboxText formats the outbox as a table, and says what to do with orphaned messages.
+func outboxText(totals []OutboxTotal) string {
+	if len(totals) == 0 {
+		return ""
+	}
+	var b, advice strings.Builder
+	b.WriteString("\nOUTBOX OF\tENDPOINT\tDESTINATION\tWAITING\tOLDEST PAYLOAD\n")
+	for _, t := range totals {
+		service, endpoint := term.Escape(t.Service, valueLimit), term.Escape(t.Endpoint, valueLimit)
+		if t.UnknownService {
+			service += " (unknown)"
+		} else if t.Orphaned {
+			endpoint += " (orphaned)"
+		}
+		rest := t.Waiting
+		for _, d := range t.Destinations {
+			fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", service, endpoint, term.Escape(d.Name, valueLimit), d.Waiting, d.preview)
+			rest -= d.Waiting
+		}
+		if rest > 0 {
+			fmt.Fprintf(&b, "%s\t%s\t(others)\t%d\t-\n", service, endpoint, rest)
+		}
+		advice.WriteString(t.advice())
+	}
+	return b.String() + advice.String()
+}
+
+func (t OutboxTotal) advice() string {
+	const commands = "  longshore retries move JOURNAL %s%s\n  longshore retries cancel JOURNAL --outbox %[1]s\n"
+	switch {
+	case t.UnknownService:
+		return fmt.Sprintf("\nThe service %q is not running, and has never published. If its name is mistyped, move or delete its messages:\n", t.Service) +
+			fmt.Sprintf(commands, fmt.Sprintf("--from-service %q --endpoint %q", t.Service, t.Endpoint), "")
+	case t.Orphaned:
+		return fmt.Sprintf("\nThe service lacks the endpoint %q. Move or delete its messages:\n", t.Endpoint) +
+			fmt.Sprintf(commands, fmt.Sprintf("--endpoint %q", t.Endpoint), " --to-endpoint NAME")
+	}
+	return ""
+}
+
+// CountOutbox returns "1 outbox message" or "n outbox messages".
+func CountOutbox(n int) string {
+	if n == 1 {
+		return "1 outbox message"
+	}
+	return fmt.Sprintf("%d outbox messages", n)
+}

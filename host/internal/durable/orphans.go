@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/orphan"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// logOrphanedOutbox logs the outbox messages whose endpoint no live replica has.
+func (m *membership) logOrphanedOutbox(view *shared.View) {
+	if m.orphans == nil {
+		m.orphans = orphan.NewLog(m.log, "outbox holds messages for an endpoint that no replica has; they are kept",
+			"redirect them with longshore retries move, or delete them with longshore retries cancel --outbox")
+	}
+	orphans := make(orphan.Counts)
+	for endpoint, n := range view.Outbox {
+		if !slices.ContainsFunc(view.Replicas, func(r shared.Replica) bool { return slices.Contains(r.Endpoints, endpoint) }) {
+			orphans[core.Destination{Endpoint: endpoint}] = n
+		}
+	}
+	m.orphans.Update(orphans)
+}

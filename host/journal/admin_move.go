@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/stored"
+)
+
+// Moved counts what [Admin.Move] has moved.
+type Moved struct {
+	Retries     int // including held messages
+	DeadLetters int
+}
+
+// Move gives a subscription's local retries, held keys and dead letters to another subscription,
+// as after a rename. If from and to have no Name, it does that for all subscriptions of an
+// endpoint, which keep their names, and also moves the copies that go to that endpoint.
+//
+// Messages keep their IDs, attempts and due times. If both subscriptions hold a key, its messages
+// are merged in the order they were stored. Move uses one transaction, and the host cannot write
+// meanwhile. If a host or a replay is using the old name, the error matches [fs.ErrInvalid].
+func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, error) {
+	if err := stored.CheckMove(from, to); err != nil {
+		return Moved{}, err
+	}
+	if err := a.checkEditVersion(ctx, "move messages"); err != nil {
+		return Moved{}, err
+	}
+	m := &mover{from: from, to: to}
+	if err := a.withWriter(func(w *database) error {
+		m.d = w
+		return w.write(ctx, synced, m.run)
+	}); err != nil {
+		return Moved{}, err
+	}
+	return m.Moved, nil
+}
+
+// mover is one call of Move.
+type mover struct {
+	Moved
+	d        *database
+	from, to core.Destination
+}
+
+func (m *mover) run() error {
+	if err := m.checkUnused(); err != nil {
+		return err
+	}
+	var name string
+	var names []string
+	if err := m.d.eachRow(`SELECT subscription FROM (SELECT endpoint, subscription FROM local_queues UNION SELECT endpoint, subscription FROM letter_groups)
+		WHERE endpoint = ?1 AND ?2 IN ('', subscription)`, []any{m.from.Endpoint, m.from.Name}, []any{&name},
+		func() bool { names = append(names, name); return true }); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := m.moveLocal(name); err != nil {
+			return err
+		}
+		if err := m.moveLetters(name); err != nil {
+			return err
+		}
+	}
+	if m.from.Name == "" {
+		return m.moveCopies()
+	}
+	return nil
+}
+
+// checkUnused refuses to move what a host has in memory under the old name.
+func (m *mover) checkUnused() error {
+	running, err := hostRunning(m.d.path)
+	if err != nil {
+		return err
+	}
+	var claimed bool
+	if err := m.d.queryRow(`SELECT EXISTS (SELECT * FROM local_queues q CROSS JOIN local_claims c ON c.queue = q.id, json_each(c.ids) j
+			CROSS JOIN local_entries e ON e.id = j.value WHERE endpoint = ?1 AND ?2 IN ('', subscription))
+		OR ?2 = '' AND EXISTS (SELECT * FROM entries WHERE endpoint = ?1 AND lease IS NOT NULL)`, []any{m.from.Endpoint, m.from.Name}, &claimed); err != nil {
+		return err
+	}
+	if running && claimed {
+		return stored.NotMoved("the service is running retries under the old name: remove that name from the service first")
+	}
+	replays, err := m.d.readReplays(running, "state = 'running'")
+	if err != nil {
+		return err
+	}
+	return stored.CheckReplays(replays, m.from)
+}
+
+// newLineSQL is the ID of the line in the queue ?2 that has the same key as the column line.
+const newLineSQL = "(SELECT b.id FROM local_lines a CROSS JOIN local_lines b ON b.queue = ?2 AND b.key = a.key WHERE a.id = line)"
+
+// moveLocalSQL moves the queue ?1 into the queue ?2. All entries of the merged lines become held.
+// The change of the counts then fires the trigger that releases the oldest one.
+var moveLocalSQL = [...]string{
+	"INSERT OR IGNORE INTO local_lines (queue, key) SELECT ?2, key FROM local_lines WHERE queue = ?1",
+	"UPDATE local_entries SET held = TRUE WHERE NOT held AND line IN (SELECT id FROM local_lines WHERE queue = ?2 AND key IN (SELECT key FROM local_lines WHERE queue = ?1))",
+	"UPDATE local_entries SET queue = ?2, held = line IS NOT NULL, line = " + newLineSQL + " WHERE queue = ?1",
+	"UPDATE local_holds SET line = " + newLineSQL + " WHERE line IN (SELECT id FROM local_lines WHERE queue = ?1)",
+	"UPDATE local_lines AS b SET entries = b.entries + a.entries, letters = b.letters + a.letters FROM local_lines a WHERE a.queue = ?1 AND b.queue = ?2 AND b.key = a.key",
+	"UPDATE local_lines SET entries = 0, letters = 0 WHERE queue = ?1",
+	"UPDATE local_queues SET waiting = waiting + (SELECT waiting FROM local_queues WHERE id = ?1) WHERE id = ?2",
+	"UPDATE local_queues SET waiting = 0 WHERE id = ?1",
+}
+
+func (m *mover) moveLocal(subscription string) error {
+	var source int64
+	var waiting int
+	err := m.d.queryRow("SELECT id, waiting FROM local_queues WHERE endpoint = ? AND subscription = ?", []any{m.from.Endpoint, subscription}, &source, &waiting)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	target, err := m.d.queueID(m.to.Endpoint, cmp.Or(m.to.Name, subscription))
+	if err != nil {
+		return err
+	}
+	m.Retries += waiting
+	for _, statement := range moveLocalSQL {
+		if _, err := m.d.exec(statement, source, target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *mover) moveLetters(subscription string) error {
+	var pattern string
+	var patterns []string
+	if err := m.d.eachRow("SELECT pattern FROM letter_groups WHERE endpoint = ? AND subscription = ? ORDER BY id", []any{m.from.Endpoint, subscription}, []any{&pattern},
+		func() bool { patterns = append(patterns, pattern); return true }); err != nil {
+		return err
+	}
+	for _, pattern := range patterns {
+		target, err := m.d.groupID(groupKey{m.to.Endpoint, cmp.Or(m.to.Name, subscription), pattern})
+		if err != nil {
+			return err
+		}
+		n, err := m.d.exec("UPDATE letters SET group_id = ? WHERE group_id = (SELECT id FROM letter_groups WHERE endpoint = ? AND subscription = ? AND pattern = ?)",
+			target, m.from.Endpoint, subscription, pattern)
+		if err != nil {
+			return err
+		}
+		m.DeadLetters += int(n)
+	}
+	return nil
+}
+
+func (m *mover) moveCopies() error {
+	n, err := m.d.exec("UPDATE entries SET endpoint = ?2, lease = NULL WHERE endpoint = ?1", m.from.Endpoint, m.to.Endpoint)
+	if err != nil {
+		return err
+	}
+	m.Retries += int(n)
+	if _, err := m.d.exec(`INSERT INTO counts SELECT ?2, total, parked FROM counts WHERE endpoint = ?1
+		ON CONFLICT DO UPDATE SET total = total + excluded.total, parked = parked + excluded.parked`, m.from.Endpoint, m.to.Endpoint); err != nil {
+		return err
+	}
+	_, err = m.d.exec("DELETE FROM counts WHERE endpoint = ?", m.from.Endpoint)
+	return err
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// Move is like journal.Admin.Move. It does not move the outbox.
+func (a admin) Move(ctx context.Context, from, to core.Destination) (journal.Moved, error) {
+	if err := stored.CheckMove(from, to); err != nil {
+		return journal.Moved{}, err
+	}
+	m := &mover{d: a.d, from: from, to: to}
+	if err := a.d.writeLock.with(ctx, func() error {
+		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {
+			m.tx = tx
+			return m.run(ctx)
+		})
+	}); err != nil {
+		return journal.Moved{}, a.d.wrapError(err)
+	}
+	return m.Moved, nil
+}
+
+// mover is one call of Move.
+type mover struct {
+	journal.Moved
+	d        *database
+	tx       pgx.Tx
+	from, to core.Destination
+}
+
+// sourceQueue is a queue under the old name.
+type sourceQueue struct {
+	id           int64
+	local        bool
+	subscription string
+	entries      int
+}
+
+func (m *mover) send(ctx context.Context, queue func(b *pgx.Batch)) error {
+	var b pgx.Batch
+	queue(&b)
+	return m.tx.SendBatch(ctx, &b).Close()
+}
+
+func (m *mover) run(ctx context.Context) error {
+	var (
+		live    []shared.Replica
+		q       sourceQueue
+		sources []sourceQueue
+	)
+	if err := m.send(ctx, func(b *pgx.Batch) {
+		m.d.lockMessages(b)
+		m.d.readReplicas(b, &live)
+		queueEach(b, "SELECT id, local, subscription, entries FROM longshore.queues WHERE service = $1 AND endpoint = $2 AND $3::bytea IN ('', subscription)",
+			[]any{m.d.service, []byte(m.from.Endpoint), []byte(m.from.Name)}, []any{&q.id, &q.local, scanText(&q.subscription), &q.entries},
+			func() { sources = append(sources, q) })
+	}); err != nil {
+		return err
+	}
+	if r := servedBy(live, m.from); r != nil {
+		return stored.NotMoved("the replica %q still uses the old name: stop it first", r.Name)
+	}
+	replays, err := m.d.readReplays(ctx, "state = $2", "running") // they cannot change while the transaction has the lock
+	if err != nil {
+		return err
+	}
+	if err := stored.CheckReplays(replays, m.from); err != nil {
+		return err
+	}
+	for _, q := range sources {
+		if err := m.moveQueue(ctx, q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveQueue leaves the claims of dead replicas in place. Their takeover finds them in the new queue.
+func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
+	subscription := cmp.Or(m.to.Name, source.subscription)
+	queues := m.d.newQueueSet()
+	target := queues.id(source.local, m.to.Endpoint, subscription)
+	var letters int
+	if err := m.send(ctx, func(b *pgx.Batch) {
+		queues.create(b)
+		b.Queue("UPDATE longshore.entries SET queue = $2, subscription = CASE WHEN local THEN $3 ELSE subscription END WHERE queue = $1", source.id, target, []byte(subscription))
+		b.Queue("UPDATE longshore.queues t SET (entries, parked) = (SELECT t.entries + entries, t.parked + parked FROM longshore.queues WHERE id = $1) WHERE id = $2", source.id, target)
+		b.Queue("UPDATE longshore.queues SET entries = 0, parked = 0 WHERE id = $1", source.id)
+		b.Queue(`WITH groups AS MATERIALIZED (
+				SELECT id, `+groupIDSQL+` AS target FROM (SELECT id, $2::bigint AS queue, pattern FROM longshore.letter_groups WHERE queue = $1) g),
+			moved AS (UPDATE longshore.letters l SET queue = $2, group_id = g.target FROM groups g WHERE l.queue = $1 AND l.group_id = g.id RETURNING 1)
+			SELECT count(*) FROM moved`, source.id, target).QueryRow(scanInto(&letters))
+	}); err != nil {
+		return err
+	}
+	m.Retries += source.entries
+	m.DeadLetters += letters
+	for {
+		if n, err := m.moveLines(ctx, source.id, target, subscription); err != nil || n == 0 {
+			return err
+		}
+	}
+}
+
+// moveLines moves a page of lines, and returns their number. A line's ID is a hash that includes the
+// names, so its entries and holds need the new one.
+func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) (int, error) {
+	var (
+		id             int64
+		key            string
+		oldIDs, newIDs []int64
+	)
+	if err := m.send(ctx, func(b *pgx.Batch) {
+		queueEach(b, "SELECT id, key FROM longshore.lines WHERE queue = $1 LIMIT $2", []any{source, stored.PageEntries}, []any{&id, scanText(&key)}, func() {
+			oldIDs, newIDs = append(oldIDs, id), append(newIDs, m.d.lineID(m.to.Endpoint, subscription, key))
+		})
+	}); err != nil || len(oldIDs) == 0 {
+		return 0, err
+	}
+	const pairs = " FROM unnest($1::bigint[], $2::bigint[]) u (before, after)"
+	return len(oldIDs), m.send(ctx, func(b *pgx.Batch) {
+		// All entries of the merged lines become held, and change_lines releases the oldest one.
+		b.Queue("UPDATE longshore.entries SET held = true WHERE line = ANY($1) AND NOT held", newIDs)
+		b.Queue("UPDATE longshore.entries SET held = true, line = after"+pairs+" WHERE line = before AND line = ANY($1)", oldIDs, newIDs)
+		b.Queue("UPDATE longshore.holds SET queue = $3, line = after"+pairs+" WHERE line = before AND line = ANY($1)", oldIDs, newIDs, target)
+		b.Queue(`SELECT longshore.change_lines(array_agg((id, queue, key, -entries, -letters)::longshore.lines) || array_agg((after, $3, key, entries, letters)::longshore.lines))`+
+			pairs+", longshore.lines WHERE id = before AND id = ANY($1)", oldIDs, newIDs, target)
+	})
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
+)
+
+// The limits of OutboxBacklogs.
+const (
+	shownDestinations = 10   // of each endpoint
+	shownLanes        = 1000 // in all
+	previewBytes      = 256
+)
+
+var _ outboxadmin.Admin = admin{}
+
+// readBacklogs counts the messages in each lane of the service $1 and of unknown services. It skips
+// from service to service in the index, so it does not read the outboxes of the others.
+const readBacklogs = `
+WITH RECURSIVE services (name) AS (
+	SELECT min(service) FROM longshore.outbox
+	UNION ALL
+	SELECT (SELECT min(service) FROM longshore.outbox WHERE service > s.name) FROM services s WHERE s.name IS NOT NULL
+), known (name) AS (
+	SELECT service FROM longshore.replicas UNION SELECT service FROM longshore.relays UNION SELECT service FROM longshore.queues
+), lanes AS (
+	SELECT service, endpoint, lane, count(*) AS messages, min(id) AS first,
+		(sum(count(*)) OVER whole)::bigint AS total, row_number() OVER (whole ORDER BY min(id)) AS place
+	FROM longshore.outbox WHERE service = ANY(ARRAY(SELECT name FROM services WHERE name = $1 OR name NOT IN (SELECT name FROM known)))
+	GROUP BY 1, 2, 3 WINDOW whole AS (PARTITION BY service, endpoint)
+)
+SELECT service, endpoint, total, messages, (SELECT message FROM longshore.outbox WHERE service = l.service AND endpoint = l.endpoint AND lane = l.lane AND id = l.first)
+FROM lanes l WHERE place <= $2 ORDER BY service <> $1, service, endpoint, place LIMIT $3`
+
+func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, err error) {
+	var (
+		live     []shared.Replica
+		row      outboxadmin.Backlog
+		messages int
+		first    []byte
+	)
+	addLane := func() {
+		if n := len(all); n == 0 || all[n-1].Service != row.Service || all[n-1].Endpoint != row.Endpoint {
+			row.UnknownService = row.Service != a.d.service
+			row.Served = !row.UnknownService && servedBy(live, core.Destination{Endpoint: row.Endpoint}) != nil
+			all = append(all, row)
+		}
+		backlog := &all[len(all)-1]
+		backlog.Destinations = append(backlog.Destinations, describeLane(messages, first))
+	}
+	err = a.read(ctx, func() error {
+		return a.d.transact(ctx, 0, func(b *pgx.Batch) {
+			b.Queue(preferIndexes)
+			a.d.readReplicas(b, &live)
+			queueEach(b, readBacklogs, []any{a.d.service, shownDestinations, shownLanes},
+				[]any{&row.Service, scanText(&row.Endpoint), &row.Messages, &messages, &first}, addLane)
+		})
+	})
+	return all, err
+}
+
+func describeLane(messages int, first []byte) outboxadmin.Destination {
+	c, err := stored.DecodeCopy(first)
+	if err != nil {
+		return outboxadmin.Destination{Messages: messages}
+	}
+	payload := c.Message.Payload
+	return outboxadmin.Destination{Name: c.To.Name, Messages: messages, FirstID: c.Message.ID(), Preview: bytes.Clone(payload[:min(len(payload), previewBytes)])}
+}
+
+// servedBy returns a replica that has the subscription, or the endpoint if at has no name. It
+// returns nil if there is none.
+func servedBy(replicas []shared.Replica, at core.Destination) *shared.Replica {
+	for i := range replicas {
+		r := &replicas[i]
+		if slices.Contains(r.Subscriptions, at) || at.Name == "" && slices.Contains(r.Endpoints, at.Endpoint) {
+			return r
+		}
+	}
+	return nil
+}
+
+func (a admin) outboxCondition(f outboxadmin.Filter) *condition {
+	return new(condition).andIf(true, "service = ?", cmp.Or(f.Service, a.d.service)).
+		andIf(f.Endpoint != "", "endpoint = ?", []byte(f.Endpoint)).
+		andIf(f.Destination != "", "lane = ?", hash(f.Destination)).
+		andIf(f.LastID != 0, "id <= ?", f.LastID)
+}
+
+func (a admin) CountOutbox(ctx context.Context, f outboxadmin.Filter) (n int, lastID int64, err error) {
+	c := a.outboxCondition(f)
+	err = a.eachRow(ctx, "SELECT count(*), coalesce(max(id), 0) FROM longshore.outbox WHERE "+c.String(), c, []any{&n, &lastID}, func() {})
+	return n, lastID, err
+}
+
+func (a admin) DeleteOutbox(ctx context.Context, f outboxadmin.Filter) (int, error) {
+	if err := a.refuseRunningService(ctx, f.Service); err != nil {
+		return 0, err
+	}
+	c := a.outboxCondition(f)
+	return a.changeOutbox(ctx, "DELETE FROM longshore.outbox WHERE "+c.String(), c)
+}
+
+func (a admin) MoveOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (int, error) {
+	switch {
+	case len(to.Endpoint) > maxEndpointBytes:
+		return 0, stored.NotMoved("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
+	case to.Name != "" && (f.Endpoint == "" || f.Destination == ""):
+		return 0, stored.NotMoved("the old destination is incomplete: give its endpoint and its name")
+	}
+	if err := a.refuseRunningService(ctx, f.Service); err != nil {
+		return 0, err
+	}
+	if to.Name != "" && to.Name != f.Destination {
+		return a.redirectOutbox(ctx, f, core.Destination{Endpoint: cmp.Or(to.Endpoint, f.Endpoint), Name: to.Name})
+	}
+	c := a.outboxCondition(f)
+	set := "service = " + c.arg(a.d.service)
+	if to.Endpoint != "" {
+		set += ", endpoint = " + c.arg([]byte(to.Endpoint))
+	}
+	return a.changeOutbox(ctx, "UPDATE longshore.outbox SET "+set+" WHERE "+c.String(), c)
+}
+
+// redirectOutbox moves one lane to another destination. The name is part of each stored message, so
+// it rewrites them a page at a time, oldest first.
+func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (total int, err error) {
+	// A program may still be adding messages, which would keep the loop from ending.
+	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
+		return 0, err
+	}
+	for {
+		var (
+			id       int64
+			message  []byte
+			ids      []int64
+			messages [][]byte
+		)
+		c := a.outboxCondition(f)
+		page := "SELECT id, message, octet_length(message) AS size FROM longshore.outbox WHERE " + c.String() + " ORDER BY id LIMIT " + c.arg(stored.PageEntries)
+		if err := a.eachRow(ctx, "SELECT id, message FROM "+limitByBytes(page, "id", c.arg(stored.PageBytes))+" o", c, []any{&id, &message}, func() {
+			ids, messages = append(ids, id), append(messages, redirected(message, to.Name))
+		}); err != nil || len(ids) == 0 {
+			return total, err
+		}
+		c = a.outboxCondition(f).andIf(true, "id = ANY(?)", ids)
+		update := fmt.Sprintf("UPDATE longshore.outbox SET service = %s, endpoint = %s, lane = %s, message = u.body FROM unnest(%s::bigint[], %s::bytea[]) u (entry, body) WHERE id = entry AND ",
+			c.arg(a.d.service), c.arg([]byte(to.Endpoint)), c.arg(hash(to.Name)), c.arg(ids), c.arg(messages))
+		n, err := a.changeOutbox(ctx, update+c.String(), c)
+		total += n
+		if err != nil {
+			return total, err
+		}
+	}
+}
+
+// redirected returns a stored message with another destination. A damaged one stays as it is.
+func redirected(message []byte, name string) []byte {
+	c, err := stored.DecodeCopy(message)
+	if err != nil {
+		return bytes.Clone(message)
+	}
+	c.To.Name, c.Message.Name = name, name
+	return stored.AppendCopy(nil, &c)
+}
+
+// changeOutbox runs an UPDATE or DELETE, and returns the number of its rows.
+func (a admin) changeOutbox(ctx context.Context, statement string, c *condition) (n int, err error) {
+	if err := a.d.transact(ctx, 0, func(b *pgx.Batch) {
+		b.Queue(stablePlans)
+		b.Queue("WITH changed AS ("+statement+" RETURNING 1) SELECT count(*) FROM changed", c.args...).QueryRow(scanInto(&n))
+		b.Queue(awaitStandby)
+	}); err != nil {
+		return 0, a.d.wrapError(err)
+	}
+	return n, nil
+}
+
+// refuseRunningService returns an error if service is not the journal's own, and has a live replica.
+func (a admin) refuseRunningService(ctx context.Context, service string) error {
+	if service == "" || service == a.d.service {
+		return nil
+	}
+	var running bool
+	if err := a.d.pool.QueryRow(ctx, "SELECT EXISTS ("+liveReplicas+")", service).Scan(&running); err != nil {
+		return a.d.wrapError(err)
+	}
+	if running {
+		return fmt.Errorf("change the outbox of the service %q: %w: it is running, and publishes its own messages: check the name", service, fs.ErrInvalid)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
+)
+
+// configuredNames is the endpoints and subscriptions of a service. If its configuration is so broken
+// that it has none, it lacks none either.
+type configuredNames struct {
+	endpoints []endpoint
+	tables    func() []core.Table
+}
+
+func (n configuredNames) lacksEndpoint(name string) bool {
+	return len(n.endpoints) > 0 && !slices.ContainsFunc(n.endpoints, func(e endpoint) bool { return e.name == name })
+}
+
+func (n configuredNames) lacksSubscription(endpoint, name string) bool {
+	return len(n.tables()) > 0 && !slices.ContainsFunc(n.tables(), func(t core.Table) bool { return t.Endpoint == endpoint && t.Subscription == name })
+}
+
+// checkOrphans warns of retries and held keys whose subscription or endpoint is gone, as after a rename.
+func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names configuredNames) error {
+	const fix = `if it was renamed, run "longshore retries move"; otherwise keep it until they have finished, or cancel them`
+	local, localErr := j.LocalStats(ctx)
+	for _, s := range local {
+		if !names.lacksSubscription(s.Endpoint, s.Subscription) {
+			continue
+		}
+		lacks := fmt.Sprintf("this service lacks the subscription %q on the endpoint %q", s.Subscription, s.Endpoint)
+		if s.Waiting > 0 {
+			r.Warn("journal", fmt.Sprintf("%s, so it cannot run its waiting retries (%d); %s", lacks, s.Waiting, fix))
+		} else {
+			r.Warn("journal", fmt.Sprintf(`%s, whose dead letters hold keys (%d); if it was renamed, run "longshore retries move"; otherwise delete them`, lacks, s.HeldKeys))
+		}
+	}
+	copies, copiesErr := j.Stats(ctx)
+	for _, s := range copies {
+		if names.lacksEndpoint(s.Endpoint) {
+			r.Warn("journal", fmt.Sprintf("this service lacks the endpoint %q, so it cannot publish its stored messages (%d); %s", s.Endpoint, s.Waiting+s.Parked, fix))
+		}
+	}
+	return cmp.Or(localErr, copiesErr)
+}
+
+// checkOutbox reports outbox messages that no service will publish. Those of an unknown service are
+// no risk for this one, because they may belong to another that is not yet deployed.
+func (r *Report) checkOutbox(ctx context.Context, j outboxadmin.Admin, names configuredNames) error {
+	backlogs, err := j.OutboxBacklogs(ctx)
+	for _, b := range backlogs {
+		switch {
+		case b.UnknownService:
+			r.Warn("outbox", fmt.Sprintf("messages (%d) for the endpoint %q wait for the service %q, which is not running and has never published any; "+
+				`if that name is mistyped, run "longshore retries move" or "longshore retries cancel --outbox" with --from-service %[3]s`, b.Messages, b.Endpoint, b.Service))
+		case !b.Served && names.lacksEndpoint(b.Endpoint):
+			detail := fmt.Sprintf("this service lacks the endpoint %q, so it never publishes the messages (%d) that wait for it; "+
+				`correct the program that stores them, and run "longshore retries move" or "longshore retries cancel --outbox"`, b.Endpoint, b.Messages)
+			r.Checks = append(r.Checks, Check{Name: "outbox", Status: "warn", Detail: detail, Risk: true})
+			r.Risks++
+		}
+	}
+	return err
+}
