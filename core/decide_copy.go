@@ -179,6 +179,10 @@ func (pl *planner) addPublishFallback(t Target, age time.Duration) uint8 {
 		// place among the messages of its key.
 		pl.add(pl.copyStep(ActKeep, t, 0))
 		pl.endBranch()
+	case source.MaxDeliveries > 0:
+		// Each requeue would bring the source closer to discarding the message.
+		pl.add(pl.copyStep(ActKeep, t, 0))
+		pl.endBranch()
 	case source.Requeue == RequeueDelayed:
 		pl.requeue(pl.maxRequeueDelay(), true, LogNack)
 	case source.Requeue == RequeueNow:

@@ -190,7 +190,7 @@ func ExampleForward_bridge() {
 	to := h.Endpoint("pulsar", host.Plugin{Name: "pulsar"}, nil)
 	host.Handle[[]byte](from.Subscription("readings"), nil, host.Forward(to.To("readings")))
 
-	pulsar.FailPublishes("readings", hosttest.Unavailable, 2) // a retry each
+	pulsar.FailPublishes("readings", hosttest.Unavailable, 2) // the forward waits, at no cost in attempts
 	mqtt.Deliver("readings", hosttest.Text("warm"))
 	mqtt.CatchUp()
 	if err := h.Run(context.Background()); err != nil {
@@ -199,7 +199,7 @@ func ExampleForward_bridge() {
 	fmt.Println(mqtt.Verdicts("readings"))
 	fmt.Println(pulsar.Published("readings"))
 	// Output:
-	// [1 requeue 1 requeue, attempt 2 1 ack, attempt 3]
+	// [1 ack]
 	// ["warm"]
 }
 

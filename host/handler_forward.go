@@ -50,7 +50,7 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 			addTrace(&m, om.served.declared.Forward.Caps, e.traceHeaders()...)
 		}
 		publishes = append(publishes, settlement.Publish{
-			To: to, Message: m, Purpose: purposeApplication, Options: om.served.forwardOptions,
+			To: to, Message: m, Purpose: purposeApplication, Options: om.served.forwardOptions, Fixed: om.rules.forwardTemplate == nil,
 		})
 	}
 	return publishes, nil

@@ -10,8 +10,10 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -64,25 +66,46 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
 	result.Err = guard.Printable(result.Err)
-	if explicit == nil && om.isRestartError(err) {
-		result.Snooze, result.SnoozeFor = true, restartSnooze
+	if explicit == nil && om.isPublishOutage(err) {
+		result.Snooze, result.Outage = true, true
 	}
 	return om.applyBackoff(d, result)
+}
+
+// outageResult returns the result of a handler call that failed through no fault of its message.
+func (om *outcomeMapper) outageResult(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
+	result := om.classify(ctx, d, Snooze(0, err))
+	result.Outage = result.Snooze
+	return result
 }
 
 // restartSnooze is how long a message is snoozed after its handler failed because an
 // endpoint or the database was down.
 const restartSnooze = time.Second
 
-// isRestartError reports whether err comes from a publish to an endpoint whose plugin is
-// restarting.
-func (om *outcomeMapper) isRestartError(err error) bool {
+// isPublishOutage reports whether err comes from a publish that failed because of its connection,
+// or because of a destination that was declared at startup.
+func (om *outcomeMapper) isPublishOutage(err error) bool {
 	e, ok := errors.AsType[*PublishError](err)
-	if !ok || om.served == nil || !errors.Is(e, ErrEndpointDown) {
+	if !ok || om.served == nil || errors.Is(e, errBufferFull) {
 		return false
 	}
-	a := om.served.endpoint.run.byName[e.To.Endpoint]
-	return a != nil && !a.supervisor.Lost()
+	run := om.served.endpoint.run
+	a := run.byName[e.To.Endpoint]
+	if a == nil || a.supervisor.Lost() {
+		return false
+	}
+	if errors.Is(e, ErrEndpointDown) {
+		return true
+	}
+	declared := run.targetReport(e.To, transportpb.Purpose_PURPOSE_APPLICATION) != nil
+	if errors.Is(e, context.DeadlineExceeded) {
+		return declared && !a.window.FailingSince(e.To.Name).IsZero()
+	}
+	r := frame.Receipt{Status: frame.ReceiptRefused}
+	r.Fault, _ = errors.AsType[*core.Fault](e)
+	blame := a.window.Blame(r)
+	return blame == publish.BlameConnection || blame == publish.BlameDestination && declared
 }
 
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {

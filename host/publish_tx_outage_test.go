@@ -89,3 +89,24 @@ func TestRefusedOutboxMessageIsParkedAlone(t *testing.T) {
 		r.expect(`["2" "3"] 0 [1]`, r.broker.Published("events"), waiting, parked)
 	})
 }
+
+func TestOutboxMessagesWaitInOrderForTheirDestinationWhileOthersContinue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, o := newRelayRig(t, time.Second)
+		const failing = 70 // more than the relay publishes side by side
+		for _, name := range numerals(0, failing) {
+			r.broker.FailPublishes(name, hosttest.Unavailable, hosttest.Always)
+			o.commit(dest("in", name), "1", "2")
+		}
+		r.after(10 * time.Second)
+		o.commit(dest("in", "0"), "3")
+		o.commit(dest("in", "healthy"), "x")
+		r.after(100 * time.Millisecond)
+		waiting, parked := o.state()
+		r.expect(`["x"] 141 []`, r.broker.Published("healthy"), waiting, parked)
+
+		r.broker.Heal("0")
+		r.after(6 * time.Second)
+		r.expect(`["1" "2" "3"]`, r.broker.Published("0"))
+	})
+}

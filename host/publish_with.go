@@ -64,7 +64,8 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // sent, none is. Otherwise they are submitted in order before the next delivery
 // starts, and m is acked once all are confirmed. This is not a transaction: if one
 // is not confirmed, m is retried and the others remain published. While an endpoint
-// restarts or reconnects, its messages wait, and that costs m no attempt.
+// restarts or reconnects, its messages wait, and that costs m no attempt. They also wait
+// for a destination that is missing, full or not answering, unless [WithName] chose it.
 //
 // PublishWith returns a [*PublishError] and buffers nothing if v cannot be encoded,
 // the destination would reject it or is not declared, m is not being handled, or
@@ -114,6 +115,8 @@ type publishBuffer struct {
 	bytes     int64
 	closed    bool // the handler has returned
 }
+
+var errBufferFull = newFault(core.FaultExhausted, "one delivery can buffer at most %d messages and %d bytes; send the rest with Publish", maxBuffered, int64(maxBufferedBytes))
 
 var errNotHandled = errors.New("the message passed to PublishWith is not being handled; pass the handler's own message, before the handler returns")
 
@@ -171,11 +174,12 @@ func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *fr
 	case b.closed:
 		return errNotHandled
 	case len(b.publishes) >= maxBuffered || b.bytes >= maxBufferedBytes:
-		return newFault(core.FaultExhausted, "one delivery can buffer at most %d messages and %d bytes; send the rest with Publish", maxBuffered, int64(maxBufferedBytes))
+		return errBufferFull
 	}
 	b.bytes += size
 	b.publishes = append(b.publishes, settlement.Publish{
 		To: dest.to, Caps: caps, Message: out.Message, Purpose: out.Purpose, Options: out.Options, DedupID: out.DedupID, DeliverAfter: out.DeliverAfter,
+		Fixed: !dest.capsAssumed,
 	})
 	return nil
 }

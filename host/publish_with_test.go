@@ -93,7 +93,7 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
 	x := newExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	a, b := host.To[[]byte](x.Host, x.mem.To("a")), host.To[[]byte](x.Host, x.mem.To("b"))
-	x.FailPublishes("b", memory.PublishFault{Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no entry"}})
+	x.FailPublishes("b", memory.PublishFault{Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultInvalid, Message: "no entry"}})
 	var attempts atomic.Int64
 	host.Handle(x.mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		attempts.Add(1)

@@ -138,7 +138,7 @@ func TestForward(t *testing.T) {
 	var refused atomic.Int32
 	out.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 		if m.Message.Name == "c-out" && refused.Add(1) == 1 {
-			return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no"}}
+			return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultInvalid, Message: "no"}}
 		}
 		return nil
 	}

@@ -3,6 +3,9 @@
 package host
 
 import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/durable"
@@ -50,7 +53,7 @@ func (a *attachedEndpoint) build() {
 			Crashes: o.maxCrashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
 		},
 		Publish: publish.Options{
-			Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes, Answered: a.publishObserver(), Delayer: r.durable.Delayer(name),
+			Log: a.log, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes, Answered: a.publishObserver(), Delayer: r.durable.Delayer(name),
 		},
 		Attaching:    func() { r.durable.Copies().Restarted(name) },
 		StateChanged: a.onStateChanged,
@@ -91,7 +94,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
-		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil,
+		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil, DropsOverflow: s.dropsOverflow(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
@@ -113,4 +116,12 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		o.RetryFunc = newRetryFuncRoutes(s).route
 	}
 	return o
+}
+
+// dropsOverflow reports whether the source discards new messages if the host is slow to take them.
+// Without acks a source has no flow control, unless it is a log or a pipe.
+func (s *servedSubscription) dropsOverflow() bool {
+	a := s.endpoint
+	acks := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone })
+	return a.spec.GetPublishing().GetDrops() || !acks && !a.spec.GetSeeks() && a.config.plugin.Stdio == nil
 }

@@ -53,10 +53,10 @@ type PublishFailure uint8
 
 // The ways in which publishes fail.
 const (
-	// Unavailable rejects the publish with a transient error. If the message is a retry
-	// copy, the host publishes it again.
+	// Unavailable rejects the publish with a transient error. The host publishes forwards,
+	// retry copies and dead letters again.
 	Unavailable PublishFailure = iota
-	// Refused rejects the publish with a permanent error.
+	// Refused rejects the publish with a permanent error, which is the fault of the message.
 	Refused
 	// Unanswered loses the message and reports an unknown result.
 	Unanswered
@@ -89,7 +89,7 @@ func (b *Broker) FailPublishes(name string, how PublishFailure, n int) {
 	case Unavailable:
 		f.Fault = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "publish failed (injected fault)"}
 	case Refused:
-		f.Fault = &core.Fault{Code: core.FaultDenied, Message: "publish refused (injected fault)"}
+		f.Fault = &core.Fault{Code: core.FaultInvalid, Message: "publish refused (injected fault)"}
 	case Unanswered, StoredUnanswered:
 		f.Status, f.Applied = memory.PublishUnknown, how == StoredUnanswered
 		f.Fault = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "publish not answered (injected fault)"}

@@ -71,7 +71,7 @@ func TestRequestsFail(t *testing.T) {
 		"unavailable": {to: "quotes", code: core.FaultUnavailable, do: func(b *hosttest.Broker) {
 			b.FailPublishes("quotes", hosttest.Unavailable, 1)
 		}},
-		"refused": {to: "quotes", code: core.FaultDenied, do: func(b *hosttest.Broker) {
+		"refused": {to: "quotes", code: core.FaultInvalid, do: func(b *hosttest.Broker) {
 			b.FailPublishes("quotes", hosttest.Refused, 1)
 		}},
 		"unanswered": {to: "quotes", took: 30 * time.Second, late: true, do: func(b *hosttest.Broker) {
@@ -166,7 +166,7 @@ func TestReturnLimit(t *testing.T) {
 					}
 					return nil
 				}, host.Forward(in.To("out")), host.MaxAttempts(10_000))
-				b.FailPublishes("out", hosttest.Unavailable, hosttest.Always)
+				b.FailPublishes("out", hosttest.Refused, hosttest.Always)
 				text := fails(t, func(tb testing.TB) {
 					s := hosttest.Start(tb, h)
 					b.Deliver("orders", hosttest.Text("x"))

@@ -24,10 +24,15 @@ type snooze struct {
 // must be settled as a retry instead. The caller does not hold the lock.
 func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult) bool {
 	j.extra = cmp.Or(j.extra, new(jobExtra))
-	delay := max(cmp.Or(r.SnoozeFor, r.Outcome.After), 0)
+	delay, outwaits := max(r.Outcome.After, 0), r.Outage && s.MayOutwait()
+	if r.Outage {
+		delay = outageDelay(j.item)
+	}
 	// Shutdown ends the wait at once, so the limits must not turn it into an attempt.
 	yields := !d.running() && d.executor.Phase() < settlement.Cancelled && j.item.Void() == core.VoidLive && j.item.Returns()
-	if !yields && (!d.maySnooze(j, delay) || r.SnoozeFor > 0 && !d.running()) {
+	switch {
+	case yields:
+	case r.Outage && (!d.running() || s.MustLeaveSource()), !outwaits && !d.maySnooze(j, delay):
 		return false
 	}
 	s.Report(&r)
@@ -35,10 +40,19 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 		s.Yield(&r)
 		return true
 	}
-	j.extra.snoozes++
-	j.extra.snoozedFor += delay
+	if !outwaits {
+		j.extra.snoozes++
+		j.extra.snoozedFor += delay
+	}
 	d.putBack(j, s, delay)
 	return true
+}
+
+// outageDelay returns how long a delivery waits before its handler tries a failing destination
+// or database again. The delay grows with the wait so far.
+func outageDelay(item *stream.Item) time.Duration {
+	const least, most, share = time.Second, 15 * time.Second, 10
+	return min(max(time.Since(item.Received)/share, least), most)
 }
 
 // putBack queues a started delivery again without counting an attempt, which leaves s unused.

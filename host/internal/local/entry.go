@@ -61,6 +61,9 @@ func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 	for _, field := range [...]string{d.Scope, past.Span, undecodable} {
 		b = protowire.AppendString(b, field)
 	}
+	if len(past.Publishes) > 0 { // a release that does not know this field runs the handler again
+		b = protowire.AppendBytes(b, past.Publishes)
+	}
 	e.Attempts, e.History, e.State = past.Attempts, past.History, b
 }
 
@@ -90,5 +93,6 @@ func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
 	if reason, ok := bytes.CutPrefix(field(), []byte("!")); ok {
 		d.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: string(reason)}
 	}
+	past.Publishes = field()
 	return d, past
 }

@@ -26,7 +26,8 @@ func TestStateKeepsItsStoredFormat(t *testing.T) {
 	if got := string(NewEntry(&d, past, "").State); got != storedState {
 		t.Errorf("state = %q, want %q", got, storedState)
 	}
-	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x05later")})
+	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x04sent\x05later")})
+	past.Publishes = []byte("sent")
 	if diff := cmp.Diff([]any{d, past}, []any{gotDelivery, gotPast}); diff != "" {
 		t.Error(diff)
 	}

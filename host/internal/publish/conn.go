@@ -25,11 +25,12 @@ type conn struct {
 	generation uint64
 	cancel     context.CancelFunc
 
-	state  connState
-	ready  queue
-	sent   map[uint64]*Item
-	lastID uint64
-	early  []answer // receipts of publishes that the writer is still reading
+	state     connState
+	ready     queue
+	sent      map[uint64]*Item
+	lastID    uint64
+	lastSwept uint64   // lastID at the latest sweep
+	early     []answer // receipts of publishes that the writer is still reading
 
 	linger monitor.Linger
 	wake   chan struct{}
@@ -194,6 +195,7 @@ func (c *conn) onEnd(err error) {
 // detach implements Window.Detach. The lock is held.
 func (c *conn) detach(cause error) {
 	w := c.w
+	w.beginOutage()
 	c.state, w.conn = connDetached, nil
 	w.mu.After(c.cancel)
 	monitor.Signal(c.wake)
@@ -213,6 +215,9 @@ func (c *conn) detach(cause error) {
 		} else {
 			w.others.unshift(p)
 		}
+	}
+	for _, d := range w.destinations {
+		w.endSlow(d)
 	}
 	w.parkQueued()
 	w.refuseAll(&w.others)

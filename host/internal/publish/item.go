@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Item is one message on its way through a Window. It may be overwritten and
@@ -21,11 +22,16 @@ type Item struct {
 	// Waits makes it wait while the plugin is down or disconnected, instead of failing. With
 	// ResendUnknown it does so even if it may have been sent.
 	Waits, ResendUnknown bool
+	// Fixed means that no message chose its destination. With Waits, it also waits while that
+	// destination is failing.
+	Fixed bool
 
 	stage      stage
 	checked    bool
-	abandoned  bool // Cancel came too late
-	resends    uint8
+	abandoned  bool   // Cancel came too late
+	resent     bool   // an earlier try may have been sent
+	lostTries  uint8  // tries that were in flight when the connection broke
+	window     *usage // where it counts while it is in flight
 	seq        uint64 // orders the publishes that wait
 	size       int64
 	queuedAt   time.Duration // since the window was created; only set for Options.Answered
@@ -74,7 +80,29 @@ func (p *Item) Check() *core.Fault {
 }
 
 // Resent reports whether an earlier try may have been sent. It is valid after the receipt or Cancel.
-func (p *Item) Resent() bool { return p.resends > 0 }
+func (p *Item) Resent() bool { return p.resent }
+
+func (p *Item) isReply() bool { return p.Out.Purpose == uint8(transportpb.Purpose_PURPOSE_REPLY) }
+
+// usage counts the publishes in flight in one window.
+type usage struct {
+	messages int
+	bytes    int64
+}
+
+func (u *usage) add(p *Item) {
+	p.window = u
+	u.messages++
+	u.bytes += p.size
+}
+
+func (u *usage) remove(p *Item) {
+	p.window = nil
+	u.messages--
+	u.bytes -= p.size
+}
+
+func (u *usage) below(limit usage) bool { return u.messages < limit.messages && u.bytes < limit.bytes }
 
 // Counts tallies publishes by receipt. Cancelled publishes are not counted.
 type Counts struct {

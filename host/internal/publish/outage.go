@@ -3,6 +3,7 @@
 package publish
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -26,7 +27,7 @@ type outage struct {
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
 	lag          *time.Timer // nil unless it is running
-	ended        time.Time   // of the last outage
+	began, ended time.Time   // of the last outage
 	lost         *core.Fault // nil unless the endpoint is lost permanently
 }
 
@@ -38,6 +39,7 @@ func (w *Window) SetConnected(up bool) {
 	case up && o.disconnected:
 		w.endOutage()
 	case !up:
+		w.beginOutage()
 		o.disconnected = true
 		w.parkQueued()
 	}
@@ -53,19 +55,28 @@ func (w *Window) Lose(shutdown bool) {
 	if shutdown {
 		w.outage.lost = w.closedFault
 	}
-	w.refuseAll(&w.outage.parked)
+	w.refuseWaiting()
 }
 
 // StopWaiting clears p.Waits, and refuses p if it is waiting. It reports whether p is left with
-// a plugin that has no connection.
+// a plugin that has no connection, or with a destination that does not answer.
 func (w *Window) StopWaiting(p *Item) (stuck bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p.Waits = false
-	if p.list == &w.outage.parked {
-		w.fail(p, refusal(w.downFault))
+	if p.stage == stageDone {
+		return false
 	}
-	return w.outage.disconnected && p.stage != stageDone
+	d := w.destinationOf(p)
+	switch {
+	case p.list == &w.outage.parked:
+		w.fail(p, refusal(w.downFault))
+	case d != nil && p.list == &d.held:
+		w.fail(p, refusal(cmp.Or(d.fault, w.downFault)))
+	default:
+		return w.outage.disconnected || d != nil && d.silent()
+	}
+	return false
 }
 
 // Outage returns whether the plugin is down or disconnected, and when it last recovered.
@@ -81,9 +92,32 @@ func (w *Window) interrupted() bool {
 	return w.conn == nil || w.outage.disconnected || w.outage.lag != nil
 }
 
+// beginOutage must be called before the change that interrupts the window.
+func (w *Window) beginOutage() {
+	if !w.interrupted() {
+		w.outage.began = time.Now()
+	}
+}
+
 func (w *Window) endOutage() {
 	o := &w.outage
 	o.disconnected, o.stalled, o.ended = false, false, time.Now()
+}
+
+// waitingQueue returns where p waits for the connection. It keeps its place among the publishes
+// that wait for its destination.
+func (w *Window) waitingQueue(p *Item) *queue {
+	if d := w.destinationOf(p); d != nil && d.holds(p) {
+		return &d.held
+	}
+	return &w.outage.parked
+}
+
+func (w *Window) refuseWaiting() {
+	w.refuseAll(&w.outage.parked)
+	for _, d := range w.destinations {
+		w.refuseAll(&d.held)
+	}
 }
 
 // parkQueued makes the queued publishes that can wait do so.
@@ -92,7 +126,7 @@ func (w *Window) parkQueued() {
 		next := p.next
 		if p.Waits && w.ended() == nil {
 			w.others.remove(p)
-			w.outage.parked.insert(p)
+			w.waitingQueue(p).insert(p)
 		}
 		p = next
 	}
@@ -100,28 +134,28 @@ func (w *Window) parkQueued() {
 
 // park keeps a sent publish for another try if an outage explains its receipt.
 func (w *Window) park(p *Item, r frame.Receipt) bool {
-	f, o := r.Fault, &w.outage
-	if !p.Waits || r.Status == frame.ReceiptConfirmed || f == nil || !f.Transient || w.ended() != nil {
+	o := &w.outage
+	if !p.Waits || r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
 		return false
 	}
-	maybeSent := r.Status != frame.ReceiptRefused
-	switch {
-	case maybeSent && (!p.ResendUnknown || p.resends == maxResends):
-		return false
-	case w.interrupted() && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout):
+	if r.Status != frame.ReceiptRefused {
+		if !p.ResendUnknown || p.lostTries == maxResends {
+			return false
+		}
+		p.lostTries++
+		p.resent = true
+	}
+	if w.interrupted() {
 		o.stalled = o.disconnected
-	case maybeSent && f.Code == core.FaultUnavailable:
+	} else {
+		w.beginOutage()
 		o.lag = time.AfterFunc(linkLag, w.endLag)
 		w.parkQueued()
-	default:
-		return false
 	}
-	if maybeSent {
-		p.resends++
-	}
+	q := w.waitingQueue(p)
 	w.unlink(p)
 	p.stage = stageQueued
-	o.parked.insert(p)
+	q.insert(p)
 	return true
 }
 
@@ -138,9 +172,13 @@ func (w *Window) unpark() {
 	case !w.interrupted():
 		for p := o.parked.last; p != nil; p = o.parked.last {
 			o.parked.remove(p)
-			w.others.unshift(p)
+			if q := w.waitingQueue(p); q != &o.parked {
+				q.insert(p)
+			} else {
+				w.others.unshift(p)
+			}
 		}
 	case o.lag == nil && !o.stalled:
-		w.admitFrom(&o.parked, 1, w.o.Bytes)
+		w.admitFrom(&o.parked, usage{1, w.o.Bytes})
 	}
 }

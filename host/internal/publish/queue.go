@@ -43,6 +43,21 @@ func (q *queue) insert(p *Item) {
 	p.prev.next, p.next.prev = p, p
 }
 
+// merge moves all of other into q. Both are in the order of Send.
+func (q *queue) merge(other *queue) {
+	for p := other.last; p != nil; p = other.last {
+		other.remove(p)
+		q.insert(p)
+	}
+}
+
+func (q *queue) len() (n int) {
+	for p := q.first; p != nil; p = p.next {
+		n++
+	}
+	return n
+}
+
 func (q *queue) remove(p *Item) {
 	if p.prev == nil {
 		q.first = p.next

@@ -47,6 +47,9 @@ type Task struct {
 	ResendUnknown bool
 	// RequireReader treats a confirmation that nobody subscribes as a refusal.
 	RequireReader bool
+	// LeaveOutages ends the task at the first failure that is not the message's fault, which
+	// includes a missing receipt. The caller waits for the outage to end.
+	LeaveOutages bool
 	// Done is called exactly once, with no lock held. It must not block.
 	Done func(Outcome)
 
@@ -66,6 +69,7 @@ type Outcome struct {
 	Result   core.Result
 	Fault    *core.Fault // of the last try
 	Unrouted bool        // confirmed, but the destination has no reader
+	Outage   bool        // the task has left an outage; see Task.LeaveOutages
 	Resent   int         // inconclusive receipts before Result
 }
 
@@ -137,7 +141,7 @@ func (t *Task) try() {
 	if least := time.Now().Add(minReceiptWait); !t.ResendUnknown && due.Before(least) {
 		due = least
 	}
-	p := &Item{Out: t.Message, Kind: KindCopy, Receiver: t, Token: t.tries}
+	p := &Item{Out: t.Message, Kind: KindCopy, Fixed: t.LeaveOutages, Receiver: t, Token: t.tries}
 	t.current = p
 	t.enter(taskSending, due)
 	t.mu.After(func() { t.Window.Send(p) })
@@ -152,6 +156,9 @@ func (t *Task) onReceipt(r frame.Receipt) {
 	case r.Status == frame.ReceiptConfirmed:
 		t.outcome.Unrouted = r.Unrouted
 		t.finish(core.ResultDone)
+	case t.LeaveOutages && t.Window.Blame(r) != BlameMessage:
+		t.outcome.Outage = true
+		t.finish(core.ResultTransient)
 	case t.Deadline.IsZero(), refused && r.Fault != nil && r.Fault.Transient:
 		t.backOff()
 	case refused:
@@ -208,6 +215,7 @@ func (t *Task) onTimeout() {
 	if !unsent || t.outcome.Fault == nil {
 		t.outcome.Fault = TimeoutReceipt(unsent).Fault
 	}
+	t.outcome.Outage = t.LeaveOutages
 	switch {
 	case t.Deadline.IsZero():
 		t.backOff()

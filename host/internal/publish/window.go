@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -33,6 +34,7 @@ const (
 // Options configure a Window.
 type Options struct {
 	Endpoint string
+	Log      *slog.Logger // has the endpoint's name
 	// Messages and Bytes bound the publishes that await a receipt; the defaults are
 	// 1,024 and 8 MiB. A quarter is reserved for copies and dead letters.
 	Messages int
@@ -66,8 +68,9 @@ type Window struct {
 	delayed      delayed
 	outage       outage
 	lastSeq      uint64
-	usedMessages int
-	usedBytes    int64
+	used         usage
+	destinations map[string]*destination
+	sweeper      *time.Timer // nil unless it is running
 	counts       Counts
 }
 
@@ -80,8 +83,9 @@ type answer struct {
 // New returns a window with no stream attached.
 func New(o Options) *Window {
 	o.Messages, o.Bytes = cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Window{
-		o: o, created: time.Now(),
+		o: o, created: time.Now(), outage: outage{began: time.Now()}, destinations: make(map[string]*destination),
 		downFault:   &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf("endpoint %q is down", o.Endpoint)},
 		closedFault: &core.Fault{Code: core.FaultClosed, Message: fmt.Sprintf("endpoint %q has ended", o.Endpoint)},
 	}
@@ -125,7 +129,7 @@ func (w *Window) Send(p *Item) bool {
 	case p.Kind == KindCopy:
 		w.copies.push(p)
 	case p.Waits && w.interrupted():
-		w.outage.parked.push(p)
+		w.waitingQueue(p).push(p)
 	default:
 		w.others.push(p)
 	}
@@ -204,7 +208,11 @@ func (w *Window) Awaited() int {
 			n++
 		}
 	}
-	for _, q := range []*queue{&w.others, &w.delayed.queued, &w.delayed.storing} {
+	queues := []*queue{&w.others, &w.delayed.queued, &w.delayed.storing}
+	for _, d := range w.destinations {
+		queues = append(queues, &d.queued)
+	}
+	for _, q := range queues {
 		for p := q.first; p != nil; p = p.next {
 			count(p)
 		}
@@ -280,9 +288,11 @@ func (w *Window) Close() {
 		w.conn.detach(ErrDown)
 	}
 	w.refuseAll(&w.copies)
-	w.refuseAll(&w.outage.parked)
-	if w.outage.lag != nil {
-		w.outage.lag.Stop()
+	w.refuseWaiting()
+	stop(w.outage.lag)
+	stop(w.sweeper)
+	for _, d := range w.destinations {
+		stop(d.timer)
 	}
 	w.closeDelayed()
 	w.mu.Unlock()
@@ -317,32 +327,6 @@ func (w *Window) unavailable() *core.Fault {
 	return w.downFault
 }
 
-// admit passes queued publishes to the writer while the window has room.
-func (w *Window) admit() {
-	if w.conn != nil {
-		w.admitFrom(&w.copies, w.o.Messages, w.o.Bytes)
-		if w.outage.parked.first != nil {
-			w.unpark()
-		}
-		w.admitFrom(&w.others, w.o.Messages-w.o.Messages/4, w.o.Bytes-w.o.Bytes/4)
-	}
-}
-
-func (w *Window) admitFrom(q *queue, messages int, size int64) {
-	for p := q.first; p != nil && w.usedMessages < messages && w.usedBytes < size; p = q.first {
-		q.remove(p)
-		w.usedMessages++
-		w.usedBytes += p.size
-		p.stage = stageReady
-		w.conn.ready.push(p)
-		if p.More {
-			w.conn.linger.Signal(w.conn.wake)
-		} else {
-			monitor.Signal(w.conn.wake)
-		}
-	}
-}
-
 // unlink takes p out of its queue and out of the window.
 func (w *Window) unlink(p *Item) {
 	if p.list != nil {
@@ -354,8 +338,10 @@ func (w *Window) unlink(p *Item) {
 		w.delayed.messages--
 		w.delayed.bytes -= p.size
 	default:
-		w.usedMessages--
-		w.usedBytes -= p.size
+		if d := w.destinationOf(p); d != nil && d.probe == p {
+			d.probe = nil
+		}
+		p.window.remove(p)
 	}
 }
 
@@ -377,7 +363,8 @@ func (w *Window) complete(p *Item, r frame.Receipt) answer {
 
 // answer appends the receipt of a sent publish, unless that waits to be sent again.
 func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
-	if w.park(p, r) {
+	w.noteReceipt(p, r)
+	if w.park(p, r) || w.hold(p, r) {
 		return answers
 	}
 	return append(answers, w.complete(p, r))
@@ -396,4 +383,10 @@ func (w *Window) refuseAll(q *queue) {
 
 func refusal(f *core.Fault) frame.Receipt {
 	return frame.Receipt{Status: frame.ReceiptRefused, Fault: f}
+}
+
+func stop(t *time.Timer) {
+	if t != nil {
+		t.Stop()
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 const (
@@ -31,7 +32,13 @@ const (
 	maxLanes = 64
 	// parkDelay is when a parked message is tried again.
 	parkDelay = 5 * time.Second
+	// maxResting bounds the lanes that wait for their destination. Further ones are tried again
+	// each time that their turn comes.
+	maxResting = 1024
 )
+
+// restDelays spaces out the tries of a lane whose destination is failing.
+var restDelays = backoff.Sequence{First: 100 * time.Millisecond, Limit: 5 * time.Second, Jitter: 0.25}
 
 // pump relays one endpoint. Each lane that it reads has a goroutine.
 type pump struct {
@@ -44,15 +51,23 @@ type pump struct {
 	busy     map[int64]struct{} // lanes that are being published or recorded
 	finished []int64            // of those, the ones to record
 	done     []shared.Outgoing  // their messages
+	resting  map[int64]*rest
+}
+
+// rest is the wait of a lane for its destination. It leaves the lane's place to another one.
+type rest struct {
+	delays backoff.Sequence
+	until  time.Time
 }
 
 type result struct {
-	lane int64
-	done []shared.Outgoing
+	lane  int64
+	done  []shared.Outgoing
+	waits bool // an outage has stopped the lane
 }
 
 func newPump(r *Relay, e Endpoint) *pump {
-	return &pump{Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{})}
+	return &pump{Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{}), resting: make(map[int64]*rest)}
 }
 
 // leads reports whether this replica is the endpoint's relay.
@@ -94,6 +109,29 @@ func (p *pump) run() {
 
 func (p *pump) note(r result) {
 	p.finished, p.done = append(p.finished, r.lane), append(p.done, r.done...)
+	if len(r.done) > 0 {
+		delete(p.resting, r.lane)
+	}
+	if r.waits && p.resting[r.lane] == nil && len(p.resting) < maxResting {
+		p.resting[r.lane] = &rest{delays: restDelays}
+	}
+	if rest := p.resting[r.lane]; rest != nil {
+		rest.until = time.Now().Add(rest.delays.Next())
+	}
+}
+
+// skippedLanes returns the lanes that must not be read now.
+func (p *pump) skippedLanes() []int64 {
+	lanes := slices.Collect(maps.Keys(p.busy))
+	for lane, rest := range p.resting {
+		switch over := time.Since(rest.until); {
+		case over < 0:
+			lanes = append(lanes, lane)
+		case over > time.Minute: // it has not been read since, so it is empty
+			delete(p.resting, lane)
+		}
+	}
+	return lanes
 }
 
 // round records the finished lanes, starts new ones, and returns when to look again.
@@ -112,10 +150,10 @@ func (p *pump) round() (time.Duration, error) {
 	if down, _ := p.Window.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
 		return idleInterval, nil
 	}
-	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, slices.Collect(maps.Keys(p.busy)), maxLanes-len(p.busy))
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, p.skippedLanes(), maxLanes-len(p.busy))
 	for _, messages := range lanes {
 		p.busy[messages[0].Lane] = struct{}{}
-		p.r.goroutines.Go(func() { p.results <- result{messages[0].Lane, p.publishLane(messages)} })
+		p.r.goroutines.Go(func() { p.results <- p.publishLane(messages) })
 	}
 	if more {
 		return 0, err
@@ -123,40 +161,41 @@ func (p *pump) round() (time.Duration, error) {
 	return pollInterval, err
 }
 
-// publishLane publishes messages in order, and returns those that can leave the outbox.
-func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
+// publishLane publishes messages in order, until an outage stops it. Only a message that is itself
+// at fault is parked.
+func (p *pump) publishLane(messages []shared.Outgoing) result {
+	lane := messages[0].Lane
 	ticker, outcome := time.NewTicker(idleInterval), make(chan publish.Outcome, 1)
 	defer ticker.Stop()
 	for i := range messages {
-		m, began := &messages[i], time.Now()
+		m := &messages[i]
 		if p.Caps.Headers == core.HeadersNone {
 			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
 		}
-		if m.Due.After(began) {
+		if m.Due.After(time.Now()) {
 			continue // the journal keeps it until then
 		}
 		if !p.leads() {
-			return messages[:i]
+			return result{lane: lane, done: messages[:i]}
 		}
-		o := p.publish(m, ticker.C, outcome)
-		switch down, recovered := p.Window.Outage(); {
+		switch o := p.publish(m, ticker.C, outcome); {
 		case o.Result == core.ResultDone:
 			m.Due = time.Time{}
-		case o.Result == core.ResultCut, down, recovered.After(began): // no fault of the message
-			return messages[:i]
+		case o.Result == core.ResultCut, o.Outage:
+			return result{lane: lane, done: messages[:i], waits: o.Outage}
 		default:
 			m.Due, m.Reason = time.Now().Add(parkDelay), errtext.Fault(o.Fault)
 			lograte.Log(p.r.Log, slog.LevelWarn, core.LogCopy, "outbox message could not be published", "message_id", m.Out.Message.ID(),
 				"destination", core.Destination{Endpoint: p.Name, Name: m.Out.Message.Name}.String(), "error", m.Reason, "then", core.ActPark.String())
 		}
 	}
-	return messages
+	return result{lane: lane, done: messages}
 }
 
-// publish tries m until the publish timeout, or until this replica is no longer the relay.
+// publish tries m until an outage or the publish timeout, or until this replica is no longer the relay.
 func (p *pump) publish(m *shared.Outgoing, check <-chan time.Time, outcome chan publish.Outcome) publish.Outcome {
 	t := &publish.Task{
-		Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true,
+		Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true, LeaveOutages: true,
 		Deadline: time.Now().Add(p.r.PublishTimeout), Done: func(o publish.Outcome) { outcome <- o },
 	}
 	t.Start()

@@ -49,6 +49,9 @@ type Options struct {
 	Floor   time.Duration
 	NoFloor bool
 
+	// DropsOverflow means that the source discards new messages if the host is slow to take them.
+	DropsOverflow bool
+
 	// Local and Crashes are nil unless the journal keeps local retries.
 	Local   *local.Queue
 	Crashes *crash.Watch

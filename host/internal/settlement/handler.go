@@ -64,7 +64,7 @@ type HandlerResult struct {
 	Thrown  string // the panic value, if Err does not describe it
 	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
 	// none is. They are queued in order before the worker's next delivery. They wait
-	// for a plugin that is down or disconnected, and are otherwise tried once.
+	// for a plugin that is down or disconnected, and for a fixed destination that is failing.
 	Publishes []Publish
 	// Failed returns the result that applies when a publish is not confirmed. err is a
 	// *PublishError. If Failed is nil the delivery is retried.
@@ -74,9 +74,9 @@ type HandlerResult struct {
 	// Snooze runs the handler again after Outcome.After without counting an attempt.
 	// Outcome applies if the snooze limits or the lease do not allow that.
 	Snooze bool
-	// SnoozeFor, if set, replaces Outcome.After as the length of the snooze. Shutdown does not
-	// wait for further snoozes of this kind.
-	SnoozeFor time.Duration
+	// Outage, with Snooze, means that a destination, a connection or the database made the
+	// handler fail. The snooze then has a backoff of its own and no limit, but shutdown ends it.
+	Outage bool
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
 }
@@ -89,6 +89,7 @@ type Publish struct {
 	Purpose      uint8  // a transportpb.Purpose
 	Type         string // of the value, for the log
 	WithCarry    bool   // send the delivery's carry along
+	Fixed        bool   // see publish.Item
 	Options      []byte
 	DedupID      string
 	DeliverAfter time.Duration

@@ -44,14 +44,24 @@ func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 // that of Settle.
 func (s *Settlement) Divert() (reusable bool) {
 	s.Open()
+	s.run.generation, s.run.id = s.item.Generation(), s.item.ID
+	past := new(stream.Past)
+	if s.decision.Source.Counts == core.CountNone {
+		past.Attempts = s.Delivery.Attempt.Copies
+	}
+	return s.divert(past)
+}
+
+// divert stores the delivery as a local retry that is due at once.
+func (s *Settlement) divert(past *stream.Past) (reusable bool) {
 	d, r := &s.decision, &s.run
-	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, diverted|planned
+	r.effects |= diverted | planned
+	if !d.Retry.Local {
+		d.Retry, d.profile = LocalRoute(true), nil
+	}
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, s.item.Void(), false
 	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
-	s.item.Past = new(stream.Past)
-	if d.Source.Counts == core.CountNone {
-		s.item.Past.Attempts = s.Delivery.Attempt.Copies
-	}
+	s.item.Past = past
 	r.cursor = d.plan.Start()
 	return s.advance(core.ResultDone)
 }

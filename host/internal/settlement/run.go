@@ -44,7 +44,8 @@ const (
 	stale                // the broker took the delivery back
 	interrupted          // by shutdown
 	yielded              // left to the broker without a verdict
-	diverted             // it goes to the journal unhandled, behind an earlier message of its key
+	diverted             // it goes to the journal at no cost, behind an earlier message of its key or through an outage
+	renewed              // an outage has made it go back to its source as a new message
 	crashed              // it is known to crash the host
 
 	published = republished | deadLettered
@@ -111,7 +112,7 @@ func publishedTo(t core.Target) effects {
 // whether the broker redelivers it.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
 	switch e := r.effects; {
-	case e.has(saved) && d.route().Local:
+	case e.has(saved) && d.route().Local, e.has(renewed) && e.has(settled):
 		return ResultRetried, false
 	case e.has(deadLettered), e.has(saved) && d.route().Store:
 		return ResultDeadLettered, e.has(unrouted)

@@ -4,25 +4,28 @@ package settlement
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
-	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // sends are the publishes that a handler's result depends on. They are not pooled,
 // because a receipt can arrive after the settlement has moved on.
 //
-// They wait out a restart or reconnect of their endpoint, which is no fault of the message.
+// They wait out an outage of their endpoint or destination, which is no fault of the message.
 type sends struct {
-	s     *Settlement
-	token uint64 // of the settlement's wait
+	s        *Settlement
+	token    uint64      // of the settlement's wait
+	deadline time.Time   // of the publish timeout; guarded by the subscription's lock
+	queued   atomic.Bool // sendAll no longer uses the publishes
 
 	mu      sync.Mutex
 	missing int
+	stopped bool // the host has ended the wait, and not a receipt
 	all     []send
 	one     [1]send // backs all in the usual case
 }
@@ -34,11 +37,15 @@ type send struct {
 	receipt  frame.Receipt
 }
 
+func (one *send) confirmed() bool {
+	return one.answered && one.receipt.Status == frame.ReceiptConfirmed
+}
+
 // sendAll queues all of the handler's publishes, or none if one cannot be sent. The plan
 // is made when the receipts are in.
 func sendAll(s *Settlement) {
 	e, publishes := s.e, s.run.result.Publishes
-	d := &sends{s: s, missing: len(publishes)}
+	d := &sends{s: s, deadline: time.Now().Add(e.o.PublishTimeout), missing: len(publishes)}
 	d.all = d.one[:]
 	if len(publishes) > 1 {
 		d.all = make([]send, len(publishes))
@@ -47,10 +54,19 @@ func sendAll(s *Settlement) {
 	for i := range publishes {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
+	patience := s.patience()
+	if ok && d.outlasts(patience) {
+		e.Lock.Lock()
+		e.endOutlastedWaits()
+		e.Lock.Unlock()
+		s.leaveSource(publishes)
+		return
+	}
 	e.Lock.Lock()
 	more := s.item.Backlogged()
-	d.token = s.startWait(waitSends, time.Now().Add(e.o.PublishTimeout))
+	d.token = s.startWait(waitSends, time.Time{})
 	s.wait.sends = d
+	d.setAlarm(patience)
 	if !ok {
 		s.endWait()
 	}
@@ -65,6 +81,7 @@ func sendAll(s *Settlement) {
 		d.all[i].More = more
 		d.all[i].window.Send(&d.all[i].Item)
 	}
+	d.queued.Store(true)
 	if release {
 		d.stopWaiting(returns)
 	}
@@ -92,6 +109,9 @@ func (d *sends) release() {
 // stopWaiting fails the publishes that wait for their endpoint. If the message returns, that
 // includes those that a disconnected plugin holds.
 func (d *sends) stopWaiting(returns bool) {
+	d.mu.Lock()
+	d.stopped = true
+	d.mu.Unlock()
 	stuck := false
 	for i := range d.all {
 		stuck = d.all[i].window.StopWaiting(&d.all[i].Item) || stuck
@@ -102,17 +122,72 @@ func (d *sends) stopWaiting(returns bool) {
 	}
 }
 
-// onAlarm ends the wait, unless an outage has taken up some of the publish timeout. The lock is
-// held.
+// onAlarm ends the wait if that is due. The lock is held.
 func (d *sends) onAlarm() {
-	s := d.s
-	if due := d.lastOutage().Add(s.e.o.PublishTimeout); !s.leaving() && time.Now().Before(due) {
-		s.wait.due = due
-		s.e.Clock.Set(&s.wait.alarm, due)
+	s, now := d.s, time.Now()
+	patience := s.patience()
+	if d.outlasts(patience) {
+		s.e.endOutlastedWaits()
+	}
+	if s.wait.sends != d {
 		return
 	}
-	s.e.Lock.After(d.timeOut)
-	s.endWait()
+	if !now.Before(d.deadline) && !s.leaving() {
+		d.extendDeadline(patience)
+	}
+	if !now.Before(d.deadline) {
+		s.e.Lock.After(d.timeOut)
+		s.endWait()
+		return
+	}
+	d.setAlarm(patience)
+}
+
+// extendDeadline keeps an outage from counting against the publish timeout. A missing receipt
+// from a fixed destination is an outage too, but a delivery with patience leaves its source then.
+func (d *sends) extendDeadline(patience time.Duration) {
+	switch timeout := d.s.e.o.PublishTimeout; {
+	case !d.onlyFixedLeft():
+		d.deadline = d.lastOutage().Add(timeout)
+	case patience == 0:
+		d.deadline = time.Now().Add(timeout)
+	}
+}
+
+// setAlarm needs the lock.
+func (d *sends) setAlarm(patience time.Duration) {
+	w := &d.s.wait
+	w.due = d.deadline
+	if patience > 0 {
+		w.due = clock.Earliest(w.due, time.Now().Add(outageCheck))
+	}
+	d.s.e.Clock.Set(&w.alarm, w.due)
+}
+
+func (d *sends) onlyFixedLeft() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range d.all {
+		if one := &d.all[i]; !one.Fixed && !one.confirmed() {
+			return false
+		}
+	}
+	return true
+}
+
+// outlasts reports whether the publishes wait for an outage that has lasted as long as a positive
+// patience.
+func (d *sends) outlasts(patience time.Duration) bool {
+	if patience <= 0 || !d.onlyFixedLeft() {
+		return false
+	}
+	for i := range d.all {
+		since := d.all[i].window.FailingSince(d.all[i].Out.Message.Name)
+		if !since.IsZero() && time.Since(since) >= patience {
+			return true
+		}
+	}
+	return false
 }
 
 // lastOutage returns when one of the endpoints was last down or disconnected.
@@ -133,6 +208,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
 	one.Kind, one.Receiver, one.Token = publish.KindHandler, d, uint64(i)
 	one.Waits, one.ResendUnknown = true, !d.s.assumesSent()
+	one.Fixed = p.Fixed && d.s.MayOutwait()
 	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter}
 	one.Out.Message.Name, one.Caps = p.To.Name, p.Caps
 	if p.WithCarry {
@@ -185,71 +261,10 @@ func (d *sends) abandon() {
 func (d *sends) cancel() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.stopped = true
 	for i := range d.all {
 		if one := &d.all[i]; !one.answered {
 			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))
 		}
 	}
-}
-
-// complete executes the handler's result, or its replacement if a publish failed.
-func (d *sends) complete() {
-	s, r := d.s, &d.s.run
-	var failure *PublishError
-	yields := false
-	for i := range d.all {
-		one, p := &d.all[i], &r.result.Publishes[i]
-		if one.Resent() { // a lost in-process transport may still be reading
-			s.item.PinFrame()
-		}
-		if !one.answered || one.receipt.Status == frame.ReceiptConfirmed {
-			continue
-		}
-		maybeSent := one.receipt.Status != frame.ReceiptRefused
-		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
-			s.item.PinFrame()
-		}
-		if maybeSent && s.assumesSent() {
-			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
-				"generation", r.generation, "delivery", r.id, "attempt", s.Delivery.Number,
-				"destination", p.To.String(), "error", errtext.Fault(one.receipt.Fault))
-		} else if failure == nil {
-			failure = &PublishError{
-				To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: maybeSent || one.Resent(),
-				Fault: one.receipt.Fault, Down: one.window != nil && one.window.Down(one.receipt),
-			}
-			yields = s.item.Void() == core.VoidLive && s.item.Returns() && one.cutShort(s.e.Phase())
-		}
-	}
-	switch {
-	case failure == nil && s.needsNoPlan(&r.result):
-		s.ack()
-		s.reset()
-		return
-	case failure == nil:
-	case r.result.Failed != nil:
-		r.result = r.result.Failed(&s.Delivery, failure)
-	case failure.Purpose == uint8(transportpb.Purpose_PURPOSE_REPLY):
-		r.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseReplyFailed}, Err: failure}
-	default:
-		r.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
-	}
-	if !yields {
-		s.execute()
-		return
-	}
-	s.e.Lock.Lock()
-	s.e.Dispatcher.Halt() // or the next message of its key could overtake it
-	s.e.Lock.Unlock()
-	s.Yield(&r.result)
-}
-
-// cutShort reports whether the publish failed because shutdown left no time to wait for its
-// endpoint.
-func (one *send) cutShort(phase Phase) bool {
-	if one.window == nil {
-		return false
-	}
-	outage, _ := one.window.Outage()
-	return one.window.Closed(one.receipt) || phase >= Draining && (outage || one.window.Down(one.receipt))
 }

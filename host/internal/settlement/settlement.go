@@ -36,7 +36,8 @@ type Settlement struct {
 	cancel      func(cause error) // cancels its handler; nil before Run, and once it was called
 	ticket      *copies.Ticket
 	mark        crash.Mark
-	lastAttempt bool // by the broker's count; see correctCount
+	deliveries  uint32 // the broker's count, uncorrected
+	lastAttempt bool   // by the broker's count; see correctCount
 
 	decision decision
 	run      run
@@ -53,12 +54,13 @@ func (s *Settlement) Begin(item *stream.Item) {
 	s.e.active = append(s.e.active, s)
 }
 
-// Open fills in Delivery. It returns false if the handler must not run because the
-// broker's count is over the attempt limit; the caller then settles an empty result.
+// Open fills in Delivery. It returns false if the handler must not run, because the broker's count
+// is over the attempt limit or because it has already succeeded. The caller then settles an empty
+// result.
 func (s *Settlement) Open() bool {
 	e, d, in := s.e, &s.Delivery, s.item.Delivery()
 	d.Message, d.Scope, d.Identity, d.Position = in.Message, in.Scope, in.Identity, in.Position
-	d.Received = s.item.Received
+	d.Received, s.deliveries = s.item.Received, in.Attempt
 	if s.replayed() {
 		d.MessageID = s.item.Local.MessageID // an edited dead letter keeps its ID
 	}
@@ -103,13 +105,20 @@ func (s *Settlement) Open() bool {
 	if badCount {
 		e.log.badCount(d)
 	}
-	return core.Admit(policy, c)
+	return core.Admit(policy, c) && !s.hasStoredPublishes()
 }
 
 // Settle executes a handler's result as far as it can without waiting. It reports
 // whether s is unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
+	if s.hasStoredPublishes() {
+		r = s.storedResult()
+	}
+	if r.Outage && s.leavesSource() {
+		s.run.result, s.run.generation, s.run.id = *r, s.item.Generation(), s.item.ID
+		return s.leaveSource(nil)
+	}
 	if s.lastAttempt && s.usesBrokersCount() {
 		s.e.history.lastAttempts.update(s.identity(), increment)
 	}

@@ -158,6 +158,9 @@ func (s *Settlement) publish() {
 		}
 		deadline = time.Now().Add(timeout)
 	}
+	if r.step.Do == core.ActKeep && s.nearDeliveryLimit() {
+		s.renewCopy()
+	}
 	task := s.e.o.Copies.NewTask(r.copy, deadline, s.onPublished)
 	task.Message.DeliverAfter, task.ResendUnknown = r.step.Delay, r.step.Again
 	s.await(waitCopy, time.Time{}, task)

@@ -47,6 +47,8 @@ type Past struct {
 	FirstFailure time.Time // zero unless there is a time limit
 	Span         string    // the traceparent of the last attempt
 	History      []dlq.Attempt
+	// Publishes, if set, means that the handler has succeeded. Only these messages are left to send.
+	Publishes []byte
 }
 
 // Line links local retries of one ordering key that were injected together.

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import "time"
+
+const (
+	// sweepInterval is how often the window looks for slow destinations. One is slow if a publish
+	// is in flight during two sweeps.
+	sweepInterval = time.Second
+	// silentAfter is how long a slow destination may answer nothing before it counts as failing.
+	silentAfter = 10 * time.Second
+	// maxSlow bounds the destinations with a window of their own. Together they stay below the
+	// SDK's limit on publishes in flight.
+	maxSlow = 16
+)
+
+// slowness gives a slow destination a window of its own, so that its publishes do not fill the
+// one that the others share.
+type slowness struct {
+	slow       bool
+	used       usage
+	queued     queue     // waiting for room, in the order of Send
+	answeredAt time.Time // of its latest receipt
+}
+
+func (s *slowness) silent() bool {
+	return s.slow && s.used.messages > 0 && time.Since(s.answeredAt) >= silentAfter
+}
+
+// sweep runs once a second while publishes are in flight or destinations are tracked.
+func (w *Window) sweep() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sweeper = nil
+	slow := w.findSlow()
+	for name, d := range w.destinations {
+		switch {
+		case d.slow && !slow[d]:
+			w.endSlow(d)
+		case d.slow && w.interrupted(): // the connection explains the silence
+			d.answeredAt = time.Now()
+		case d.silent():
+			w.logFailure(d)
+		case d.idle() && time.Now().After(d.expires):
+			delete(w.destinations, name)
+		}
+	}
+	w.admit()
+	if w.used.messages > 0 || len(w.destinations) > 0 {
+		w.startSweeper()
+	}
+}
+
+// The remaining methods need the lock.
+
+func (w *Window) startSweeper() {
+	if w.sweeper == nil && !w.closed {
+		w.sweeper = time.AfterFunc(sweepInterval, w.sweep)
+	}
+}
+
+// findSlow returns the slow destinations, and moves their publishes to their own windows.
+func (w *Window) findSlow() map[*destination]bool {
+	c, slow := w.conn, make(map[*destination]bool)
+	if c == nil {
+		return slow
+	}
+	room := maxSlow
+	for _, d := range w.destinations {
+		if d.slow {
+			room--
+		}
+	}
+	for id, p := range c.sent {
+		d := w.destinationOf(p)
+		known := d != nil && d.slow
+		if id > c.lastSwept || !known && room == 0 {
+			continue
+		}
+		d = w.track(p)
+		if !known {
+			d.slow, d.answeredAt = true, time.Now().Add(-sweepInterval)
+			room--
+		}
+		slow[d] = true
+	}
+	c.lastSwept = c.lastID
+	for _, p := range c.sent {
+		if d := w.destinationOf(p); slow[d] {
+			p.window.remove(p)
+			d.used.add(p)
+		}
+	}
+	return slow
+}
+
+// endSlow lets a destination share the endpoint's window again.
+func (w *Window) endSlow(d *destination) {
+	d.slow = false
+	var copies, others queue
+	for p := d.queued.first; p != nil; p = d.queued.first {
+		d.queued.remove(p)
+		if p.Kind == KindCopy {
+			copies.push(p)
+		} else {
+			others.push(p)
+		}
+	}
+	w.copies.merge(&copies)
+	w.others.merge(&others)
+}
