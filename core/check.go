@@ -33,6 +33,7 @@ type Declared struct {
 	HoldKey        bool // later messages of a key also wait while one is a stored dead letter
 	SharedJournal  bool // all replicas use one journal
 	Inbox          bool // the handler's work and publishes commit in one transaction
+	DropsOverflow  bool // the source discards new messages if the host is slow to take them
 }
 
 // Reaction is the outcome that a failure maps to. The zero value selects the

@@ -19,14 +19,14 @@ func (e *explainer) outputs() []output {
 	}
 	var out []output
 	if to := &e.declared.Forward; to.State == RouteOpen {
-		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "treated as a handler error"})
+		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "treated as a handler error, unless it waits for an outage"})
 	}
 	if to := &e.declared.Reply; to.State == RouteOpen {
 		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, "WARN(L-REPLY), then treated as a retry"})
 	}
 	for i := range e.declared.Publishes {
 		to := &e.declared.Publishes[i]
-		out = append(out, output{"SEND(" + routeName(to, "") + ")", to, "treated as a handler error"})
+		out = append(out, output{"SEND(" + routeName(to, "") + ")", to, "treated as a handler error, unless it waits for an outage"})
 	}
 	if len(out) > 1 {
 		for i := range out {
@@ -34,6 +34,24 @@ func (e *explainer) outputs() []output {
 		}
 	}
 	return out
+}
+
+// describeOutage says where forwards and queued publishes wait while their destination fails.
+func (e *explainer) describeOutage() string {
+	d := e.declared
+	if d.Inbox || d.Forward.State != RouteOpen && len(d.Publishes) == 0 {
+		return ""
+	}
+	ackTimeout := e.source.MaxHold > 0 && !e.source.Extend
+	switch {
+	case d.BatchJournal && (d.DropsOverflow || ackTimeout):
+		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
+	case d.DropsOverflow:
+		return "A failing destination uses attempts, and a lost connection makes the source drop new messages; add a journal."
+	case ackTimeout:
+		return "If a fixed destination fails, messages wait unacked and are redelivered every " + shortDuration(e.source.MaxHold) + "; add a journal."
+	}
+	return "If a fixed destination fails, intake waits and no attempt is used."
 }
 
 // prependOutputs adds the handler's outputs to r, the row for an ack. Each output is

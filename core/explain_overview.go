@@ -22,6 +22,9 @@ type Overview struct {
 	// Copies names the risks of republishing retries to a destination that other services can
 	// read, and the fix. It is empty if there are none.
 	Copies string `json:"copies,omitempty"`
+	// Outage says where the handler's publishes wait while their destination fails. It is empty if
+	// there are none.
+	Outage string `json:"outage,omitempty"`
 }
 
 // OverviewRow lists what happens after a handler result.
@@ -40,6 +43,7 @@ func (e *explainer) overview(guarantees []Guarantee) Overview {
 		Crash:   e.describeHostCrash(guarantees),
 		Journal: e.describeJournal(),
 		Copies:  e.describeCopyRisks(),
+		Outage:  e.describeOutage(),
 	}
 }
 

@@ -60,6 +60,9 @@ func (t Table) Summary() string {
 		if t.Window != "" {
 			entries = append(entries, labeledEntry(priorityEssential, "Window", t.Window))
 		}
+		if first.Outage != "" {
+			entries = append(entries, labeledEntry(priorityWarning, "Outage", first.Outage))
+		}
 		if first.Copies != "" {
 			entries = append(entries, labeledEntry(priorityJournal, "Copies", first.Copies))
 		}

@@ -151,7 +151,7 @@ func (t *Table) headerFields() [][2]string {
 	}
 	for i := range t.Profiles {
 		o := &t.Profiles[i].Overview
-		for _, fact := range [][2]string{{"copies", o.Copies}, {"journal", o.Journal}} {
+		for _, fact := range [][2]string{{"outage", o.Outage}, {"copies", o.Copies}, {"journal", o.Journal}} {
 			if fact[1] != "" && !slices.Contains(out, fact) {
 				out = append(out, fact)
 			}

@@ -68,6 +68,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 		HoldKey:        rules.holdOnDeadLetter,
 		SharedJournal:  s.journal().IsShared(),
 		Inbox:          rules.inbox != nil,
+		DropsOverflow:  s.dropsOverflow(),
 		Batch:          s.config.handler.batchSize,
 	}
 	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {

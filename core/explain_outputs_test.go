@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+func TestExplainSaysWherePublishesWaitInAnOutage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		ackTimeout     time.Duration
+		drops, journal bool
+		want           string
+	}{
+		"patient source":             {journal: true, want: "intake waits"},
+		"overflow with a journal":    {drops: true, journal: true, want: "wait in the journal"},
+		"overflow without one":       {drops: true, want: "uses attempts"},
+		"ack timeout with a journal": {ackTimeout: time.Minute, journal: true, want: "wait in the journal"},
+		"ack timeout without one":    {ackTimeout: time.Minute, want: "redelivered every 1m"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source := core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect, MaxHold: tt.ackTimeout}
+			declared := core.Declared{
+				Forward: core.Route{To: core.Destination{Name: "next"}, State: core.RouteOpen},
+				Journal: tt.journal, BatchJournal: tt.journal, DropsOverflow: tt.drops,
+			}
+			table := core.Explain(core.Policy{}, []core.Capabilities{source}, core.Route{}, core.Route{}, declared)
+			if got := table.Profiles[0].Overview.Outage; !strings.Contains(got, tt.want) {
+				t.Errorf("got %q, want it to contain %q", got, tt.want)
+			}
+		})
+	}
+}
