@@ -114,8 +114,8 @@ type EndpointHealth struct {
 	Subscriptions []SubscriptionHealth `json:"subscriptions"` // in order of declaration
 	// Panic is the first line of the plugin's latest panic, until the endpoint is up again.
 	Panic string `json:"panic,omitempty"`
-	// Failing lists the destinations that do not accept messages although the endpoint is
-	// connected. It does not change [Health.Ready].
+	// Failing lists the destinations that do not accept messages, by name. One stays listed until
+	// it accepts a message, or is not used for some minutes. It does not change [Health.Ready].
 	Failing []FailingDestination `json:"failing,omitempty"`
 }
 

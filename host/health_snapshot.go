@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
@@ -138,6 +139,11 @@ func (a *attachedEndpoint) health(host Health) EndpointHealth {
 		Generation: st.Generation, Restarts: st.Restarts, Lost: st.Discarded,
 		Published:     Published{Confirmed: p.Confirmed, Refused: p.Refused, Unknown: p.Unknown, Missing: p.Missing},
 		Subscriptions: []SubscriptionHealth{},
+	}
+	for _, f := range a.window.Failing() {
+		out.Failing = append(out.Failing, FailingDestination{
+			Name: stall.Name(f.Name), Reason: errtext.OneLine(f.Err.Error(), errtext.Long), Since: f.Since, Waiting: f.Waiting,
+		})
 	}
 	for _, s := range a.subs {
 		out.Subscriptions = append(out.Subscriptions, s.health(&st, host))

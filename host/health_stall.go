@@ -8,11 +8,27 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
+// stillTried is how long after a refused publish its work counts as waiting. That is longer than
+// the delays of the outbox and of snoozed handlers, and too short for one refusal to be a stall.
+const stillTried = 45 * time.Second
+
+// endpointSampler finds the waiting work of an endpoint and its subscriptions.
+type endpointSampler struct {
+	*attachedEndpoint
+	failures uint64 // publishes that were not confirmed
+	failedAt time.Time
+}
+
 // watchStalls samples the waiting work until shutdown begins.
 func (r *run) watchStalls() {
+	samplers := make([]endpointSampler, len(r.endpoints))
+	for i, a := range r.endpoints {
+		samplers[i].attachedEndpoint = a
+	}
 	ticker := time.NewTicker(stall.Interval)
 	defer ticker.Stop()
 	for {
@@ -25,33 +41,58 @@ func (r *run) watchStalls() {
 			return
 		}
 		waits := r.durable.Sample()
-		for _, a := range r.endpoints {
-			waits = append(waits, a.sample()...)
+		parked := r.durable.Copies().Status().Parked > 0
+		for i := range samplers {
+			waits = append(waits, samplers[i].sample(parked)...)
 		}
 		r.stalls.Update(waits)
 	}
 }
 
-// sample returns the waiting work of the endpoint and its subscriptions.
-func (a *attachedEndpoint) sample() (waits []stall.Wait) {
-	st := a.supervisor.Status()
+// sample returns the waiting work. parked means that the journal has messages whose publish has
+// failed, which are tried only every few minutes.
+func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
+	st, counts := a.supervisor.Status(), a.window.Counts()
+	if n := counts.Refused + counts.Unknown; n != a.failures {
+		a.failures, a.failedAt = n, time.Now()
+	}
 	for _, s := range a.subs {
 		waits = append(waits, s.sample(st.State == endpoint.Up)...)
 	}
 	if st.State != endpoint.Up {
-		return append(waits, a.sampleOutage(&st)...)
+		return append(waits, a.sampleOutage(&st, counts, parked)...)
 	}
+	failing := a.sampleDestinations(parked)
 	if w, ok := a.run.durable.SampleOutbox(a.config.name); ok {
-		waits = append(waits, w)
+		if len(failing) > 0 {
+			w.For = stall.Destination
+		}
+		failing = append(failing, w)
+	}
+	return append(waits, failing...)
+}
+
+// sampleDestinations returns a wait for each failing destination that work depends on.
+func (a *endpointSampler) sampleDestinations(parked bool) (waits []stall.Wait) {
+	for _, f := range a.window.Failing() {
+		reason := "publishes keep failing"
+		if f.Waiting > 0 {
+			reason = stall.Messages(f.Waiting) + " to be published"
+		} else if !parked && time.Since(f.Latest) >= stillTried {
+			continue
+		}
+		waits = append(waits, stall.Wait{
+			Place: stall.Place{Endpoint: a.config.name, Destination: f.Name}, Check: "failing",
+			Progress: f.Since, For: stall.Destination, Reason: stall.Because(reason, f.Err),
+		})
 	}
 	return waits
 }
 
 // sampleOutage returns a wait if any work needs an endpoint that is not up. A subscription always
 // does, because its backlog is then unknown.
-func (a *attachedEndpoint) sampleOutage(st *endpoint.Status) []stall.Wait {
-	counts := a.window.Counts()
-	needed := counts.Missing > 0 || a.run.durable.Outbox(a.config.name) > 0
+func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Counts, parked bool) []stall.Wait {
+	needed := counts.Missing > 0 || parked || time.Since(a.failedAt) < stillTried || a.run.durable.Outbox(a.config.name) > 0
 	moved := counts.Confirmed // a broker that blocks publishers may still deliver
 	for _, s := range a.subs {
 		needed = needed || s.wantsMessages()

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -66,6 +67,78 @@ func TestProblemOfASubscriptionShowsAtOnceAndBecomesAStall(t *testing.T) {
 			t.Errorf("got %+v, want only the subscription down", e)
 		}
 		s.expectStall(t, "broker in/orders/: subscription orders on in is down: stuck", func() { report(nil) })
+	})
+}
+
+var missingDestination = memory.PublishFault{
+	Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultNotFound, Message: "no such queue"},
+}
+
+func TestFailingDestinationShowsAtOnceAndBecomesAStall(t *testing.T) {
+	for want, handle := range map[string]func(*outage){
+		"2 messages wait in subscription orders for a publish: no such queue": (*outage).forward,
+		"publishes keep failing: no such queue":                               (*outage).publish,
+	} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOutage(t, false)
+				handle(o)
+				o.serve(t)
+				heal := o.out.FailPublishes("next", missingDestination)
+				o.in.put("orders", "1", "2")
+				synctest.Wait()
+				if got := o.Health().Endpoints[1].Failing; len(got) != 1 || got[0].Name != "next" || !strings.HasPrefix(got[0].Reason, "no such queue") {
+					t.Errorf("failing destinations: %+v", got)
+				}
+				o.expectStall(t, "destination out//next: "+want, func() {
+					if !o.Ready() {
+						t.Error("the host is not ready")
+					}
+					heal()
+				})
+			})
+		})
+	}
+}
+
+func TestSingleRefusalIsNoStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		p := host.To[[]byte](o.Host, o.to)
+		host.Handle(o.orders, acks)
+		o.serve(t)
+		o.out.FailPublishes("next", missingDestination)
+		if _, err := p.Publish(t.Context(), nil); err == nil {
+			t.Fatal("the publish succeeded")
+		}
+		o.expectNoStall(t)
+	})
+}
+
+func TestHandlersThatPublishToACrashedPluginAreAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		o.publish()
+		o.serve(t)
+		o.crash()
+		o.in.put("orders", "1")
+		o.expectStall(t, "broker out//: endpoint out is restarting", func() { o.gate.shut.Store(false) })
+	})
+}
+
+func TestParkedDeadLetterIsOneStallThroughItsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		o.service = newService(host.WithJournal(memjournal.New().Open("a", nil).Alone()))
+		o.to = o.Endpoint("out", host.Plugin{InProcess: o.gate}, settings.Settings{Address: "in process"}).To("next")
+		host.Handle(attach(o.Host, "in", o.in).Subscription("orders"), retries, host.MaxAttempts(1), host.DeadLetterTo(o.to))
+		o.serve(t)
+		o.out.FailPublishes("next", missingDestination)
+		o.in.put("orders", "1")
+		got := o.stallsAfter(20 * time.Minute)
+		if logged := o.log.lines("L-STALL"); len(logged) != 1 || !strings.HasPrefix(got, "destination out//next") {
+			t.Errorf("got the stalls %q, and logged %q", got, logged)
+		}
 	})
 }
 

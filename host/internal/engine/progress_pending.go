@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stall"
 )
@@ -18,7 +19,7 @@ import (
 type pendingWatch struct {
 	samples   uint64
 	firstSeen map[settlement.WaitID]uint64
-	groups    map[groupKey]*group
+	groups    map[groupKey]*pendingGroup
 }
 
 type groupKey struct {
@@ -26,10 +27,10 @@ type groupKey struct {
 	to      core.Destination
 }
 
-type group struct {
+type pendingGroup struct {
 	groupKey
 	messages  int
-	fault     *core.Fault
+	err       error // of the latest try, if that is known
 	oldest    cohort
 	successes uint64
 	moves     uint64
@@ -50,6 +51,7 @@ func (w *pendingWatch) sample(c *Consumer, pending []settlement.Pending, finishe
 		if window := c.o.PublishWindows(g.to.Endpoint); window != nil {
 			g.successes = window.Counts().Confirmed
 			outage, _ = window.Outage()
+			g.explain(window.Failing())
 		}
 		if before := earlier[g.groupKey]; before != nil {
 			g.moves = before.moves
@@ -63,14 +65,14 @@ func (w *pendingWatch) sample(c *Consumer, pending []settlement.Pending, finishe
 }
 
 // regroup replaces the groups with those of a new sample, and returns them.
-func (w *pendingWatch) regroup(pending []settlement.Pending) (all []*group) {
+func (w *pendingWatch) regroup(pending []settlement.Pending) (all []*pendingGroup) {
 	w.samples++
 	earlier := w.firstSeen
 	w.firstSeen, w.groups = nil, nil
 	if len(pending) == 0 {
 		return nil
 	}
-	w.firstSeen, w.groups = make(map[settlement.WaitID]uint64, len(pending)), make(map[groupKey]*group)
+	w.firstSeen, w.groups = make(map[settlement.WaitID]uint64, len(pending)), make(map[groupKey]*pendingGroup)
 	for _, p := range pending {
 		seen, ok := earlier[p.ID]
 		if !ok {
@@ -79,7 +81,7 @@ func (w *pendingWatch) regroup(pending []settlement.Pending) (all []*group) {
 		w.firstSeen[p.ID] = seen
 		key := groupKey{p.For, p.To}
 		if w.groups[key] == nil {
-			w.groups[key] = &group{groupKey: key, oldest: cohort{sample: seen}}
+			w.groups[key] = &pendingGroup{groupKey: key, oldest: cohort{sample: seen}}
 			all = append(all, w.groups[key])
 		}
 		w.groups[key].add(seen, p.Fault)
@@ -87,10 +89,10 @@ func (w *pendingWatch) regroup(pending []settlement.Pending) (all []*group) {
 	return all
 }
 
-func (g *group) add(firstSeen uint64, f *core.Fault) {
+func (g *pendingGroup) add(firstSeen uint64, f *core.Fault) {
 	g.messages++
 	if f != nil {
-		g.fault = f
+		g.err = f
 	}
 	switch {
 	case firstSeen < g.oldest.sample:
@@ -100,8 +102,17 @@ func (g *group) add(firstSeen uint64, f *core.Fault) {
 	}
 }
 
+// explain takes the group's error from its destination, unless it has one.
+func (g *pendingGroup) explain(failing []publish.Failure) {
+	for _, f := range failing {
+		if g.err == nil && f.Name == g.to.Name {
+			g.err = f.Err
+		}
+	}
+}
+
 // wait describes the group. outage means that the endpoint of its destination is not connected.
-func (g *group) wait(from stall.Place, outage bool) stall.Wait {
+func (g *pendingGroup) wait(from stall.Place, outage bool) stall.Wait {
 	w := stall.Wait{Place: from, Check: fmt.Sprint(from, g.awaited), Progress: g.moves}
 	var what string
 	switch g.awaited {
@@ -122,9 +133,6 @@ func (g *group) wait(from stall.Place, outage bool) stall.Wait {
 	if outage {
 		w.For = stall.Broker
 	}
-	w.Reason = fmt.Sprintf("%s in subscription %s for %s", stall.Messages(g.messages), from.Subscription, what)
-	if g.fault != nil {
-		w.Reason = stall.Because(w.Reason, g.fault)
-	}
+	w.Reason = stall.Because(fmt.Sprintf("%s in subscription %s for %s", stall.Messages(g.messages), from.Subscription, what), g.err)
 	return w
 }
