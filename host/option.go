@@ -193,7 +193,8 @@ func WithStartLimit(d time.Duration) Option {
 }
 
 // WithConnectLimit sets the timeout for each attempt to connect an endpoint or open
-// a subscription. The default is 30 s.
+// a subscription. At startup, it is also how long the host retries a subscription that
+// fails to open with a transient error. The default is 30 s.
 func WithConnectLimit(d time.Duration) Option {
 	return Option{name: "WithConnectLimit", location: caller(), set: func(o *options) *problem {
 		o.connectLimit = d

@@ -48,7 +48,7 @@ func TestRetriesOfARenamedSubscriptionAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r Report
-	r.checkJournal(t.Context(), path, func() []core.Table { return []core.Table{{Endpoint: "e", Subscription: "new"}} })
+	r.checkJournal(t.Context(), path, configuredNames{tables: func() []core.Table { return []core.Table{{Endpoint: "e", Subscription: "new"}} }})
 	if len(r.Checks) != 2 || r.Checks[0].Status != "warn" || !strings.Contains(r.Checks[0].Detail, `"old"`) || r.Failed > 0 {
 		t.Errorf("got %+v, want one warning about the subscription old", r.Checks)
 	}

@@ -26,15 +26,17 @@ func (a *App) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor SERVICE_FILE",
 		Short: "Check that a service can run here",
-		Long: `Check a service file, its plugins and their lock file, its journal, directories
-and broker connections. Run it as the service's user, in its working directory.
+		Long: `Check a service file, its plugins and their lock file, its journal, directories,
+broker connections and destinations. Run it as the service's user, in its working
+directory.
 
 It also names each risk: a way in which the configuration can lose messages or
 multiply retries. In CI, use --strict --offline.
 
 It publishes and consumes nothing, so you can use it while the service is running.
 The exit status is 2 if the file is invalid, and 3 if another check fails or
---strict finds a risk. Other warnings do not change the exit status.`,
+--strict finds a risk or a missing destination. Other warnings do not change the
+exit status.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTimeout(checked.Timeout); err != nil {
