@@ -122,6 +122,8 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	if out := expect(t, 0, "refunds", "retries", "list", file); strings.Contains(out, "orphaned") {
 		t.Errorf("a retry that a replica may serve is called orphaned:\n%s", out)
 	}
+	expect(t, 2, "still uses the old name", "retries", "move", url, "--service", "orders", "--subscription", "orders", "--to", "refunds")
+	expect(t, 0, `No running replica has the subscription "returns"`, "retries", "move", url, "--service", "orders", "--subscription", "refunds", "--to", "returns")
 	fmt.Fprintln(a.in, "[orders] new")
 	waittest.Until(t, "both dead letters are listed", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 2 })
 	awaitResponse(t, b.url+"api/v1/dead-letters/groups", b.token, `"total":2`)
@@ -184,6 +186,7 @@ func TestMistypedOutboxMessagesAreShownMovedAndCancelled(t *testing.T) {
 
 	expect(t, 0, "Moved 1 outbox message.", "retries", "move", file, "--endpoint", "ni", "--to-endpoint", "in")
 	expect(t, 0, "Moved 1 outbox message.", "retries", "move", url, "--service", "orders", "--from-service", "odrers")
+	expect(t, 2, "already have that name", "retries", "move", file, "--from-service", "orders")
 	cancel := []string{"retries", "cancel", file, "--outbox", "--endpoint", "junk"}
 	expect(t, 2, "add --yes", cancel...)
 	expect(t, 0, "Would cancel 1 outbox message.", append(cancel, "--dry-run")...)

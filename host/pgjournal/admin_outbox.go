@@ -93,6 +93,12 @@ func servedBy(replicas []shared.Replica, at core.Destination) *shared.Replica {
 	return nil
 }
 
+func (a admin) Serves(ctx context.Context, at core.Destination) (bool, error) {
+	var live []shared.Replica
+	err := a.d.transact(ctx, 0, func(b *pgx.Batch) { a.d.readReplicas(b, &live) })
+	return servedBy(live, at) != nil, a.d.wrapError(err)
+}
+
 func (a admin) outboxCondition(f outboxadmin.Filter) *condition {
 	return new(condition).andIf(true, "service = ?", cmp.Or(f.Service, a.d.service)).
 		andIf(f.Endpoint != "", "endpoint = ?", []byte(f.Endpoint)).
@@ -120,6 +126,8 @@ func (a admin) MoveOutbox(ctx context.Context, f outboxadmin.Filter, to core.Des
 		return 0, stored.NotMoved("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
 	case to.Name != "" && (f.Endpoint == "" || f.Destination == ""):
 		return 0, stored.NotMoved("the old destination is incomplete: give its endpoint and its name")
+	case cmp.Or(f.Service, a.d.service) == a.d.service && cmp.Or(to.Endpoint, f.Endpoint) == f.Endpoint && cmp.Or(to.Name, f.Destination) == f.Destination:
+		return 0, stored.NotMoved("the messages already have that name: change the service, endpoint or destination")
 	}
 	if err := a.refuseRunningService(ctx, f.Service); err != nil {
 		return 0, err

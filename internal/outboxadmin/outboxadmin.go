@@ -16,6 +16,8 @@ type Admin interface {
 	// OutboxBacklogs returns what waits in the service's outbox, followed by the outboxes of
 	// services that the database has no other record of. Their names may be mistyped.
 	OutboxBacklogs(ctx context.Context) ([]Backlog, error)
+	// Serves reports whether a live replica has a subscription, or the endpoint if at has no Name.
+	Serves(ctx context.Context, at core.Destination) (bool, error)
 	// CountOutbox returns the number of matching messages, and the highest ID among them.
 	CountOutbox(ctx context.Context, f Filter) (n int, lastID int64, err error)
 	// DeleteOutbox permanently deletes the matching messages.

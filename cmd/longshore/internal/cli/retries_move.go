@@ -38,9 +38,10 @@ the new name can keep running, and notice within a second.`,
 		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error { return checkMoveFlags(m) }),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			moved, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Moved, error) { return s.Move(ctx, m) })
-			if err != nil && moved == (retries.Moved{}) {
+			if err != nil && moved.Empty() {
 				return usageIfInvalid(err)
 			}
+			a.note(moved.Note)
 			return errors.Join(err, a.print(output, moved, moved.Text()))
 		}),
 	}

@@ -42,6 +42,8 @@ type Moved struct {
 	Retries     int `json:"retries"`
 	DeadLetters int `json:"dead_letters"`
 	Outbox      int `json:"outbox"`
+
+	Note string `json:"-"` // for standard error
 }
 
 // Text returns the counts as a sentence.
@@ -66,11 +68,39 @@ func (m Moved) Text() string {
 	}
 }
 
+// Empty reports whether nothing was moved.
+func (m Moved) Empty() bool { return m.Retries+m.DeadLetters+m.Outbox == 0 }
+
 // Move gives stored messages a new name. After an error, the result counts those moved so far.
-func (s *Store) Move(ctx context.Context, m Move) (moved Moved, err error) {
+func (s *Store) Move(ctx context.Context, m Move) (Moved, error) {
 	if m.Subscription != "" {
 		return s.moveSubscription(ctx, m)
 	}
+	moved, err := s.moveEndpoint(ctx, m)
+	if err == nil && !moved.Empty() && m.ToEndpoint != "" {
+		moved.Note, err = s.unservedNote(ctx, core.Destination{Endpoint: m.ToEndpoint})
+	}
+	return moved, err
+}
+
+// unservedNote returns a note if replicas are running, but none has the new name. That is no error,
+// because its replica may start later.
+func (s *Store) unservedNote(ctx context.Context, to core.Destination) (string, error) {
+	if !s.hasRunningReplicas {
+		return "", nil
+	}
+	if served, err := s.outbox.Serves(ctx, to); served || err != nil {
+		return "", err
+	}
+	name := fmt.Sprintf("the endpoint %q", to.Endpoint)
+	if to.Name != "" {
+		name = fmt.Sprintf("the subscription %q on %s", to.Name, name)
+	}
+	return "No running replica has " + name + ". If that name is mistyped, move the messages again.\n", nil
+}
+
+// moveEndpoint moves all that is stored for an endpoint, or only the outbox messages that m selects.
+func (s *Store) moveEndpoint(ctx context.Context, m Move) (moved Moved, err error) {
 	if s.file != nil && m.ToEndpoint != "" && s.file.Endpoints[m.ToEndpoint] == nil {
 		return moved, invalidError(fmt.Sprintf("nothing was moved: %s has no endpoint %q: use --to-endpoint with one of %q",
 			s.file.Name(), m.ToEndpoint, slices.Sorted(maps.Keys(s.file.Endpoints))))
@@ -111,7 +141,11 @@ func (s *Store) moveSubscription(ctx context.Context, m Move) (Moved, error) {
 	if s.file != nil && !s.file.MayHave(to.Endpoint, to.Name) {
 		return Moved{}, invalidError("nothing was moved: " + s.unknownTarget("retries move", to))
 	}
-	return s.move(ctx, from, to)
+	moved, err := s.move(ctx, from, to)
+	if err == nil && !moved.Empty() {
+		moved.Note, err = s.unservedNote(ctx, to)
+	}
+	return moved, err
 }
 
 // endpointsOf returns the endpoints on which a subscription has local retries or dead letters.

@@ -3,6 +3,7 @@
 package retries
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -72,7 +73,7 @@ func outboxText(totals []OutboxTotal) string {
 		}
 		rest := t.Waiting
 		for _, d := range t.Destinations {
-			fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", service, endpoint, term.Escape(d.Name, valueLimit), d.Waiting, d.preview)
+			fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", service, endpoint, cmp.Or(term.Escape(d.Name, valueLimit), "(damaged)"), d.Waiting, d.preview)
 			rest -= d.Waiting
 		}
 		if rest > 0 {
