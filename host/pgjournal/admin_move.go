@@ -106,30 +106,38 @@ func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 	}
 	m.Retries += source.entries
 	m.DeadLetters += letters
+	return m.moveLines(ctx, source.id, target, subscription)
+}
+
+// moveLines moves the lines of a queue, a page at a time. A line's ID is a hash that includes the
+// names, so its entries and holds need the new one.
+func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) error {
+	// Each page continues in the index, so that it does not scan the rows that earlier ones deleted.
+	const page = "SELECT id, key, sha256(key) FROM longshore.lines WHERE queue = $1 AND sha256(key) > $2 ORDER BY sha256(key) LIMIT $3"
+	last := []byte{}
 	for {
-		if n, err := m.moveLines(ctx, source.id, target, subscription); err != nil || n == 0 {
+		var (
+			id             int64
+			key            string
+			oldIDs, newIDs []int64
+		)
+		if err := m.send(ctx, func(b *pgx.Batch) {
+			queueEach(b, page, []any{source, last, stored.PageEntries}, []any{&id, scanText(&key), &last}, func() {
+				oldIDs, newIDs = append(oldIDs, id), append(newIDs, m.d.lineID(m.to.Endpoint, subscription, key))
+			})
+		}); err != nil || len(oldIDs) == 0 {
+			return err
+		}
+		if err := m.mergeLines(ctx, oldIDs, newIDs, target); err != nil {
 			return err
 		}
 	}
 }
 
-// moveLines moves a page of lines, and returns their number. A line's ID is a hash that includes the
-// names, so its entries and holds need the new one.
-func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) (int, error) {
-	var (
-		id             int64
-		key            string
-		oldIDs, newIDs []int64
-	)
-	if err := m.send(ctx, func(b *pgx.Batch) {
-		queueEach(b, "SELECT id, key FROM longshore.lines WHERE queue = $1 LIMIT $2", []any{source, stored.PageEntries}, []any{&id, scanText(&key)}, func() {
-			oldIDs, newIDs = append(oldIDs, id), append(newIDs, m.d.lineID(m.to.Endpoint, subscription, key))
-		})
-	}); err != nil || len(oldIDs) == 0 {
-		return 0, err
-	}
+// mergeLines adds each old line to the new one at the same index, which is in the queue target.
+func (m *mover) mergeLines(ctx context.Context, oldIDs, newIDs []int64, target int64) error {
 	const pairs = " FROM unnest($1::bigint[], $2::bigint[]) u (before, after)"
-	return len(oldIDs), m.send(ctx, func(b *pgx.Batch) {
+	return m.send(ctx, func(b *pgx.Batch) {
 		// All entries of the merged lines become held, and change_lines releases the oldest one.
 		b.Queue("UPDATE longshore.entries SET held = true WHERE line = ANY($1) AND NOT held", newIDs)
 		b.Queue("UPDATE longshore.entries SET held = true, line = after"+pairs+" WHERE line = before AND line = ANY($1)", oldIDs, newIDs)
