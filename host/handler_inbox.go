@@ -46,15 +46,10 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 	}
 	err = om.blameDisconnects(ctx, e.delivery, mark, err)
 	if errors.Is(err, shared.ErrUnavailable) {
-		*result = om.waitForDatabase(ctx, e.delivery, err)
+		*result = om.outageResult(ctx, e.delivery, err)
 	} else if err != nil {
 		*result = om.classify(ctx, e.delivery, err)
 	}
-}
-
-// waitForDatabase returns a snooze that never costs an attempt.
-func (om *outcomeMapper) waitForDatabase(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
-	return om.classify(ctx, d, Snooze(restartSnooze, err))
 }
 
 // beginInbox starts the inbox transaction for a message. It returns nil, nil if the
@@ -120,7 +115,7 @@ func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delive
 		err = tx.Commit(ctx, nil)
 	}
 	if errors.Is(err, shared.ErrUnavailable) || err != nil && ctx.Err() != nil {
-		*result = om.waitForDatabase(ctx, d, err)
+		*result = om.outageResult(ctx, d, err)
 	}
 }
 

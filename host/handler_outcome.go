@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
@@ -78,10 +77,6 @@ func (om *outcomeMapper) outageResult(ctx context.Context, d *settlement.Deliver
 	result.Outage = result.Snooze
 	return result
 }
-
-// restartSnooze is how long a message is snoozed after its handler failed because an
-// endpoint or the database was down.
-const restartSnooze = time.Second
 
 // isPublishOutage reports whether err comes from a publish that failed because of its connection,
 // or because of a destination that was declared at startup.

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+)
+
+func TestInboxMessageUsesNoAttemptHoweverLongItWaitsForTheDatabase(t *testing.T) {
+	hang := func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	fail := func(context.Context) error { return errBroken }
+	for name, tt := range map[string]struct {
+		call   memjournal.Call
+		outage func(context.Context) error
+	}{
+		"no connection is free": {memjournal.CallBeginInbox, hang},
+		"commits fail":          {memjournal.CallCommitInbox, fail},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, acksOnly(), false)
+				var over atomic.Bool
+				r.wrap = memjournal.New().Open("a", func(ctx context.Context, c memjournal.Call, transact func()) error {
+					if c == tt.call && !over.Load() {
+						return tt.outage(ctx)
+					}
+					transact()
+					return nil
+				})
+				var committed atomic.Uint64 // the attempt
+				r.start(func(ctx context.Context, m *rawMessage) error {
+					attempt := m.Attempt()
+					memjournal.OnCommit(ctx, func() { committed.Store(attempt) })
+					return nil
+				}, host.Inbox(), host.MaxAttempts(1), host.StoreDeadLetters(), host.SnoozeLimit(1, time.Minute))
+				r.broker.Deliver("orders", hosttest.Text("x").With(core.IDHeader, "1"))
+				r.after(10 * time.Minute)
+				r.expect("0 0", committed.Load(), r.acked())
+				over.Store(true)
+				r.after(time.Minute)
+				r.expect("1 1", committed.Load(), r.acked())
+			})
+		})
+	}
+}
