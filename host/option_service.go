@@ -9,19 +9,20 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The defaults of a service. Ten attempts span up to eight and a half minutes, which outlasts a
+// The defaults of a service. With this jitter, ten attempts span 7m14s to 8m31s, which outlasts a
 // deploy or a failover. The drain limit fits into the 30 s that Kubernetes allows for a shutdown.
 const (
 	serviceAttempts     = 10
 	serviceFirstDelay   = time.Second
 	serviceLongestDelay = 5 * time.Minute
+	serviceJitter       = 0.15
 	serviceDrainLimit   = 20 * time.Second
 )
 
 // WithServiceDefaults applies the defaults of package service, which need a journal:
 //
 //   - MaxAttempts(10), unless [MaxElapsed] is set
-//   - Backoff(Exponential(time.Second, 5*time.Minute))
+//   - Backoff(Exponential(time.Second, 5*time.Minute).Jitter(0.15)), so that the attempts span at least seven minutes
 //   - StoreDeadLetters() and OnUndecodable(AsDeadLetter)
 //   - local retries, unless [RetryTo] is set or the transport counts retries and can delay them without limit
 //   - WithDrainLimit(20*time.Second)
@@ -32,7 +33,7 @@ func WithServiceDefaults(more ...Option) Option {
 	return Option{name: "WithServiceDefaults", location: caller(), set: func(o *options) *problem {
 		o.fallbacks = append(slices.Clone(more), WithDrainLimit(serviceDrainLimit))
 		o.serviceRules = []Rule{
-			MaxAttempts(serviceAttempts), Backoff(Exponential(serviceFirstDelay, serviceLongestDelay)),
+			MaxAttempts(serviceAttempts), Backoff(Exponential(serviceFirstDelay, serviceLongestDelay).Jitter(serviceJitter)),
 			StoreDeadLetters(), OnUndecodable(AsDeadLetter),
 			{name: "WithServiceDefaults", set: func(s *ruleSet) *problem { s.prefersLocal = true; return nil }},
 		}
