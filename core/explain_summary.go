@@ -25,7 +25,8 @@ const essentialRows = 4
 // The priorities of summary entries, lowest first. A summary that is too long drops its
 // entries of the lowest priority first.
 const (
-	priorityDetail = iota
+	priorityBlank = iota
+	priorityDetail
 	priorityJournal
 	priorityWarning
 	priorityEssential
@@ -48,7 +49,7 @@ func (t Table) Summary() string {
 	entries := []summaryEntry{{priorityAlways, wrap(t.summaryTitle(), summaryColumns)}}
 	if len(t.Profiles) > 0 {
 		first := &t.Profiles[0].Overview
-		blank := summaryEntry{priorityAlways, []string{""}}
+		blank := summaryEntry{priorityBlank, []string{""}}
 		entries = append(entries,
 			labeledEntry(priorityAlways, "Transport", first.Capabilities),
 			labeledEntry(priorityAlways, "Retries", first.Retries), blank)
@@ -151,7 +152,7 @@ func (o *Overview) describeDifferences(base *Overview) string {
 
 // fitScreen joins the entries, dropping the least important until the rest fit.
 func fitScreen(entries []summaryEntry) string {
-	for dropped := 0; ; dropped++ {
+	for dropped := 0; ; {
 		var lines []string
 		leastImportant := 0
 		for i, e := range entries {
@@ -165,6 +166,9 @@ func fitScreen(entries []summaryEntry) string {
 		}
 		if len(lines) <= summaryLines {
 			return strings.Join(lines, "\n") + "\n"
+		}
+		if entries[leastImportant].priority != priorityBlank {
+			dropped++
 		}
 		entries = slices.Delete(entries, leastImportant, leastImportant+1)
 	}
