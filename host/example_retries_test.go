@@ -198,7 +198,8 @@ func ExampleHost_Explain() {
 	// Output:
 	// orders on shop (hosttest)
 	//   Transport   acks: yes, nacks: yes, counts redeliveries: yes, own address: orders
-	//   Retries     native nacks, because the transport can requeue; the transport counts attempts
+	//   Retries     native nacks, because the transport can requeue; the transport counts attempts; the
+	//               shortest outage that exhausts the attempts is 0s (no backoff)
 	//
 	//   Handler result                         What happens
 	//   success                                ack

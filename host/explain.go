@@ -4,7 +4,9 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 )
@@ -49,10 +51,38 @@ func (s *servedSubscription) explain(found []Finding) core.Table {
 	if s.rules().retryFunc != nil {
 		s.describeComputedRetries(&t)
 	}
+	if outage := s.rules().describeShortestOutage(); outage != "" {
+		t.Policy += "; " + outage
+		for i := range t.Profiles {
+			t.Profiles[i].Overview.Retries += "; " + outage
+		}
+	}
 	t.Transport, t.Window = s.endpoint.plugin(), s.describeWindow()
 	nameProfiles(&t, s.profiles)
 	t.Findings = s.appendWarnings(found, t.Findings)
 	return t
+}
+
+// describeShortestOutage says how long a handler must keep failing before a message can run out
+// of attempts. It returns "" if there are no retries, or no limit on them.
+func (s *ruleSet) describeShortestOutage() string {
+	if s.maxAttempts == 1 || s.maxAttempts == 0 && s.maxElapsed == 0 {
+		return ""
+	}
+	shortest, reason := s.backoff.shortestSpan(uint64(s.maxAttempts)), ""
+	switch {
+	case s.maxAttempts == 0 || s.maxElapsed > 0 && s.maxElapsed < shortest:
+		shortest = s.maxElapsed
+	case !s.backoff.isSet():
+		reason = " (no backoff)"
+	case s.backoff.fixedShare == 0:
+		reason = " (full jitter)"
+	}
+	precision := time.Millisecond
+	if shortest >= time.Minute {
+		precision = time.Second
+	}
+	return fmt.Sprintf("the shortest outage that exhausts the attempts is %v%s", shortest.Truncate(precision), reason)
 }
 
 // describeComputedRetries rebuilds the overviews of a subscription that uses

@@ -99,3 +99,35 @@ func TestSummaryDescribesComputedRetryDestination(t *testing.T) {
 		t.Errorf("%q is missing from:\n%s", want, got)
 	}
 }
+
+func TestExplainPrintsTheShortestOutageThatExhaustsTheAttempts(t *testing.T) {
+	doubling := host.Exponential(time.Second, time.Minute)
+	for name, tt := range map[string]struct {
+		rules []host.Rule
+		want  string
+	}{
+		"narrow jitter":       {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling.Jitter(0.5))}, "3.5s"},
+		"full jitter":         {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling)}, "0s (full jitter)"},
+		"no backoff":          {[]host.Rule{host.MaxAttempts(4)}, "0s (no backoff)"},
+		"time limit":          {[]host.Rule{host.MaxElapsed(time.Hour), host.Backoff(doubling)}, "1h0m0s"},
+		"time limit first":    {[]host.Rule{host.MaxAttempts(4), host.MaxElapsed(5 * time.Second), every(time.Minute)}, "5s"},
+		"attempt limit first": {[]host.Rule{host.MaxAttempts(4), host.MaxElapsed(time.Hour), every(time.Minute)}, "3m0s"},
+		"huge limit":          {[]host.Rule{host.MaxAttempts(3_600_001), every(time.Second)}, "1000h0m0s"},
+		"one attempt":         {[]host.Rule{host.MaxAttempts(1)}, ""},
+		"no limit":            {[]host.Rule{host.Backoff(doubling)}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newService()
+			host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks, tt.rules...)
+			tables, err := s.Explain(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, text := range []string{tables[0].Policy, tables[0].Profiles[0].Overview.Retries} {
+				if _, got, _ := strings.Cut(text, "the shortest outage that exhausts the attempts is "); got != tt.want {
+					t.Errorf("the outage is %q, want %q, in: %s", got, tt.want, text)
+				}
+			}
+		})
+	}
+}

@@ -100,6 +100,21 @@ func (s *Schedule) jitteredDelay(attempt uint64) time.Duration {
 	return backoff.Jitter(s.delay(attempt), 1-s.fixedShare)
 }
 
+// shortestSpan returns the least time that jitter can leave between the first and the last of
+// the given number of attempts.
+func (s *Schedule) shortestSpan(attempts uint64) time.Duration {
+	const maxSummed = 1 << 16 // keeps a huge limit cheap; later delays count as the last one summed
+	var sum, delay float64
+	for n := uint64(1); n < min(attempts, maxSummed); n++ {
+		delay = float64(s.delay(n))
+		sum += delay
+	}
+	if attempts > maxSummed {
+		sum += delay * float64(attempts-maxSummed)
+	}
+	return time.Duration(min(sum*s.fixedShare, math.MaxInt64/2))
+}
+
 func (s *Schedule) validate() *problem {
 	return joinProblems(s.validateDelays(), require(s.kind == scheduleNone || s.fixedShare >= 0 && s.fixedShare <= 1,
 		fmt.Sprintf("jitter %v is out of range", 1-s.fixedShare), "use 0 for no jitter, up to 1 for the whole delay"))

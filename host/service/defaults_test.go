@@ -69,6 +69,27 @@ func TestFailedAndUndecodableMessagesAreStored(t *testing.T) {
 	})
 }
 
+func TestDefaultAttemptsOutlastAnOutageOfSevenMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailing(t, hosttest.Session(), nil)
+		hosttest.Start(t, f.host, f.Broker)
+		for i := range cap(f.calls) / 10 {
+			f.Deliver("orders", hosttest.JSON(i))
+		}
+		time.Sleep(7 * time.Minute)
+		if got, want := len(f.calls), cap(f.calls)/10*9; got != want {
+			t.Errorf("%d attempts, want %d, which leaves each message one", got, want)
+		}
+		tables, err := f.host.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := tables[0].Profiles[0].Overview.Retries, "exhausts the attempts is 7m14s"; !strings.HasSuffix(got, want) {
+			t.Errorf("retries are %q, want them to end in %q", got, want)
+		}
+	})
+}
+
 func TestRetriesAreLocalUnlessTheBrokerCountsAndDelaysThem(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source core.Capabilities
