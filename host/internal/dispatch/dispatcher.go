@@ -94,6 +94,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.limiter.alarm.Fire, d.breaker.alarm.Fire = d.endThrottle, d.halfOpen
+	d.queue.newFirst = executor.DropsOverflow()
 	executor.Dispatcher = d
 	if c.Circuit != nil {
 		executor.OnResult = d.onResult

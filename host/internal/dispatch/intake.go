@@ -67,7 +67,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 				j.lookup = in.executor.Ask(j.key.name)
 			}
 		}
-		if item.Origin == stream.FromStoredRetry {
+		if item.Origin == stream.FromStoredRetry || item.Origin != stream.FromPlugin && in.queue.newFirst {
 			in.queue.pushDue(j)
 		} else {
 			in.queue.arrived.push(j)

@@ -16,6 +16,10 @@ const (
 	maxIdleKeySize = 128
 )
 
+// newPerStored is how many new messages may go before one from the journal, under queue.newFirst.
+// The journal's backlog then shrinks even in an overload, at about 3% of the handlers' time.
+const newPerStored = 32
+
 // job is a delivery that is waiting for a handler.
 type job struct {
 	item  *stream.Item
@@ -55,10 +59,15 @@ func (o *ownedKeys) hasBacklog() bool {
 // queue hands out jobs in arrival order, skipping those whose key has another owner. Due
 // retries take turns with new arrivals.
 type queue struct {
+	// newFirst means that the source drops its overflow. New arrivals then get most turns, because
+	// stored retries and replays are safe in the journal. Replays wait in due too.
+	newFirst bool
+
 	arrived  fifo[job]
 	due      fifo[job]
-	dueNext  bool
-	stored   int        // jobs in due that come from the journal
+	newTurns int        // jobs taken from arrived since the last from due
+	stored   int        // jobs in due that are stored retries
+	replayed int        // jobs in due that are replayed dead letters
 	pinned   ownedKeys  // stands in as the owner of keys that outlast their worker
 	freed    fifo[*key] // released keys with a backlog
 	keys     map[string]*key
@@ -77,22 +86,52 @@ func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.firs
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {
 	q.due.push(j)
-	if j.item.Origin != stream.FromPlugin {
-		q.stored++
+	q.countDue(j, 1)
+}
+
+func (q *queue) countDue(j job, change int) {
+	switch j.item.Origin {
+	case stream.FromPlugin:
+	case stream.FromStoredRetry:
+		q.stored += change
+	default:
+		q.replayed += change
 	}
+}
+
+// storedInBacklogs counts the stored retries that wait for their key.
+func (q *queue) storedInBacklogs() (n int) {
+	if q.backlog == 0 {
+		return 0
+	}
+	for _, k := range q.keys {
+		for _, j := range k.backlog.items[k.backlog.head:] {
+			if j.item.Origin == stream.FromStoredRetry {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// dueIsNext reports whether the first job in due has waited for its turn. A retry in memory never
+// yields more than one, because it holds credit that a new message could use.
+func (q *queue) dueIsNext() bool {
+	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
+		return q.newTurns >= newPerStored
+	}
+	return q.newTurns > 0
 }
 
 // next takes a job from arrived or due, which must not both be empty.
 func (q *queue) next() job {
-	if q.due.len() == 0 || !q.dueNext && q.hasArrival() {
-		q.dueNext = true
+	if q.due.len() == 0 || !q.dueIsNext() && q.hasArrival() {
+		q.newTurns = min(q.newTurns+1, newPerStored)
 		return q.arrived.pop()
 	}
 	j := q.due.pop()
-	q.dueNext = false
-	if j.item.Origin != stream.FromPlugin {
-		q.stored--
-	}
+	q.newTurns = 0
+	q.countDue(j, -1)
 	return j
 }
 
@@ -174,10 +213,10 @@ func (q *queue) removeFunc(match func(job) bool) {
 	}
 	q.arrived.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
-		stored := j.item.Origin != stream.FromPlugin
+		q.countDue(j, -1) // first, because a removed job's item is recycled
 		removed := remove(j)
-		if removed && stored {
-			q.stored--
+		if !removed {
+			q.countDue(j, 1)
 		}
 		return removed
 	})

@@ -68,7 +68,15 @@ func (d *Dispatcher) Waiting() Waiting {
 }
 
 // Stored returns how many retries from the journal wait for a worker, and whether any can start.
-func (d *Dispatcher) Stored() (n int, running bool) { return d.queue.stored, !d.suspended() }
+func (d *Dispatcher) Stored() (n int, running bool) {
+	n = d.queue.stored
+	// Otherwise idle workers would keep moving retries into a busy key's backlog, ahead of its new
+	// messages. Under KeepOrder, those go behind the key's retries anyway.
+	if d.queue.newFirst && !d.c.KeepOrder {
+		n += d.queue.storedInBacklogs()
+	}
+	return n, !d.suspended()
+}
 
 // windowFull reports whether the window is as large as it gets, and mostly taken by waiting.
 func (d *Dispatcher) windowFull() bool {

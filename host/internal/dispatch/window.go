@@ -64,14 +64,19 @@ func (d *Dispatcher) resize() {
 		return
 	}
 	source := d.executor.Source
-	waiting := source.Unsettled() - d.queue.arrived.len() - d.queue.stored - d.pace.running
+	fromJournal := d.queue.stored + d.queue.replayed
+	waiting := source.Unsettled() - d.queue.arrived.len() - fromJournal - d.pace.running
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
 	}
 	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
 		d.pace.ahead = 0 // the handlers are fast, but what follows them is not
 	}
-	source.Resize(d.c.Concurrency(), d.pace.ahead+min(max(waiting, 0), d.auto.MaxWaiting))
+	extra := d.pace.ahead + min(max(waiting, 0), d.auto.MaxWaiting)
+	if d.queue.newFirst && fromJournal > 0 {
+		extra += d.c.Concurrency() // a new message can go first only if it is here when a worker is free
+	}
+	source.Resize(d.c.Concurrency(), extra)
 }
 
 // startCall notes that the worker is about to handle n deliveries.

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// boundedQueues is the memory transport, which may declare that its broker drops its overflow.
+// Unlike hosttest, it leaves the automatic window on.
+type boundedQueues struct {
+	*transport.Transport
+	drops bool
+}
+
+func (q boundedQueues) Describe() pluginapi.Spec {
+	spec := q.Transport.Describe()
+	spec.Publishing.Drops = q.drops
+	return spec
+}
+
+func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testing.T) {
+	const (
+		retries  = 100
+		arrivals = 100
+		runTime  = 300 * time.Millisecond
+	)
+	for name, tt := range map[string]struct {
+		drops                    bool
+		rules                    []host.Rule
+		gap                      time.Duration // between new messages
+		leastNew, leastOfRetries int32         // runs while the new messages arrive
+	}{
+		"two thirds of the capacity": {true, nil, runTime * 3 / 2, 97, 45},
+		"four workers":               {true, []host.Rule{host.Workers(4)}, runTime * 3 / 8, 90, 45},
+		"one busy key":               {true, []host.Rule{host.Workers(4), host.ByKey()}, runTime * 3 / 2, 85, 40},
+		"overload":                   {true, nil, runTime * 9 / 10, 83, 2},
+		"other sources take turns":   {false, nil, runTime * 9 / 10, 43, 43},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				broker := memory.New()
+				t.Cleanup(func() { broker.Close() })
+				publish := func(payload string, i int) {
+					broker.Publish("orders", memory.Message{
+						Payload: fmt.Append(nil, payload, i), Headers: core.Headers{{Name: "partition-key", Value: []byte("a")}},
+					})
+				}
+				s := newService(host.WithJournal(newLetterStore(t, 0).j))
+				plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), tt.drops}}
+				in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+				var fresh, retried atomic.Int32
+				host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+					switch {
+					case m.Attempt() > 1:
+						retried.Add(1)
+					case m.Value[0] == 'o':
+						return errBroken
+					default:
+						fresh.Add(1)
+					}
+					time.Sleep(runTime)
+					return nil
+				}, append(tt.rules, host.LocalRetries(), every(time.Minute))...)
+				s.run(t)
+
+				for i := range retries {
+					publish("old", i)
+				}
+				time.Sleep(time.Minute)
+				for i := range arrivals {
+					publish("new", i)
+					time.Sleep(tt.gap)
+				}
+				if fresh.Load() < tt.leastNew || retried.Load() < tt.leastOfRetries {
+					t.Errorf("%d new messages and %d retries have run, want at least %d and %d", fresh.Load(), retried.Load(), tt.leastNew, tt.leastOfRetries)
+				}
+				time.Sleep((retries + arrivals) * runTime)
+				if fresh.Load() != arrivals || retried.Load() != retries {
+					t.Errorf("%d new messages and %d retries have run in the end, want %d and %d", fresh.Load(), retried.Load(), arrivals, retries)
+				}
+			})
+		})
+	}
+}
