@@ -43,7 +43,8 @@ func newGroup(t *testing.T, change ...func(*setup)) *group {
 }
 
 // send delivers messages such as "a1 5s" to a partition. The letter is the key, and the handler
-// takes that long. It then snoozes if "snooze" follows. With "deaf" it ignores its context, and
+// takes that long. It then does "snooze" or "forward", if that follows.
+// With "deaf" it ignores its context, and
 // with "exit" it calls runtime.Goexit when it is cancelled.
 func (g *group) send(partition string, texts ...string) {
 	for _, text := range texts {
@@ -76,6 +77,12 @@ func (g *group) handle(ctx context.Context, d *settlement.Delivery) settlement.H
 		return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
 	}
 	g.record(words[0])
+	if slices.Contains(words, "forward") {
+		return settlement.HandlerResult{
+			Outcome:   core.Outcome{Kind: core.OutcomeAck},
+			Publishes: []settlement.Publish{{To: core.Destination{Endpoint: "in", Name: "next"}, Fixed: true}},
+		}
+	}
 	return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 }
 
@@ -284,4 +291,34 @@ func TestKeyOrderCancelsTheHandlerOfARevokedMessage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHandoverDoesNotWaitForAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, func(s *setup) { s.o.KeepOrder = true })
+		g.box.Detach(nil)
+		g.send("p0", "a1 1s forward", "a2 1s", "b1 1s")
+		g.expectAfter(time.Hour, "a1@1s, b1@1s", "b1 ack")
+		g.handOver("p0", time.Minute)
+		g.expectAfter(0, "", "a1 release, a2 release")
+		if n := g.box.Missing(); n != 0 {
+			t.Errorf("got %d waiting publishes, want none", n)
+		}
+	})
+}
+
+func TestForwardStopsWaitingWhileOwnershipIsUnconfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, confirming)
+		g.box.Detach(nil)
+		g.setOwnedFor(0)
+		g.send("p0", "a1 1s forward", "a2 1s")
+		g.expectAfter(time.Minute-100*time.Millisecond, "a1@1s", "")
+		if n := g.box.Missing(); n != 0 {
+			t.Errorf("got %d waiting publishes, want none", n)
+		}
+
+		g.setOwnedFor(30 * time.Second)
+		g.expectAfter(time.Minute, "a1@1m1s", "")
+	})
 }

@@ -194,6 +194,12 @@ func (s *Settlement) redeliver() (reusable bool) {
 	if e.o.Observe != nil {
 		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
 	}
+	return s.requeue(r.step.Delay)
+}
+
+// requeue gives the delivery back to the dispatcher, to run again after a delay.
+func (s *Settlement) requeue(delay time.Duration) (reusable bool) {
+	e := s.e
 	keyErr, summary := s.Delivery.KeyErr, s.summary()
 	e.Lock.Lock()
 	item := s.item
@@ -203,7 +209,7 @@ func (s *Settlement) redeliver() (reusable bool) {
 	if summary != nil {
 		e.report(summary, ResultRetried, false)
 	}
-	e.Dispatcher.Redeliver(s, item, r.step.Delay, keyErr)
+	e.Dispatcher.Redeliver(s, item, delay, keyErr)
 	s.OwnsKey = false
 	e.deactivate(s)
 	e.Lock.Unlock()

@@ -112,6 +112,8 @@ func (s *Settlement) stopWaitIfReassigned() {
 		w.fence.Withdraw()
 	case w.fence != nil && item.Void() == core.VoidGone:
 		w.fence.Lift()
+	case w.kind == waitSends:
+		w.sends.releaseIfReassigned()
 	case !item.Leaving():
 	case w.kind == waitHold, w.kind == waitCopy && (item.Overdue() || s.run.step.Do == core.ActKeep):
 		s.interrupt(core.ResultCut)

@@ -19,9 +19,12 @@ import (
 // They wait out an outage of their endpoint or destination, which is no fault of the message.
 type sends struct {
 	s        *Settlement
-	token    uint64      // of the settlement's wait
-	deadline time.Time   // of the publish timeout; guarded by the subscription's lock
-	queued   atomic.Bool // sendAll no longer uses the publishes
+	token    uint64    // of the settlement's wait
+	deadline time.Time // of the publish timeout; guarded by the subscription's lock
+	// reassigned means that the wait was ended because the message is moving to another replica.
+	// The subscription's lock guards it.
+	reassigned bool
+	queued     atomic.Bool // sendAll no longer uses the publishes
 
 	mu      sync.Mutex
 	missing int
@@ -71,7 +74,8 @@ func sendAll(s *Settlement) {
 		s.endWait()
 	}
 	returns := s.item.Returns()
-	release := s.leaving() && (returns || s.decision.Journal)
+	d.reassigned = s.item.Leaving() || s.reassigned() != nil
+	release := d.reassigned || s.leaving() && (returns || s.decision.Journal)
 	e.Lock.Unlock()
 	if !ok {
 		d.complete()
@@ -103,6 +107,15 @@ func (s *Settlement) assumesSent() bool {
 func (d *sends) release() {
 	if returns := d.s.item.Returns(); returns || d.s.decision.Journal {
 		d.s.e.Lock.After(func() { d.stopWaiting(returns) })
+	}
+}
+
+// releaseIfReassigned stops the wait for an outage when the message is moving to another replica. A
+// publish that waited on could follow newer ones of its key. The lock is held.
+func (d *sends) releaseIfReassigned() {
+	if !d.reassigned && (d.s.item.Leaving() || d.s.reassigned() != nil) {
+		d.reassigned = true
+		d.release()
 	}
 }
 

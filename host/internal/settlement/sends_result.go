@@ -26,8 +26,11 @@ func (d *sends) complete() {
 	if outage && s.lastAttempt { // the handler has not failed, so a redelivery may run
 		s.e.history.lastAttempts.forget(s.identity())
 	}
-	leaving := s.item.Returns() && s.leaving()
-	if outage && !leaving && s.leavesSource() {
+	s.e.Lock.Lock()
+	reassigned, handover := d.reassigned, s.item.Leaving()
+	s.e.Lock.Unlock()
+	returning := s.item.Returns() && (s.leaving() || reassigned)
+	if outage && !returning && s.leavesSource() {
 		publishes := make([]Publish, len(unsent))
 		for n, i := range unsent {
 			publishes[n] = r.result.Publishes[i]
@@ -35,20 +38,24 @@ func (d *sends) complete() {
 		s.leaveSource(publishes)
 		return
 	}
-	yields := outage && leaving || s.item.Void() == core.VoidLive && s.item.Returns() && d.all[unsent[0]].cutShort(s.e.Phase())
+	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && d.all[unsent[0]].cutShort(s.e.Phase())
 	r.result = d.failedResult(unsent[0])
-	if !yields {
+	switch {
+	case !cutShort && (!outage || !returning):
 		s.execute()
-		return
-	}
-	if s.item.Void() == core.VoidReturns {
+	case s.item.Void() == core.VoidReturns:
 		r.effects |= stale
-	} else {
+		s.Yield(&r.result)
+	case cutShort || s.e.Phase() >= Draining:
 		s.e.Lock.Lock()
 		s.e.Dispatcher.Halt() // or the next message of its key could overtake it
 		s.e.Lock.Unlock()
+		s.Yield(&r.result)
+	case handover || !s.fromPlugin():
+		s.Yield(&r.result)
+	default: // the source may yet confirm that this replica owns the message
+		s.requeue(0)
 	}
-	s.Yield(&r.result)
 }
 
 // unsent returns the indexes of the publishes that failed. outage means that all of them were

@@ -113,6 +113,10 @@ func (s *Settlement) Open() bool {
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
 	if s.hasStoredPublishes() {
+		if s.takenOver() {
+			s.Yield(r)
+			return true
+		}
 		r = s.storedResult()
 	}
 	if r.Outage && s.leavesSource() {
