@@ -56,29 +56,33 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	if n := counts.Refused + counts.Unknown; n != a.failures {
 		a.failures, a.failedAt = n, time.Now()
 	}
+	up := st.State == endpoint.Up
 	for _, s := range a.subs {
-		waits = append(waits, s.sample(st.State == endpoint.Up)...)
+		waits = append(waits, s.sample(up)...)
 	}
-	if st.State != endpoint.Up {
+	// A lost connection sends the waiting messages back to the broker, which does not end a stall.
+	failing := a.sampleDestinations(parked || !up)
+	waits = append(waits, failing...)
+	if !up {
 		return append(waits, a.sampleOutage(&st, counts, parked)...)
 	}
-	failing := a.sampleDestinations(parked)
 	if w, ok := a.run.durable.SampleOutbox(a.config.name); ok {
 		if len(failing) > 0 {
 			w.For = stall.Destination
 		}
-		failing = append(failing, w)
+		waits = append(waits, w)
 	}
-	return append(waits, failing...)
+	return waits
 }
 
-// sampleDestinations returns a wait for each failing destination that work depends on.
-func (a *endpointSampler) sampleDestinations(parked bool) (waits []stall.Wait) {
+// sampleDestinations returns a wait for each failing destination that work depends on. untried
+// means that there may be work which is not being tried now.
+func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) {
 	for _, f := range a.window.Failing() {
 		reason := "publishes keep failing"
 		if f.Waiting > 0 {
 			reason = stall.Messages(f.Waiting) + " to be published"
-		} else if !parked && time.Since(f.Latest) >= stillTried {
+		} else if !untried && time.Since(f.Latest) >= stillTried {
 			continue
 		}
 		waits = append(waits, stall.Wait{

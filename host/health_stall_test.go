@@ -101,6 +101,21 @@ func TestFailingDestinationShowsAtOnceAndBecomesAStall(t *testing.T) {
 	}
 }
 
+func TestLostConnectionDoesNotEndTheStallOfADestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Queue(), false)
+		r.broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
+		r.start(acks, host.Forward(dest("in", "next")))
+		r.send("a")
+		r.after(2 * time.Minute)
+		r.broker.Down()
+		r.after(50 * time.Second)
+		r.broker.Up()
+		r.after(10 * time.Second)
+		r.expect("1 1", len(r.Health().Stalls), len(r.log.lines("L-STALL")))
+	})
+}
+
 func TestSingleRefusalIsNoStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutage(t, false)

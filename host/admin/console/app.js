@@ -101,8 +101,10 @@ function show(route, { state, problems, content, status }) {
     document.body.classList.toggle("read-only", Boolean(status.read_only));
   }
   if (content) byId("search").hidden = !status?.journal;
-  const tone = state === "ready" && !status?.stalls ? "warn" : "bad";
-  const notices = problems.map((text) => h(`p.notice.${tone}`, {}, text));
+  const stalls = status?.stalls?.length ?? 0; // their lines come first
+  const notices = problems.map((text, i) =>
+    h(`p.notice.${state === "ready" && i >= stalls ? "warn" : "bad"}`, {}, text),
+  );
   render(byId("nav"), tabs);
   render(byId("state"), [status?.read_only && badge("read-only"), status?.stalls && badge("stalled"), badge(state)]);
   render(byId("problems"), notices);
