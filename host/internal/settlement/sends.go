@@ -159,7 +159,8 @@ func (d *sends) onAlarm() {
 // extendDeadline keeps an outage from counting against the publish timeout. A missing receipt
 // from a fixed destination is an outage too, but a delivery with patience leaves its source then.
 func (d *sends) extendDeadline(patience time.Duration) {
-	switch timeout := d.s.e.o.PublishTimeout; {
+	timeout := d.s.e.o.PublishTimeout
+	switch {
 	case !d.onlyFixedLeft():
 		d.deadline = d.lastOutage().Add(timeout)
 	case patience == 0:
