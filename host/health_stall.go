@@ -12,9 +12,15 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
-// stillTried is how long after a refused publish its work counts as waiting. That is longer than
-// the delays of the outbox and of snoozed handlers, and too short for one refusal to be a stall.
-const stillTried = 45 * time.Second
+// How long after a refused publish its work counts as waiting.
+const (
+	// stillTried is longer than the delays of the outbox and of snoozed handlers, and too short
+	// for one refusal to be a stall.
+	stillTried = 45 * time.Second
+	// copyStillTried covers the minute for which a message goes back to its broker after its copy
+	// or dead letter was refused.
+	copyStillTried = 75 * time.Second
+)
 
 // endpointSampler finds the waiting work of an endpoint and its subscriptions.
 type endpointSampler struct {
@@ -79,10 +85,13 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 // means that there may be work which is not being tried now.
 func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) {
 	for _, f := range a.window.Failing() {
-		reason := "publishes keep failing"
+		reason, tried := "publishes keep failing", stillTried
+		if f.Copy {
+			reason, tried = "a dead letter or retry copy cannot be published", copyStillTried
+		}
 		if f.Waiting > 0 {
 			reason = stall.Messages(f.Waiting) + " to be published"
-		} else if !untried && time.Since(f.Latest) >= stillTried {
+		} else if !untried && time.Since(f.Latest) >= tried {
 			continue
 		}
 		waits = append(waits, stall.Wait{

@@ -141,6 +141,19 @@ func TestHandlersThatPublishToACrashedPluginAreAStall(t *testing.T) {
 	})
 }
 
+func TestDeadLetterThatWaitsInItsBrokerIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		in := hosttest.NewBroker()
+		host.Handle(o.Endpoint("delays", in.Plugin(hosttest.DelayQueue()), nil).Subscription("orders"), retries, host.MaxAttempts(1), host.DeadLetterTo(o.to))
+		host.Handle(o.orders, acks)
+		o.serve(t)
+		heal := o.out.FailPublishes("next", missingDestination)
+		in.Deliver("orders", hosttest.Text("1"))
+		o.expectStall(t, "destination out//next: a dead letter or retry copy cannot be published: no such queue", heal)
+	})
+}
+
 func TestParkedDeadLetterIsOneStallThroughItsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutage(t, false)

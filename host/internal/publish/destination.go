@@ -39,6 +39,7 @@ type Failure struct {
 	Since   time.Time
 	Latest  time.Time // when it last refused a message or was silent
 	Waiting int       // publishes in memory that wait for it
+	Copy    bool      // the latest failure was of a retry copy or dead letter
 }
 
 // destination is the state of a destination that has recently failed or been slow. A healthy one
@@ -47,6 +48,7 @@ type destination struct {
 	name    string
 	updated time.Time // of its latest failure, or when it was last slow
 	expires time.Time // when it is forgotten if it is idle
+	ofCopy  bool      // see Failure.Copy
 	refusals
 	slowness
 
@@ -77,7 +79,7 @@ func (w *Window) Failing() []Failure {
 	for _, d := range w.destinations {
 		if since, err := d.failure(); err != nil {
 			waiting := d.held.len() + d.queued.len() + d.used.messages
-			all = append(all, Failure{Name: d.name, Err: err, Since: since, Latest: d.updated, Waiting: waiting})
+			all = append(all, Failure{Name: d.name, Err: err, Since: since, Latest: d.updated, Waiting: waiting, Copy: d.ofCopy})
 		}
 	}
 	slices.SortFunc(all, func(a, b Failure) int { return cmp.Compare(a.Name, b.Name) })
@@ -120,7 +122,8 @@ func (w *Window) track(p *Item) *destination {
 		w.destinations[d.name] = d
 	}
 	d.updated, d.expires = time.Now(), time.Now().Add(forgetAfter)
-	if p.Kind == KindCopy && !p.Fixed {
+	d.ofCopy = p.Kind == KindCopy && !p.Fixed
+	if d.ofCopy {
 		d.expires = d.updated.Add(forgetCopyAfter)
 	}
 	return d
