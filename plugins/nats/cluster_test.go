@@ -6,49 +6,94 @@ package nats_test
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
-const clusterConfig = `server_name: n%[1]d
-cluster { name: test, listen: "127.0.0.1:%[1]d", routes: ["nats://127.0.0.1:%d", "nats://127.0.0.1:%d"] }`
+// createInCluster creates a stream whose subject is its name, and stores the message "0" in it.
+func (f *fixture) createInCluster(config jetstream.StreamConfig) {
+	f.Helper()
+	waittest.Until(f, "stream "+config.Name+" has a leader", func() bool {
+		ctx, cancel := context.WithTimeout(f.Context(), time.Second) // a cluster without a leader does not answer
+		defer cancel()
+		_, err := f.js.CreateStream(ctx, config)
+		if err == nil {
+			_, err = f.js.Publish(ctx, config.Name, []byte("0"), jetstream.WithMsgID("0"))
+		}
+		return err == nil
+	})
+}
+
+// onServer configures a stream with one replica, on the cluster's server at index i.
+func onServer(name string, i int) jetstream.StreamConfig {
+	return jetstream.StreamConfig{Name: name, Placement: &jetstream.Placement{Tags: []string{natsbroker.ServerName(i)}}}
+}
+
+// wantTransient checks that err is a transient fault, and returns its message.
+func wantTransient(t *testing.T, err error) string {
+	t.Helper()
+	f, _ := errors.AsType[*core.Fault](err)
+	if f == nil || !f.Transient {
+		t.Fatalf("got %#v, want a transient fault", err)
+	}
+	return f.Message
+}
+
+func TestStreamOnAStoppedServerFailsAsTransient(t *testing.T) {
+	t.Parallel()
+	servers := natsbroker.StartCluster(t, 3)
+	f := fixtureAt(t, servers[0].URL)
+	f.settings.AutoCreate = true
+	f.createInCluster(onServer(f.name, 2))
+	check(t, servers[2].Process.Stop())
+	conn := f.connect()
+	// Requests time out until the cluster has noticed the shutdown. It then answers that the stream is offline.
+	waittest.Until(t, "the stream is offline", func() bool {
+		_, err := f.openOn(conn, f.name, options{Group: "g"})
+		return strings.Contains(wantTransient(t, err), "offline")
+	})
+	if got := wantTransient(t, f.publish(conn, servicetest.Message(f.name, "1"))[0]); !strings.Contains(got, "did not answer") {
+		t.Errorf("got %q, want what was observed", got)
+	}
+}
+
+func TestLinkIsDownWhileTheClusterHasNoMajority(t *testing.T) {
+	t.Parallel()
+	servers := natsbroker.StartCluster(t, 2)
+	f := fixtureAt(t, servers[0].URL)
+	f.createInCluster(jetstream.StreamConfig{Name: f.name, Replicas: 2})
+	conn := f.connect()
+	var link atomic.Pointer[pluginapi.LinkState]
+	conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { link.Store(&s) })
+	sub, err := f.openOn(conn, f.name, options{Group: "g"})
+	check(t, err)
+	stats := sub.Subscription.(pluginapi.StatsReporter)
+	waittest.Until(t, "the backlog is known", func() bool { return stats.Stats().HasBacklog })
+	servers[1].Process.Kill()
+	waittest.Until(t, "the link is down", func() bool { return strings.Contains(link.Load().Reason, "has no leader") })
+	waittest.Until(t, "the backlog is unknown", func() bool { return !stats.Stats().HasBacklog })
+	check(t, servers[1].Start())
+	waittest.Until(t, "the link is up", func() bool { return link.Load().Up })
+}
 
 // A replicated consumer delays each message until it has a quorum. It does not delay the status
 // message that ends a pull with a byte limit, so the status can arrive first.
 func TestReplicatedConsumerDeliversEveryMessageTheFirstTime(t *testing.T) {
 	t.Parallel()
-	var ports [2]int
-	for i := range ports {
-		port, release, err := freeport.Reserve()
-		check(t, err)
-		t.Cleanup(func() { check(t, release()) })
-		ports[i] = port
-	}
-	var url string
-	for _, port := range ports {
-		url = daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf(clusterConfig, port, ports[0], ports[1])}.Setup).URL
-	}
-	f := fixtureAt(t, url)
-	waittest.Until(t, "a replicated stream", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // a cluster without a leader does not answer
-		defer cancel()
-		_, err := f.js.CreateStream(ctx, jetstream.StreamConfig{Name: f.name, Replicas: len(ports)})
-		if err == nil {
-			_, err = f.js.Publish(ctx, f.name, []byte("0"), jetstream.WithMsgID("0"))
-		}
-		return err == nil
-	})
+	f := fixtureAt(t, natsbroker.StartCluster(t, 2)[1].URL)
+	f.createInCluster(jetstream.StreamConfig{Name: f.name, Replicas: 2})
 	payloads := []string{"0"}
 	for i := 1; i < 100; i++ {
 		payloads = append(payloads, strconv.Itoa(i)+strings.Repeat(" ", i*100))

@@ -20,7 +20,14 @@ import (
 // Server error codes for which package jetstream has no constants.
 const (
 	codeAccountFull     jetstream.ErrorCode = 10002
+	codeNoLeader        jetstream.ErrorCode = 10008
+	codeServerFull      jetstream.ErrorCode = 10023
+	codeMemoryFull      jetstream.ErrorCode = 10028
+	codeStorageFull     jetstream.ErrorCode = 10047
+	codeInvalidStream   jetstream.ErrorCode = 10052
 	codeSubjectsOverlap jetstream.ErrorCode = 10065
+	codeStoreFailed     jetstream.ErrorCode = 10077
+	codeSealed          jetstream.ErrorCode = 10109
 	codeMaxAckPending   jetstream.ErrorCode = 10121
 	codeSameIDInFlight  jetstream.ErrorCode = 10158
 )
@@ -48,25 +55,64 @@ func classify(operation string, err error) error {
 	switch {
 	case err == nil || isFault:
 		return err
-	case errors.Is(err, nats.ErrNoResponders), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabled), hasCode(err, jetstream.JSErrCodeJetStreamNotEnabledForAccount):
-		return transient(core.FaultUnavailable, "%s: JetStream is not available; check that it is enabled for the server and the account", operation)
-	case errors.Is(err, context.DeadlineExceeded), hasCode(err, codeSameIDInFlight):
-		return transient(core.FaultTimeout, "%s: JetStream did not answer in time", operation)
-	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, jetstream.ErrInvalidJSAck):
+	case errors.Is(err, nats.ErrNoResponders):
+		return transient(core.FaultUnavailable, "%s: no server answered; JetStream may be disabled, or its servers may be down", operation)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout):
+		return transient(core.FaultTimeout, "%s: JetStream did not answer in time; a server may be down, or a leader may be changing", operation)
+	case errors.Is(err, jetstream.ErrAsyncPublishTimeout):
 		// If no stream stores the subject but a core NATS client subscribes to it, the server does
-		// not report "no responders". The publish times out, or that client replies with something
-		// other than an ack.
-		return transient(core.FaultTimeout, "%s: no stream confirmed the message; check that a stream stores the subject", operation)
-	case errors.Is(err, nats.ErrMaxPayload), hasCode(err, jetstream.JSErrCodeStreamMessageExceedsMaximum):
-		return fault(core.FaultTooLarge, "%s: the message is too large; raise the server's max_payload or the stream's max_msg_size", operation)
-	case !isAPI:
-		return fmt.Errorf("%s: %w", operation, err)
-	case api.Code == http.StatusServiceUnavailable, api.Code == http.StatusTooManyRequests, api.ErrorCode == codeAccountFull:
-		return transient(core.FaultUnavailable, "%s: %s", operation, api.Description)
-	case api.Code == http.StatusNotFound:
-		return fault(core.FaultNotFound, "%s: %s", operation, api.Description)
+		// not report "no responders".
+		return transient(core.FaultTimeout, "%s: no stream confirmed the message within %v; the stream's leader may have changed, or only core NATS subscribers may listen",
+			operation, confirmTimeout)
+	case errors.Is(err, jetstream.ErrInvalidJSAck):
+		return transient(core.FaultTimeout, "%s: the answer was not a stream's confirmation; a core NATS subscriber may have replied", operation)
+	case errors.Is(err, nats.ErrMaxPayload):
+		return fault(core.FaultTooLarge, "%s: the message is too large; raise the server's max_payload", operation)
+	case isAPI:
+		return classifyAnswer(operation, api)
 	}
-	return fault(core.FaultInvalid, "%s: %s", operation, api.Description)
+	return fmt.Errorf("%s: %w", operation, err)
+}
+
+// classifyAnswer converts an error that JetStream has sent to a fault.
+func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
+	answer := operation + ": " + api.Description
+	switch api.ErrorCode {
+	case jetstream.JSErrCodeJetStreamNotEnabled, jetstream.JSErrCodeJetStreamNotEnabledForAccount:
+		return transient(core.FaultUnavailable, "%s; enable JetStream for the server and the account", answer)
+	case jetstream.JSErrCodeStreamMessageExceedsMaximum:
+		return fault(core.FaultTooLarge, "%s; raise the stream's max_msg_size", answer)
+	case codeSameIDInFlight:
+		return transient(core.FaultTimeout, "%s", answer)
+	case codeAccountFull, codeServerFull, codeMemoryFull, codeStorageFull:
+		return transient(core.FaultExhausted, "%s; free space in JetStream, or raise its limits", answer)
+	case codeStoreFailed:
+		return storeFault(answer, api.Description)
+	case codeSealed:
+		return fault(core.FaultDenied, "%s; move the subject to another stream", answer)
+	case codeInvalidStream, jetstream.JSErrCodeConsumerCreate: // their status is 500, but waiting does not help
+		return fault(core.FaultInvalid, "%s", answer)
+	default:
+	}
+	switch {
+	case api.Code >= http.StatusInternalServerError, api.Code == http.StatusTooManyRequests:
+		return transient(core.FaultUnavailable, "%s", answer)
+	case api.Code == http.StatusNotFound:
+		return fault(core.FaultNotFound, "%s", answer)
+	}
+	return fault(core.FaultInvalid, "%s", answer)
+}
+
+// storeFault returns the fault for a message that a stream did not store. All causes have the same
+// error code, so only the description tells them apart.
+func storeFault(answer, description string) *core.Fault {
+	switch {
+	case strings.HasSuffix(description, " large"):
+		return fault(core.FaultTooLarge, "%s; send less", answer)
+	case strings.HasPrefix(description, "maximum "):
+		return transient(core.FaultExhausted, "%s; consume from the stream, or raise its limits", answer)
+	}
+	return transient(core.FaultUnavailable, "%s", answer)
 }
 
 // denial is a permission violation. The server reports it asynchronously, and never answers the

@@ -67,13 +67,25 @@ func TestAnswerOfACoreSubscriberIsNoConfirmation(t *testing.T) {
 	}
 }
 
-func TestFullStreamRefusesAsTransient(t *testing.T) {
+func TestFullStreamIsBlamedUnlessTheMessageCouldNeverFit(t *testing.T) {
 	f := newFixture(t)
-	f.createStream(jetstream.StreamConfig{MaxMsgs: 1, Discard: jetstream.DiscardNew})
-	f.produce("1")
-	if got, _ := errors.AsType[*core.Fault](f.publish(f.connect(), servicetest.Message(f.name, "2"))[0]); got == nil || !got.Transient {
-		t.Errorf("got %#v, want a transient fault", got)
+	f.createStream(jetstream.StreamConfig{MaxBytes: 1000, Discard: jetstream.DiscardNew})
+	f.produce(strings.Repeat("x", 600))
+	errs := f.publish(f.connect(), servicetest.Message(f.name, strings.Repeat("x", 600)), servicetest.Message(f.name, strings.Repeat("x", 1000)))
+	if got, _ := errors.AsType[*core.Fault](errs[0]); got == nil || got.Code != core.FaultExhausted || !got.Transient {
+		t.Errorf("got %#v, want a transient fault for a full stream", got)
 	}
+	wantFault(t, errs[1], core.FaultTooLarge, "max_bytes")
+}
+
+func TestSealedStreamIsBlamed(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	config := f.stream().CachedInfo().Config
+	config.Sealed = true
+	_, err := f.js.UpdateStream(t.Context(), config)
+	check(t, err)
+	wantFault(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0], core.FaultDenied, "sealed")
 }
 
 // Groups a and b dead-letter the message to its own stream. Group same forwards it to that stream,

@@ -3,7 +3,6 @@
 package nats
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -18,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// maxKnownSubjects limits the number of keys in publisher.known, the cache of stream subjects.
+// maxKnownSubjects limits the keys of publisher.known, the cache of stream subjects, and the
+// subjects of each key.
 const maxKnownSubjects = 4096
 
 // noRetries stops the client from resending a message. A resent message could be stored after later
@@ -37,6 +37,7 @@ type publisher struct {
 	closed  bool
 	count   uint64
 	pending map[*nats.Msg]receiver // messages without a receipt
+	refused map[string][]*nats.Msg // by subject: messages that wait, in order, for the reason of a refusal
 	// known and queued are used only with auto_create. Both are keyed by a subject's first token.
 	known  map[string][]string    // the subjects of streams that exist
 	queued map[string][]*nats.Msg // messages that wait, in order, while a stream is looked up
@@ -51,6 +52,7 @@ type receiver struct {
 
 func (p *publisher) init(s *session) {
 	p.session, p.pending = s, make(map[*nats.Msg]receiver)
+	p.refused = make(map[string][]*nats.Msg)
 	p.known, p.queued = make(map[string][]string), make(map[string][]*nats.Msg)
 }
 
@@ -143,53 +145,32 @@ func (p *publisher) ensureStream(subject string) error {
 	if known {
 		return nil
 	}
-	stream, err := p.session.findStream(p.session.ctx, subject, true)
+	subjects, err := p.session.storedSubjects(p.session.ctx, subject)
 	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultTimeout {
 		f.Code = core.FaultUnavailable // only the lookup timed out; the message was not sent
+	} else if ok && f.Code == core.FaultInvalid {
+		f.Code = core.FaultNotFound // the server refused to create the stream, whatever the message
 	}
 	if err != nil {
 		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.known) >= maxKnownSubjects {
+	first := firstToken(subject)
+	if len(p.known) >= maxKnownSubjects || len(p.known[first]) >= maxKnownSubjects {
 		clear(p.known)
 	}
-	first := firstToken(subject)
-	p.known[first] = append(p.known[first], stream.CachedInfo().Config.Subjects...)
+	p.known[first] = append(p.known[first], subjects...)
 	return nil
 }
 
 func (p *publisher) publish(m *nats.Msg) {
+	if p.joinRefused(m) {
+		return
+	}
 	if _, err := p.session.js.PublishMsgAsync(m, noRetries...); err != nil {
 		p.fail(m, err)
 	}
-}
-
-func (p *publisher) fail(m *nats.Msg, err error) {
-	if !errors.Is(err, jetstream.ErrNoStreamResponse) {
-		p.finish(m, classify("publish to "+m.Subject, cmp.Or(context.Cause(p.session.ctx), err)))
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.known, firstToken(m.Subject))
-	if p.closed {
-		return
-	}
-	// No stream responded. Either there is none, or it is electing a leader and a retry will help.
-	// Look the stream up to tell the two cases apart.
-	p.lookups.Go(func() {
-		names, err := p.session.streamNames(p.session.ctx, m.Subject)
-		f := noStream(m.Subject)
-		f.Transient = p.session.settings.AutoCreate
-		if err != nil {
-			f = transient(core.FaultUnavailable, "publish to %s: no stream answered: %v", m.Subject, err)
-		} else if len(names) > 0 {
-			f = transient(core.FaultUnavailable, "publish to %s: stream %s is not available", m.Subject, names[0])
-		}
-		p.finish(m, f)
-	})
 }
 
 // deny fails the oldest pending message for the denied subject. The server sends one denial for

@@ -141,7 +141,7 @@ func (r *reader) backlog(ctx context.Context) (int, error) {
 }
 
 func (r *reader) deleted() error {
-	return transient(core.FaultNotFound, "consumer %s of stream %s was deleted or is unavailable", r.origin.name, r.origin.stream)
+	return transient(core.FaultNotFound, "consumer %s of stream %s was deleted", r.origin.name, r.origin.stream)
 }
 
 func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
@@ -219,21 +219,25 @@ func (r *reader) endPull() (reported bool, err error) {
 		// for the statuses 404 and 408.
 		err = errors.New("it ended early")
 	case errors.Is(err, nats.ErrNoResponders):
-		if _, err := r.session.lookUp(r.ctx, r.origin); err != nil {
+		if _, err := r.session.lookUp(r.ctx, r.origin); errors.Is(err, driver.ErrStale) {
 			return false, r.deleted()
+		} else if err != nil {
+			return false, err
 		}
 	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, jetstream.ErrBatchCompleted), errors.Is(err, jetstream.ErrNoHeartbeat), errors.Is(err, jetstream.ErrConsumerLeadershipChanged):
 		return false, nil
-	case errors.Is(err, jetstream.ErrConsumerDeleted), errors.Is(err, jetstream.ErrServerShutdown):
+	case errors.Is(err, jetstream.ErrConsumerDeleted):
 		return false, r.deleted()
+	case errors.Is(err, jetstream.ErrServerShutdown):
+		return false, transient(core.FaultUnavailable, "the server of consumer %s is shutting down", r.origin.name)
 	}
 	// The client mistakes an empty message with a Status header for a server error, and drops the
 	// remaining messages of the pull. Pull one message at a time for a while, so that the same
 	// messages are not dropped again when they are redelivered.
 	if time.Now().After(r.singleUntil) {
 		r.sub.Report(pluginapi.Report{Fault: transient(core.FaultInvalid,
-			"pull from consumer %s: %v; check its max_waiting, and that the stream has no empty message with a Status header", r.origin.name, err)})
+			"pull from consumer %s: %v; its leader may be changing, it may have reached max_waiting, or the stream may hold an empty message with a Status header", r.origin.name, err)})
 	}
 	r.singleUntil = time.Now().Add(2 * r.consumer.CachedInfo().Config.AckWait)
 	return true, nil

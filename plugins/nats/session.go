@@ -45,6 +45,7 @@ type session struct {
 
 	denials   denials
 	publisher publisher
+	quorum    quorum // used only by Ping
 }
 
 // dialerFunc adapts a function to nats.CustomDialer.
@@ -173,7 +174,7 @@ func connectError(url settings.URL, err error) error {
 	return fault(core.FaultDenied, "connect to %v: %v; %s", url, err, fix)
 }
 
-// Ping implements [driver.Pinger].
+// Ping implements [driver.Pinger]. It returns a fault while the cluster has no JetStream leader.
 func (s *session) Ping(ctx context.Context) error {
 	// If the server stops reading, a blocked write blocks all other client calls. Close the socket
 	// at the deadline to unblock them.
@@ -183,7 +184,10 @@ func (s *session) Ping(ctx context.Context) error {
 			_ = s.socket.Close()
 		}
 	})()
-	return s.flush(ctx)
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	return s.quorum.check(ctx, s)
 }
 
 // flush waits until the server has read everything that was sent.

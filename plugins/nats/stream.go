@@ -8,15 +8,27 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
 )
 
+// subjectsTimeout is how long a publish waits for the list of its stream's subjects.
+const subjectsTimeout = time.Second
+
 // findStream returns the stream that stores subject. If there is none, it creates one if create is
 // true, and otherwise returns a fault.
 func (s *session) findStream(ctx context.Context, subject string, create bool) (jetstream.Stream, error) {
+	name, err := s.findStreamName(ctx, subject, create)
+	if err != nil {
+		return nil, err
+	}
+	return s.stream(ctx, name)
+}
+
+func (s *session) findStreamName(ctx context.Context, subject string, create bool) (string, error) {
 	names, err := s.streamNames(ctx, subject)
 	if err == nil && len(names) == 0 && create {
 		if err = s.createStream(ctx, subject); err == nil {
@@ -25,13 +37,30 @@ func (s *session) findStream(ctx context.Context, subject string, create bool) (
 	}
 	switch {
 	case err != nil:
-		return nil, err
+		return "", err
 	case len(names) == 0:
-		return nil, noStream(subject)
+		return "", noStream(subject)
 	case len(names) > 1:
-		return nil, fault(core.FaultConflict, "subject %s spans the streams %s; subscribe to each with the stream option", subject, strings.Join(names, ", "))
+		return "", fault(core.FaultConflict, "subject %s spans the streams %s; subscribe to each with the stream option", subject, strings.Join(names, ", "))
 	}
-	return s.stream(ctx, names[0])
+	return names[0], nil
+}
+
+// storedSubjects returns the subjects of the stream that stores subject, and creates the stream if
+// there is none. If the stream does not answer soon, it returns only subject, because messages for
+// other streams may be waiting behind this lookup.
+func (s *session) storedSubjects(ctx context.Context, subject string) ([]string, error) {
+	name, err := s.findStreamName(ctx, subject, true)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, subjectsTimeout)
+	defer cancel()
+	subjects := []string{subject}
+	if stream, err := s.stream(ctx, name); err == nil {
+		subjects = stream.CachedInfo().Config.Subjects
+	}
+	return subjects, nil
 }
 
 func noStream(subject string) *core.Fault {
@@ -45,14 +74,19 @@ func (s *session) stream(ctx context.Context, name string) (jetstream.Stream, er
 
 // streamNames returns the streams whose subjects overlap with subject.
 func (s *session) streamNames(ctx context.Context, subject string) ([]string, error) {
-	names, err := call(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
+	names, err := s.listStreams(ctx, subject)
+	return names, classify("find the stream of "+subject, err)
+}
+
+// listStreams is like streamNames, but returns the client's error, or the fault of a denial.
+func (s *session) listStreams(ctx context.Context, subject string) ([]string, error) {
+	return call(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
 		list := s.js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range list.Name() {
 			names = append(names, name)
 		}
 		return names, list.Err()
 	})
-	return names, classify("find the stream of "+subject, err)
 }
 
 // createStream creates a stream for all subjects that have the same first token as subject. A

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package natsbroker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+)
+
+// StartCluster starts n servers that run until the test ends. The server at index i has the name
+// and the placement tag [ServerName](i). The cluster may not have elected a leader yet.
+func StartCluster(tb testing.TB, n int) []*daemon.Server {
+	tb.Helper()
+	var addresses, routes []string
+	for range n {
+		port, release, err := freeport.Reserve()
+		if err != nil {
+			tb.Fatal(err)
+		}
+		tb.Cleanup(func() { _ = release() })
+		addresses = append(addresses, fmt.Sprint("127.0.0.1:", port))
+		routes = append(routes, fmt.Sprintf(`"nats://127.0.0.1:%d"`, port))
+	}
+	var servers []*daemon.Server
+	for i, address := range addresses {
+		extra := fmt.Sprintf("server_name: %[1]s\nserver_tags: [%[1]s]\ncluster { name: test, listen: %q, routes: [%s] }",
+			ServerName(i), address, strings.Join(routes, ", "))
+		servers = append(servers, daemon.Start(tb, Config{Extra: extra}.Setup))
+	}
+	return servers
+}
+
+// ServerName returns the name of a cluster's server at index i.
+func ServerName(i int) string { return fmt.Sprint("server", i) }

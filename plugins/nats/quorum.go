@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// quorumInterval is the time between checks of a cluster that has a leader.
+	quorumInterval = 3 * time.Second
+	// quorumTimeout is the timeout of one check. No server answers just after the leader has died.
+	quorumTimeout = 2 * time.Second
+	// electionTime is how long a server may report that it has no leader during an ordinary election.
+	electionTime = 3 * time.Second
+)
+
+// quorum tracks whether a JetStream cluster has a leader, which needs a majority of its servers.
+// The connection stays open without one.
+type quorum struct {
+	next            time.Time // of the next check
+	leaderlessSince time.Time // zero if the last answer came from a leader
+	denied          bool      // the user may not make the request
+}
+
+// check returns a fault if the server has been reporting that there is no leader.
+func (q *quorum) check(ctx context.Context, s *session) error {
+	if q.denied || time.Now().Before(q.next) || s.conn.ConnectedClusterName() == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	// Only the leader lists streams, and publishing already needs the permission to ask.
+	_, err := s.listStreams(ctx, s.inbox.Subject)
+	f, _ := errors.AsType[*core.Fault](err)
+	_, answered := errors.AsType[*jetstream.APIError](err)
+	switch {
+	case hasCode(err, codeNoLeader):
+		q.leaderlessSince = cmp.Or(q.leaderlessSince, time.Now())
+	case err == nil, answered, f != nil:
+		*q = quorum{next: time.Now().Add(quorumInterval), denied: f != nil}
+	}
+	if q.leaderlessSince.IsZero() || time.Since(q.leaderlessSince) < electionTime {
+		return nil
+	}
+	return transient(core.FaultUnavailable, "server %s reports that JetStream has no leader; a majority of the cluster's servers may be down or cut off",
+		s.conn.ConnectedServerName())
+}
