@@ -50,6 +50,10 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 		return lockedDiagnostic(err)
 	case is[*writer.LimitError](err):
 		f.Code = core.FaultExhausted
+		if e, _ := errors.AsType[*writer.LimitError](err); !e.FitsEmptyFile() {
+			f.Code = core.FaultTooLarge
+			return core.Diagnostic{Path: "max_bytes", Fix: "raise it, or send less"}
+		}
 		return core.Diagnostic{Path: "max_bytes", Fix: "raise it, set rotate, or use another file"}
 	case errors.Is(err, writer.ErrTooManyKeys):
 		f.Code = core.FaultExhausted

@@ -22,7 +22,11 @@ func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done fu
 	}
 	defer o.unlock()
 	if err := o.open(ctx); err != nil {
-		refuseAll(len(msgs), faultOf("publish", err), done)
+		f := faultOf("publish", err)
+		if f.Code == core.FaultInvalid {
+			f.Code = core.FaultConflict // the file is at fault, not the messages
+		}
+		refuseAll(len(msgs), f, done)
 		return
 	}
 	o.entries = o.entries[:0]

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -63,6 +64,28 @@ func TestPublishRefuses(t *testing.T) {
 		if r != "k before" && r != "k behind" {
 			t.Errorf("the file holds %.100s", r)
 		}
+	}
+}
+
+func TestFullFileIsBlamedUnlessTheMessageCouldNeverFit(t *testing.T) {
+	b := open(t, settings.Settings{Path: newPath(t), MaxBytes: 2048}, writerUsage("k"))
+	half := servicetest.Message("k", strings.Repeat("x", 1024))
+	rs := b.publish(servicetest.Message("k", strings.Repeat("x", 2048)), half, half)
+	for i, want := range map[int]core.FaultCode{0: core.FaultTooLarge, 2: core.FaultExhausted} {
+		if f := rs[i].Fault; f == nil || f.Code != want {
+			t.Errorf("message %d: got %#v, want %v", i, f, want)
+		}
+	}
+}
+
+func TestFileThatIsNoStreamIsBlamed(t *testing.T) {
+	path := newPath(t)
+	b := open(t, settings.Settings{Path: path}, writerUsage())
+	if err := os.WriteFile(path, []byte(strings.Repeat("text ", 100)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if f := b.publish(servicetest.Message("k", "x"))[0].Fault; f == nil || f.Code != core.FaultConflict {
+		t.Errorf("got %#v, want a conflict", f)
 	}
 }
 

@@ -31,6 +31,9 @@ func (e *LimitError) Error() string {
 	return fmt.Sprintf("write %s: a record of %d bytes at offset %d would exceed max_bytes %d", e.Path, e.Need, e.Size, e.Limit)
 }
 
+// FitsEmptyFile reports whether a new file would have room for the record.
+func (e *LimitError) FitsEmptyFile() bool { return e.Need <= e.Limit-initialSize }
+
 // WriteError reports a failed write that left no part of the record in the file.
 type WriteError struct {
 	Path      string

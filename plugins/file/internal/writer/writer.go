@@ -170,7 +170,7 @@ func (w *Writer) makeRoom(entries []Entry, i, size int, now time.Time, done Done
 		return nil
 	}
 	err := &LimitError{Path: w.path, Size: end - need, Need: need, Limit: w.opts.MaxBytes}
-	if need <= w.opts.MaxBytes-initialSize { // a record too large for any file does not stop the writer
+	if err.FitsEmptyFile() { // a record too large for any file does not stop the writer
 		w.flush(entries, now, done)
 		if w.stopErr == nil {
 			w.stopErr = err

@@ -213,8 +213,9 @@ func (o *Outbox) mustWait(e *entry) bool {
 	return false
 }
 
+// disconnectFault blames the message, so that the host does not make its topic wait for it.
 func disconnectFault(name string, until time.Time) *core.Fault {
-	f := fault.Permanent(core.FaultUnavailable,
+	f := fault.Permanent(core.FaultInvalid,
 		"%s: the broker disconnects whenever it receives this message; identical messages are refused until %s",
 		fault.PublishTo(name), until.Format(time.TimeOnly))
 	f.Diagnostics = []core.Diagnostic{{Fix: "check the broker's log: it may forbid the topic, the size or a header"}}

@@ -55,7 +55,7 @@ func suspected(t *testing.T, qos byte) {
 		r.want(bad, 0)
 	}
 	r.down()
-	if f := r.want(bad, pluginapi.ReceiptUnknown).Fault; f.Code != core.FaultUnavailable || f.Transient || len(f.Diagnostics) != 1 ||
+	if f := r.want(bad, pluginapi.ReceiptUnknown).Fault; f.Code != core.FaultInvalid || f.Transient || len(f.Diagnostics) != 1 ||
 		!strings.Contains(f.Message, "until "+time.Now().Add(blockTime).Format(time.TimeOnly)) {
 		t.Errorf("%v", f)
 	}
