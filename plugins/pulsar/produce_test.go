@@ -25,6 +25,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
@@ -178,7 +179,7 @@ func TestBlockedTopicFailsOnlyItsOwnMessages(t *testing.T) {
 	t.Parallel()
 	for code, block := range map[core.FaultCode]func(*service){
 		core.FaultExhausted: func(s *service) { s.b.SetBacklogQuota(s.namespace(), 10, "producer_exception") },
-		core.FaultClosed:    func(s *service) { s.b.Admin(http.MethodPost, "persistent/"+s.topic("t")+"/terminate", nil, nil) },
+		core.FaultConflict:  func(s *service) { s.b.Admin(http.MethodPost, "persistent/"+s.topic("t")+"/terminate", nil, nil) },
 	} {
 		s := isolated(t, serviceOptions{host: []host.Option{host.StayUp()}})
 		s.b.CreateSubscription(s.topic("t"), sub)
@@ -198,6 +199,23 @@ func TestBlockedTopicFailsOnlyItsOwnMessages(t *testing.T) {
 		}
 		s.Stop()
 	}
+}
+
+func TestMessageThatAPolicyForbidsIsBlamedOnceItIsSentAlone(t *testing.T) {
+	t.Parallel()
+	b, name := broker.Broker(t), rand.Text()
+	b.CreateTopic(name)
+	b.Admin(http.MethodPost, "persistent/public/default/"+name+"/maxMessageSize", 1000, nil)
+	c := connection(t, b, settings.Settings{}, pluginapi.Usage{})
+	large, small := to(name, strings.Repeat("x", 2000)), to(name, "x")
+	waittest.Until(t, "the message is refused", func() bool {
+		r := publish(t, c, large)[0]
+		return r.Status == pluginapi.ReceiptRefused && r.Fault.Code == core.FaultUnsupported && !r.Fault.Transient
+	})
+	if r := publish(t, c, large, small)[1]; r.Fault != nil && !r.Fault.Transient {
+		t.Errorf("got %#v for the next message, which is not at fault", r.Fault)
+	}
+	waittest.Until(t, "the topic takes messages", func() bool { return publish(t, c, small)[0].Fault == nil })
 }
 
 func TestMoreTopicsThanProducers(t *testing.T) {

@@ -124,6 +124,10 @@ func (c *Client) ProducerRefusal(n topic.Name) *core.Fault {
 	return cmp.Or(why, c.Link.Rejection())
 }
 
+// OnForbiddenMessage sets the function that is called when a broker refuses a message because of a
+// policy of its topic. It must not block.
+func (c *Client) OnForbiddenMessage(f func(topic.Name, *core.Fault)) { c.events.onForbidden.Store(&f) }
+
 // MaxMessageSize returns the largest message size that a broker has announced.
 func (c *Client) MaxMessageSize() int { return int(c.events.maxMessageSize.Load()) }
 

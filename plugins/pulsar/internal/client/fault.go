@@ -35,7 +35,7 @@ var brokerErrors = []struct {
 	{"UnsupportedVersionError", core.FaultUnsupported, false, "upgrade the broker"},
 	{"TopicNotFound", core.FaultNotFound, false, "create the tenant, namespace and topic"},
 	{"SubscriptionNotFound", core.FaultNotFound, false, "create the subscription, or enable allowAutoSubscriptionCreation on the broker"},
-	{"TopicTerminated", core.FaultClosed, false, "use a topic that is not terminated"},
+	{"TopicTerminated", core.FaultConflict, false, "use a topic that is not terminated"},
 	{"InvalidTopicName", core.FaultInvalid, false, "correct the topic name"},
 	{"IncompatibleSchema", core.FaultUnsupported, false, "set the publish option schema to one that is compatible with the topic's"},
 	{"InvalidSchemaData", core.FaultInvalid, false, "correct the schema definition"},
@@ -91,9 +91,9 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 	return f
 }
 
-// temporary returns f as an outage. The host then waits for its end, and does not count
+// Temporary returns f as an outage. The host then waits for its end, and does not count
 // a failed publish against the message.
-func temporary(f *core.Fault) *core.Fault {
+func Temporary(f *core.Fault) *core.Fault {
 	c := *f
 	c.Code, c.Transient = core.FaultUnavailable, true
 	return &c

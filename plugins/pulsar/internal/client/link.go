@@ -74,7 +74,7 @@ func (l *Link) Fault() *core.Fault {
 	f := *l.failure
 	f.Message += fmt.Sprintf(" (tries: %d)", l.attempts)
 	if l.wasUp {
-		return temporary(&f)
+		return Temporary(&f)
 	}
 	return &f
 }
@@ -98,7 +98,7 @@ func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 			l.notify()
 		}
 	}
-	return temporary(why)
+	return Temporary(why)
 }
 
 // Accept undoes Refuse, if it was called.

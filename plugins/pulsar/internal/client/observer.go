@@ -36,6 +36,8 @@ type observer struct {
 	maxMessageSize atomic.Int32
 	listing        atomic.Pointer[listing]
 	denials        sync.Map // by topic: why a producer could not reconnect, until its backoff asks
+	producers      sync.Map // by ID: the topic of each open producer
+	onForbidden    atomic.Pointer[func(topic.Name, *core.Fault)]
 }
 
 func (o *observer) observe(text string, fields liblog.Fields) {
@@ -58,6 +60,12 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 				o.denials.Store(n.Base(), why)
 			}
 		}
+	case text == "Created producer":
+		if n, err := topic.ParseListed(fmt.Sprint(fields["topic"])); err == nil {
+			o.producers.Store(fields["producerID"], n.Base())
+		}
+	case text == "Closing producer":
+		o.producers.Delete(fields["producerID"])
 	case hasPrefix(text, "Received send error from server"):
 		o.log.Warn("Pulsar broker rejected a message", "error", oneLine(text))
 	case o.log.Enabled(context.Background(), slog.LevelDebug):
@@ -78,6 +86,28 @@ func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 		o.tokens.forget() // a token can be revoked before it expires
 	}
 	o.link.failed(f)
+}
+
+// sendError is the broker's answer to a message that it has not stored.
+type sendError interface {
+	GetProducerId() uint64
+	GetMessage() string
+}
+
+// onSendError reports a message that a topic policy forbids. The library reconnects after other errors.
+func (o *observer) onSendError(e sendError) {
+	n, known := o.producers.Load(e.GetProducerId())
+	report := o.onForbidden.Load()
+	if !known || report == nil || !strings.Contains(fmt.Sprint(e), "NotAllowedError") {
+		return
+	}
+	// Further answers to the topic's current producers must not be blamed on a later message.
+	for id, its := range o.producers.Range {
+		if its == n {
+			o.producers.Delete(id)
+		}
+	}
+	(*report)(n.(topic.Name), Explain("send", errors.New("NotAllowedError: "+e.GetMessage())))
 }
 
 func hasPrefix(s string, prefixes ...string) bool {
@@ -119,6 +149,8 @@ func (l *logger) Debugf(format string, args ...any) {
 	}
 	if entry, ok := args[1].(buffer); ok {
 		l.guard.onEntry(command, entry)
+	} else if e, ok := subcommand(command, "send_error").(sendError); ok {
+		l.onSendError(e)
 	} else if listing := l.listing.Load(); listing != nil {
 		listing.observe(command)
 	}

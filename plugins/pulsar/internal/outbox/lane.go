@@ -38,7 +38,6 @@ type lane struct {
 	wake    chan struct{}
 
 	// Owned by run.
-	opened  bool // it has had a producer
 	refused bool // it keeps the link down
 
 	// Guarded by Outbox.mu.
@@ -96,7 +95,6 @@ func (l *lane) run() {
 			continue
 		}
 		delays.Reset()
-		l.opened = true
 		l.accept()
 		l.publish(p)
 	}
@@ -108,11 +106,12 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 	case l.ctx.Err() != nil:
 	case why.Transient && rejection != nil:
 		l.refuse(rejection)
-	case why.Code == core.FaultDenied && l.opened:
-		l.refuse(why)
 	// This quota policy asks for an error. The other one asks producers to wait.
 	case !why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException"):
-		// A topic that was never allowed must not stop the others, but it may be granted later.
+		if why.Code == core.FaultUnsupported && strings.Contains(why.Message, "NotAllowedError") {
+			why.Code = core.FaultDenied // a policy forbids the producer, whatever its messages
+		}
+		// A forbidden topic must not stop the others, but it may be allowed later.
 		why.Transient = why.Transient || why.Code == core.FaultDenied
 		l.accept()
 		l.fail(why, func(*post) bool { return true })
@@ -123,7 +122,8 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 	return true
 }
 
-// refuse reports the link as down until the lane has a producer again.
+// refuse reports the link as down until the lane has a producer again, because brokers reject new
+// connections.
 func (l *lane) refuse(why *core.Fault) {
 	c := l.outbox.client
 	why = fault.Wrap(l.to.Topic.String(), why)
@@ -147,12 +147,13 @@ func (l *lane) publish(p *producer) {
 			p.send(m, func(id lib.MessageID, _ *lib.ProducerMessage, err error) { l.finish(next, p.receipt(id, err)) })
 		}
 	}
-	if why, ok := errors.AsType[*core.Fault](context.Cause(p.ctx)); ok {
-		l.refuse(why)
+	why := client.Explain("send", lib.ErrProducerClosed)
+	if refusal, ok := errors.AsType[*core.Fault](context.Cause(p.ctx)); ok {
+		why = client.Temporary(refusal)
 	}
 	l.outbox.client.Dispose(context.Background(), p)
 	// A closing producer does not call back for every message.
-	l.fail(client.Explain("send", lib.ErrProducerClosed), func(x *post) bool { return x.producer == p })
+	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 
 // await waits for an unsent message and a connection. At shutdown it flushes p.

@@ -41,7 +41,9 @@ type Outbox struct {
 
 // New returns an empty outbox.
 func New(c *client.Client) *Outbox {
-	return &Outbox{client: c, slots: make(chan struct{}, c.Settings.MaxProducers), lanes: map[Destination]*lane{}}
+	o := &Outbox{client: c, slots: make(chan struct{}, c.Settings.MaxProducers), lanes: map[Destination]*lane{}}
+	c.OnForbiddenMessage(o.onForbidden)
+	return o
 }
 
 // Add queues a message. Unless it returns an error, it calls done once.
@@ -77,6 +79,38 @@ func (o *Outbox) evict() {
 		}
 		oldest.cancel()
 		delete(o.lanes, oldest.to)
+	}
+}
+
+// onForbidden handles a message that a policy of topic n forbids. The library ignores the broker's
+// answer and all later ones, so the topic's producers are replaced.
+//
+// The answer cannot be traced to a message. It is blamed on one only if no other was in flight,
+// which happens when the host probes the topic.
+func (o *Outbox) onForbidden(n topic.Name, why *core.Fault) {
+	var inFlight int
+	var suspect *post
+	var suspectLane *lane
+	producers := map[*producer]bool{}
+	o.mu.Lock()
+	for to, l := range o.lanes {
+		if to.Topic.Base() != n {
+			continue
+		}
+		for _, p := range l.posts[:l.sent] {
+			if p.done != nil {
+				inFlight++
+				suspect, suspectLane = p, l
+				producers[p.producer] = true
+			}
+		}
+	}
+	o.mu.Unlock()
+	if inFlight == 1 {
+		suspectLane.finish(suspect, pluginapi.Refused(why))
+	}
+	for p := range producers {
+		p.cancel(why)
 	}
 }
 
