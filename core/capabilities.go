@@ -153,4 +153,7 @@ type Publishing struct {
 	// as when a broker's queue overflows. If a transport's description sets it, it applies
 	// to every destination.
 	Drops bool
+	// Compresses means that the broker limits a message's size after compression. A message
+	// above MaxBytes is then passed to the transport, which may still refuse it.
+	Compresses bool
 }

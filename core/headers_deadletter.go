@@ -98,7 +98,8 @@ func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, p
 	}
 	out := list.adaptTo(to)
 	limit := int64(maxMessageBytes)
-	if to.MaxBytes > 0 {
+	// If the payload alone exceeds MaxBytes, only compression can make the message fit.
+	if to.MaxBytes > 0 && (!to.Compresses || int64(payload) <= to.MaxBytes) {
 		limit = min(limit, to.MaxBytes)
 	}
 	for _, names := range [...][]string{{StackHeader}, {ReasonHeader}, causeHeaders[:]} {

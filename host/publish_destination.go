@@ -105,7 +105,7 @@ func (dest *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 	switch size := int64(frame.Weight(&out.Message)); {
 	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= dest.caps.MaxDelay && !dest.canDelayInJournal():
 		return dest.delayFault(out)
-	case dest.caps.MaxBytes > 0 && size > dest.caps.MaxBytes:
+	case dest.caps.MaxBytes > 0 && !dest.caps.Compresses && size > dest.caps.MaxBytes:
 		return newFault(core.FaultTooLarge, "%d bytes of payload and headers exceed the destination's limit of %d; send less, or a reference to the data", size, dest.caps.MaxBytes)
 	case len(headers) == 0:
 	case dest.caps.Headers == core.HeadersNone:

@@ -94,6 +94,8 @@ func widerPublishingField(p, bound core.Publishing) string {
 		return "repeats"
 	case p.HeaderOrder && !bound.HeaderOrder:
 		return "header_order"
+	case p.Compresses && !bound.Compresses:
+		return "compresses"
 	case !includesHeaderMode(bound.Headers, p.Headers):
 		return "headers"
 	case bound.MaxBytes != 0 && (p.MaxBytes == 0 || p.MaxBytes > bound.MaxBytes):

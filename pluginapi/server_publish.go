@@ -222,7 +222,7 @@ func (v *publishValidator) validate(m *frame.Outgoing, size int64) *core.Fault {
 		publishing = v.spec.Publishing
 	}
 	limit := int64(frame.MaxPayload)
-	if publishing.MaxBytes > 0 {
+	if publishing.MaxBytes > 0 && !publishing.Compresses {
 		limit = min(limit, publishing.MaxBytes)
 	}
 	switch {

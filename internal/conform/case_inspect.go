@@ -216,6 +216,8 @@ func widerPublishingField(p, ceiling core.Publishing) string {
 		return "repeats"
 	case p.HeaderOrder && !ceiling.HeaderOrder:
 		return "header_order"
+	case p.Compresses && !ceiling.Compresses:
+		return "compresses"
 	case exceeds(p.MaxBytes, ceiling.MaxBytes):
 		return "max_bytes"
 	case exceeds(int64(p.MaxHeaders), int64(ceiling.MaxHeaders)):

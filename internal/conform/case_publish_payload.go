@@ -88,6 +88,8 @@ func (t *Trial) checkPayloadSize(n int) {
 	tooLarge := int64(n) > maxPayload(t.Info)
 	fault := sent.Receipt.Fault
 	switch status := sent.Receipt.Status; {
+	case status == frame.ReceiptConfirmed && tooLarge && t.Info.Publishing.Compresses:
+		t.Notef("a payload of %d bytes exceeds max_bytes, and fits once it is compressed", n)
 	case status == frame.ReceiptConfirmed && tooLarge:
 		t.Errorf("a payload of %d bytes was CONFIRMED, want REFUSED because max_bytes is %d", n, t.Info.Publishing.MaxBytes)
 	case status == frame.ReceiptRefused && tooLarge:

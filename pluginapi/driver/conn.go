@@ -188,7 +188,7 @@ func checkMessage(m *core.Message, caps *core.Publishing) error {
 		return &core.Fault{Code: code, Message: fmt.Sprintf("publish to %.80q: ", m.Name) + fmt.Sprintf(format, args...)}
 	}
 	switch {
-	case caps.MaxBytes > 0 && int64(m.Size()) > caps.MaxBytes:
+	case caps.MaxBytes > 0 && !caps.Compresses && int64(m.Size()) > caps.MaxBytes:
 		return refuse(core.FaultTooLarge, "%d bytes of payload and headers, the limit is %d", m.Size(), caps.MaxBytes)
 	case caps.MaxHeaders > 0 && len(m.Headers) > caps.MaxHeaders:
 		return refuse(core.FaultTooLarge, "%d headers, the limit is %d", len(m.Headers), caps.MaxHeaders)

@@ -89,7 +89,8 @@ type Publishing struct {
 	HeaderOrder bool            `json:"header_order,omitempty"`
 	MaxBytes    int64           `json:"max_bytes,omitempty"`
 	MaxHeaders  int             `json:"max_headers,omitempty"`
-	Drops       bool            `json:"drops,omitempty"` // a confirmed message can be discarded when a consumer falls behind
+	Drops       bool            `json:"drops,omitempty"`      // a confirmed message can be discarded when a consumer falls behind
+	Compresses  bool            `json:"compresses,omitempty"` // a message above MaxBytes may fit once it is compressed
 }
 
 // Run holds the timing and totals of a run.
@@ -158,6 +159,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 	return &Publishing{
 		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
 		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders, Drops: p.Drops,
+		Compresses: p.Compresses,
 	}
 }
 

@@ -134,6 +134,7 @@ func FromPublishing(p core.Publishing) *transportpb.Publishing {
 		Repeats:     p.Repeats,
 		HeaderOrder: p.HeaderOrder,
 		Drops:       p.Drops,
+		Compresses:  p.Compresses,
 	}
 }
 
@@ -150,6 +151,7 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 		Repeats:     p.GetRepeats(),
 		HeaderOrder: p.GetHeaderOrder(),
 		Drops:       p.GetDrops(),
+		Compresses:  p.GetCompresses(),
 	}
 }
 

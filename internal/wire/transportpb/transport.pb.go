@@ -1308,7 +1308,10 @@ type Publishing struct {
 	HeaderOrder bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
 	// A confirmed message can be discarded when a consumer falls behind. In
 	// DescribeResponse, it applies to every destination.
-	Drops         bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
+	Drops bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
+	// The broker limits a message's size after compression. The host then also
+	// sends messages above max_bytes, which the plugin confirms or refuses.
+	Compresses    bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1409,6 +1412,13 @@ func (x *Publishing) GetHeaderOrder() bool {
 func (x *Publishing) GetDrops() bool {
 	if x != nil {
 		return x.Drops
+	}
+	return false
+}
+
+func (x *Publishing) GetCompresses() bool {
+	if x != nil {
+		return x.Compresses
 	}
 	return false
 }
@@ -5076,7 +5086,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
 	"\bfans_out\x18\x10 \x01(\bR\afansOut\x12\x1c\n" +
 	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
-	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\x8a\x03\n" +
+	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xaa\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -5090,7 +5100,10 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\arepeats\x18\b \x01(\bR\arepeats\x12!\n" +
 	"\fheader_order\x18\t \x01(\bR\vheaderOrder\x12\x14\n" +
 	"\x05drops\x18\n" +
-	" \x01(\bR\x05drops\"L\n" +
+	" \x01(\bR\x05drops\x12\x1e\n" +
+	"\n" +
+	"compresses\x18\v \x01(\bR\n" +
+	"compresses\"L\n" +
 	"\n" +
 	"Diagnostic\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
