@@ -19,7 +19,7 @@ const (
 	// commitInterval is the minimum time between commits. A longer interval would put less load on
 	// the group coordinator, but a crash would redeliver more acked records.
 	commitInterval = 100 * time.Millisecond
-	// commitGrace is how long commits may keep failing before the endpoint is reported as
+	// commitGrace is how long commits may keep failing before the subscription is reported as
 	// unhealthy. A few failures are normal during a rebalance.
 	commitGrace = 5 * time.Second
 )

@@ -28,13 +28,13 @@ var remedies = []struct {
 	{kerr.ClusterAuthorizationFailed, core.FaultDenied, "grant this user Write on the topic, and IdempotentWrite on a cluster before Kafka 2.8"},
 	{kerr.UnknownTopicOrPartition, core.FaultNotFound, "create the topic, or set auto_create: true"},
 	{kerr.InvalidTopicException, core.FaultInvalid, "use another topic name"},
-	{kerr.PolicyViolation, core.FaultInvalid, "create the topic yourself"},
+	{kerr.PolicyViolation, core.FaultDenied, "create the topic yourself"},
 	{kerr.InvalidSessionTimeout, core.FaultInvalid, "set session_timeout between the broker's group.min.session.timeout.ms and group.max.session.timeout.ms"},
 	{kerr.InconsistentGroupProtocol, core.FaultConflict, "use another group, or give its other members the cooperative-sticky assignor"},
-	{kerr.MessageTooLarge, core.FaultTooLarge, "raise the topic's max.message.bytes and the setting max_message_size"},
+	{kerr.MessageTooLarge, core.FaultTooLarge, "raise the topic's max.message.bytes, and max_message_size with it"},
 	{kerr.RecordListTooLarge, core.FaultTooLarge, "raise the topic's segment.bytes"},
 	{kerr.InvalidRecord, core.FaultInvalid, "set the header partition-key if the topic is compacted"},
-	{kerr.InvalidTimestamp, core.FaultInvalid, "check this machine's clock"},
+	{kerr.InvalidTimestamp, core.FaultConflict, "compare this machine's clock with the broker's"},
 }
 
 // fault converts a client error to a fault. The fault is transient unless the error is listed in

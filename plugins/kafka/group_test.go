@@ -107,14 +107,15 @@ func TestADeadMemberShowsInHealthButDoesNotFailStartup(t *testing.T) {
 	f := setup(t, 1)
 	f.killMember("dead")
 	f.produce(0, "a")
-	e := f.connect()
-	r, err := e.trySubscribe(f.name, settings.SubscribeOptions{})
+	s, e := f.service()
+	s.Handle(inGroup(e, f.name), servicetest.Always(nil))
+	s.Launch()
+	s.AwaitDown(f.name, "waiting to join group")
+	_, err := f.admin.LeaveGroup(f.ctx, kadm.LeaveGroup(f.name).InstanceIDs("dead"))
 	f.must(err)
-	e.awaitDown("waiting to join group")
-	_, err = f.admin.LeaveGroup(f.ctx, kadm.LeaveGroup(f.name).InstanceIDs("dead"))
-	f.must(err)
-	r.expect("a")
-	e.awaitUp()
+	s.AwaitRuns(1)
+	s.Eventually("the service is ready", s.Ready)
+	s.Stop()
 }
 
 func TestAcksAreCommittedWhileADeadMemberHoldsUpARebalance(t *testing.T) {

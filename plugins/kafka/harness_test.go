@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -160,6 +161,17 @@ func (f *fixture) expectFault(err error, code core.FaultCode, fix string) {
 	}
 }
 
+// service returns a host with an endpoint that has the fixture's settings.
+func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
+	s := servicetest.New(f.T)
+	return s, s.Endpoint("in", host.Plugin{InProcess: kafka.New()}, f.settings)
+}
+
+// inGroup returns a host's subscription to topic, in a group of the same name.
+func inGroup(e *host.Endpoint, topic string) *host.Subscription {
+	return e.Subscription(topic, host.Options(settings.SubscribeOptions{Group: topic}))
+}
+
 // endpoint is an open connection of the transport under test.
 type endpoint struct {
 	*fixture
@@ -245,9 +257,10 @@ func (e *endpoint) trySubscribe(topic string, o settings.SubscribeOptions) (*rea
 
 func (e *endpoint) subscribeWith(o settings.SubscribeOptions) *reader {
 	e.Helper()
+	joins := len(e.log.Lines("joined the group"))
 	r, err := e.trySubscribe(e.name, o)
 	e.must(err)
-	e.awaitUp()
+	waittest.Until(e, "the member has joined", func() bool { return o.Temporary || len(e.log.Lines("joined the group")) > joins })
 	return r
 }
 

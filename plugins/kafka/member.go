@@ -18,13 +18,15 @@ import (
 )
 
 const (
-	// joinGrace is how long a join may take before the endpoint is reported as unhealthy. By
+	// joinGrace is how long a join may take before the subscription is reported as unhealthy. By
 	// default, brokers delay the first rebalance of a new group by three seconds.
 	joinGrace = 4 * time.Second
-	// joinWait is how long startup waits for the join. It exceeds joinGrace by more than the ping
-	// interval, so Ping has reported a slow join by the time startup continues. The service is
-	// therefore never ready before it has joined the group.
+	// joinWait is how long startup waits for the join. It exceeds joinGrace by more than
+	// problemInterval, so a slow join has been reported by the time startup continues. The service
+	// is therefore never ready before it has joined the group.
 	joinWait = joinGrace + 1500*time.Millisecond
+	// problemInterval is the time between reports of a member's health.
+	problemInterval = 250 * time.Millisecond
 	// rebalanceTimeout is how long the group waits for a member to join again.
 	rebalanceTimeout = time.Minute
 	// closeTimeout is the timeout for the final commit, and also for the request to leave the
@@ -70,16 +72,14 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 		return err
 	}
 	c.client = client
-	s.mu.Lock()
-	s.members[c.sub.ID] = m
-	s.mu.Unlock()
 	stop := make(chan struct{})
-	var committer sync.WaitGroup
-	committer.Go(func() { m.commitUntil(clientCtx, stop) })
+	var running sync.WaitGroup
+	running.Go(func() { m.commitUntil(clientCtx, stop) })
+	running.Go(func() { m.reportProblemsUntil(stop) })
 	defer func() {
 		defer time.AfterFunc(closeTimeout, abort).Stop()
 		close(stop)
-		committer.Wait()
+		running.Wait()
 		m.leave()
 	}()
 
@@ -105,9 +105,6 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 // does not send one for a static member.
 func (m *member) leave() {
 	s := m.session
-	s.mu.Lock()
-	delete(s.members, m.sub.ID)
-	s.mu.Unlock()
 	m.client.Close()
 	// Name the member ID, so that the request cannot remove a newer member that has the same
 	// instance ID.
@@ -121,6 +118,20 @@ func (m *member) leave() {
 	}
 }
 
+// reportProblemsUntil tells the host whether the subscription is healthy, until stop is closed.
+func (m *member) reportProblemsUntil(stop <-chan struct{}) {
+	tick := time.NewTicker(problemInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			m.sub.SetProblem(m.problem())
+		case <-stop:
+			return
+		}
+	}
+}
+
 // problem returns why the subscription is unhealthy, or nil.
 func (m *member) problem() error {
 	m.mu.Lock()
@@ -129,7 +140,8 @@ func (m *member) problem() error {
 	case m.joinErr != nil:
 		return m.joinErr
 	case !m.outSince.IsZero() && time.Since(m.outSince) > joinGrace:
-		return &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "waiting to join group " + m.options.Group + "; a member that died holds it up until its session timeout"}
+		return &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "waiting to join group " + m.options.Group +
+			"; its coordinator may not be answering, or may be waiting for a slow or dead member"}
 	}
 	return m.commitErr
 }
@@ -190,6 +202,7 @@ func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[st
 		m.own(id)
 	}
 	m.outSince, m.joinErr = time.Time{}, nil
+	m.session.log.Debug("joined the group", "group", m.options.Group, "topic", m.sub.Name)
 	m.reportJoin(nil)
 }
 

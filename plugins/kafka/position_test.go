@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -137,14 +138,13 @@ func TestACommitBeyondTheEndRereadsThePartition(t *testing.T) {
 	f.awaitCommit(0, 1)
 }
 
-func TestADeletedTopicShowsInHealthUntilItIsCreatedAgain(t *testing.T) {
+func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 	f := setup(t, 1)
 	r := f.connect().subscribeWith(settings.SubscribeOptions{Start: "end"})
 	r.publish(servicetest.Message(f.name, "old"))
 	r.expect("old")
 	_, err := f.admin.DeleteTopic(f.ctx, f.name)
 	f.must(err)
-	r.awaitDown("create")
 	r.awaitLog("the topic was deleted")
 
 	f.create(f.name, 1, nil)
@@ -153,5 +153,25 @@ func TestADeletedTopicShowsInHealthUntilItIsCreatedAgain(t *testing.T) {
 	})
 	r.ack(r.expect("new")...)
 	f.awaitCommit(0, 1)
-	r.awaitUp()
+}
+
+func TestADeletedTopicAffectsOnlyItsSubscription(t *testing.T) {
+	f := setup(t, 1)
+	doomed, out := f.name+"-doomed", f.name+"-out"
+	f.create(doomed, 1, nil)
+	f.create(out, 1, nil)
+	s, e := f.service()
+	s.Handle(inGroup(e, doomed), servicetest.Always(nil))
+	s.Handle(inGroup(e, f.name), servicetest.Always(nil), host.Forward(e.To(out)))
+	s.Start()
+	_, err := f.admin.DeleteTopic(f.ctx, doomed)
+	f.must(err)
+	s.AwaitDown(doomed, "create")
+	f.produce(0, "a", "b", "c")
+	s.AwaitRuns(3)
+	f.awaitCommit(0, 3)
+	s.AwaitDown(doomed, "create")
+	f.create(doomed, 1, nil)
+	s.Eventually("the service is ready", s.Ready)
+	s.Stop()
 }

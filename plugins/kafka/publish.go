@@ -39,6 +39,7 @@ type outbox struct {
 // publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
+	large  bool // above max_message_size
 	index  int
 	done   func(int, pluginapi.Receipt)
 }
@@ -61,11 +62,26 @@ func (s *session) producerOptions() []kgo.Opt {
 	}
 }
 
+// largeOptions returns the options of the client that publishes records above max_message_size.
+// Kafka limits a batch's size after compression, but the client limits it before. This client gets
+// one record at a time, and leaves the limit to the broker.
+//
+// Such a record may have fit its source topic only because of zstd. Gzip comes close to that, and
+// every consumer can read it.
+func (s *session) largeOptions() []kgo.Opt {
+	codec := kgo.GzipCompression()
+	if s.settings.Compression == "zstd" {
+		codec = kgo.ZstdCompression()
+	}
+	return append(s.producerOptions(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(maxMessageSize+batchOverhead))
+}
+
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	records := make([]kgo.Record, len(msgs))
 	for i := range msgs {
 		records[i] = toRecord(&msgs[i].Message)
 	}
+	limit := int(s.settings.MaxMessageSize) - batchOverhead
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -77,7 +93,7 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 			o = &outbox{name: records[i].Topic}
 			s.outboxes[o.name] = o
 		}
-		o.queue = append(o.queue, publish{&records[i], i, done})
+		o.queue = append(o.queue, publish{record: &records[i], large: msgs[i].Message.Size() > limit, index: i, done: done})
 		if !o.sending {
 			o.sending = true
 			s.senders.Go(func() { s.drain(o) })
@@ -107,9 +123,21 @@ func (s *session) drain(o *outbox) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
-		s.produce(ctx, o, round)
+		for len(round) > 0 {
+			n := nextRun(round)
+			s.produce(ctx, o, round[:n])
+			round = round[n:]
+		}
 		cancel()
 	}
+}
+
+// nextRun returns how many of the first records are sent together. A large record is sent alone.
+func nextRun(round []publish) int {
+	if i := slices.IndexFunc(round, func(p publish) bool { return p.large }); i >= 0 {
+		return max(i, 1)
+	}
+	return len(round)
 }
 
 // check returns a fault if the topic is missing or the user may not write to it. It runs before
@@ -131,6 +159,7 @@ func (s *session) check(o *outbox) *core.Fault {
 	if o.topic.partitions > 0 && t.id != o.topic.id {
 		// The topic was recreated. The client cannot publish to it until it forgets the old one.
 		s.client.PurgeTopicsFromProducing(o.name)
+		s.large.PurgeTopicsFromProducing(o.name)
 	}
 	o.topic, o.checked = t, true
 	return nil
@@ -146,8 +175,12 @@ func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 	for i, p := range round {
 		records[i] = p.record
 	}
+	client := s.client
+	if round[0].large {
+		client = s.large
+	}
 	failed := make(map[*kgo.Record]error)
-	for _, result := range s.client.ProduceSync(ctx, records...) {
+	for _, result := range client.ProduceSync(ctx, records...) {
 		if result.Err != nil {
 			failed[result.Record] = result.Err
 		}
@@ -165,7 +198,7 @@ func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 			// broker may have stored an earlier attempt.
 			o.checked, f.Code, f.Transient = false, core.FaultTimeout, true
 			if errors.Is(err, context.DeadlineExceeded) {
-				f.Message += "; check that the partition has a leader and enough in-sync replicas"
+				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas"
 			}
 			p.done(p.index, pluginapi.Unknown(f))
 		case len(round) == 1:

@@ -5,9 +5,13 @@
 package kafka_test
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
@@ -122,6 +127,44 @@ func TestABadRecordIsRefusedAloneAndOthersKeepTheirOrder(t *testing.T) {
 		got = append(got, string(r.Key))
 	}
 	servicetest.Expect(t, "keys", got, want...)
+}
+
+// The payload is twice the default limit of both the transport and the topic.
+func TestARecordThatFitsOnlyCompressedIsForwardedAndDeadLettered(t *testing.T) {
+	f := setup(t, 1)
+	payload := strings.Repeat(`{"sku":"A-17","count":3},`, 2<<20/25)
+	f.produceWith(f.newClient(kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(4<<20)), 0, "forward"+payload, "fail"+payload)
+	f.create(f.name+"-out", 1, nil)
+	s, e := f.service()
+	host.Handle(inGroup(e, f.name), func(_ context.Context, m *host.Message[[]byte]) error {
+		if bytes.HasPrefix(m.Value, []byte("fail")) {
+			return errors.New("no such article")
+		}
+		return nil
+	}, host.Forward(e.To(f.name+"-out")), host.MaxAttempts(1), host.DeadLetterTo(e.To(f.name+"-out")))
+	s.Start()
+	f.awaitCommit(0, 2)
+	s.Stop()
+	f.name += "-out"
+	var got []string
+	for _, r := range f.records(2) {
+		i := slices.IndexFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == core.ReasonHeader })
+		got = append(got, fmt.Sprintf("%.20s, with a reason: %t", strings.TrimSuffix(string(r.Value), payload), i >= 0))
+	}
+	slices.Sort(got)
+	servicetest.Expect(t, "records", got, "fail, with a reason: true", "forward, with a reason: false")
+}
+
+func TestARecordThatIsTooLargeEvenCompressedIsRefusedAlone(t *testing.T) {
+	f := setup(t, 1)
+	receipts := f.connect().send(servicetest.Message(f.name, "a"), servicetest.Message(f.name, incompressible(2<<20)),
+		servicetest.Message(f.name, strings.Repeat("b", 2<<20)), servicetest.Message(f.name, "c"))
+	f.expectFault(receipts[1].Fault, core.FaultTooLarge, "max.message.bytes")
+	var got []string
+	for _, r := range f.records(3) {
+		got = append(got, string(r.Value[:1]))
+	}
+	servicetest.Expect(t, "records", got, "a", "b", "c")
 }
 
 func TestMissingTopicsAreCreatedOnlyWithAutoCreate(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -26,8 +25,8 @@ import (
 )
 
 const (
-	// dialTimeout is the timeout for connecting to one broker. It is short enough that Ping can try
-	// a second broker within its ten-second timeout.
+	// dialTimeout is the timeout for connecting to one broker. It is short enough that Ping can
+	// also try the bootstrap servers within its ten-second timeout.
 	dialTimeout = 5 * time.Second
 	// retryStep is the delay before the first retry of a request. The delay grows by retryStep with
 	// each failure, up to ten times retryStep.
@@ -36,8 +35,9 @@ const (
 	metadataAge = 10 * time.Second
 )
 
-// session is a connection to a Kafka cluster. It has one client for publishing and admin requests.
-// Each subscription creates another client, because a client can act as only one group member.
+// session is a connection to a Kafka cluster. It has one client for publishing and admin requests,
+// and one for large records. Each subscription creates another client, because a client can act as
+// only one group member.
 //
 // The clients reconnect by themselves. A session therefore returns only faults, never plain errors,
 // which would make the driver package replace it.
@@ -47,6 +47,8 @@ type session struct {
 	instanceID string
 	client     *kgo.Client
 	admin      *kadm.Client
+	large      *kgo.Client // publishes the records above max_message_size; see largeOptions
+	pinger     pinger      // used only by Ping
 
 	ctx     context.Context //nolint:containedctx // canceled by Close
 	cancel  context.CancelFunc
@@ -54,14 +56,13 @@ type session struct {
 
 	mu       sync.Mutex
 	outboxes map[string]*outbox  // by topic
-	members  map[uint32]*member  // by registration
 	firstIDs map[uint32][16]byte // by registration; the topic ID that its first Read saw
 }
 
 func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
 	s := &session{
 		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID,
-		outboxes: make(map[string]*outbox), members: make(map[uint32]*member), firstIDs: make(map[uint32][16]byte),
+		outboxes: make(map[string]*outbox), firstIDs: make(map[uint32][16]byte),
 	}
 	_, tlsErr := s.settings.Load()
 	_, err := s.password()
@@ -74,13 +75,18 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		s.cancel()
 		return nil, err
 	}
+	if s.large, err = s.newClient(s.ctx, s.largeOptions()...); err != nil {
+		s.cancel()
+		s.client.Close()
+		return nil, err
+	}
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
 		_ = s.Close(ctx) // never fails
 		// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy
 		// with no broker behind it disconnects without answering anything.
 		if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && hook.answered.Load() && s.settings.SASL == "" {
-			return nil, &core.Fault{Code: core.FaultDenied, Message: "the broker requires a login; set sasl, username and password"}
+			return nil, &core.Fault{Code: core.FaultDenied, Message: "the broker closed the connection after its first answer, as it does if it requires a login; set sasl, username and password"}
 		}
 		return nil, fault("reach "+s.settings.Brokers, err)
 	}
@@ -157,29 +163,12 @@ func (s *session) mechanism() sasl.Mechanism {
 	})
 }
 
-// Ping returns a fault if no broker answers, or if a subscription cannot join its group or commit
-// its offsets.
-func (s *session) Ping(ctx context.Context) error {
-	if err := s.client.Ping(ctx); err != nil {
-		return fault("reach "+s.settings.Brokers, err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var problem error
-	var lowest uint32 // report the lowest ID, so that the error is the same for each ping
-	for id, m := range s.members {
-		if err := m.problem(); err != nil && (problem == nil || id < lowest) {
-			problem, lowest = fmt.Errorf("read %s: %w", m.sub.Name, err), id
-		}
-	}
-	return problem
-}
-
 func (s *session) Close(context.Context) error {
 	s.mu.Lock()
 	s.cancel() // under the lock, so that Send cannot start another sender
 	s.mu.Unlock()
 	s.client.Close()
+	s.large.Close()
 	s.senders.Wait()
 	return nil
 }

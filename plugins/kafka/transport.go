@@ -31,6 +31,8 @@ const Name = "kafka"
 const (
 	// batchOverhead is the part of max_message_size that is reserved for Kafka's framing.
 	batchOverhead = 512
+	// maxMessageSize is the highest value of max_message_size.
+	maxMessageSize = 64 << 20
 	// maxTopicLength is Kafka's limit on a topic name.
 	maxTopicLength = 249
 )
@@ -43,7 +45,7 @@ func New() pluginapi.Transport {
 			Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
 		},
 		Publishing: core.Publishing{
-			Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 64<<20 - batchOverhead,
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: maxMessageSize - batchOverhead, Compresses: true,
 			Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true,
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
@@ -53,6 +55,7 @@ func New() pluginapi.Transport {
 		CheckSource:         checkSource,
 		CheckDestination: func(s *settings.Settings, name string, p *core.Publishing) error {
 			p.MaxBytes = int64(s.MaxMessageSize) - batchOverhead
+			p.Compresses = s.Compression != "none"
 			return checkTopicName(name)
 		},
 	}.Transport()

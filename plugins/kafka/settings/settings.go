@@ -37,7 +37,8 @@ type Settings struct {
 	// Compression is the codec for published batches: none, gzip, snappy, lz4 or zstd.
 	Compression string `json:"compression,omitempty" default:"snappy" enum:"none,gzip,snappy,lz4,zstd" doc:"The codec for published batches."`
 	// MaxMessageSize is the largest published batch in bytes, before compression. It should
-	// match the topics' max.message.bytes.
+	// match the topics' max.message.bytes. Unless Compression is none, a larger message is
+	// compressed and sent alone, and the broker decides whether it fits.
 	MaxMessageSize int32 `json:"max_message_size,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published batch in bytes, before compression. It should match the topics' max.message.bytes."`
 }
 
