@@ -16,10 +16,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
 // createInCluster creates a stream whose subject is its name, and stores the message "0" in it.
@@ -67,6 +69,60 @@ func TestStreamOnAStoppedServerFailsAsTransient(t *testing.T) {
 	if got := wantTransient(t, f.publish(conn, servicetest.Message(f.name, "1"))[0]); !strings.Contains(got, "did not answer") {
 		t.Errorf("got %q, want what was observed", got)
 	}
+}
+
+func TestServiceStartsJustAfterTheLeaderOfItsStreamIsKilled(t *testing.T) {
+	t.Parallel()
+	servers := natsbroker.StartCluster(t, 3)
+	f := fixtureAt(t, servers[0].URL)
+	f.createInCluster(jetstream.StreamConfig{Name: f.name, Replicas: 3})
+	leader := f.stream().CachedInfo().Cluster.Leader
+	var urls []string
+	for i, server := range servers {
+		urls = append(urls, server.URL)
+		if natsbroker.ServerName(i) == leader {
+			server.Process.Kill()
+		}
+	}
+	f.settings.URL = settings.URL(strings.Join(urls, ","))
+	s, e := f.service()
+	s.Handle(e.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil))
+	s.Start()
+	s.AwaitRuns(1)
+	s.Stop()
+}
+
+func TestForwardsWaitForAStreamWhoseOnlyServerIsDown(t *testing.T) {
+	t.Parallel()
+	servers := natsbroker.StartCluster(t, 3)
+	f := fixtureAt(t, servers[0].URL)
+	out, other := f.name+"-out", f.name+"-other"
+	f.createInCluster(onServer(f.name, 0))
+	f.createInCluster(onServer(other, 0))
+	f.createInCluster(onServer(out, 2))
+	s, e := f.service()
+	s.Handle(e.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil), host.Forward(e.To(out)), host.MaxAttempts(1))
+	healthy := host.To[[]byte](s.Host, e.To(other))
+	s.Start()
+	s.AwaitRuns(1)
+	check(t, servers[2].Process.Stop())
+	want := []string{"0", "0"} // the stream's own first message, and the forwarded one
+	for i := range 20 {
+		want = append(want, strconv.Itoa(i+1))
+	}
+	f.produce(want[2:]...)
+	s.AwaitFailing(out, "")
+	_, err := healthy.Publish(t.Context(), []byte("1"))
+	check(t, err)
+	if !s.Ready() {
+		t.Error("one destination made the service unready")
+	}
+
+	check(t, servers[2].Start())
+	s.AwaitRuns(20)
+	s.Eventually("all messages are acked", func() bool { return f.consumerInfo().NumAckPending == 0 })
+	s.Stop() // fails if a handler ran twice
+	f.subscribe(out, options{Group: "g"}).expect(want...)
 }
 
 func TestLinkIsDownWhileTheClusterHasNoMajority(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -131,6 +132,12 @@ func (f *fixture) produce(payloads ...string) {
 func (f *fixture) awaitLog(words ...string) {
 	f.Helper()
 	waittest.Until(f, "a log line with "+strings.Join(words, ", "), func() bool { return len(f.log.Lines(words...)) > 0 })
+}
+
+// service returns a host with an endpoint that has the fixture's settings.
+func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
+	s := servicetest.New(f.T)
+	return s, s.Endpoint("in", host.Plugin{InProcess: nats.New()}, f.settings)
 }
 
 func (f *fixture) dial(set settings.Settings) (pluginapi.Conn, error) {

@@ -83,13 +83,11 @@ func TestTLSLoginsAndPermissions(t *testing.T) {
 		check(t, errs[1])
 		wantFault(t, errs[2], core.FaultDenied, "open.denied")
 	})
-	t.Run("a denied ack makes the endpoint unready", func(t *testing.T) {
+	t.Run("a denied ack marks the subscription as down", func(t *testing.T) {
 		f := as(t, "limited")
 		f.produce("1")
-		conn, reasons := f.connect(), new(servicetest.Log)
-		conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { _, _ = fmt.Fprintln(reasons, s.Reason) })
-		sub, err := f.openOn(conn, f.name, options{Group: "noack"})
-		check(t, err)
+		sub, reasons := f.subscribe(f.name, options{Group: "noack"}), new(servicetest.Log)
+		sub.Subscription.(pluginapi.ProblemReporter).ReportProblem(func(err error) { _, _ = fmt.Fprintln(reasons, err) })
 		sub.settle(ack, sub.expect("1")...)
 		waittest.Until(t, "the reason", func() bool { return len(reasons.Lines("may not publish to $JS.ACK.")) > 0 })
 		f.awaitLog("WARN", "will not be logged")

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -69,6 +70,28 @@ func TestAutoCreateLeavesAnExistingStreamAlone(t *testing.T) {
 	_, err := f.open(f.name+".*", options{Group: "g"})
 	wantFault(t, err, core.FaultConflict, "spans the streams")
 	f.subscribe(f.name+".*", options{Group: "g", Stream: f.name})
+}
+
+func TestDeletedStreamAffectsOnlyItsSubscription(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	doomed := jetstream.StreamConfig{Name: f.name + "-doomed"}
+	_, err := f.js.CreateStream(t.Context(), doomed)
+	check(t, err)
+	s, e := f.service()
+	s.Handle(e.Subscription(doomed.Name, host.Options(options{Group: "g"})), servicetest.Always(nil))
+	s.Handle(e.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil), host.Forward(e.To(f.name+".out")))
+	s.Start()
+	check(t, f.js.DeleteStream(t.Context(), doomed.Name))
+	s.AwaitDown(doomed.Name, "no stream stores")
+	f.produce("1", "2", "3")
+	s.AwaitRuns(3)
+	f.subscribe(f.name+".out", options{Group: "out"}).expect("1", "2", "3")
+	s.AwaitDown(doomed.Name, "no stream stores")
+	_, err = f.js.CreateStream(t.Context(), doomed)
+	check(t, err)
+	s.Eventually("the service is ready", s.Ready)
+	s.Stop()
 }
 
 func TestStreamOptionReadsAMirror(t *testing.T) {
