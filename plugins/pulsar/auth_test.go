@@ -126,20 +126,12 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	s.put("t", texts("x")...)
 	s.handled(1, "x")
 	b.Revoke(s.namespace(), "shop")
-	s.unready("AuthorizationError")
+	s.AwaitDown(s.topic("t"), "AuthorizationError")
 	s.put("t", texts("y")...)
 	b.Grant(s.namespace(), "shop", "consume")
 	s.Eventually("the service is ready", s.Ready)
 	s.handled(1, "y")
 	s.stop(0)
-}
-
-// unready waits until the service is unready for a reason.
-func (s *service) unready(reason string) {
-	s.t.Helper()
-	s.Eventually("the service is unready with "+reason, func() bool {
-		return !s.Ready() && strings.Contains(s.Health().Endpoints[0].Reason, reason)
-	})
 }
 
 // The message has one attempt, which the wait must not use up.
@@ -153,11 +145,14 @@ func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 	s.put("t", texts("before")...)
 	s.left(0)
 	b.Grant(s.namespace(), "shop", "consume")
-	s.unready("AuthorizationError")
+	s.Eventually("the broker has closed the producer", func() bool { return len(b.Stats(s.topic("out")).Publishers) == 0 })
 	s.put("t", texts("during")...)
-	s.Eventually("the message is in flight", func() bool { return s.counters().Received == 2 })
+	s.AwaitFailing(s.topic("out"), "AuthorizationError")
+	if !s.Ready() {
+		t.Error("one destination made the service unready")
+	}
 	b.Grant(s.namespace(), "shop", "consume", "produce")
-	s.Eventually("the service is ready", s.Ready)
+	s.left(0)
 	s.stop(0)
 	if out, dead := b.Stats(s.topic("out")).MsgInCounter, b.Stats(s.topic("q")).MsgInCounter; out != 2 || dead != 0 {
 		t.Errorf("got %d forwarded and %d dead, want 2 and 0", out, dead)

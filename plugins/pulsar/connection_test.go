@@ -99,8 +99,8 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	t.Parallel()
 	exclusive := settings.SubscribeOptions{Type: settings.TypeExclusive}
 	first := startService(t, exclusive, servicetest.Always(nil))
-	launch := func(retries *int) *service {
-		s := newService(t, serviceOptions{set: func(set *settings.Settings) {
+	launch := func(retries *int, options ...host.Option) *service {
+		s := newService(t, serviceOptions{host: options, set: func(set *settings.Settings) {
 			set.OperationRetries, set.OperationRetryDelay = retries, core.Duration(100*time.Millisecond)
 		}})
 		s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
@@ -108,7 +108,7 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 		return s
 	}
 
-	err := launch(new(2)).Wait()
+	err := launch(new(2), host.WithConnectLimit(20*time.Second)).Wait() // the host tries again until then
 	if _, ok := errors.AsType[*host.StartError](err); !ok || !strings.Contains(err.Error(), first.topic("t")) || !strings.Contains(err.Error(), "exclusive") {
 		t.Errorf("with operation_retries: got %v, want a startup error that names the topic and type", err)
 	}

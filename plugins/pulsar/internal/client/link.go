@@ -15,7 +15,7 @@ import (
 )
 
 // Link tracks whether the client has a connection to any broker, and whether brokers
-// refuse any of its consumers or producers. Only the first connection can fail permanently.
+// refuse the new connections that its consumers or producers need. Only the first connection can fail permanently.
 type Link struct {
 	log  *slog.Logger
 	fail func(error) // ends the client
@@ -87,8 +87,8 @@ func (l *Link) Rejection() *core.Fault {
 	return l.rejection
 }
 
-// Refuse reports the link as down until Accept, because a broker refuses a consumer or
-// producer. Up does not change. Refuse returns why as a temporary fault.
+// Refuse reports the link as down until Accept, because a broker refuses the connection of a
+// consumer or producer. Up does not change. Refuse returns why as a temporary fault.
 func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()

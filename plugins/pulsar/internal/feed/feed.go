@@ -49,6 +49,8 @@ type Feed struct {
 	skipped map[string]bool // matching topics that cannot be read; owned by discovery
 	count   atomic.Int64    // of partitions
 
+	problems problems
+
 	mu         sync.Mutex
 	partitions map[topic.Name]*partition
 }

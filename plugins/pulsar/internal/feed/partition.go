@@ -93,6 +93,7 @@ func (p *partition) resubscribe() bool {
 		p.standIn = nil
 	}
 	defer p.client.Link.Accept(p)
+	defer p.feed.problems.remove(p)
 	delays, rejections, warned := client.Backoff(), 0, false
 	for p.client.Link.Await(p.ctx, true) {
 		err := p.subscribe(p.ctx)
@@ -104,7 +105,8 @@ func (p *partition) resubscribe() bool {
 		why := client.Explain(doing, err)
 		rejection := p.client.Link.Rejection()
 		if why.Code == core.FaultDenied {
-			why = p.client.Link.Refuse(p, why)
+			p.feed.problems.add(p, why)
+			why = client.Temporary(why)
 		} else if why.Transient && rejection != nil {
 			why = p.client.Link.Refuse(p, client.Explain(doing, rejection))
 		}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"slices"
+	"sync"
+)
+
+// problems holds the reasons why partitions cannot be read. The oldest is the subscription's problem.
+type problems struct {
+	mu     sync.Mutex
+	list   []problem
+	report func(error) // nil until ReportProblem
+}
+
+type problem struct {
+	partition *partition
+	why       error
+}
+
+// ReportProblem implements pluginapi.ProblemReporter.
+func (f *Feed) ReportProblem(report func(error)) {
+	ps := &f.problems
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.report = report
+	ps.notify()
+}
+
+// add records a partition's problem, unless it already has one.
+func (ps *problems) add(p *partition, why error) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if !slices.ContainsFunc(ps.list, func(other problem) bool { return other.partition == p }) {
+		ps.list = append(ps.list, problem{p, why})
+		ps.notify()
+	}
+}
+
+func (ps *problems) remove(p *partition) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.list = slices.DeleteFunc(ps.list, func(other problem) bool { return other.partition == p })
+	ps.notify()
+}
+
+// notify runs under the lock, which keeps reports in order.
+func (ps *problems) notify() {
+	switch {
+	case ps.report == nil:
+	case len(ps.list) == 0:
+		ps.report(nil)
+	default:
+		ps.report(ps.list[0].why)
+	}
+}
