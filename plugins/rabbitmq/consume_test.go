@@ -43,6 +43,22 @@ func TestSubscribingChecksTheQueue(t *testing.T) {
 	}
 }
 
+func TestAStartupThatFailsCostsNoDelivery(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "quorum")
+	f.inject("", queue, numbered(1)...)
+	s, in := f.service()
+	s.Handle(in.Subscription(queue), servicetest.Always(nil))
+	s.Handle(in.Subscription(f.prefix+"missing"), servicetest.Always(nil))
+	s.Launch()
+	if s.Wait() == nil {
+		t.Fatal("the service started without its second queue")
+	}
+	if f.get(queue).Redelivered {
+		t.Error("the message was delivered, although no handler could run")
+	}
+}
+
 func TestAMissingQueueOrExchangeIsNamed(t *testing.T) {
 	f := newFixture(t)
 	c := f.connect()
@@ -98,8 +114,8 @@ func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {
 	const n = 300
 	for _, f.set.QueueType = range []string{"quorum", "classic"} {
 		queue := f.queue(f.set.QueueType, f.set.QueueType)
+		sub := f.subscribeAndAsk(queue)
 		f.inject("", queue, numbered(n)...)
-		sub := f.subscribe(queue, settings.SubscribeOptions{})
 		f.awaitReady(queue, n-18) // only the initial prefetch is taken; the rest stay available to other replicas
 		var acks []pluginapi.Verdict
 		for i := range n {

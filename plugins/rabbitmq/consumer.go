@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -29,6 +30,8 @@ type consumer struct {
 	arrived chan struct{} // wakes fetch
 	pumps   sync.WaitGroup
 	sharing sharing // used only by Read's goroutine
+
+	consuming atomic.Bool // the first AMQP consumer has started
 
 	// settling prevents acks from being sent while grow raises the prefetch. Lock it before mu.
 	settling sync.Mutex
@@ -85,6 +88,8 @@ func (c *consumer) consume() error {
 	if err != nil {
 		return err
 	}
+	c.consuming.Store(true)
+	c.session.log.Debug("started a consumer", "queue", c.source.queue, "prefetch", prefetch)
 	c.pumps.Go(func() { c.pump(deliveries, generation) })
 	if generation == 1 {
 		return nil
@@ -162,7 +167,7 @@ func (c *consumer) whyEnded() error {
 		if isMissing(c.session.consuming.withChannel(findQueue(queue))) {
 			c.sub.SourceLost()
 		}
-		return transientf(core.FaultUnavailable, "the broker canceled the consumer of queue %q, which was deleted or lost its node", queue)
+		return transientf(core.FaultUnavailable, "the broker canceled the consumer of queue %q; the queue may have been deleted, or its node may be down", queue)
 	}
 	return c.closedBy(cmp.Or(<-c.closed, amqp.ErrClosed))
 }
@@ -178,6 +183,9 @@ func (c *consumer) closedBy(err error) error {
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
+	if err := c.startOnDemand(room); err != nil {
+		return c.closedBy(err)
+	}
 	for !c.put(room) {
 		postponed, err := c.grow(room)
 		if err != nil {
@@ -195,6 +203,21 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 		}
 	}
 	return nil
+}
+
+// startOnDemand starts the first AMQP consumer, unless it has been started.
+func (c *consumer) startOnDemand(room pluginapi.Room) error {
+	if c.consuming.Load() {
+		return nil
+	}
+	c.calling <- struct{}{}
+	defer func() { <-c.calling }()
+	if _, overfetched := c.session.overfetched.LoadAndDelete(c.sub.ID); overfetched && c.source.Prefetch == 0 {
+		c.mu.Lock()
+		c.prefetch = min(c.prefetch, room.Messages)
+		c.mu.Unlock()
+	}
+	return c.consume()
 }
 
 // put passes buffered deliveries to the host, and reports whether there were any.
@@ -216,6 +239,9 @@ func (c *consumer) close() {
 	defer func() { <-c.calling }()
 	c.mu.Lock()
 	replaced, received := c.generation > 1, c.lastTag > 0
+	if len(c.buffer) > 0 && c.ch.IsClosed() {
+		c.session.overfetched.Store(c.sub.ID, nil)
+	}
 	c.generation++ // so that pump does not report the close as a failure
 	c.mu.Unlock()
 	if received && c.source.QueueType == quorum {

@@ -42,6 +42,7 @@ type fixture struct {
 	client *amqp.Connection
 	ch     *amqp.Channel
 	prefix string
+	log    servicetest.Log // of the transport, when it runs without a host
 }
 
 // newFixture returns a fixture on the shared broker, and makes the test parallel.
@@ -127,22 +128,18 @@ func (f *fixture) get(queue string) (d amqp.Delivery) {
 
 func (f *fixture) awaitReady(queue string, n int) {
 	f.t.Helper()
-	waittest.Until(f.t, fmt.Sprintf("%d messages are ready in %s", n, queue), func() bool {
-		q, err := f.ch.QueueDeclarePassive(queue, false, false, false, false, nil)
-		f.check(err)
-		return q.Messages == n
-	})
+	waittest.Until(f.t, fmt.Sprintf("%d messages are ready in %s", n, queue), func() bool { return f.inspect(queue).Messages == n })
 }
 
 // service returns a host with an endpoint that has the fixture's settings.
-func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
-	s := servicetest.New(f.t)
+func (f *fixture) service(options ...host.Option) (*servicetest.Service, *host.Endpoint) {
+	s := servicetest.New(f.t, options...)
 	return s, s.Endpoint("in", host.Plugin{InProcess: rabbitmq.New()}, f.set)
 }
 
 // dial connects the transport without a host.
 func (f *fixture) dial() (pluginapi.Conn, error) {
-	c, err := servicetest.Configure(f.t, rabbitmq.New(), f.set, nil, nil).Connect(f.t.Context(), nil)
+	c, err := servicetest.Configure(f.t, rabbitmq.New(), f.set, nil, &f.log).Connect(f.t.Context(), nil)
 	if err == nil {
 		f.t.Cleanup(func() { _, _ = c.Close(context.Background()) })
 	}
@@ -171,6 +168,27 @@ func (f *fixture) subscribe(name string, o settings.SubscribeOptions) pluginapi.
 	sub, err := f.trySubscribe(f.connect(), name, o)
 	f.check(err)
 	return sub
+}
+
+// subscribeAndAsk subscribes to an empty queue, and asks for messages until its consumer has started.
+func (f *fixture) subscribeAndAsk(queue string) pluginapi.Subscription {
+	f.t.Helper()
+	before := len(f.log.Lines("started a consumer"))
+	sub := f.subscribe(queue, settings.SubscribeOptions{})
+	waittest.Until(f.t, "the consumer has started", func() bool {
+		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, _ = sub.Receive(ctx, pluginapi.Room{Messages: 1, Bytes: 1 << 30})
+		return len(f.log.Lines("started a consumer")) > before
+	})
+	return sub
+}
+
+func (f *fixture) inspect(queue string) amqp.Queue {
+	f.t.Helper()
+	q, err := f.ch.QueueDeclarePassive(queue, false, false, false, false, nil)
+	f.check(err)
+	return q
 }
 
 func (f *fixture) context() context.Context {

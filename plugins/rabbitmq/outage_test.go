@@ -7,18 +7,12 @@ package rabbitmq_test
 import (
 	"bufio"
 	"context"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
-	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -53,49 +47,22 @@ func TestTheNextServerTakesOver(t *testing.T) {
 	}
 }
 
-// The broker restarts with a memory limit that it always exceeds, and with a short consumer timeout.
-func TestConsumingOutlastsARestartAnAlarmAndTheConsumerTimeout(t *testing.T) {
-	t.Parallel()
-	server := daemon.Start(t, rabbitmqbroker.Config{}.Setup)
-	f := fixtureAt(t, server.URL)
-	work, stuck := f.queue("work", "quorum"), f.queue("stuck", "quorum")
-	c := f.connect()
-	servicetest.Expect(t, "receipts", f.publish(c, servicetest.Message(work, "a"), servicetest.Message(work, "b"), servicetest.Message(stuck, "")),
-		"confirmed", "confirmed", "confirmed")
-	f.check(server.Process.Stop())
-	const limits = `[{rabbit, [{vm_memory_high_watermark, {absolute, 1000000}}, {consumer_timeout, 2000}, {channel_tick_interval, 200}]}].`
-	f.check(os.WriteFile(filepath.Join(server.Dir, "advanced.config"), []byte(limits), 0o600))
-	f.check(server.Start())
-
+func TestADeletedQueueAffectsOnlyItsSubscription(t *testing.T) {
+	f := newFixture(t)
+	doomed, queue, out := f.queue("doomed", "quorum"), f.queue("q", "quorum"), f.queue("out", "quorum")
 	s, in := f.service()
-	blocked := make(chan struct{})
-	s.Handle(in.Subscription(work, host.Options(settings.SubscribeOptions{Prefetch: 1})), func(*host.Message[[]byte]) error {
-		<-blocked
-		return nil
-	})
-	publisher := host.To[[]byte](s.Host, in.To(work))
+	s.Handle(in.Subscription(doomed), servicetest.Always(nil))
+	s.Handle(in.Subscription(queue), servicetest.Always(nil), host.Forward(in.To(out)))
 	s.Start()
-	ctx, cancel := context.WithCancel(t.Context())
-	var publishing sync.WaitGroup
-	publishing.Go(func() { _, _ = publisher.Publish(ctx, nil) })
-	s.Eventually("health shows the alarm", func() bool {
-		return strings.Contains(s.Health().Endpoints[0].Reason, "blocked publishing: low on memory")
-	})
-	close(blocked)
-	s.Eventually("the ack lets the next message through", func() bool {
-		return slices.ContainsFunc(s.Runs(), func(run string) bool { return strings.HasSuffix(run, " b") })
-	})
-	cancel()
-	s.Abort() // the publish never gets a receipt
-	_ = s.Wait()
-	publishing.Wait()
-
-	sub := f.subscribe(stuck, settings.SubscribeOptions{})
-	f.receive(sub, 1)
-	f.awaitVoid(sub)
-	if got := f.receive(sub, 1)[0].Attempt; got < 2 {
-		t.Errorf("the redelivery has attempt %d", got)
-	}
+	_, err := f.ch.QueueDelete(doomed, false, false, false)
+	f.check(err)
+	s.AwaitDown(doomed, "no queue")
+	f.inject("", queue, numbered(3)...)
+	f.awaitReady(out, 3)
+	f.inject("", f.queue("doomed", "quorum"), numbered(1)...)
+	s.AwaitRuns(4)
+	s.Eventually("the service is ready", s.Ready)
+	s.Stop()
 }
 
 // The declared consumer timeout shortens each confirmation to a second. The connections outlast that.

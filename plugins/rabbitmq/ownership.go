@@ -29,7 +29,7 @@ func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
 	go func() {
 		defer func() { <-c.calling }()
 		q, err := c.inspect()
-		if err == nil && q.Consumers == 0 { // the answer of a node that cannot reach a quorum queue's leader
+		if err == nil && q.Consumers == 0 && c.consuming.Load() { // the answer of a node that cannot reach a quorum queue's leader
 			err = transientf(core.FaultUnavailable, "queue %q reports no consumers", c.source.queue)
 		}
 		answered <- err

@@ -61,6 +61,7 @@ func TestABadMessageIsRefusedAlone(t *testing.T) {
 		{servicetest.Message("missing/key", ""), "not-found"},
 		{servicetest.Message("missing/key", ""), "not-found"},
 		{servicetest.Message("amq.direct/unbound", ""), "not-found"},
+		{servicetest.Message(f.exchange("fanout", "fanout")+"/", ""), "not-found"},
 		{servicetest.Message(full, ""), "exhausted"},
 		{servicetest.Message(long, ""), "invalid"},
 		{servicetest.Message(queue, "", "CC", "text"), "invalid"},
@@ -82,7 +83,7 @@ func TestReturnsAreMatchedAmongMessagesThatDifferOnlyInHeaders(t *testing.T) {
 	for i := range 300 {
 		routed := i%3 != 1
 		msgs = append(msgs, servicetest.Message(exchange+"/", "same", "route", fmt.Sprint(routed)))
-		want = append(want, map[bool]string{true: "confirmed", false: "refused not-found"}[routed])
+		want = append(want, map[bool]string{true: "confirmed", false: "refused invalid"}[routed])
 	}
 	servicetest.Expect(t, "receipts", f.publish(f.connect(), msgs...), want...)
 	f.awaitReady(queue, 200)

@@ -4,6 +4,7 @@ package rabbitmq
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -15,6 +16,14 @@ import (
 // Read consumes a queue on a dedicated channel. When it closes the channel, the broker requeues the
 // unacked messages.
 func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
+	err := s.read(sub)
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && !sub.Opened.IsZero() {
+		f.Transient = true // wait for the queue or exchange to be declared again
+	}
+	return err
+}
+
+func (s *session) read(sub *driver.Subscription) error {
 	src, err := parseSource(s.settings, sub.Registration)
 	if err != nil {
 		return err
@@ -31,7 +40,9 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	}
 	c := newConsumer(s, sub, src, ch)
 	defer c.close()
-	if err = s.prepare(ch, src); err == nil {
+	// A quorum queue counts each delivery toward its limit, so fetch starts that consumer once the host
+	// asks for messages.
+	if err = s.prepare(ch, src); err == nil && src.QueueType != quorum {
 		err = c.consume()
 	}
 	if err != nil {

@@ -46,6 +46,7 @@ type sender struct {
 	acceptedKeys map[string]bool
 	acceptedSize int
 	wasDenied    bool
+	byHeaders    *bool // the exchange routes by headers; nil until the broker has returned a message
 }
 
 func (s *sender) run() {
@@ -88,7 +89,11 @@ func (s *sender) send(p *publication) {
 	}
 	s.await(maxInFlight - 1)
 	if err := s.open(p); err != nil {
-		p.finish(classify(p.action(), err))
+		err = classify(p.action(), err)
+		if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultInvalid {
+			f.Code = core.FaultNotFound // the broker refused to create the destination, whatever the message
+		}
+		p.finish(err)
 		return
 	}
 	// Set the mandatory flag, except on direct replies. Some versions of RabbitMQ return a
@@ -150,9 +155,11 @@ func (s *sender) awaitOldest() {
 	switch {
 	case p.returned && p.exchange == "" && s.session.settings.AutoCreate && !p.isReply:
 		s.exists = false
-		err = transientf(core.FaultNotFound, "%s: the queue was deleted; publish again to create it", p.action())
+		err = transientf(core.FaultNotFound, "%s: the broker found no such queue; the next publish creates it again", p.action())
 	case p.returned && p.exchange == "":
-		err = faultf(core.FaultNotFound, "%s: there is no such queue; create it, or set auto_create: true", p.action())
+		err = faultf(core.FaultNotFound, "%s: the broker found no such queue; create it, or set auto_create: true", p.action())
+	case p.returned && s.routesByHeaders():
+		err = faultf(core.FaultInvalid, "%s: no binding of the exchange matches the message's headers; bind a queue, or change the headers", p.action())
 	case p.returned:
 		err = faultf(core.FaultNotFound, "%s: no queue is bound to this routing key; start the subscriber first, or bind a queue", p.action())
 	case p.ambiguous:
@@ -166,12 +173,21 @@ func (s *sender) awaitOldest() {
 		s.abandon()
 		return
 	case p.exchange == "":
-		err = transientf(core.FaultExhausted, "%s: the queue is full or unavailable; consume from it, or raise its max-length", p.action())
+		err = transientf(core.FaultExhausted, "%s: the broker refused the message; the queue may have reached its max-length, or be unavailable", p.action())
 	default: // the exchange's other queues may have stored it
-		err = transientf(core.FaultTimeout, "%s: a bound queue is full or unavailable; consume from it, or raise its max-length", p.action())
+		err = transientf(core.FaultTimeout, "%s: a bound queue refused the message; it may have reached its max-length, or be unavailable", p.action())
 	}
 	s.inFlight[0], s.inFlight = nil, s.inFlight[1:]
 	p.finish(err)
+}
+
+// routesByHeaders reports whether the exchange is a headers exchange. An unroutable message is then
+// at fault itself, and must not make the host hold back the exchange's other messages.
+func (s *sender) routesByHeaders() bool {
+	if s.byHeaders == nil {
+		s.byHeaders = new(s.session.publishing.isHeadersExchange(s.target.exchange))
+	}
+	return *s.byHeaders
 }
 
 // abandon reports the receipts of the messages that were in flight when the channel closed.
@@ -191,6 +207,7 @@ func (s *sender) abandon() {
 	}
 	s.wasDenied = s.wasDenied || reason.Code == amqp.AccessRefused
 	s.ch, s.inFlight, s.exists = nil, nil, false
+	s.byHeaders = nil
 }
 
 func (s *sender) matchReturns() {

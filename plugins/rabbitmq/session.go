@@ -30,6 +30,10 @@ type session struct {
 	inspecting chan struct{} // guards inspector; a channel, so that waiting for it can be canceled
 	inspector  *amqp.Channel // used for backlog queries, so that a failed query cannot close a consumer's channel
 
+	// overfetched holds the IDs of the subscriptions whose prefetched messages the broker took back,
+	// as it does at the consumer timeout. Their next consumer takes only what the host asks for.
+	overfetched sync.Map
+
 	mu      sync.Mutex
 	senders map[route]*sender
 	readers map[*driver.Subscription]string // the queue of each running Read

@@ -12,7 +12,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
 // singleActive runs test on each type of queue with a single active consumer. The queue holds n
@@ -24,8 +23,8 @@ func singleActive(t *testing.T, n int, test func(f *fixture, active, standby plu
 			f := newFixture(t)
 			f.set.QueueType = queueType
 			queue := f.queue("q", queueType, "x-single-active-consumer", true)
-			active := f.subscribe(queue, settings.SubscribeOptions{})
-			standby := f.subscribe(queue, settings.SubscribeOptions{})
+			active := f.subscribeAndAsk(queue)
+			standby := f.subscribeAndAsk(queue)
 			f.inject("", queue, numbered(n)...)
 			test(f, active, standby)
 		})

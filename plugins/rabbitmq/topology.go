@@ -3,6 +3,7 @@
 package rabbitmq
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -45,6 +46,21 @@ func (c *connection) createExchange(name string) error {
 	return err
 }
 
+// isHeadersExchange reports whether an exchange is known to have the type headers.
+//
+// AMQP has no request for an exchange's type, so this declares the exchange in a way that the broker
+// always refuses. It compares the type first, and then the arguments. The invalid argument also keeps
+// it from creating a missing exchange.
+func (c *connection) isHeadersExchange(name string) bool {
+	if strings.HasPrefix(name, "amq.") {
+		return name == "amq.headers" || name == "amq.match"
+	}
+	e := channelException(c.withChannel(func(ch *amqp.Channel) error {
+		return ch.ExchangeDeclare(name, amqp.ExchangeHeaders, true, false, false, false, amqp.Table{"alternate-exchange": 0})
+	}))
+	return e != nil && strings.Contains(e.Reason, "inequivalent arg") && !strings.Contains(e.Reason, "inequivalent arg 'type'")
+}
+
 // create calls declare, and reports whether it succeeded. If the broker refuses the declaration,
 // create calls find, and returns the refusal only if the queue or exchange does not exist.
 func (c *connection) create(declare, find func(*amqp.Channel) error) (declared bool, err error) {
@@ -83,6 +99,16 @@ func (c *connection) checkQueueType(name, want string) error {
 	}
 }
 
+// checkReadable returns an error if the user may not read a quorum queue. Without it, a denial would
+// show only after startup, when the consumer starts.
+func (c *connection) checkReadable(name string) error {
+	err := c.checkQueueType(name, quorum)
+	if _, isType := errors.AsType[*core.Fault](err); isType {
+		return nil
+	}
+	return err
+}
+
 // prepare creates the subscription's queue or checks its type, and then adds its bindings.
 func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
 	c, known := s.consuming, src.Temporary
@@ -100,6 +126,8 @@ func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
 	}
 	if err == nil && !known {
 		err = c.checkQueueType(src.queue, src.QueueType)
+	} else if err == nil && src.QueueType == quorum {
+		err = c.checkReadable(src.queue)
 	}
 	if err != nil {
 		return err

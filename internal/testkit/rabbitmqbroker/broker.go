@@ -26,6 +26,8 @@ type Config struct {
 	// Definitions are imported at startup, in the format of rabbitmqctl export_definitions.
 	// They replace the default user and virtual host.
 	Definitions map[string]any
+
+	node *node // nil outside a cluster
 }
 
 // Setup is a [daemon.Setup].
@@ -38,7 +40,9 @@ func (c Config) Setup(s *daemon.Server) error {
 	if err != nil {
 		return err
 	}
-	epmdPort, err := s.Port() // keeps the broker away from an epmd of the machine's own
+	// A single broker names this port as epmd's, to keep away from an epmd of the machine's own. A
+	// node of a cluster listens on it for the others.
+	sparePort, err := s.Port()
 	if err != nil {
 		return err
 	}
@@ -46,7 +50,14 @@ func (c Config) Setup(s *daemon.Server) error {
 		return err
 	}
 	s.URL = fmt.Sprintf("amqp://127.0.0.1:%d", port)
-	s.Command = func() *exec.Cmd { return command(erl, plugins, s.Dir, epmdPort) }
+	s.Command = func() *exec.Cmd {
+		if c.node == nil {
+			return command(erl, plugins, s.Dir, "rabbit@localhost", sparePort)
+		}
+		cmd := command(erl, plugins, s.Dir, c.node.name, c.node.epmdPort)
+		listenForPeers(cmd, sparePort)
+		return cmd
+	}
 	// The broker takes connections before this, but does not yet tell consumers of a deleted queue.
 	s.Ready = s.HasLogged("Server startup complete")
 	return nil
@@ -68,9 +79,9 @@ func (c Config) write(dir string, port int) error {
 }
 
 // command runs the Erlang VM without the rabbitmq-server script, which would not pass on SIGKILL.
-func command(erl, plugins, dir string, epmdPort int) *exec.Cmd {
-	cmd := exec.Command(erl, "-noinput", "-boot", "start_sasl", "-s", "rabbit", "boot",
-		"-sname", "rabbit@localhost", // a node that already has a name does not look for epmd
+func command(erl, plugins, dir, name string, epmdPort int) *exec.Cmd {
+	cmd := exec.Command(erl, "-noinput", "-boot", "start_sasl", "-s", "rabbit", "boot", "-eval", evalLoop,
+		"-sname", name, // a node that already has a name does not look for epmd
 		// Idle schedulers would spin, and take the processor from the test.
 		"+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none",
 		"-syslog", "logger", "[]", "-syslog", "syslog_error_logger", "false",
@@ -83,7 +94,7 @@ func command(erl, plugins, dir string, epmdPort int) *exec.Cmd {
 		// because the broker runs erl every minute to start it. Nothing listens for other nodes either,
 		// so the port numbers are never opened, and rabbitmqctl cannot connect.
 		"ERL_FLAGS=-start_epmd false -dist_listen false -erl_epmd_port 1", fmt.Sprint("ERL_EPMD_PORT=", epmdPort),
-		"RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_LOGS=-", "RABBITMQ_LOG_BASE=" + dir,
+		"RABBITMQ_NODENAME=" + name, "RABBITMQ_LOGS=-", "RABBITMQ_LOG_BASE=" + dir,
 		"RABBITMQ_HOME=" + filepath.Dir(plugins), "RABBITMQ_PLUGINS_DIR=" + plugins,
 		"RABBITMQ_MNESIA_BASE=" + filepath.Join(dir, "data"),
 		"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "rabbitmq.conf"),

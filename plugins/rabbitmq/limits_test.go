@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package rabbitmq_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
+)
+
+const consumerTimeout = 2 * time.Second
+
+// These tests restart and reconfigure a broker. They share one, because it is slow to start.
+func TestBrokerLimits(t *testing.T) {
+	t.Parallel()
+	server := daemon.Start(t, rabbitmqbroker.Config{}.Setup)
+	t.Run("confirmed messages outlast a restart", func(t *testing.T) { testRestart(fixtureAt(t, server.URL), server) })
+	t.Run("forwards wait for a memory alarm while acks continue", func(t *testing.T) { testAlarm(fixtureAt(t, server.URL), server) })
+
+	rabbitmqbroker.Eval(t, server, fmt.Sprintf(
+		"application:set_env(rabbit, consumer_timeout, %d), application:set_env(rabbit, channel_tick_interval, 200).", consumerTimeout.Milliseconds()))
+	for name, test := range map[string]func(*fixture){
+		"the consumer timeout voids deliveries":        testConsumerTimeout,
+		"a pause costs one delivery at most":           testPause,
+		"a missing dead-letter queue loses no message": testMissingDeadLetterQueue,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(fixtureAt(t, server.URL))
+		})
+	}
+}
+
+func testRestart(f *fixture, server *daemon.Server) {
+	queue := f.queue("q", "quorum")
+	servicetest.Expect(f.t, "receipt", f.publish(f.connect(), servicetest.Message(queue, "a")), "confirmed")
+	f.check(server.Process.Stop())
+	f.check(server.Start())
+	servicetest.Expect(f.t, "delivery", servicetest.Texts(f.receive(f.subscribe(queue, settings.SubscribeOptions{}), 1)), queue+" a")
+}
+
+func testAlarm(f *fixture, server *daemon.Server) {
+	const n = 20
+	work, out, dead, plain := f.queue("work", "quorum"), f.queue("out", "quorum"), f.queue("dead", "quorum"), f.queue("plain", "quorum")
+	f.inject("", work, numbered(n)...)
+	f.inject("", plain, numbered(2)...)
+	rabbitmqbroker.Eval(f.t, server, "vm_memory_monitor:set_vm_memory_high_watermark({absolute, 1000000}).")
+	s, in := f.service()
+	s.Handle(in.Subscription(work), servicetest.Always(nil), host.Forward(in.To(out)), host.MaxAttempts(2), host.DeadLetterTo(in.To(dead)))
+	blocked := make(chan struct{})
+	s.Handle(in.Subscription(plain, host.Options(settings.SubscribeOptions{Prefetch: 1})), func(*host.Message[[]byte]) error {
+		<-blocked
+		return nil
+	})
+	s.Launch()
+	s.Eventually("health shows the alarm", func() bool {
+		endpoints := s.Health().Endpoints
+		return len(endpoints) > 0 && strings.Contains(endpoints[0].Reason, "blocked publishing: low on memory")
+	})
+	s.AwaitFailing(out, "")
+	close(blocked)
+	f.awaitReady(plain, 0) // the second message needs the ack of the first
+
+	rabbitmqbroker.Eval(f.t, server, "vm_memory_monitor:set_vm_memory_high_watermark(0.6).")
+	s.AwaitRuns(n + 2)
+	f.awaitReady(out, n)
+	s.Stop() // fails if a handler ran twice
+	f.awaitReady(dead, 0)
+	for i := range n {
+		servicetest.Expect(f.t, "forward", []string{string(f.get(out).Body)}, fmt.Sprint(i))
+	}
+}
+
+func testConsumerTimeout(f *fixture) {
+	queue := f.queue("q", "quorum")
+	f.inject("", queue, numbered(1)...)
+	sub := f.subscribe(queue, settings.SubscribeOptions{})
+	f.receive(sub, 1)
+	f.awaitVoid(sub)
+	if got := f.receive(sub, 1)[0].Attempt; got < 2 {
+		f.t.Errorf("the redelivery has attempt %d", got)
+	}
+}
+
+func testPause(f *fixture) {
+	const n = 10
+	queue := f.queue("q", "quorum")
+	f.inject("", queue, numbered(n)...)
+	s, in := f.service()
+	sub := in.Subscription(queue)
+	s.Handle(sub, func(*host.Message[[]byte]) error {
+		sub.Pause()
+		return nil
+	})
+	s.Start()
+	s.AwaitRuns(1)
+	s.Eventually("the broker takes the prefetch back", func() bool { return len(s.Log.Lines("the broker closed the channel")) > 0 })
+	s.Eventually("the subscription has opened again", s.Ready)
+	if q := f.inspect(queue); q.Consumers != 0 || q.Messages < n-1 {
+		f.t.Errorf("got %d consumers and %d ready messages, want none and %d", q.Consumers, q.Messages, n-1)
+	}
+	sub.Resume()
+	s.AwaitRuns(1)
+	s.Stop()
+}
+
+// The queue has RabbitMQ's default delivery limit.
+func testMissingDeadLetterQueue(f *fixture) {
+	const n, defaultDeliveries = 10, 21
+	queue, dead := f.queue("q", "quorum"), f.prefix+"dead"
+	f.inject("", queue, numbered(n)...)
+	s, in := f.service(host.WithPublishLimit(time.Second))
+	options := settings.SubscribeOptions{ConsumerTimeout: core.Duration(consumerTimeout)}
+	s.Handle(in.Subscription(queue, host.Options(options)), servicetest.Always(errFailed), host.MaxAttempts(1), host.DeadLetterTo(in.To(dead)))
+	s.Start()
+	s.AwaitFailing(dead, "no such queue")
+	s.Eventually("the messages are past the delivery limit", func() bool {
+		return s.Health().Endpoints[0].Subscriptions[0].Counters.Received > n*defaultDeliveries
+	})
+	f.queue("dead", "quorum")
+	for found := make(map[string]bool); len(found) < n; {
+		found[string(f.get(dead).Body)] = true
+	}
+	s.Cancel()
+	s.ExpectCleanExit()
+}
