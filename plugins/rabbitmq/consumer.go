@@ -30,6 +30,7 @@ type consumer struct {
 	arrived chan struct{} // wakes fetch
 	pumps   sync.WaitGroup
 	sharing sharing // used only by Read's goroutine
+	unseen  int     // consecutive backlog queries that showed no consumer; used only by backlog
 
 	consuming atomic.Bool // the first AMQP consumer has started
 
@@ -138,6 +139,7 @@ func (c *consumer) pump(deliveries <-chan amqp.Delivery, generation int) {
 }
 
 func (c *consumer) add(d *amqp.Delivery) {
+	c.session.majority.noteActivity()
 	delivery := decode(d, c.source.QueueType == classic)
 	delivery.Handle = handle{c, d.DeliveryTag}
 	if delivery.Attempt > 1 && delivery.Attempt == c.source.maxDeliveries() && !c.source.DeadLetterExchange {

@@ -58,16 +58,7 @@ func (s *session) read(sub *driver.Subscription) error {
 	}
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
 	sub.OnConfirm(c.confirm)
-	sub.OnBacklog(func(ctx context.Context) (int, error) {
-		n, err := s.backlog(ctx, src.queue)
-		// While the broker is starting, it does not cancel the consumers of a deleted queue, so
-		// pump would not detect the deletion.
-		if isMissing(err) {
-			sub.SourceLost()
-			sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", src.queue))
-		}
-		return n, err
-	})
+	sub.OnBacklog(c.backlog)
 	return sub.Poll(c.fetch)
 }
 
@@ -90,13 +81,43 @@ func (s *session) claim(sub *driver.Subscription, queue string) (release func(),
 	}, nil
 }
 
-// backlog returns the number of ready messages in a queue. AMQP does not report the number of
-// unacked messages.
-func (s *session) backlog(ctx context.Context, queue string) (int, error) {
+// backlog returns the number of ready messages in the queue. AMQP does not report the number of
+// unacked messages. It also reports a queue that is deleted or has no leader.
+func (c *consumer) backlog(ctx context.Context) (int, error) {
+	queue, consuming := c.source.queue, c.consuming.Load()
+	q, err := c.session.inspect(ctx, queue)
+	// While the broker is starting, it does not cancel the consumers of a deleted queue, so
+	// pump would not detect the deletion.
+	if isMissing(err) {
+		c.sub.SourceLost()
+		c.sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", queue))
+	}
+	if err != nil {
+		return 0, err
+	}
+	// A node that cannot reach a quorum queue's leader answers with no messages and no consumers.
+	if q.Consumers == 0 && consuming {
+		err := transientf(core.FaultUnavailable, "the broker reports no consumers for queue %q, although this one is open; the queue may have no leader", queue)
+		c.unseen++
+		if c.unseen > 1 { // a busy leader can miss one query
+			c.sub.SetProblem(err)
+		}
+		return 0, err
+	}
+	c.unseen = 0
+	c.sub.SetProblem(nil)
+	if lost := c.session.majority.lost.Load(); lost != nil {
+		return 0, lost
+	}
+	return q.Messages, nil
+}
+
+// inspect returns the numbers of a queue's ready messages and consumers.
+func (s *session) inspect(ctx context.Context, queue string) (amqp.Queue, error) {
 	select {
 	case s.inspecting <- struct{}{}:
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return amqp.Queue{}, ctx.Err()
 	}
 	var found amqp.Queue
 	answered := make(chan error, 1)
@@ -115,8 +136,8 @@ func (s *session) backlog(ctx context.Context, queue string) (int, error) {
 	}()
 	select {
 	case err := <-answered:
-		return found.Messages, err
+		return found, err
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return amqp.Queue{}, ctx.Err()
 	}
 }

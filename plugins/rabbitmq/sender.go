@@ -165,6 +165,7 @@ func (s *sender) awaitOldest() {
 	case p.ambiguous:
 		err = transientf(core.FaultTimeout, "%s: the broker found no queue for this message or a similar one", p.action())
 	case acked:
+		s.session.majority.noteActivity()
 		if len(s.acceptedKeys) < maxAcceptedKeys {
 			s.acceptedKeys[p.key] = true
 		}

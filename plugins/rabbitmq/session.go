@@ -3,6 +3,7 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -27,6 +28,9 @@ type session struct {
 	tasks      sync.WaitGroup             // goroutines that end once the connections are closed
 	closing    chan struct{}
 
+	majority     majority
+	stopWatching context.CancelFunc // ends watchMajority
+
 	inspecting chan struct{} // guards inspector; a channel, so that waiting for it can be canceled
 	inspector  *amqp.Channel // used for backlog queries, so that a failed query cannot close a consumer's channel
 
@@ -39,8 +43,13 @@ type session struct {
 	readers map[*driver.Subscription]string // the queue of each running Read
 }
 
+// dialer opens the sessions of a transport's endpoints.
+type dialer struct {
+	lostMajority sync.Map // by the endpoint's settings; see majority.lost
+}
+
 // dial connects to the first server that answers.
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+func (d *dialer) dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
 	servers, err := parseServers(e.Settings.URL)
 	if err != nil {
 		return nil, err
@@ -49,6 +58,8 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		settings: e.Settings, log: e.Logger, closing: make(chan struct{}), inspecting: make(chan struct{}, 1),
 		senders: make(map[route]*sender), readers: make(map[*driver.Subscription]string),
 	}
+	lost, _ := d.lostMajority.LoadOrStore(e.Settings, new(atomic.Pointer[core.Fault]))
+	s.majority.lost = lost.(*atomic.Pointer[core.Fault])
 	var failures error
 	for _, server := range servers {
 		if err = s.open(ctx, server); err == nil {
@@ -70,6 +81,11 @@ func (s *session) open(ctx context.Context, to server) (err error) {
 		s.consuming.close(ctx)
 		return err
 	}
+	if err := s.awaitMajority(ctx, to); err != nil {
+		s.consuming.close(ctx)
+		s.publishing.close(ctx)
+		return err
+	}
 	changes := s.publishing.NotifyBlocked(make(chan amqp.Blocking, 1))
 	s.tasks.Go(func() {
 		for change := range changes {
@@ -80,18 +96,21 @@ func (s *session) open(ctx context.Context, to server) (err error) {
 			s.blocked.Store(fault)
 		}
 	})
+	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s.stopWatching = stop
+	s.tasks.Go(func() { s.watchMajority(watching, to) })
 	return nil
 }
 
-// Ping returns an error if a connection is closed or publishing is blocked. It does no I/O, because
-// the client detects a dead connection with heartbeats and closes it.
+// Ping returns an error if a connection is closed, the cluster has lost its majority or publishing is
+// blocked. It does no I/O, because the client detects a dead connection with heartbeats.
 func (s *session) Ping(context.Context) error {
 	for _, c := range []*connection{s.consuming, s.publishing} {
 		if err := c.err(); err != nil {
 			return err
 		}
 	}
-	if fault := s.blocked.Load(); fault != nil {
+	if fault := cmp.Or(s.majority.lost.Load(), s.blocked.Load()); fault != nil {
 		return fault
 	}
 	return nil
@@ -101,6 +120,7 @@ func (s *session) Close(ctx context.Context) error {
 	s.mu.Lock()
 	close(s.closing)
 	s.mu.Unlock()
+	s.stopWatching()
 	if s.blocked.Load() != nil {
 		_ = s.publishing.socket.Close() // the broker would not read the request to close
 	}

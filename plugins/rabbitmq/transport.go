@@ -36,7 +36,7 @@ func New() pluginapi.Transport {
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),
-		Dial:                dial,
+		Dial:                new(dialer).dial,
 		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
 		CheckDestination: func(set *settings.Settings, name string, p *core.Publishing) error {

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+)
+
+const (
+	// quietTime is how long a session must see no delivery and no confirm before it checks the
+	// cluster. An idle session checks every other time.
+	quietTime = 5 * time.Second
+	// electionTime is how long a check may take while the cluster replaces one failed node.
+	electionTime = 8 * time.Second
+	// checkTimeout exceeds the 30 seconds after which the broker itself gives up on a check.
+	checkTimeout = 40 * time.Second
+	// checkKey is the routing key of the binding that a check removes. No such binding exists.
+	checkKey = "longshore-majority-check"
+)
+
+// majority finds out whether the session's node can reach a majority of its cluster.
+//
+// A node in a minority keeps its connections open and answers queries, but applies no change. The
+// check is therefore a change without effect: it removes a binding that does not exist. It has its
+// own connection, because the broker closes the connection when such a request times out.
+type majority struct {
+	active atomic.Bool // the broker has done work since the last look
+	// lost holds a fault once a check is overdue, until one is answered. The endpoint's next session
+	// inherits it, because a node in a minority also accepts new connections.
+	lost *atomic.Pointer[core.Fault]
+
+	conn *connection // nil until the first check; used only by dial, and then by watchMajority
+}
+
+// noteActivity records a delivery or a confirm, which makes a check needless.
+func (m *majority) noteActivity() {
+	if !m.active.Load() {
+		m.active.Store(true)
+	}
+}
+
+// awaitMajority returns an error if an earlier session has found the majority lost, and this server
+// does not answer a check either.
+func (s *session) awaitMajority(ctx context.Context, to server) error {
+	m := &s.majority
+	lost := m.lost.Load()
+	if lost == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, electionTime)
+	defer cancel()
+	if err := s.checkMajority(ctx, to); err != nil && channelException(err) == nil {
+		m.disconnect(ctx)
+		return lost
+	}
+	m.lost.Store(nil)
+	return nil
+}
+
+// watchMajority checks the cluster whenever the session is quiet, until ctx is done or the broker
+// refuses the check.
+func (s *session) watchMajority(ctx context.Context, to server) {
+	m := &s.majority
+	defer m.disconnect(context.WithoutCancel(ctx))
+	for backoff.Sleep(ctx, quietTime) {
+		if m.active.Swap(false) && m.lost.Load() == nil {
+			continue
+		}
+		err := s.checkMajority(ctx, to)
+		refusal := channelException(err)
+		if err != nil && refusal == nil {
+			m.disconnect(ctx)
+			continue
+		}
+		m.lost.Store(nil)
+		m.noteActivity()
+		if refusal != nil {
+			s.log.Debug("the broker refuses the check of its majority", "error", refusal)
+			return
+		}
+	}
+}
+
+// checkMajority makes one check. It marks the majority as lost as soon as the answer is overdue.
+func (s *session) checkMajority(ctx context.Context, to server) (err error) {
+	m := &s.majority
+	if m.conn == nil {
+		if m.conn, err = connect(ctx, s.settings, to, "longshore health check"); err != nil {
+			return err
+		}
+	}
+	conn, name := m.conn, s.permittedName()
+	answered := make(chan error, 1)
+	go func() {
+		answered <- conn.withChannel(func(ch *amqp.Channel) error { return ch.QueueUnbind(name, checkKey, name, nil) })
+	}()
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	overdue := time.NewTimer(electionTime)
+	defer overdue.Stop()
+	for {
+		select {
+		case err := <-answered:
+			return err
+		case <-overdue.C:
+			m.lost.Store(transientf(core.FaultUnavailable,
+				"RabbitMQ does not answer a request that needs a majority of its nodes; most of them may be down or cut off"))
+		case <-ctx.Done():
+			_ = conn.socket.Close() // the only way to interrupt the client
+			<-answered
+			return ctx.Err()
+		}
+	}
+}
+
+func (m *majority) disconnect(ctx context.Context) {
+	if m.conn == nil {
+		return
+	}
+	m.conn.close(ctx)
+	m.conn = nil
+}
+
+// permittedName returns the name that the user is most likely to have permissions for: that of a
+// queue which the session reads.
+func (s *session) permittedName() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var name string
+	for _, queue := range s.readers {
+		name = max(name, queue)
+	}
+	return cmp.Or(name, checkKey)
+}
