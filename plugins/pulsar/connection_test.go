@@ -6,7 +6,6 @@ package pulsar_test
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -97,28 +96,28 @@ func TestPublishFailsDuringAnOutageAndRecovers(t *testing.T) {
 
 func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	t.Parallel()
-	exclusive := settings.SubscribeOptions{Type: settings.TypeExclusive}
+	exclusive := settings.SubscribeOptions{Subscription: sub, Type: settings.TypeExclusive}
 	first := startService(t, exclusive, servicetest.Always(nil))
-	launch := func(retries *int, options ...host.Option) *service {
-		s := newService(t, serviceOptions{host: options, set: func(set *settings.Settings) {
-			set.OperationRetries, set.OperationRetryDelay = retries, core.Duration(100*time.Millisecond)
-		}})
+	launch := func() *service {
+		s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.OperationRetryDelay = core.Duration(100 * time.Millisecond) }})
 		s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
 		s.Launch()
 		return s
 	}
 
-	err := launch(new(2), host.WithConnectLimit(20*time.Second)).Wait() // the host tries again until then
-	if _, ok := errors.AsType[*host.StartError](err); !ok || !strings.Contains(err.Error(), first.topic("t")) || !strings.Contains(err.Error(), "exclusive") {
-		t.Errorf("with operation_retries: got %v, want a startup error that names the topic and type", err)
+	// Without a host, which would try again until its connect timeout.
+	limited := settings.Settings{OperationRetries: new(2), OperationRetryDelay: core.Duration(100 * time.Millisecond)}
+	_, err := connection(t, first.b, limited, usage()).Subscribe(t.Context(), registration(t, first.topic("t"), exclusive))
+	if err == nil || !strings.Contains(err.Error(), first.topic("t")) || !strings.Contains(err.Error(), "exclusive") {
+		t.Errorf("with operation_retries: got %v, want an error that names the topic and type", err)
 	}
 
-	canceled := launch(nil)
+	canceled := launch()
 	canceled.logs("cannot start yet")
 	canceled.Cancel()
 	_ = canceled.Wait() // returns although the retries are unlimited
 
-	second := launch(nil)
+	second := launch()
 	second.logs("cannot start yet")
 	if second.Ready() {
 		t.Error("the second consumer is ready beside the first")
