@@ -16,6 +16,7 @@ const (
 	endpointName = "broker"
 	inputQueue   = "orders"
 	deadQueue    = "dead"
+	outputQueue  = "shipped" // forwards and a handler's publishes
 	eventQueue   = "events"  // from an application's transactions
 	effectQueue  = "effects" // from inbox handlers
 )
@@ -43,6 +44,7 @@ type config struct {
 	Batch       int
 	Window      int
 
+	Output       string // none, forward or publish
 	Inbox        bool
 	Outbox       bool
 	PublishLimit time.Duration
@@ -52,6 +54,7 @@ type source struct {
 	core.Capabilities
 	group  bool // each partition has one reader at a time
 	single bool // it allows only one reader
+	drops  bool // it discards new messages when its queue is full
 }
 
 var sources = map[string]source{
@@ -61,6 +64,9 @@ var sources = map[string]source{
 	"counting-queue": {Capabilities: hosttest.CountingQueue()},
 	"nats":           {Capabilities: shortLease(hosttest.NATS())},
 	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
+	"quorum":         {Capabilities: tightLimits(hosttest.RabbitMQ())},
+	"lease":          {Capabilities: hosttest.Lease()},
+	"mqtt":           {Capabilities: hosttest.Session(), single: true, drops: true},
 	"log":            {Capabilities: hosttest.Log(), single: true},
 	"file":           {Capabilities: hosttest.Group(), single: true},
 	"session":        {Capabilities: hosttest.Session(), single: true},
@@ -80,6 +86,12 @@ func shortLease(c core.Capabilities) core.Capabilities {
 	return c
 }
 
+// tightLimits lets one outage outlast a fixed ack timeout, and use up the delivery limit.
+func tightLimits(c core.Capabilities) core.Capabilities {
+	c.MaxHold, c.MaxDelay, c.MaxDeliveries = 40*time.Second, 40*time.Second, 4
+	return c
+}
+
 // drawConfig favours the configurations that promise the most. The host may refuse the result.
 func drawConfig(d dice) config {
 	c := config{
@@ -92,6 +104,7 @@ func drawConfig(d dice) config {
 		Order:        pick(d.of("order"), "keep", "keep", "keep", "keep", "by-key", "none"),
 		Workers:      pick(d.of("workers"), 1, 2, 4, 8),
 		Window:       pick(d.of("window"), 0, 0, 4, 16),
+		Output:       pick(d.of("output"), "none", "none", "forward", "forward", "publish"),
 		DeadLetters:  "none",
 		PublishLimit: time.Minute,
 	}
@@ -121,7 +134,7 @@ func drawConfig(d dice) config {
 	return c
 }
 
-var otherSources = []string{"queue", "counting-queue", "nats", "rabbitmq", "log", "file", "session", "stream"}
+var otherSources = []string{"queue", "counting-queue", "nats", "rabbitmq", "quorum", "lease", "mqtt", "log", "file", "session", "stream"}
 
 func (c config) drawDeadLetters(d dice) string {
 	switch {
@@ -135,10 +148,9 @@ func (c config) drawDeadLetters(d dice) string {
 
 func (c config) source() source { return sources[c.Source] }
 
-// keepsOrder reports whether the host promises key order. That needs a source that delivers a key
-// in order, to one replica at a time, and replicas that share their stored retries.
-func (c config) keepsOrder() bool {
-	return c.Order == "keep" && c.source().Order != core.OrderNone && (c.source().group || c.Replicas == 1)
+// hasFixedAckTimeout reports whether the source takes a message back after a time that a run can reach.
+func (s source) hasFixedAckTimeout() bool {
+	return s.MaxHold > 0 && s.MaxHold < settleLimit && !s.Extend
 }
 
 func (c config) settings(session string) settings.Settings {
@@ -173,6 +185,7 @@ func (c config) rules(e *host.Endpoint) []host.Rule {
 	add(c.Order != "none", host.ByKey())
 	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
 	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
+	add(c.Output == "forward", host.Forward(e.To(outputQueue)))
 	add(c.Inbox, host.Inbox())
 	return rules
 }

@@ -12,6 +12,12 @@
 // After the last fault, the hosts must finish all messages. The run's history is then checked
 // against what Host.Explain promises for the configuration.
 //
+// # Stalls
+//
+// A watcher follows the messages in the broker and the journal. If they stand still while no
+// handler, pause or retry delay explains it, a host must report a stall. No host may report one
+// unless a fault began at least a minute earlier.
+//
 // # Freezes
 //
 // A goroutine cannot be stopped from outside. While a process is frozen, its calls to the broker

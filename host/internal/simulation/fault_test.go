@@ -32,6 +32,8 @@ func (w *world) inject(f fault) {
 		w.broker.Void(inputQueue, true, nil)
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
+	case f.queue != "":
+		w.breakDestination(f)
 	case slices.Contains(journalFaults, f.kind):
 		time.Sleep(f.length) // callJournal reads the plan
 	default:
@@ -88,6 +90,11 @@ func (p *process) inject(f fault) {
 		p.setDowntime(f.length)
 		p.shutDown()
 		<-p.life.Done()
+	case pause:
+		p.awaitThaw()
+		p.countPause(1)
+		sleep(p.life, f.length)
+		p.countPause(-1)
 	case disconnect:
 		p.disconnect()
 	case killPlugin:
@@ -99,6 +106,21 @@ func (p *process) inject(f fault) {
 		if plugin != nil {
 			plugin.Kill()
 		}
+	}
+}
+
+// countPause keeps the subscription paused while any pause lasts.
+func (p *process) countPause(change int) {
+	w := p.w
+	w.mu.Lock()
+	p.pauses += change
+	paused := p.pauses > 0
+	w.activeUntil = max(w.activeUntil, w.now())
+	w.mu.Unlock()
+	if paused {
+		p.sub.Pause()
+	} else {
+		p.sub.Resume()
 	}
 }
 

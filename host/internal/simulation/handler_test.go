@@ -15,6 +15,9 @@ import (
 // troubledRuns is how many runs of a message can be slow or fail, so that each message ends.
 const troubledRuns = 4
 
+// longWait is the length of a long handler run or retry delay. A false stall would show in it.
+const longWait = stallAfter + stallSlack
+
 var (
 	errHandler = errors.New("the handler failed")
 	errDead    = errors.New("the process is dead")
@@ -63,6 +66,9 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	errs := make([]error, len(batch))
 	for i, m := range batch {
 		errs[i] = p.finish(m, runs[i], interruption)
+		if errs[i] == nil && p.output != nil {
+			errs[i] = p.output.PublishWith(m, m.Value)
+		}
 	}
 	return errs
 }
@@ -97,6 +103,14 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	case d.of("snoozes").chance(w.load.Snoozes):
 		r.err = host.Snooze(d.of("snooze").duration(10*time.Millisecond, longestBackoff), nil)
 	}
+	switch {
+	case w.runs[r.name] > 1:
+	case r.name == w.load.LongRun:
+		r.length = longWait
+	case r.name == w.load.LongDelay:
+		r.err = host.RetryAfter(longWait, errHandler)
+		w.activeUntil = max(w.activeUntil, w.now()+r.length+longWait)
+	}
 	return r
 }
 
@@ -109,6 +123,8 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		return errDead
 	}
 	p.handlers--
+	w.activeUntil = max(w.activeUntil, w.now())
+	w.failed[r.name] = w.failed[r.name] || interruption == nil && r.err != nil
 	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name}
 	switch {
 	case interruption != nil:

@@ -96,20 +96,12 @@ func (o *ownership) isHandingOver(t *tenure) bool {
 	return t.revokedAt > 0 && w.now() > known && w.isCalm() && !w.Inbox && w.load.Failures == 0
 }
 
-// isCalm reports whether rebalances are the only faults.
-func (w *world) isCalm() bool {
-	for _, f := range w.faults {
-		if f.kind != rebalance {
-			return false
-		}
-	}
-	return true
-}
-
 // mayDuplicate reports whether a message may end twice. Handovers alone cause no duplicates,
 // unless a cumulative ack has to stop at an unfinished message.
 func (o *ownership) mayDuplicate() bool {
 	w := o.w
-	waits := w.load.Snoozes > 0 || w.load.Failures > 0 && w.Journal == "none"
-	return !w.isCalm() || o.interrupted || waits && w.source().Ack == core.AckCumulative
+	waits := w.load.Snoozes > 0 || (w.load.Failures > 0 || w.load.LongDelay != "") && w.Journal == "none"
+	// A dead letter without a receipt is published again, and a group's late member takes over waiting messages.
+	waitsInPlace := w.hasOnly(destinationFaults...) && !w.breaks(deadQueue) && !w.cannotWait() && (!w.source().group || w.Replicas == 1)
+	return !w.isCalm() && !waitsInPlace || w.mayTimeOut() || o.interrupted || waits && w.source().Ack == core.AckCumulative
 }

@@ -17,6 +17,13 @@ const loadTime = 14 * time.Second
 
 const maxFaults = 8
 
+// A long fault, handler run or retry delay lasts long enough for a stall. Few seeds have one.
+const (
+	longShare    = 0.12
+	shortestLong = 65 * time.Second
+	longestLong  = 4 * time.Minute
+)
+
 // plan is what happens to the hosts.
 type plan struct {
 	load     load
@@ -32,6 +39,9 @@ type load struct {
 	Failures       float64       // the share of runs that fail
 	Snoozes        float64
 	JournalLatency time.Duration // the longest without a fault
+
+	// The first run of one message may take long, or ask for a long delay.
+	LongRun, LongDelay string
 }
 
 type message struct {
@@ -55,6 +65,12 @@ const (
 	outage     faultKind = "broker outage"
 	rebalance  faultKind = "rebalance"
 	void       faultKind = "void of all deliveries"
+	pause      faultKind = "pause"
+
+	missing    faultKind = "destination is missing"
+	full       faultKind = "destination is full"
+	slow       faultKind = "destination withholds its receipts"
+	leaderless faultKind = "destination has no leader"
 
 	journalFails    faultKind = "journal fails"
 	journalHangs    faultKind = "journal hangs"
@@ -71,6 +87,7 @@ type fault struct {
 	kind       faultKind
 	at, length time.Duration
 	replica    int
+	queue      string // of a destination's fault
 
 	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
 	trigger memjournal.Call
@@ -84,6 +101,9 @@ func (f fault) String() string {
 	s := fmt.Sprintf("%s for %v", f.kind, f.length.Round(time.Millisecond))
 	if f.kind == rebalance || f.kind == void || f.kind == disconnect || f.kind == killPlugin {
 		s = string(f.kind)
+	}
+	if f.queue != "" {
+		s += " at " + f.queue
 	}
 	if f.replica != everyReplica {
 		s += " on " + replicaName(f.replica)
@@ -118,11 +138,61 @@ func drawPlan(d dice, c config) plan {
 		p.load.Longest = 2 * time.Second
 		p.load.Failures = pick(d.of("failures"), 0, 0, 0.2)
 	}
-	for i := range d.of("faults").between(len(kinds)+1, maxFaults) {
-		p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
+	if len(kinds) > 0 {
+		for i := range d.of("faults").between(len(kinds)+1, maxFaults) {
+			p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
+		}
+	}
+	if len(kinds) == 0 || d.of("long").chance(longShare) {
+		p.prolong(d.of("prolong"), c)
 	}
 	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
 	return p
+}
+
+// prolong makes a fault last long. If none can, it picks a handler run or a retry delay.
+func (p *plan) prolong(d dice, c config) {
+	for i := range p.faults {
+		f := &p.faults[i]
+		if f.kind == outage || f.kind == pause || f.kind == journalFails || f.kind == journalHangs || f.queue != "" {
+			f.length = d.of("length").duration(shortestLong, longestLong)
+			if f.share > 0 {
+				f.share = 1
+			}
+			return
+		}
+	}
+	name := pick(d.of("message"), p.messages...).name()
+	switch {
+	case c.source().hasFixedAckTimeout():
+	case c.Backoff > 0 && c.MaxAttempts != 1 && d.of("delay").chance(0.5):
+		p.load.LongDelay = name
+	default:
+		p.load.LongRun = name
+	}
+}
+
+// hasOnly reports whether every fault is of one of the kinds.
+func (p *plan) hasOnly(kinds ...faultKind) bool {
+	return !slices.ContainsFunc(p.faults, func(f fault) bool { return !slices.Contains(kinds, f.kind) })
+}
+
+// isCalm reports whether rebalances are the only faults.
+func (p *plan) isCalm() bool { return p.hasOnly(rebalance) }
+
+// onlyWaits reports whether the faults only make messages wait. No process or connection fails.
+func (p *plan) onlyWaits() bool { return p.hasOnly(missing, full, slow, leaderless, pause) }
+
+// breaks reports whether a fault affects a destination.
+func (p *plan) breaks(queue string) bool {
+	return queue != "" && slices.ContainsFunc(p.faults, func(f fault) bool { return f.queue == queue })
+}
+
+func (p *plan) lastFaultEnd() (end time.Duration) {
+	for _, f := range p.faults {
+		end = max(end, f.at+triggerWait+f.length)
+	}
+	return end
 }
 
 // drawMessages returns bursts of messages, so that the hosts have some prefetched.
@@ -153,11 +223,18 @@ func (p *plan) busyMoment(d dice) time.Duration {
 	return pick(d.of("message"), p.messages...).at + d.of("delay").duration(200*time.Microsecond, time.Second)
 }
 
-// drawFaultKinds returns only a few kinds, so that faults of one kind often meet. Some groups only
-// rebalance, because more is promised then.
+// drawFaultKinds returns only a few kinds, so that faults of one kind often meet. Some seeds have
+// no faults, or only rebalances, pauses or broken destinations, because more is promised then.
 func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
-	if c.source().group && c.Replicas > 1 && d.of("calm").chance(0.15) {
+	switch {
+	case d.of("faultless").chance(0.02):
+		return nil
+	case d.of("pauses").chance(0.02):
+		return []faultKind{pause}
+	case c.source().group && c.Replicas > 1 && d.of("calm").chance(0.15):
 		return []faultKind{rebalance}
+	case len(c.destinations()) > 0 && d.of("destinations").chance(0.25):
+		return []faultKind{pick(d.at(0), destinationFaults...), pick(d.at(1), missing, full, slow, leaderless, pause)}
 	}
 	for i := range d.between(1, 4) {
 		kinds = append(kinds, pick(d.at(i), c.faultKinds()...))
@@ -166,7 +243,10 @@ func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
 }
 
 func (c config) faultKinds() []faultKind {
-	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage}
+	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage, pause}
+	if len(c.destinations()) > 0 {
+		kinds = append(kinds, destinationFaults...)
+	}
 	if c.source().group && c.Replicas > 1 {
 		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, freeze, freeze, cutOff, cutOff)
 	}
@@ -204,6 +284,11 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 	switch {
 	case kind == rebalance || kind == void || kind == outage:
 		f.replica = everyReplica
+	case slices.Contains(destinationFaults, kind):
+		f.replica, f.queue = everyReplica, pick(d.of("queue"), c.destinations()...)
+		if d.of("from the start").chance(0.2) {
+			f.at, f.trigger = 0, ""
+		}
 	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
 		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases
 	case slices.Contains(journalFaults, kind):

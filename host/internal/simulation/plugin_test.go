@@ -28,7 +28,11 @@ func (p *process) newPlugin() host.Plugin {
 	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(transport.Dial(p.dial)), p}}
 }
 
-func (plugin) Describe() pluginapi.Spec { return pluginSpec() }
+func (t plugin) Describe() pluginapi.Spec {
+	spec := pluginSpec()
+	spec.Publishing.Drops = t.p.w.source().drops
+	return spec
+}
 
 func (t plugin) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	session := t.p.name

@@ -24,16 +24,22 @@ type process struct {
 	dice    dice
 	host    *host.Host
 	journal *memjournal.Journal
+	sub     *host.Subscription
+	output  *host.Publisher[[]byte] // nil unless the handler publishes
 	effects *host.Publisher[[]byte] // nil without an inbox and an outbox
 
 	life     context.Context // done once the process has exited or was killed
 	die      context.CancelFunc
 	shutDown context.CancelFunc
 
+	reportedStall bool // only the watcher uses it
+
 	// Guarded by w.mu.
 	frozenUntil, cutUntil time.Duration
 	frozen                bool // the history has no Thawed event yet
 	handlers              int  // the number of running handlers
+	pauses                int
+	loggedStall           bool
 	cables                []*cable
 	plugin                plugins.Generation
 }
@@ -57,15 +63,23 @@ func (w *world) newProcess(replica, number int) *process {
 	p.host = host.New(opts...)
 	e := p.host.Endpoint(endpointName, p.newPlugin(), nil)
 	rules := w.rules(e)
+	var targets []host.Target
+	if w.Output == "publish" {
+		p.output = host.To[[]byte](p.host, e.To(outputQueue))
+		targets = append(targets, p.output)
+	}
 	if w.Inbox && w.Outbox {
 		p.effects = host.To[[]byte](p.host, e.To(effectQueue))
-		rules = append(rules, host.Publishes(p.effects))
+		targets = append(targets, p.effects)
 	}
-	sub := e.Subscription(inputQueue, w.subscriptionOptions()...)
+	if len(targets) > 0 {
+		rules = append(rules, host.Publishes(targets...))
+	}
+	p.sub = e.Subscription(inputQueue, w.subscriptionOptions()...)
 	if w.Batch > 0 {
-		host.HandleBatch(sub, w.Batch, 20*time.Millisecond, p.handleBatch, rules...)
+		host.HandleBatch(p.sub, w.Batch, 20*time.Millisecond, p.handleBatch, rules...)
 	} else {
-		host.Handle(sub, p.handle, rules...)
+		host.Handle(p.sub, p.handle, rules...)
 	}
 	return p
 }
@@ -96,9 +110,7 @@ func (p *process) run(ctx context.Context) {
 	err := p.host.Run(ctx)
 	// A host may fail to start during a fault, but must not give up once it runs.
 	if _, failedToStart := errors.AsType[*host.StartError](err); ctx.Err() == nil && p.life.Err() == nil && !failedToStart {
-		p.w.mu.Lock()
-		p.w.fail("", fmt.Sprintf("%s stopped by itself: %v", p.name, err))
-		p.w.mu.Unlock()
+		p.w.lockAndFail("", fmt.Sprintf("%s stopped by itself: %v", p.name, err))
 	}
 	p.kill(fmt.Sprintf("(exit with error %v)", err))
 }
@@ -163,14 +175,20 @@ func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
 
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
-	if *showHistory {
-		r.Attrs(func(a slog.Attr) bool {
+	stall := false
+	r.Attrs(func(a slog.Attr) bool {
+		stall = stall || a.Key == "code" && a.Value.String() == "L-STALL"
+		if *showHistory {
 			text += " " + a.String()
-			return true
-		})
-	}
-	if l.p.life.Err() == nil {
-		l.p.w.lockAndRecord(history.Event{Kind: history.Note, Process: l.p.name, Text: text})
+		}
+		return true
+	})
+	p := l.p
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	if p.life.Err() == nil {
+		p.loggedStall = p.loggedStall || stall
+		p.w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
 	}
 	return nil
 }

@@ -106,22 +106,68 @@ func (w *world) followPolicy(table *core.Table) {
 }
 
 // promises applies the guarantees to the faults of a run. The broker never loses what it has
-// stored, so each fault counts as a crash of the host or its plugin.
+// stored, so each fault that is no mere wait counts as a crash of the host or its plugin.
 func (w *world) promises(guarantees []core.Guarantee) history.Promises {
 	var mayLose []core.Stage
 	for _, g := range guarantees {
-		if g.MayLose && g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker && !w.isCalm() {
+		if g.MayLose && g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker && !w.isCalm() && !w.onlyWaits() {
 			mayLose = append(mayLose, g.Stage)
 		}
 	}
 	return history.Promises{
 		MayLose: func(name string) bool {
-			return slices.Contains(mayLose, core.StageInFlight) || len(mayLose) > 0 && w.runs[name] > 0
+			return w.mayLoseToDestination(name) || slices.Contains(mayLose, core.StageInFlight) || len(mayLose) > 0 && w.runs[name] > 0
 		},
 		MayDuplicate: func(string) bool { return w.owners.mayDuplicate() },
 		KeyOrder:     w.keepsOrder(),
 		Inbox:        w.Inbox,
+		Healthy:      w.isHealthy,
+		Forwards:     w.Output != "none",
 	}
+}
+
+// keepsOrder reports whether the host promises key order. That needs a source that delivers a key
+// in order, to one replica at a time, and replicas that share their stored retries.
+func (w *world) keepsOrder() bool {
+	s := w.source()
+	return w.Order == "keep" && s.Order != core.OrderNone && (s.group || w.Replicas == 1) && !w.mayTimeOut()
+}
+
+// mayTimeOut reports whether a fixed ack timeout may expire. With a journal, a broken destination
+// must not cause that.
+func (w *world) mayTimeOut() bool {
+	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond
+	return w.source().hasFixedAckTimeout() && (w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...))
+}
+
+// cannotWait reports whether a broken destination costs attempts, because the source drops its
+// overflow and there is no journal to wait in.
+func (w *world) cannotWait() bool {
+	return w.source().drops && w.Journal == "none" && w.breaks(outputQueue)
+}
+
+// mayLoseToDestination reports whether a broken destination may lose a message that has neither a
+// journal nor its source to wait in. A refused dead letter is lost then, and a publish with an
+// inconclusive receipt counts as sent.
+func (w *world) mayLoseToDestination(name string) bool {
+	if w.Journal != "none" || w.source().Ack != core.AckNone || w.runs[name] == 0 {
+		return false
+	}
+	inconclusive := slices.ContainsFunc(w.faults, func(f fault) bool { return f.kind == leaderless && f.queue == outputQueue })
+	return inconclusive || w.failed[name] && w.breaks(deadQueue)
+}
+
+// isHealthy reports whether a message has done nothing to earn a dead letter. A source that counts
+// deliveries also counts those that a crash or a lost connection has interrupted.
+func (w *world) isHealthy(name string) bool {
+	if w.source().Counts == core.CountNative && !w.onlyWaits() {
+		for _, m := range w.broker.All(inputQueue) {
+			if string(m.Payload) == name && int(m.Deliveries) > w.MaxAttempts {
+				return false
+			}
+		}
+	}
+	return !w.failed[name] && !w.cannotWait()
 }
 
 // checkedEvents returns the history, in which the messages that may be overtaken have no key.

@@ -47,6 +47,9 @@ type world struct {
 	problems     []string // what went wrong, apart from the history
 	replicas     []replica
 	outages      int
+	slowQueues   map[string]bool
+	activeUntil  time.Duration   // the end of the latest handler run, pause or long retry delay
+	failed       map[string]bool // the messages whose handler has failed or snoozed
 	runs         map[string]int  // handler runs by message
 	stored       map[string]bool // the messages that have been in the journal
 	excused      map[string]bool // the messages that have no place in an order
@@ -63,6 +66,7 @@ func newWorld(d dice, c config) *world {
 	w := &world{
 		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
 		replicas: make([]replica, c.Replicas), runs: map[string]int{}, stored: map[string]bool{}, excused: map[string]bool{},
+		failed: map[string]bool{}, slowQueues: map[string]bool{},
 	}
 	w.owners = newOwnership(w)
 	w.calls = make(map[memjournal.Call]chan *process)
@@ -116,6 +120,12 @@ func (w *world) lockAndRecord(e history.Event) {
 	w.record(e)
 }
 
+func (w *world) lockAndFail(message, problem string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fail(message, problem)
+}
+
 // fail reports a problem that the history's checker cannot see, with the latest events. If it
 // names a message, it leaves out the events of the others. The caller holds w.mu.
 func (w *world) fail(message, problem string) {
@@ -140,6 +150,7 @@ func (w *world) run() {
 	if w.DeadLetters == "hold" {
 		background.Go(w.deleteDeadLetters)
 	}
+	background.Go(w.watch)
 	planned.Go(w.publish)
 	for _, f := range w.faults {
 		planned.Go(func() { w.inject(f) })
@@ -151,6 +162,7 @@ func (w *world) run() {
 	end()
 	background.Wait()
 	w.recordOutputs()
+	w.checkDeliveryLimit()
 	w.broker.Close()
 }
 
@@ -221,6 +233,18 @@ func (w *world) process(name string) *process {
 	return nil
 }
 
+// processes returns the running processes.
+func (w *world) processes() (running []*process) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.replicas {
+		if r.current != nil {
+			running = append(running, r.current)
+		}
+	}
+	return running
+}
+
 // awaitIdle waits until nothing is left to do. A retry that waits in a host's memory is
 // invisible, so the system must stay idle for longer than any backoff.
 func (w *world) awaitIdle() {
@@ -236,14 +260,16 @@ func (w *world) awaitIdle() {
 	}
 }
 
-// isBusy reports whether a handler is running, or the history has grown beyond a length.
+// isBusy reports whether a handler is running, a long retry delay lasts, or the history has grown beyond a length.
 func (w *world) isBusy(recorded int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.events) > recorded || slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
+	return len(w.events) > recorded || w.now() < w.activeUntil ||
+		slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
 }
 
-// remains returns an event for each message in the broker or the journal.
+// remains returns an event for each message in the broker or the journal, and for those that only a
+// host has.
 func (w *world) remains() (events []history.Event) {
 	add := func(payload []byte, where string) {
 		events = append(events, history.Event{Kind: history.Remaining, Message: string(payload), Text: where})
@@ -265,6 +291,16 @@ func (w *world) remains() (events []history.Event) {
 	for _, o := range contents.Outbox {
 		add(o.Out.Message.Payload, "in the outbox")
 	}
+	// Without acks, only a host knows of its messages in flight.
+	if w.source().Ack == core.AckNone {
+		for _, p := range w.processes() {
+			for _, e := range p.host.Health().Endpoints {
+				if n := e.Subscriptions[0].Counters.InWork; n > 0 {
+					add(fmt.Appendf(nil, "a backlog of %d", n), "in the memory of "+p.name)
+				}
+			}
+		}
+	}
 	return events
 }
 
@@ -278,6 +314,9 @@ func (w *world) recordRemains() {
 func (w *world) recordOutputs() {
 	for _, m := range w.broker.Published(deadQueue) {
 		w.lockAndRecord(history.Event{Kind: history.DeadLettered, Message: string(m.Payload), Text: w.publishTime(m)})
+	}
+	for _, m := range w.broker.Published(outputQueue) {
+		w.lockAndRecord(history.Event{Kind: history.Forwarded, Message: string(m.Payload), Text: w.publishTime(m)})
 	}
 	for _, m := range slices.Concat(w.broker.Published(eventQueue), w.broker.Published(effectQueue)) {
 		id, _ := m.Header(core.IDHeader)

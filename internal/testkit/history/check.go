@@ -24,6 +24,13 @@ type Promises struct {
 	// successful run, which may have been rolled back. Effects keep KeyOrder without exception.
 	// A message that gave up has no mark in the inbox, so it may give up again at any time.
 	Inbox bool
+
+	// Healthy reports the messages that must not be dead-lettered. Nil means none.
+	Healthy func(message string) bool
+
+	// Forwards promises that a message is forwarded unless it is dropped or dead-lettered. With
+	// KeyOrder, the forwards of a key first arrive in the order of their versions.
+	Forwards bool
 }
 
 // message holds the positions of one message's events.
@@ -33,7 +40,7 @@ type message struct {
 
 	published, committed *Event
 	taken                bool // acked or stored
-	gaveUp               bool
+	gaveUp, dropped      bool
 	remains              bool
 
 	endings  []int // successes or effects, drops and dead letters
@@ -42,6 +49,7 @@ type message struct {
 	finishes []int // those that release the key
 	writes   []int // the finishes that must not be left as the key's value after a newer one
 	arrivals []int
+	forwards []int
 }
 
 type checker struct {
@@ -62,10 +70,15 @@ func Check(events []Event, p Promises) []Violation {
 		}
 		c.checkEndings(m)
 		c.checkArrivals(m)
+		c.checkForward(m)
+		if len(m.letters) > 0 && allows(p.Healthy, m) {
+			c.report(Blamed, m, "was dead-lettered, although its handler never failed")
+		}
 	}
 	c.checkOutboxOrder()
 	if p.KeyOrder {
 		c.checkKeyOrder()
+		c.checkForwardOrder()
 	}
 	return c.violations
 }
@@ -106,6 +119,7 @@ func (c *checker) add(m *message, i int, excused bool) {
 		if !excused && !c.Inbox {
 			m.writes = append(m.writes, i)
 		}
+		m.dropped = m.dropped || e.Outcome == Dropped
 		if e.Outcome == GaveUp {
 			m.gaveUp = true
 		} else {
@@ -121,6 +135,8 @@ func (c *checker) add(m *message, i int, excused bool) {
 	case DeadLettered:
 		m.endings = append(m.endings, i)
 		m.letters = append(m.letters, i)
+	case Forwarded:
+		m.forwards = append(m.forwards, i)
 	case Remaining:
 		m.remains = true
 	case Committed:
@@ -150,6 +166,16 @@ func (c *checker) checkEndings(m *message) {
 		c.report(Lost, m, "was accepted, but was neither handled nor dead-lettered")
 	}
 }
+
+func (c *checker) checkForward(m *message) {
+	due := c.Forwards && len(m.endings) > 0 && !m.abandoned()
+	if due && len(m.forwards) == 0 && !m.remains && !allows(c.MayLose, m) {
+		c.report(Lost, m, "was handled but not forwarded")
+	}
+}
+
+// abandoned reports whether m has released its key without a success at least once.
+func (m *message) abandoned() bool { return m.gaveUp || m.dropped || len(m.letters) > 0 }
 
 func allows(may func(string) bool, m *message) bool { return may != nil && may(m.name) }
 

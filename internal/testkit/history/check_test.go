@@ -20,7 +20,7 @@ func parse(t *testing.T, text string) (events []Event) {
 		"giveup": {Kind: Finished, Outcome: GaveUp}, "drop": {Kind: Finished, Outcome: Dropped},
 		"ack": {Kind: Acked}, "store": {Kind: Stored}, "effect": {Kind: Effect}, "dead": {Kind: DeadLettered}, "remain": {Kind: Remaining},
 		"commit": {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
-		"kill": {Kind: Killed}, "freeze": {Kind: Frozen}, "thaw": {Kind: Thawed}, "note": {Kind: Note, Text: "rebalance"},
+		"forward": {Kind: Forwarded}, "kill": {Kind: Killed}, "freeze": {Kind: Frozen}, "thaw": {Kind: Thawed}, "note": {Kind: Note, Text: "rebalance"},
 	}
 	for word := range strings.FieldsSeq(text) {
 		verb, rest, hasVerb := strings.Cut(word, ":")
@@ -51,6 +51,8 @@ func TestCheck(t *testing.T) {
 		losesA1     = Promises{MayLose: func(m string) bool { return m == "a1" }, KeyOrder: true}
 		ordered     = Promises{MayDuplicate: always, KeyOrder: true}
 		inbox       = Promises{MayDuplicate: always, KeyOrder: true, Inbox: true}
+		healthyA1   = Promises{MayDuplicate: always, Healthy: func(m string) bool { return m == "a1" }}
+		forwards    = Promises{MayDuplicate: always, KeyOrder: true, Forwards: true}
 	)
 	const two, three = "pub:a1 pub:a2 ", "pub:a1 pub:a2 pub:a3 "
 	tests := []struct {
@@ -117,6 +119,14 @@ func TestCheck(t *testing.T) {
 		{"gives up again while the newer is skipped", inbox, two + "giveup:a1 dead:a1 effect:a2 giveup:a1 dead:a1", ""},
 		{"effect after giving up", inbox, two + "giveup:a1 dead:a1 effect:a2 effect:a1", "stale key a1"},
 		{"effect after both gave up", inbox, two + "giveup:a1 dead:a1 giveup:a2 dead:a2 effect:a1", ""},
+
+		{"healthy message is dead-lettered", healthyA1, two + "a1 dead:a1 giveup:a2 dead:a2", "blamed a1"},
+
+		{"forwards repeat", forwards, two + "a1 a2 forward:a1 forward:a2 forward:a1", ""},
+		{"forward missing", forwards, two + "a1 a2 forward:a2", "lost a1"},
+		{"no forward without a success", forwards, two + "giveup:a1 dead:a1 drop:a2", ""},
+		{"forwards swapped", forwards, two + "a1 a2 forward:a2 forward:a1", "overtaken a1"},
+		{"forward of a redelivered dead letter", forwards, two + "giveup:a1 dead:a1 a2 a1 a2 forward:a2 forward:a1", ""},
 
 		{"outbox repeats", once, "commit:a1 commit:a2 arrive:a1 arrive:a2 arrive:a1", ""},
 		{"outbox destinations are independent", once, "arrive:a2 arrive:b1 commit:b1 commit:a2", ""},

@@ -32,6 +32,9 @@ const (
 	Effect Kind = "effect"
 	// DeadLettered is one dead letter. It may be recorded late, when the test reads the letter.
 	DeadLettered Kind = "dead-lettered"
+	// Forwarded means that the message's forward, or what its handler published, reached its
+	// destination. Record these in the destination's order, at any time.
+	Forwarded Kind = "forwarded"
 	// Remaining means that the message is still in the broker, journal or outbox at the end.
 	Remaining Kind = "remaining"
 )

@@ -79,6 +79,23 @@ func (c *checker) checkOutboxOrder() {
 	}
 }
 
+// checkForwardOrder looks at first arrivals, because a redelivery repeats forwards. It leaves out
+// a message that gave up, which can succeed in a redelivery after newer ones.
+func (c *checker) checkForwardOrder() {
+	forwarded := func(m *message) *Event {
+		if len(m.forwards) == 0 || m.abandoned() || m.published == nil || m.published.Outcome == Failed {
+			return nil
+		}
+		return m.published
+	}
+	first := func(m *message) int { return m.forwards[0] }
+	for _, l := range c.lines(forwarded) {
+		l.inversions(first, first, func(old, newer versioned) {
+			c.report(Overtaken, old.message, "was first forwarded after "+newer.name+", a newer message of its key", newer.events...)
+		})
+	}
+}
+
 // checkKeyOrder leaves out messages that never finished, because a lost one holds nothing up.
 func (c *checker) checkKeyOrder() {
 	finished := func(m *message) *Event {

@@ -13,13 +13,15 @@ type Rule string
 
 // The rules that Check applies.
 const (
-	// Lost is a message that has no success, effect, dead letter or drop, or a committed outbox
-	// message that did not arrive.
+	// Lost is a message that has no success, effect, dead letter or drop, or a forward or
+	// committed outbox message that did not arrive.
 	Lost Rule = "lost"
 	// Duplicated is a message that has more than one of those endings.
 	Duplicated Rule = "duplicated"
 	// RepeatedEffect is a message that has more than one effect under the inbox.
 	RepeatedEffect Rule = "repeated effect"
+	// Blamed is a healthy message that was dead-lettered.
+	Blamed Rule = "blamed"
 	// Stranded is a message that remains after the faults have ended.
 	Stranded Rule = "stranded"
 	// Invented is a message that was handled but not published, or that arrived but was not committed.

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	watchInterval = 5 * time.Second
+	// stallAfter is how long nothing must move before a host may report a stall.
+	stallAfter = time.Minute
+	// stallSlack is how late a report may begin or end. It covers the hosts' sampling and the
+	// timeout of a journal call.
+	stallSlack = 25 * time.Second
+	// intakeSlack is how long a source that drops its overflow may go unread.
+	intakeSlack = 30 * time.Second
+)
+
+// watcher compares what the hosts report with the progress that the broker and the journal show.
+type watcher struct {
+	w       *world
+	remains []history.Event // at the latest look
+	movedAt time.Duration   // when something last moved, or had a reason not to
+	failed  bool
+}
+
+// watch runs until the hosts stop, or until it finds a problem.
+func (w *world) watch() {
+	v := &watcher{w: w}
+	for !v.failed && sleep(w.ending, watchInterval) {
+		v.look()
+	}
+}
+
+func (v *watcher) look() {
+	w := v.w
+	remains := w.remains()
+	if !slices.Equal(remains, v.remains) {
+		v.remains, v.movedAt = remains, w.now()
+	}
+	if w.now() > w.lastFaultEnd() && w.hasDelayedCopy() { // a parked copy's backoff can outlast its fault
+		v.movedAt = w.now()
+	}
+	processes := w.processes()
+	w.mu.Lock()
+	v.movedAt = max(v.movedAt, w.activeUntil)
+	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 }) {
+		v.movedAt = w.now()
+	}
+	w.mu.Unlock()
+
+	var stalls []host.Stall
+	var observer *process // a process that has been serving for as long as a report may take
+	for _, p := range processes {
+		health := p.host.Health()
+		stalls = append(stalls, health.Stalls...)
+		v.checkReports(p, health.Stalls)
+		if health.State != host.StateServing || time.Since(health.Since) < stallAfter+stallSlack {
+			v.movedAt = max(v.movedAt, health.Since.Sub(w.began))
+		} else {
+			observer = p
+		}
+	}
+	if len(remains) == 0 {
+		return
+	}
+	still := w.now() - v.movedAt
+	if observer != nil && still > stallAfter+stallSlack {
+		v.checkStall(stalls, still)
+	}
+	if still > intakeSlack {
+		v.checkIntake()
+	}
+}
+
+func (w *world) hasDelayedCopy() bool {
+	return slices.ContainsFunc(w.db.Contents().Copies, func(e host.JournalEntry) bool { return e.Due.After(time.Now()) })
+}
+
+// checkStall checks that a stall is reported, and that the report names a broken destination.
+func (v *watcher) checkStall(stalls []host.Stall, still time.Duration) {
+	w, first := v.w, v.remains[0]
+	named := slices.ContainsFunc(stalls, func(s host.Stall) bool { return w.breaks(s.Destination) })
+	switch {
+	case len(stalls) == 0:
+		v.fail(first.Message, "nothing has moved for %v while %s waits %s, and no host reports a stall", still, first.Message, first.Text)
+	case w.onlyWaits() && !named:
+		v.fail(first.Message, "no stall names a broken destination: %+v", stalls)
+	}
+}
+
+// checkReports checks that the stalls that a process reports are real, and logged.
+func (v *watcher) checkReports(p *process, stalls []host.Stall) {
+	if len(stalls) == 0 {
+		return
+	}
+	w := v.w
+	caused := slices.ContainsFunc(w.faults, func(f fault) bool {
+		return f.kind != pause && f.kind != rebalance && w.now() >= f.at+stallAfter
+	})
+	w.mu.Lock()
+	logged := p.loggedStall
+	w.mu.Unlock()
+	switch {
+	case !caused:
+		v.fail("", "%s reports a stall that no fault explains: %+v", p.name, stalls)
+	case len(v.remains) == 0 && w.now() > max(v.movedAt, w.lastFaultEnd())+stallAfter:
+		v.fail("", "%s still reports a stall after the faults and the work have ended: %+v", p.name, stalls)
+	case !logged && p.life.Err() == nil && p.reportedStall:
+		v.fail("", "%s has not logged its stall: %+v", p.name, stalls)
+	}
+	p.reportedStall = true
+}
+
+// checkIntake checks that messages wait in the journal, and not in a source that would drop them.
+func (v *watcher) checkIntake() {
+	w := v.w
+	if !w.source().drops || w.Journal == "none" || !w.onlyWaits() {
+		return
+	}
+	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
+		v.fail(v.remains[0].Message, "messages wait in a source that drops its overflow: %v", totals)
+	}
+}
+
+func (v *watcher) fail(message, format string, args ...any) {
+	v.failed = true
+	v.w.lockAndFail(message, fmt.Sprintf(format, args...))
+}
