@@ -77,7 +77,8 @@ func (w *world) checkDeliveryLimit() {
 		return
 	}
 	for _, m := range w.broker.All(inputQueue) {
-		if name := string(m.Payload); m.Deliveries > limit {
+		if m.Deliveries > limit {
+			name := string(m.Payload)
 			w.lockAndFail(name, fmt.Sprintf("%s was delivered %d times, and the source's limit is %d", name, m.Deliveries, limit))
 		}
 	}
