@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/memory/transport"
@@ -94,4 +95,20 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 			})
 		})
 	}
+}
+
+func TestNewMessagesOfAKeyAreStoredWhileItsStoredForwardWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.RabbitMQ(), true)
+		r.broker.FailPublishes("shipped", hosttest.Unavailable, hosttest.Always)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), host.Forward(dest("in", "shipped")))
+		r.send("a1")
+		r.after(2 * time.Minute)
+		r.send("a2", "a3")
+		r.expect("[] 3", r.after(time.Second), r.acked())
+
+		r.broker.Heal("shipped")
+		r.after(time.Minute)
+		r.expect(`["a1" "a2" "a3"]`, r.broker.Published("shipped"))
+	})
 }

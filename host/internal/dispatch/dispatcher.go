@@ -233,8 +233,10 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 	if j.key != nil {
 		s.Key, s.OwnsKey = j.key.name, d.c.KeepOrder
 	}
-	if s.OwnsKey {
+	if s.OwnsKey && !j.diverted {
 		d.queue.pin(keys)
+		j.key.ownerIsStored = j.item.Origin == stream.FromStoredRetry
+		d.queue.offer(j.key)
 		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}
 	if !j.diverted {

@@ -46,10 +46,14 @@ type key struct {
 	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
 	owner   *ownedKeys // nil if no worker has it
 	backlog fifo[job]  // jobs that came up while it had an owner
+	passing
 }
 
 // ownedKeys are the keys of the delivery or batch that a worker is running.
-type ownedKeys struct{ keys []*key }
+type ownedKeys struct {
+	keys   []*key
+	passed *key // of a job from popPassing
+}
 
 // hasBacklog reports whether the newest key has jobs, which a batch must take first.
 func (o *ownedKeys) hasBacklog() bool {
@@ -70,6 +74,7 @@ type queue struct {
 	replayed int        // jobs in due that are replayed dead letters
 	pinned   ownedKeys  // stands in as the owner of keys that outlast their worker
 	freed    fifo[*key] // released keys with a backlog
+	passable fifo[*key] // keys with a job that may pass their owner
 	keys     map[string]*key
 	idleKeys int
 	backlog  int // jobs in the keys' backlogs
@@ -78,7 +83,9 @@ type queue struct {
 func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.backlog }
 
 // ready reports whether pop may find a job.
-func (q *queue) ready() bool { return q.hasArrival() || q.due.len() > 0 || q.freed.len() > 0 }
+func (q *queue) ready() bool {
+	return q.hasArrival() || q.due.len() > 0 || q.freed.len() > 0 || q.passable.len() > 0
+}
 
 // hasArrival reports whether the oldest new job may start.
 func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.first().lookup.Done() }
@@ -137,6 +144,11 @@ func (q *queue) next() job {
 
 // pop returns the next job for a worker and adds its key to the worker's.
 func (q *queue) pop(o *ownedKeys) (job, bool) {
+	if q.passable.len() > 0 {
+		if j, ok := q.popPassing(o); ok {
+			return j, true
+		}
+	}
 	for !o.hasBacklog() && q.freed.len() > 0 {
 		if k := q.freed.pop(); k.backlog.len() > 0 {
 			k.owner, o.keys = o, append(o.keys, k)
@@ -161,15 +173,20 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		default:
 			k.backlog.push(j)
 			q.backlog++
+			q.offer(k)
 			continue
 		}
 		return j, true
 	}
-	return job{}, false
+	return q.popPassing(o)
 }
 
 // release frees a worker's keys.
 func (q *queue) release(o *ownedKeys) {
+	if o.passed != nil {
+		q.endOffer(o.passed)
+		o.passed = nil
+	}
 	for i, k := range o.keys {
 		q.free(k)
 		o.keys[i] = nil
@@ -186,7 +203,11 @@ func (q *queue) pin(o *ownedKeys) {
 }
 
 func (q *queue) free(k *key) {
-	k.owner = nil
+	if k.sharers > 0 { // whichever of them and the owner comes last frees the key
+		k.sharers--
+		return
+	}
+	k.owner, k.ownerIsStored = nil, false
 	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {
