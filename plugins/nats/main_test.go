@@ -7,9 +7,13 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 )
 
 // Cleanups run after the last test. The integration tests add their shared server.
 var Cleanups []func()
 
-func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, Cleanups...)) }
+func TestMain(m *testing.M) {
+	paralleltest.AtMost(8)
+	os.Exit(leaktest.Run(m, Cleanups...))
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -31,7 +32,10 @@ import (
 
 var broker = daemon.Shared{Setup: rabbitmqbroker.Config{}.Setup}
 
-func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, broker.Close)) }
+func TestMain(m *testing.M) {
+	paralleltest.AtMost(8)
+	os.Exit(leaktest.Run(m, broker.Close))
+}
 
 var errFailed = errors.New("failed")
 
