@@ -5,6 +5,7 @@ package rabbitmq
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -115,8 +116,7 @@ func (s *session) checkMajority(ctx context.Context, to server) (err error) {
 				"RabbitMQ does not answer a request that needs a majority of its nodes; most of them may be down or cut off"))
 		case <-ctx.Done():
 			_ = conn.socket.Close() // the only way to interrupt the client
-			<-answered
-			return ctx.Err()
+			return errors.Join(ctx.Err(), <-answered)
 		}
 	}
 }
