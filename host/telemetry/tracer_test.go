@@ -166,7 +166,7 @@ func TestTraceHeadersAreAddedOnlyWhereTheyAreHarmless(t *testing.T) {
 func TestFailedForwardGetsASpanAndKeepsTheProducersContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture()
-		f.FailPublishes("next", hosttest.Unavailable, 1)
+		f.FailPublishes("next", hosttest.Refused, 1)
 		host.Handle(f.shop.Subscription("orders"), ack, host.Forward(f.shop.To("next")), host.MaxAttempts(2))
 		spans := f.deliver(t, hosttest.Text("bread").With("traceparent", producer), 3)
 		equal(t, "error", attr(spans[1], "error.type"), "*host.PublishError")

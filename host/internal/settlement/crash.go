@@ -141,10 +141,12 @@ func (s *Settlement) correctCount() {
 	}
 }
 
-// usesBrokersCount reports whether the attempt that has just ended counts if the broker redelivers
-// its message. With local retries, a redelivery after a lost connection or plugin costs nothing.
-func (s *Settlement) usesBrokersCount() bool {
-	return !s.e.o.Policy.Local || time.Since(s.Delivery.Received) >= UsableHold(&s.decision.Source)
+// noteLastAttempt remembers that the message has had its last attempt, in case the broker redelivers
+// it. With local retries, a redelivery after a lost connection or plugin costs nothing.
+func (s *Settlement) noteLastAttempt() {
+	if s.lastAttempt && (!s.e.o.Policy.Local || time.Since(s.Delivery.Received) >= UsableHold(&s.decision.Source)) {
+		s.e.history.lastAttempts.update(s.identity(), increment)
+	}
 }
 
 func (s *Settlement) identity() []byte {

@@ -23,8 +23,8 @@ func (d *sends) complete() {
 		}
 		return
 	}
-	if outage && s.lastAttempt { // the handler has not failed, so a redelivery may run
-		s.e.history.lastAttempts.forget(s.identity())
+	if !outage {
+		s.noteLastAttempt()
 	}
 	s.e.Lock.Lock()
 	reassigned, handover := d.reassigned, s.item.Leaving()

@@ -123,8 +123,8 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 		s.run.result, s.run.generation, s.run.id = *r, s.item.Generation(), s.item.ID
 		return s.leaveSource(nil)
 	}
-	if s.lastAttempt && s.usesBrokersCount() {
-		s.e.history.lastAttempts.update(s.identity(), increment)
+	if len(r.Publishes) == 0 || s.item.Void() != core.VoidLive { // otherwise that depends on the publishes
+		s.noteLastAttempt()
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
 		s.ack()
