@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/crash"
@@ -168,6 +169,12 @@ func (r *Runtime) ExpectOutbox() { r.relay.Expect() }
 
 // Load joins the other replicas, and reads the blocked keys, the crash marks and the first copies.
 func (r *Runtime) Load(ctx context.Context) error {
+	// The subscriptions are open, so a replica that waited on would keep partitions from the others.
+	if r.member != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, batch.Timeout)
+		defer cancel()
+	}
 	if err := r.member.join(ctx); err != nil {
 		return err
 	}
