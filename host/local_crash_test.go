@@ -233,7 +233,9 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 		r.start(func(_ context.Context, m *rawMessage) error {
 			if string(m.Value) == "slow" {
 				time.Sleep(time.Minute)
-			} else if m.Snoozes() == 0 {
+				return errBroken
+			}
+			if m.Snoozes() == 0 {
 				return host.Snooze(time.Second, nil)
 			}
 			return nil
@@ -243,6 +245,39 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 		r.expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.after(5*time.Minute))
 		r.expect("[slow]", r.deadLetters())
 	})
+}
+
+func TestSuccessWhoseAckIsLostIsNoAttempt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		maxDeliveries uint32
+		lostAcks      int
+		want          string // runs and dead letters
+	}{
+		"a few lost acks":                {0, 5, "6 []"},
+		"no ack ever arrives":            {0, 30, "21 [a]"},
+		"the source's last delivery":     {4, 3, "3 [a]"},
+		"just before that last delivery": {4, 2, "3 []"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				source := hosttest.CountingQueue()
+				source.MaxDeliveries = tt.maxDeliveries
+				r := newLocalRig(t, source, true)
+				r.start(func(context.Context, *rawMessage) error {
+					time.Sleep(time.Second)
+					return nil
+				}, host.MaxAttempts(1), host.StoreDeadLetters())
+				r.send("a")
+				var runs int
+				for range tt.lostAcks {
+					r.broker.TakeBack("orders")
+					runs += len(r.after(time.Second))
+				}
+				runs += len(r.after(time.Minute))
+				r.expect(tt.want, runs, r.deadLetters())
+			})
+		})
+	}
 }
 
 func TestRedeliveriesUseNoAttemptsOfAStoredLocalRetry(t *testing.T) {

@@ -5,7 +5,6 @@ package settlement
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -110,50 +109,3 @@ func (s *Settlement) crashPolicy() *core.Policy {
 	s.e.log.line(slog.LevelError, core.LogCrash, &s.Delivery, d, &s.run)
 	return &core.Policy{DeadLetter: true}
 }
-
-// overcountAllowance is how far over the attempt limit restarts may push a count. Without a
-// journal, only the count can stop a message that crashes the host.
-const overcountAllowance = 20
-
-// mayBeOvercounted reports whether graceful restarts could explain the delivery's count. The
-// source's last delivery never qualifies, because one more crash would lose the message.
-func (s *Settlement) mayBeOvercounted() bool {
-	c, count := &s.decision.Source, s.Delivery.Attempt.Native
-	return c.Overcounts && uint64(count) <= uint64(s.e.o.Policy.MaxAttempts)+overcountAllowance &&
-		(c.MaxDeliveries == 0 || count < c.MaxDeliveries)
-}
-
-// correctCount corrects a broker's count, which includes deliveries that a restart ended before
-// any handler saw them. A message is over the limit only if this run has made its last attempt.
-func (s *Settlement) correctCount() {
-	e, d := s.e, &s.Delivery
-	// With local retries the journal counts failures. The broker's count then matters only for a
-	// handler that keeps missing a fixed ack timeout, since its results are void.
-	c, local := &s.decision.Source, e.o.Policy.Local
-	if limit := e.o.Policy.MaxAttempts; limit > 0 && d.Attempt.Native >= limit && (!local || c.MaxHold > 0 && !c.Extend) {
-		if _, made := e.history.lastAttempts.get(s.identity()); made && d.Attempt.Native > limit {
-			return
-		}
-		d.Attempt.Native, s.lastAttempt = limit, true
-	}
-	if local {
-		d.Attempt.Native = 1
-	}
-}
-
-// noteLastAttempt remembers that the message has had its last attempt, in case the broker redelivers
-// it. With local retries, a redelivery after a lost connection or plugin costs nothing.
-func (s *Settlement) noteLastAttempt() {
-	if s.lastAttempt && (!s.e.o.Policy.Local || time.Since(s.Delivery.Received) >= UsableHold(&s.decision.Source)) {
-		s.e.history.lastAttempts.update(s.identity(), increment)
-	}
-}
-
-func (s *Settlement) identity() []byte {
-	if len(s.Delivery.Identity) > 0 {
-		return s.Delivery.Identity
-	}
-	return []byte(s.Delivery.ID())
-}
-
-func saturate(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }

@@ -24,7 +24,7 @@ func (d *sends) complete() {
 		return
 	}
 	if !outage {
-		s.noteLastAttempt()
+		s.noteLastAttempt(true)
 	}
 	s.e.Lock.Lock()
 	reassigned, handover := d.reassigned, s.item.Leaving()

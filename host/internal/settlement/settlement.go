@@ -96,7 +96,7 @@ func (s *Settlement) Open() bool {
 	e.history.recallSpan(d)
 	if past := s.item.Past; past != nil {
 		s.recallPast(past)
-	} else if c.Source.Counts == core.CountNative && s.fromPlugin() && (e.o.Crashes != nil || s.mayBeOvercounted()) {
+	} else if c.Source.Counts == core.CountNative && s.fromPlugin() {
 		s.correctCount()
 	}
 	c.Attempt = d.Attempt
@@ -124,7 +124,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 		return s.leaveSource(nil)
 	}
 	if len(r.Publishes) == 0 || s.item.Void() != core.VoidLive { // otherwise that depends on the publishes
-		s.noteLastAttempt()
+		s.noteLastAttempt(!r.Outage && (r.Err != nil || r.Outcome.Kind != core.OutcomeAck))
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
 		s.ack()

@@ -157,10 +157,10 @@ func (w *world) mayLoseToDestination(name string) bool {
 	return inconclusive || w.failed[name] && w.breaks(deadQueue)
 }
 
-// isHealthy reports whether a message has done nothing to earn a dead letter. A source that counts
-// deliveries also counts those that a crash or a lost connection has interrupted.
+// isHealthy reports whether a message has done nothing to earn a dead letter. Without a journal,
+// a source's count also includes deliveries that a crash or a lost connection has interrupted.
 func (w *world) isHealthy(name string) bool {
-	if w.source().Counts == core.CountNative && !w.onlyWaits() {
+	if w.source().Counts == core.CountNative && w.Journal == "none" && !w.onlyWaits() {
 		for _, m := range w.broker.All(inputQueue) {
 			if string(m.Payload) == name && int(m.Deliveries) > w.MaxAttempts {
 				return false
