@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -89,7 +90,8 @@ func TestDeletedTopicAffectsOnlyItsSubscription(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, s := &topicBroker{ticks: make(chan struct{}, 100)}, newService()
+				db := memjournal.New()
+				b, s := &topicBroker{ticks: make(chan struct{}, 100)}, newService(host.WithJournal(db.Open("a", nil)))
 				e := b.attach(s, false)
 				host.Handle(e.Subscription("deleted"), acks)
 				host.Handle(e.Subscription("ticks"), acks, host.Forward(e.To("out")))
@@ -106,6 +108,11 @@ func TestDeletedTopicAffectsOnlyItsSubscription(t *testing.T) {
 				synctest.Wait()
 				if got := b.sent.Load(); got != 100 {
 					t.Errorf("got %d forwards without delay, want 100", got)
+				}
+				outbox{t, db}.commit(dest("e", "events"), "1", "2", "3")
+				time.Sleep(2 * time.Second)
+				if got := b.sent.Load() - 100; got != 3 {
+					t.Errorf("got %d messages from the outbox, want 3", got)
 				}
 				if health := s.Health(); health.Ready || health.Endpoints[0].State != host.EndpointUp {
 					t.Errorf("got ready %v and an endpoint that is %s, want not ready and up", health.Ready, health.Endpoints[0].State)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
@@ -95,6 +96,37 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 			})
 		})
 	}
+}
+
+func TestNewMessagesGoBeforeReplaysWhereTheSourceDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const letters, arrivals, runTime = 100, 100, 300 * time.Millisecond
+		broker, store := memory.New(), newLetterStore(t, letters)
+		t.Cleanup(func() { broker.Close() })
+		s := newService(host.WithJournal(store.j))
+		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
+		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		var fresh atomic.Int32
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+			if string(m.Value) == "new" {
+				fresh.Add(1)
+			}
+			time.Sleep(runTime)
+			return nil
+		}, host.StoreDeadLetters())
+		s.run(t)
+
+		store.replayAll(dlq.ReplayOptions{})
+		time.Sleep(2 * time.Second)
+		for range arrivals {
+			broker.Publish("orders", memory.Message{Payload: []byte("new")})
+			time.Sleep(runTime * 3 / 2)
+		}
+		if got := fresh.Load(); got < arrivals-3 {
+			t.Errorf("%d of %d new messages have run, want all but the last few", got, arrivals)
+		}
+		store.expect("done succeeded=100 failed=0 stored=0", store.after(letters*runTime))
+	})
 }
 
 func TestNewMessagesOfAKeyAreStoredWhileItsStoredForwardWaits(t *testing.T) {

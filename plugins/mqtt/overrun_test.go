@@ -45,6 +45,8 @@ func TestBacklogBeyondThePacketIdentifiersDrainsWithoutReconnects(t *testing.T) 
 	if all := states.all(); len(all) != 1 {
 		t.Errorf("the connection changed: %+v", all)
 	}
+	// Its answer shows that the broker has read all acks, which can take longer than a close waits.
+	d.confirmed(servicetest.Message("out", "y"))
 	d.close()
 
 	d = opened(t, set, u)

@@ -94,7 +94,7 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 	trusting.stop(0)
 }
 
-// With an odd queue size, the permits run out between the two chunks of a message.
+// A proxy holds back the second chunk of a message until the timer of the first has fired.
 func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 	t.Parallel()
 	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
