@@ -33,30 +33,6 @@ type Settings struct {
 	_ struct{} `unsupported:"vhost" fix:"put the virtual host in the path of url, as in amqp://broker/shop"`
 }
 
-// SubscribeOptions configures one subscription.
-type SubscribeOptions struct {
-	// Group names the queue of a subscription to exchange/key.
-	Group string `json:"group,omitempty" doc:"The queue of a subscription to exchange/key."`
-	// Bindings are further exchange/key patterns to bind the queue to.
-	Bindings []string `json:"bindings,omitempty" doc:"Further exchange/key patterns to bind the queue to."`
-	// Temporary reads exchange/key through a private queue that is deleted when the subscription
-	// ends.
-	Temporary bool `json:"temporary,omitempty" doc:"Reads exchange/key through a private queue that is deleted at the end."`
-	// QueueType overrides the endpoint's QueueType.
-	QueueType string `json:"queue_type,omitempty" enum:"quorum,classic" doc:"Overrides the endpoint's queue_type."`
-	// DeliveryLimit is the quorum queue's delivery-limit, or -1 for none. If it is nil, queues that
-	// AutoCreate creates get a limit of 1,000,000. Other queues are assumed to have RabbitMQ's
-	// default of 20.
-	DeliveryLimit *int `json:"delivery_limit,omitempty" min:"-1" max:"1000000" doc:"The quorum queue's delivery-limit, or -1 for none. If unset, 1000000 for queues that auto_create makes, and 20 for others."`
-	// DeadLetterExchange declares that the queue has a dead-letter exchange. It does not configure
-	// one.
-	DeadLetterExchange bool `json:"dead_letter_exchange,omitempty" doc:"States that the queue has a dead-letter exchange."`
-	// ConsumerTimeout declares the value of the broker's consumer_timeout. It does not change it.
-	ConsumerTimeout core.Duration `json:"consumer_timeout,omitempty" default:"30m" min:"1s" doc:"States the broker's consumer_timeout."`
-	// Prefetch sets a fixed limit on unacked messages. By default the limit grows on demand.
-	Prefetch int `json:"prefetch,omitempty" min:"1" max:"65535" doc:"Fixes the limit on unacked messages. By default the limit grows on demand."`
-}
-
 // PublishOptions configures one published message.
 type PublishOptions struct {
 	// Priority is the message's priority.
