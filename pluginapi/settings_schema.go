@@ -33,6 +33,7 @@ func AnySchema() Schema {
 //   - min, max: bounds on a value, on the characters in a string, or on the entries in
 //     a slice or map
 //   - enum: the allowed strings, separated by commas
+//   - list: "true" if a string of comma-separated values may also be given as a list
 //
 // To reject a setting that users may expect but that does not exist, add a blank field
 // (_ struct{}). Its "unsupported" tag names the setting, and its "fix" tag says what to

@@ -117,6 +117,10 @@ func (b *binder) bindValue(path string, t *Type, l *Limits, v any, target reflec
 		}
 		b.bindNumber(path, t, l, n, target)
 	default:
+		if list, ok := v.([]any); ok && t.AcceptsList {
+			b.bindJoined(path, t, l, list, target)
+			return
+		}
 		s, ok := v.(string)
 		if !ok {
 			b.wrongType(path, t, v)
@@ -231,6 +235,23 @@ func (b *binder) bindList(path string, t *Type, l *Limits, list []any, target re
 		b.bindValue(indexPath(path, i), t.Elem, &Limits{}, v, out.Index(i))
 	}
 	target.Set(out)
+}
+
+// bindJoined stores a list of strings as one string, separated by commas.
+func (b *binder) bindJoined(path string, t *Type, l *Limits, list []any, target reflect.Value) {
+	if len(list) == 0 {
+		b.add(path, "is empty", "use at least 1 entry")
+		return
+	}
+	entries := make([]string, len(list))
+	for i, v := range list {
+		entry, ok := v.(string)
+		if !ok {
+			b.wrongType(indexPath(path, i), t, v)
+		}
+		entries[i] = entry
+	}
+	b.bindString(path, t, l, strings.Join(entries, ","), target)
 }
 
 func (b *binder) checkLength(path string, t *Type, l *Limits, n int) {

@@ -86,7 +86,11 @@ func (t *Type) keywords(l *Limits) object {
 		return append(object{{"type", "string"}, {"writeOnly", true}, {keySecret, true}},
 			l.keywords("minLength", "maxLength")...)
 	default:
-		return append(object{{"type", "string"}}, l.keywords("minLength", "maxLength")...)
+		o := object{{"type", "string"}}
+		if t.AcceptsList {
+			o = object{{"type", []string{"string", "array"}}, {"items", o}, {"minItems", 1}}
+		}
+		return append(o, l.keywords("minLength", "maxLength")...)
 	}
 }
 

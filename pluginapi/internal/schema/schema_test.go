@@ -33,6 +33,7 @@ type settings struct {
 	Labels  map[string]string `json:"labels"`
 	Queues  map[string]topic  `json:"queues"`
 	Words   []string          `json:"words" default:"[\"a\",\"b\"]" min:"1"`
+	Hosts   string            `json:"hosts" list:"true"`
 	Ignored chan int          `json:"-"`
 	_       struct{}          `unsupported:"oauth2" fix:"use token"`
 	base
@@ -117,6 +118,17 @@ func TestBindEverything(t *testing.T) {
 }
 
 // Each wrong field is named by its path, with what to do.
+func TestAListIsJoinedWithCommasAndNeverLogged(t *testing.T) {
+	const raw = `{"url":"abc","hosts":["a:1","nats://s3cret@b:2"]}`
+	got, ds := bind(t, raw)
+	if want := "a:1,nats://s3cret@b:2"; got.Hosts != want || len(ds) > 0 {
+		t.Errorf("got %q, %v, want %q", got.Hosts, ds, want)
+	}
+	if logged := of[settings](t).Redact([]byte(raw)); strings.Contains(logged, "s3cret") {
+		t.Errorf("logged %s", logged)
+	}
+}
+
 func TestDiagnostics(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -132,7 +144,7 @@ func TestDiagnostics(t *testing.T) {
 		{"twice", `{"url":"abc","url":"abd"}`, []core.Diagnostic{{Path: "url", Message: "is set twice", Fix: "remove the duplicate"}}},
 		{"unknown", `{"url":"abc","ulr":"x","flavour":"x","tls":{"ca_file":"x","ca-file":"y"}}`, []core.Diagnostic{
 			{Path: "tls.ca-file", Message: "is not known", Fix: "write ca_file"},
-			{Path: "flavour", Message: "is not known", Fix: "remove it, or use one of url, port, ratio, big, clean, level, token, wait, addr, tls, proxy, topics, labels, queues, words, zone"},
+			{Path: "flavour", Message: "is not known", Fix: "remove it, or use one of url, port, ratio, big, clean, level, token, wait, addr, tls, proxy, topics, labels, queues, words, hosts, zone"},
 			{Path: "ulr", Message: "is not known", Fix: "did you mean url?"},
 		}},
 		{"not supported", `{"url":"abc","oauth2":{"issuer":"x"}}`, []core.Diagnostic{{Path: "oauth2", Message: "is not supported", Fix: "use token"}}},
@@ -244,6 +256,9 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		{"unsupported and nothing to do", reflect.TypeFor[struct {
 			_ struct{} `unsupported:"a"`
 		}](), "tag unsupported"},
+		{"a list tag on a number", reflect.TypeFor[struct {
+			A int `list:"true"`
+		}](), "tag list"},
 		{"an enum of numbers", reflect.TypeFor[struct {
 			A int `enum:"1,2"`
 		}](), "only to strings"},
@@ -296,6 +311,11 @@ func TestJSONSchemaAgreesWithBind(t *testing.T) {
 		`{"url":"abc","wait":"P1D"}`:  false,
 		`{"url":"abc","wait":"1.s"}`:  true,
 		`{"url":"abc","tls":{}}`:      false,
+		`{"url":["abc"]}`:             false,
+		`{"url":"abc","hosts":"a,b"}`: true,
+		`{"url":"abc","hosts":["a"]}`: true,
+		`{"url":"abc","hosts":[]}`:    false,
+		`{"url":"abc","hosts":[1]}`:   false,
 		`{"url":"abc","topics":[{"name":"a"},{"name":"b"},{"name":"c"},{"name":"d"}]}`: false,
 		`{"url":"abc","queues":{"q":{}}}`:                                              false,
 		`{"url":"abc","queues":{"q":{"name":"n"}}}`:                                    true,

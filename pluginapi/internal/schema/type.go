@@ -39,6 +39,7 @@ type Type struct {
 	Fields      []Field       // set if Kind is Object
 	Unsupported []Unsupported // set if Kind is Object
 	Elem        *Type         // the element type, if Kind is Map or List
+	AcceptsList bool          // a String may also be given as a list, which Bind joins with commas
 }
 
 // Field is one field of an object.
@@ -208,12 +209,14 @@ func deriveField(sf reflect.StructField, index []int, name string, parents []ref
 	if f.Type, err = derive(t, parents); err != nil {
 		return f, err
 	}
-	switch req := sf.Tag.Get("required"); req {
-	case "", "false":
-	case "true":
-		f.Required = true
-	default:
-		return f, fmt.Errorf("tag required is %q: want true or false", req)
+	if f.Required, err = boolTag(sf.Tag, "required"); err != nil {
+		return f, err
+	}
+	if f.Type.AcceptsList, err = boolTag(sf.Tag, "list"); err != nil {
+		return f, err
+	}
+	if f.Type.AcceptsList && (f.Type.Kind != String || sf.Tag.Get("enum") != "") {
+		return f, fmt.Errorf("tag list applies only to strings without an enum")
 	}
 	if f.Limits, err = parseLimits(f.Type, sf.Tag); err != nil {
 		return f, err
@@ -229,4 +232,12 @@ func deriveField(sf reflect.StructField, index []int, name string, parents []ref
 		}
 	}
 	return f, nil
+}
+
+func boolTag(tag reflect.StructTag, name string) (bool, error) {
+	value := tag.Get(name)
+	if value != "" && value != "true" && value != "false" {
+		return false, fmt.Errorf("tag %s is %q: want true or false", name, value)
+	}
+	return value == "true", nil
 }

@@ -12,7 +12,7 @@ import (
 // Settings configures a Kafka endpoint. Only Brokers is required; the field tags give the defaults.
 type Settings struct {
 	// Brokers lists the bootstrap servers, such as a:9092,b:9092.
-	Brokers string `json:"brokers" required:"true" doc:"The bootstrap servers, such as a:9092,b:9092."`
+	Brokers string `json:"brokers" required:"true" list:"true" doc:"The bootstrap servers, such as a:9092,b:9092."`
 	// UseTLS encrypts connections. Any field of TLS implies it.
 	UseTLS bool `json:"tls,omitempty" doc:"Encrypts connections. Any tls_ setting implies it."`
 	credential.TLS

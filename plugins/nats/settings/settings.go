@@ -13,7 +13,7 @@ import (
 // Files are read again for each connection.
 type Settings struct {
 	// URL lists the servers, such as nats://a:4222,nats://b:4222 or tls://a:4222.
-	URL URL `json:"url" required:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222."`
+	URL URL `json:"url" required:"true" list:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222."`
 	// AutoCreate creates a stream for a subject that has none.
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates a stream for a subject that has none."`
 	// MaxPayload is the largest published message in bytes, with its headers. It should equal the

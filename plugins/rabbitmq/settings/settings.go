@@ -13,7 +13,7 @@ import (
 type Settings struct {
 	// URL lists the servers in the order to try them, such as amqp://a/shop,amqp://b/shop. The
 	// path is the virtual host. amqps:// connects with TLS.
-	URL URL `json:"url" required:"true" doc:"Comma-separated servers, such as amqp://a/shop,amqps://b/shop. The path is the virtual host."`
+	URL URL `json:"url" required:"true" list:"true" doc:"Comma-separated servers, such as amqp://a/shop,amqps://b/shop. The path is the virtual host."`
 	// Username is the user to log in as. If neither it nor URL names a user, the transport logs in
 	// with the client certificate, or as guest if there is no certificate.
 	Username string `json:"username,omitempty" doc:"The user to log in as. Without one, the client certificate logs in, or else guest."`

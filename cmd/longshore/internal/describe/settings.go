@@ -101,6 +101,8 @@ func (s *schemaNode) kind() string {
 		return "secret"
 	case kind == "array" && s.Items != nil:
 		return "list of " + s.Items.kind()
+	case kind == "[string array]":
+		return "string or list"
 	case kind == "boolean":
 		return "true | false"
 	case kind == "string" && strings.Contains(s.Pattern, "(ns|us|"):
