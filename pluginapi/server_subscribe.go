@@ -49,6 +49,7 @@ type subscription struct {
 	profiles []core.Capabilities
 	label    string // names the subscription in faults that blame the transport
 	features features
+	paused   bool // what the Pauser was last told; used only by the goroutine that reads requests
 	canSeek  bool
 
 	acceptsHandover bool // the host acts on a Handover message

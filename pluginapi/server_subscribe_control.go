@@ -7,16 +7,27 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func (sub *subscription) setWindow(window frame.Credit) {
+	sub.setPaused(window.Messages == 0)
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.window = window
 	sub.ledger.Grow(window.Messages)
 	sub.roomChanged()
+}
+
+// setPaused tells the transport when a pause begins or ends.
+func (sub *subscription) setPaused(paused bool) {
+	if sub.features.pauser == nil || paused == sub.paused {
+		return
+	}
+	sub.paused = paused
+	_ = guard.Transport(sub.log, "SetPaused", func() { sub.features.pauser.SetPaused(paused) })
 }
 
 // room returns the unused part of the window. The caller holds sub.mu.

@@ -13,6 +13,7 @@ type features struct {
 	releaser     Releaser
 	lateAcker    LateAcker
 	stopper      IntakeStopper
+	pauser       Pauser
 	finisher     Finisher
 	holder       Holder
 	stats        StatsReporter
@@ -46,6 +47,7 @@ func featuresOf(s Subscription) features {
 	f.releaser, _ = s.(Releaser)
 	f.lateAcker, _ = s.(LateAcker)
 	f.stopper, _ = s.(IntakeStopper)
+	f.pauser, _ = s.(Pauser)
 	f.finisher, _ = s.(Finisher)
 	f.holder, _ = s.(Holder)
 	f.stats, _ = s.(StatsReporter)
@@ -57,7 +59,7 @@ func featuresOf(s Subscription) features {
 
 // passedThrough returns the features that a wrapper leaves to the subscription inside it.
 func (f features) passedThrough() features {
-	return features{stopper: f.stopper, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
+	return features{stopper: f.stopper, pauser: f.pauser, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
 }
 
 func (f features) reportProblem(report func(error)) {

@@ -38,6 +38,14 @@ type IntakeStopper interface {
 	StopIntake()
 }
 
+// Pauser is a [Subscription] that is notified when the host pauses it or opens its circuit breaker,
+// and when that ends. A pause can last for hours, so a transport that prefetches should stop doing
+// so. A full window is not a pause. SetPaused is called concurrently with the other methods, and
+// must not block.
+type Pauser interface {
+	SetPaused(paused bool)
+}
+
 // Finisher is a [Subscription] that is notified of a graceful shutdown: the host has
 // sent its last verdict, and all verdicts have been applied.
 //

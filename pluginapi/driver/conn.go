@@ -28,6 +28,8 @@ type conn struct {
 	lost    *pluginapi.LossCounter
 	resume  []byte // Endpoint.InstanceID
 
+	retriesReads bool // Driver.RetriesReads
+
 	reading     context.Context //nolint:containedctx // ends every Read at Close
 	stopReading context.CancelFunc
 	mu          sync.Mutex // keeps a new reader from starting during Close
@@ -52,6 +54,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 		return nil, err
 	}
 	reader := newReader(c.reading, c.link, r, source.Capabilities)
+	reader.retries = c.retriesReads
 	c.mu.Lock()
 	if c.reading.Err() != nil {
 		c.mu.Unlock()

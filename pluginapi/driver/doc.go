@@ -24,7 +24,7 @@
 //   - A [*pluginapi.Fault] means that one operation failed and had no effect. With the code
 //     FaultTimeout, its effect is unknown instead. If a fault comes from Read and is Transient
 //     or FaultDenied, only that Read starts again. Any other fault from Read ends the
-//     subscription.
+//     subscription, unless Driver.RetriesReads is set.
 //
 // The host is not ready meanwhile, and shows the error as the reason. A broken connection marks
 // the whole endpoint as disconnected. A fault from Read marks only its subscription as down.

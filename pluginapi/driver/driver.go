@@ -32,6 +32,10 @@ type Driver[S any] struct {
 	Seeks    bool // set it if Read calls Subscription.OnSeek
 	Requests bool // set it if the Session implements pluginapi.Requester
 
+	// RetriesReads makes every fault from Read temporary once the subscription has opened. The
+	// subscription then waits for a deleted topic or queue to return, instead of ending the service.
+	RetriesReads bool
+
 	// Dial connects to the broker. ctx limits only the call. Read credentials from files
 	// here, so that a reconnect picks up rotated ones.
 	Dial func(ctx context.Context, e Endpoint[S]) (Session, error)
@@ -90,7 +94,8 @@ type Session interface {
 
 	// Send publishes msgs in order and calls done once for each, from any goroutine, before
 	// or after it returns. See [Receipt]. Calls never overlap, so Send must not wait for a
-	// blocked destination. A message's byte slices are valid until done or Close returns.
+	// blocked destination; see [SendQueue]. A message's byte slices are valid until done or
+	// Close returns.
 	Send(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt))
 
 	// Close closes the connection, and makes calls that are blocked on it return. It must not

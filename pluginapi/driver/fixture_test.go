@@ -51,7 +51,10 @@ type broker struct {
 	maxHold                              time.Duration // if set, Read narrows the lease to it
 	onCancel                             fetch         // runs when a fetch is canceled
 
-	confirm func(context.Context) (time.Duration, error) // for OnConfirm
+	// Set these with runWith.
+	confirm       func(context.Context) (time.Duration, error) // for OnConfirm
+	recordsDemand bool
+	retriesReads  bool
 
 	mu       sync.Mutex
 	calls    []string
@@ -72,10 +75,17 @@ func run(t *testing.T, caps core.Capabilities, test func(*testing.T, *broker)) {
 
 // runConfirming is like run, and passes confirm to OnConfirm.
 func runConfirming(t *testing.T, caps core.Capabilities, confirm func(context.Context) (time.Duration, error), test func(*testing.T, *broker)) {
+	runWith(t, caps, func(b *broker) { b.confirm = confirm }, test)
+}
+
+// runWith is like run, and calls setup before it connects.
+func runWith(t *testing.T, caps core.Capabilities, setup func(*broker), test func(*testing.T, *broker)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &broker{t: t, fetches: make(chan fetch, 10), handles: map[string]any{}, confirm: confirm}
+		b := &broker{t: t, fetches: make(chan fetch, 10), handles: map[string]any{}}
+		setup(b)
 		d := driver.Driver[struct{}]{
 			Name: "test", Capabilities: caps, Publishing: core.Publishing{Headers: core.HeadersNativeText},
+			RetriesReads: b.retriesReads,
 			Dial: func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) {
 				b.record("dial")
 				return b, b.get(&b.dialErr)
@@ -147,6 +157,9 @@ func (b *broker) Read(_ context.Context, sub *driver.Subscription) error {
 	b.mu.Unlock()
 	defer b.record("read ends")
 	sub.OnConfirm(b.confirm)
+	if b.recordsDemand {
+		sub.OnDemand(func(wanted bool) error { b.record("wanted %v", wanted); return nil })
+	}
 	sub.OnSeek(func(context.Context, pluginapi.Position) error { b.record("seek"); return nil })
 	err := sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
 		select {

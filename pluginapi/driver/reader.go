@@ -20,6 +20,7 @@ type reader struct {
 	link         *link
 	registration pluginapi.Registration
 	inspected    core.Capabilities
+	retries      bool // Driver.RetriesReads
 
 	ctx     context.Context //nolint:containedctx // ends when the subscription closes
 	stop    context.CancelFunc
@@ -59,7 +60,7 @@ func (r *reader) run() {
 			return
 		case r.ctx.Err() != nil:
 			return
-		case !temporary(err):
+		case !r.temporary(err):
 			r.buffer.end(toFault(err))
 			return
 		case isFault(err): // after a plain error, the link reports the outage and backs off instead
@@ -93,13 +94,18 @@ func (r *reader) read(s *session) error {
 
 var errFetchFailed = errors.New("fetch failed")
 
+var errNarrowed = &core.Fault{Code: core.FaultConflict, Message: "the broker now guarantees less than at startup"}
+
 var errReadReturned = &core.Fault{Code: core.FaultInternal, Message: "Read returned without an error: return the result of Subscription.Poll"}
 
 // temporary reports whether Read should start again after err. The credentials were accepted
 // once, so a denial is likely a rotation in progress.
-func temporary(err error) bool {
+func (r *reader) temporary(err error) bool {
+	if errors.Is(err, errNarrowed) || errors.Is(err, errReadReturned) {
+		return false
+	}
 	f := toFault(err)
-	return f.Transient || f.Code == core.FaultDenied
+	return r.retries || f.Transient || f.Code == core.FaultDenied
 }
 
 // leased reports whether deliveries stay valid without their consumer, until a timeout.

@@ -42,6 +42,8 @@ type receiveBuffer struct {
 	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
 	paused bool                 // reading is paused at maxUncommitted, and that was logged
 
+	hostPaused bool
+
 	// requestHandover is the SDK's function for a handover. It is set before the first Receive.
 	requestHandover func(ctx context.Context, scopes []string) error
 	leaving         map[string]bool // the scopes that the current Read is handing over
@@ -116,32 +118,56 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	return b, ok, err
 }
 
-// beginFetch waits until the host has room, and returns the arguments for fetch. It reports
-// false if ctx ends first.
-func (buf *receiveBuffer) beginFetch(ctx context.Context) (context.Context, pluginapi.Room, bool) {
+// awaitDemand waits until the host has room, or until it pauses after it had wanted messages. It
+// returns whether the host wants messages. ok is false if ctx ends first.
+func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok bool) {
 	for ctx.Err() == nil {
 		buf.mu.Lock()
-		if room := buf.room(); room.Messages > 0 {
-			buf.fetching, buf.found = true, false
-			if buf.fetchCtx == nil || buf.fetchCtx.Err() != nil {
-				buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
-			}
-			fetchCtx := buf.fetchCtx
-			buf.mu.Unlock()
-			return fetchCtx, room, true
-		}
+		hasRoom, paused := buf.room().Messages > 0, buf.hostPaused
 		buf.mu.Unlock()
+		if hasRoom || paused && had {
+			return hasRoom, true
+		}
 		select {
 		case <-buf.toPoll:
 		case <-ctx.Done():
 		}
 	}
-	return nil, pluginapi.Room{}, false
+	return false, false
+}
+
+// beginFetch returns the arguments for fetch. It reports false if the host has no room.
+func (buf *receiveBuffer) beginFetch(ctx context.Context) (context.Context, pluginapi.Room, bool) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	room := buf.room()
+	if room.Messages <= 0 {
+		return nil, room, false
+	}
+	buf.fetching, buf.found = true, false
+	if buf.fetchCtx == nil || buf.fetchCtx.Err() != nil {
+		buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
+	}
+	return buf.fetchCtx, room, true
+}
+
+// setPaused records that the host has paused or resumed the subscription.
+func (buf *receiveBuffer) setPaused(paused bool) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	buf.hostPaused = paused
+	if paused && buf.fetching {
+		buf.cancelFetch()
+	}
+	signal(buf.toPoll)
 }
 
 // room returns how much to fetch: the host's demand, but not beyond maxUncommitted.
 // buf.mu is held.
 func (buf *receiveBuffer) room() pluginapi.Room {
+	if buf.hostPaused {
+		return pluginapi.Room{}
+	}
 	room := buf.demand
 	if buf.maxUncommitted == 0 || room.Messages == 0 {
 		return room

@@ -39,6 +39,8 @@ func (s *stream) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Ba
 
 func (s *stream) StopIntake() { s.buffer.interruptFetch() }
 
+func (s *stream) SetPaused(paused bool) { s.buffer.setPaused(paused) }
+
 func (s *stream) Stats() pluginapi.Stats {
 	stats := pluginapi.Stats{Uncommitted: s.buffer.uncommitted()}
 	if sub := s.current.Load(); sub != nil {

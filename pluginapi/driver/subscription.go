@@ -46,6 +46,9 @@ type Subscription struct {
 
 	confirm func(context.Context) (time.Duration, error)
 
+	onDemand func(wanted bool) error
+	wanted   bool // the last argument of onDemand
+
 	countBacklog func(context.Context) (int, error)
 	backlog      atomic.Pointer[backlog] // nil while unknown
 }
@@ -68,7 +71,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
-			return &core.Fault{Code: core.FaultConflict, Message: fmt.Sprintf("the broker now guarantees less than at startup (%s); restart the service", field)}
+			return fmt.Errorf("%w (%s); restart the service", errNarrowed, field)
 		}
 	}
 	var watcher sync.WaitGroup
@@ -81,9 +84,16 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
 	defer recovered.Stop()
 	for {
-		ctx, room, ok := buf.beginFetch(s.ctx)
+		wanted, ok := buf.awaitDemand(s.ctx, s.wanted)
 		if !ok {
 			return context.Cause(s.ctx)
+		}
+		if err := s.setDemand(wanted); err != nil {
+			return err
+		}
+		ctx, room, ok := buf.beginFetch(s.ctx)
+		if !ok {
+			continue
 		}
 		began := time.Now()
 		err := callDriver(r.link.log, "Read", func() error { return fetch(ctx, room) })
@@ -98,6 +108,26 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 			r.recovered(s)
 		}
 	}
+}
+
+// OnDemand sets the function that is told when the host starts and stops wanting messages. Set it
+// if the client receives messages outside fetch, as with a prefetch. Call OnDemand before Poll.
+//
+// change(true) precedes the first fetch of a Read, and the first one after a pause. change(false)
+// follows when the subscription is paused or its circuit breaker opens, but not when the host's
+// window is merely full, and not at shutdown. It should stop the broker from sending messages.
+//
+// The deliveries that were already Put stay valid, and running handlers go on settling them. To take
+// back the others, use [Subscription.HandOver]. change never overlaps fetch, and its error ends Poll.
+func (s *Subscription) OnDemand(change func(wanted bool) error) { s.onDemand = change }
+
+func (s *Subscription) setDemand(wanted bool) error {
+	changed := wanted != s.wanted
+	s.wanted = wanted
+	if !changed || s.onDemand == nil {
+		return nil
+	}
+	return callDriver(s.reader.link.log, "OnDemand", func() error { return s.onDemand(wanted) })
 }
 
 // Put passes messages to the host, in order. Call it only from fetch. The slice may be reused,

@@ -63,7 +63,9 @@ func (e *endpoint[S]) Connect(ctx context.Context, resume []byte) (pluginapi.Con
 	if err != nil {
 		return nil, err
 	}
-	return newConn(e, link, e.lost, []byte(id)), nil
+	c := newConn(e, link, e.lost, []byte(id))
+	c.retriesReads = e.driver.RetriesReads
+	return c, nil
 }
 
 func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
