@@ -121,9 +121,9 @@ func parseOptions(r pluginapi.Registration) (o settings.SubscribeOptions, start 
 		return o, start, err
 	case o.Group == "" && !o.Temporary:
 		return o, start, invalid("group", "is required", "name the consumer group, for example after the service")
-	case o.Start == "end", o.Start == "" && o.Temporary:
+	case o.Start == "end", o.Start == "latest", o.Start == "" && o.Temporary:
 		return o, pluginapi.Position{Kind: pluginapi.PositionEnd}, nil
-	case o.Start == "beginning", o.Start == "":
+	case o.Start == "beginning", o.Start == "earliest", o.Start == "":
 		return o, pluginapi.Position{Kind: pluginapi.PositionBeginning}, nil
 	}
 	at, err := time.Parse(time.RFC3339, o.Start)

@@ -48,7 +48,7 @@ func TestSubscriptionsAreCheckedWithoutABroker(t *testing.T) {
 		{"Orders.eu_1-a", `{"group":"g","start":"2026-01-31T08:00:00+01:00"}`, ""},
 		{"orders", `{"temporary":true}`, ""},
 		{"orders", `{}`, "group"},
-		{"orders", `{"group":"g","start":"latest"}`, "start"},
+		{"orders", `{"group":"g","start":"newest"}`, "start"},
 		{"orders/*", `{"group":"g"}`, "name"},
 		{"..", `{"group":"g"}`, "name"},
 		{strings.Repeat("a", 250), `{"group":"g"}`, "name"},

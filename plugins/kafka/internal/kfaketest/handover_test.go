@@ -24,8 +24,7 @@ import (
 func (c *cluster) replica(handle func(ctx context.Context, value string) error) *servicetest.Service {
 	c.t.Helper()
 	s := servicetest.New(c.t)
-	set := settings.Settings{Brokers: c.ListenAddrs()[0], SessionTimeout: core.Duration(sessionTimeout)}
-	sub := s.Endpoint("in", host.Plugin{InProcess: kafka.New()}, set).Subscription(topic, host.Options(settings.SubscribeOptions{Group: group}))
+	sub := s.Endpoint("in", host.Plugin{InProcess: kafka.New()}, c.settings()).Subscription(topic, host.Options(settings.SubscribeOptions{Group: group}))
 	firstLetter := func(m core.Message) string { return string(m.Payload[:1]) }
 	host.Handle(sub, func(ctx context.Context, m *host.Message[[]byte]) error {
 		return handle(ctx, string(m.Value))

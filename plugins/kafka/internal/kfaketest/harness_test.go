@@ -9,6 +9,8 @@ package kfaketest
 
 import (
 	"context"
+	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -66,16 +68,47 @@ func (c *cluster) must(err error) {
 	}
 }
 
-func (c *cluster) produce(partition int32, value string) {
+func (c *cluster) produce(partition int32, values ...string) {
 	c.t.Helper()
-	record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}
-	c.must(c.client.ProduceSync(c.ctx, record).FirstErr())
+	var records []*kgo.Record
+	for _, value := range values {
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)})
+	}
+	c.must(c.client.ProduceSync(c.ctx, records...).FirstErr())
 }
 
-// member is a subscription of the transport in the group. The test takes the host's part.
+// commit commits an offset for the group, as an earlier consumer would have.
+func (c *cluster) commit(partition int32, offset int64) {
+	c.t.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, partition, offset, -1)
+	c.must(c.admin.CommitAllOffsets(c.ctx, group, offsets))
+}
+
+// committed returns the group's committed offset for a partition, or -1 if there is none.
+func (c *cluster) committed(partition int32) int64 {
+	if info := c.GroupInfo(group); info != nil {
+		if commit, ok := info.Commits[topic][partition]; ok {
+			return commit.Offset
+		}
+	}
+	return -1
+}
+
+func (c *cluster) awaitCommit(partition int32, offset int64) {
+	c.t.Helper()
+	waittest.Until(c.t, fmt.Sprint("the commit is ", offset), func() bool { return c.committed(partition) == offset })
+}
+
+func (c *cluster) settings() settings.Settings {
+	return settings.Settings{Brokers: c.ListenAddrs()[0], SessionTimeout: core.Duration(sessionTimeout)}
+}
+
+// member is a subscription of the transport. The test takes the host's part.
 type member struct {
 	c          *cluster
 	sub        pluginapi.Subscription
+	leave      func()
 	log        *servicetest.Log
 	deliveries []pluginapi.Delivery // received, and not taken yet
 	voids      []pluginapi.Void     // all that were received
@@ -84,35 +117,61 @@ type member struct {
 // join adds a member with its own connection, as a new replica does.
 func (c *cluster) join() *member {
 	c.t.Helper()
+	return c.joinWith(settings.SubscribeOptions{})
+}
+
+func (c *cluster) joinWith(o settings.SubscribeOptions) *member {
+	c.t.Helper()
 	m := &member{c: c, log: new(servicetest.Log)}
-	set := settings.Settings{Brokers: c.ListenAddrs()[0], SessionTimeout: core.Duration(sessionTimeout)}
-	conn, err := servicetest.Configure(c.t, kafka.New(), set, nil, m.log).Connect(c.ctx, nil)
+	conn, err := servicetest.Configure(c.t, kafka.New(), c.settings(), nil, m.log).Connect(c.ctx, nil)
 	c.must(err)
 	c.t.Cleanup(func() { conn.Close(c.ctx) })
-	options, err := pluginapi.EncodeOptions(settings.SubscribeOptions{Group: group})
+	o.Group = group
+	options, err := pluginapi.EncodeOptions(o)
 	c.must(err)
 	m.sub, err = conn.Subscribe(c.ctx, pluginapi.Registration{ID: 1, Name: topic, Options: options})
 	c.must(err)
-	c.t.Cleanup(func() { m.sub.Close(c.ctx) })
+	m.leave = sync.OnceFunc(func() { m.sub.Close(c.ctx) })
+	c.t.Cleanup(m.leave)
+	if !o.Temporary {
+		m.awaitLog("joined the group")
+	}
 	return m
 }
 
-// expect takes the next delivery and checks its payload.
-func (m *member) expect(payload string) pluginapi.Delivery {
+func (m *member) awaitLog(words ...string) {
+	m.c.t.Helper()
+	waittest.Until(m.c.t, fmt.Sprint("the log has ", words), func() bool { return len(m.log.Lines(words...)) > 0 })
+}
+
+// next takes the next delivery. If it has to ask the transport, it offers room.
+func (m *member) next(room pluginapi.Room) pluginapi.Delivery {
 	t := m.c.t
 	t.Helper()
 	for len(m.deliveries) == 0 {
-		batch, err := m.sub.Receive(m.c.ctx, servicetest.AmpleRoom)
+		batch, err := m.sub.Receive(m.c.ctx, room)
 		if err != nil {
-			t.Fatalf("receive %q: %v\n%s", payload, err, m.log)
+			t.Fatalf("receive: %v\n%s", err, m.log)
 		}
 		m.deliveries = append(m.deliveries, batch.Deliveries...)
 		m.voids = append(m.voids, batch.Voids...)
 	}
 	d := m.deliveries[0]
 	m.deliveries = m.deliveries[1:]
+	return d
+}
+
+// expect takes the next delivery and checks its payload.
+func (m *member) expect(payload string) pluginapi.Delivery {
+	t := m.c.t
+	t.Helper()
+	d := m.next(servicetest.AmpleRoom)
 	if got := string(d.Message.Payload); got != payload {
 		t.Fatalf("got the delivery %q, want %q\n%s", got, payload, m.log)
 	}
 	return d
+}
+
+func (m *member) ack(d pluginapi.Delivery) {
+	m.sub.Settle(m.c.ctx, []pluginapi.Verdict{{Handle: d.Handle, Kind: core.VerdictAck}})
 }

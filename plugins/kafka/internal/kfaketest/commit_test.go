@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kfaketest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestShutdownCommitsUpToTheFirstUnackedRecordAndLeavesTheGroup(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.produce(0, "a", "b", "c")
+	m := c.join()
+	m.ack(m.expect("a"))
+	c.awaitCommit(0, 1)
+	m.ack(m.expect("b"))
+	m.expect("c")
+	m.leave()
+	if got, members := c.committed(0), c.GroupInfo(group).Members; got != 2 || len(members) != 0 {
+		t.Errorf("got the commit %d and %d members, want 2 and none", got, len(members))
+	}
+	c.join().expect("c")
+}
+
+func TestFailedCommitIsRepeatedWithoutAnotherAck(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.produce(0, "a")
+	m := c.join()
+	c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.RebalanceInProgress, Count: 2})
+	m.ack(m.expect("a"))
+	c.awaitCommit(0, 1)
+}
+
+func TestRebalanceCommitsAcksAndIgnoresLateOnes(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	first := c.join()
+	c.produce(0, "done", "open")
+	first.ack(first.expect("done"))
+	open0 := first.expect("open")
+	c.produce(1, "done", "open")
+	first.ack(first.expect("done"))
+	open1 := first.expect("open")
+
+	moved := c.join().expect("open").Scope
+	first.ack(open0)
+	first.ack(open1)
+	first.leave()
+	want := [2]int64{2, 1}
+	if strings.HasSuffix(moved, "/0") {
+		want = [2]int64{1, 2}
+	}
+	if got := [2]int64{c.committed(0), c.committed(1)}; got != want {
+		t.Errorf("got the commits %v after %s moved, want %v", got, moved, want)
+	}
+}
