@@ -5,8 +5,11 @@
 package rabbitmq_test
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
@@ -45,17 +49,19 @@ func TestSubscribingChecksTheQueue(t *testing.T) {
 
 func TestAStartupThatFailsCostsNoDelivery(t *testing.T) {
 	f := newFixture(t)
-	queue := f.queue("q", "quorum")
-	f.inject("", queue, numbered(1)...)
-	s, in := f.service()
-	s.Handle(in.Subscription(queue), servicetest.Always(nil))
-	s.Handle(in.Subscription(f.prefix+"missing"), servicetest.Always(nil))
-	s.Launch()
-	if s.Wait() == nil {
-		t.Fatal("the service started without its second queue")
-	}
-	if f.get(queue).Redelivered {
-		t.Error("the message was delivered, although no handler could run")
+	for _, f.set.QueueType = range []string{"quorum", "classic"} {
+		queue := f.queue(f.set.QueueType, f.set.QueueType)
+		f.inject("", queue, numbered(1)...)
+		s, in := f.service()
+		s.Handle(in.Subscription(queue), servicetest.Always(nil))
+		s.Handle(in.Subscription(f.prefix+"missing"), servicetest.Always(nil))
+		s.Launch()
+		if s.Wait() == nil {
+			t.Fatal("the service started without its second queue")
+		}
+		if f.get(queue).Redelivered {
+			t.Errorf("the message in %s was delivered, although no handler could run", queue)
+		}
 	}
 }
 
@@ -107,6 +113,40 @@ func TestATemporarySubscriptionTakesNothingAndLeavesNothing(t *testing.T) {
 	waittest.Until(t, "the temporary queue is gone", func() bool {
 		return f.publish(c, servicetest.Message(events+"/other", ""))[0] == "refused not-found"
 	})
+}
+
+func TestATemporarySubscriptionIsRefusedWhereItWouldTakeMessages(t *testing.T) {
+	f := newFixture(t)
+	c, temporary := f.connect(), settings.SubscribeOptions{Temporary: true}
+	_, err := f.trySubscribe(c, f.exchange("hash", "x-consistent-hash")+"/1", temporary)
+	f.expectFault(err, core.FaultInvalid, "has the type x-consistent-hash")
+	// The broker's answer for so long a name does not show the type.
+	_, err = f.trySubscribe(c, f.exchange(strings.Repeat("x", 200), "x-consistent-hash")+"/1", temporary)
+	f.expectFault(err, core.FaultInvalid, "may be a consistent-hash exchange")
+	for _, kind := range []string{"direct", "fanout", "topic", "headers"} {
+		_, err = f.trySubscribe(c, f.exchange(kind, kind)+"/1", temporary)
+		f.check(err)
+	}
+}
+
+func TestALavinMQQueueIsReadIfItsTypeIsStated(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "stream") // like every queue of LavinMQ, it accepts the probe of its type
+	proxy := tcpproxy.Start(t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
+		chunk := make([]byte, 4096)
+		n, err := from.Read(chunk)
+		// The name is a byte shorter, so the next property's name takes up that byte.
+		const rabbit, lavin = "productS\x00\x00\x00\x08RabbitMQ\x07", "productS\x00\x00\x00\x07LavinMQ\x08_"
+		return bytes.Replace(chunk[:n], []byte(rabbit), []byte(lavin), 1), 0, err
+	})
+	f.set.URL = settings.URL("amqp://" + proxy.Address())
+	c := f.connect()
+	_, err := f.trySubscribe(c, queue, settings.SubscribeOptions{})
+	f.expectFault(err, core.FaultInvalid, "set queue_type: classic, or set delivery_limit")
+	for _, options := range []settings.SubscribeOptions{{QueueType: "classic"}, {DeliveryLimit: new(5)}} {
+		_, err = f.trySubscribe(c, queue, options)
+		f.check(err)
+	}
 }
 
 func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {

@@ -25,6 +25,7 @@ type consumer struct {
 	session *session
 	sub     *driver.Subscription
 	source  *source
+	bound   *boundQueue
 	ch      *amqp.Channel
 	closed  chan *amqp.Error
 	arrived chan struct{} // wakes fetch
@@ -66,7 +67,7 @@ type handle struct {
 
 func newConsumer(s *session, sub *driver.Subscription, src *source, ch *amqp.Channel) *consumer {
 	c := &consumer{
-		session: s, sub: sub, source: src, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)),
+		session: s, sub: sub, source: src, bound: &boundQueue{source: src}, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)),
 		arrived: make(chan struct{}, 1), calling: make(chan struct{}, 1),
 	}
 	c.prefetch = cmp.Or(src.Prefetch, min(2*sub.Workers+sparePrefetch, c.prefetchLimit()))

@@ -30,7 +30,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-var broker = daemon.Shared{Setup: rabbitmqbroker.Config{}.Setup}
+var broker = daemon.Shared{Setup: rabbitmqbroker.Config{Plugins: []string{"rabbitmq_consistent_hash_exchange"}}.Setup}
 
 func TestMain(m *testing.M) {
 	paralleltest.AtMost(8)

@@ -38,7 +38,9 @@ type majority struct {
 	// inherits it, because a node in a minority also accepts new connections.
 	lost *atomic.Pointer[core.Fault]
 
-	conn *connection // nil until the first check; used only by dial, and then by watchMajority
+	// These are used only by dial, and then by watchCluster.
+	conn    *connection // nil until it is needed
+	refused bool        // the user lacks the permissions for the check
 }
 
 // noteActivity records a delivery or a confirm, which makes a check needless.
@@ -66,43 +68,69 @@ func (s *session) awaitMajority(ctx context.Context, to server) error {
 	return nil
 }
 
-// watchMajority checks the cluster whenever the session is quiet, until ctx is done or the broker
-// refuses the check.
-func (s *session) watchMajority(ctx context.Context, to server) {
+// watchCluster checks the majority whenever the session is quiet, and restores bindings, until ctx
+// is done.
+func (s *session) watchCluster(ctx context.Context, to server) {
 	m := &s.majority
 	defer m.disconnect(context.WithoutCancel(ctx))
+	rebound := time.Now()
 	for backoff.Sleep(ctx, quietTime) {
-		if m.active.Swap(false) && m.lost.Load() == nil {
-			continue
+		active := m.active.Swap(false)
+		if m.lost.Load() != nil || !active && !m.refused {
+			s.updateMajority(ctx, to)
 		}
-		err := s.checkMajority(ctx, to)
-		refusal := channelException(err)
-		if err != nil && refusal == nil {
-			m.disconnect(ctx)
-			continue
-		}
-		m.lost.Store(nil)
-		m.noteActivity()
-		if refusal != nil {
-			s.log.Debug("the broker refuses the check of its majority", "error", refusal)
-			return
+		if m.lost.Load() == nil && time.Since(rebound) >= rebindInterval {
+			rebound = time.Now()
+			s.restoreBindings(ctx, to)
 		}
 	}
 }
 
-// checkMajority makes one check. It marks the majority as lost as soon as the answer is overdue.
-func (s *session) checkMajority(ctx context.Context, to server) (err error) {
+// updateMajority makes one check, and records that the broker has answered or refused it.
+func (s *session) updateMajority(ctx context.Context, to server) {
+	m := &s.majority
+	err := s.checkMajority(ctx, to)
+	refusal := channelException(err)
+	if err != nil {
+		m.disconnect(ctx)
+	}
+	if err != nil && refusal == nil {
+		return
+	}
+	m.lost.Store(nil)
+	m.noteActivity()
+	if refusal != nil {
+		m.refused = true
+		s.log.Debug("the broker refuses the check of its majority", "error", refusal)
+	}
+}
+
+// checkMajority makes one check.
+func (s *session) checkMajority(ctx context.Context, to server) error {
+	conn, err := s.checkConnection(ctx, to)
+	if err != nil {
+		return err
+	}
+	name := s.permittedName()
+	return s.majority.await(ctx, conn, func() error {
+		return conn.withChannel(func(ch *amqp.Channel) error { return ch.QueueUnbind(name, checkKey, name, nil) })
+	})
+}
+
+// checkConnection returns the connection for checks, which it opens if needed.
+func (s *session) checkConnection(ctx context.Context, to server) (_ *connection, err error) {
 	m := &s.majority
 	if m.conn == nil {
-		if m.conn, err = connect(ctx, s.settings, to, "longshore health check"); err != nil {
-			return err
-		}
+		m.conn, err = connect(ctx, s.settings, to, "longshore health check")
 	}
-	conn, name := m.conn, s.permittedName()
+	return m.conn, err
+}
+
+// await runs a request on conn that needs the majority. It marks the majority as lost as soon as the
+// answer is overdue.
+func (m *majority) await(ctx context.Context, conn *connection, request func() error) error {
 	answered := make(chan error, 1)
-	go func() {
-		answered <- conn.withChannel(func(ch *amqp.Channel) error { return ch.QueueUnbind(name, checkKey, name, nil) })
-	}()
+	go func() { answered <- request() }()
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	overdue := time.NewTimer(electionTime)

@@ -59,8 +59,39 @@ func TestADeletedQueueAffectsOnlyItsSubscription(t *testing.T) {
 	s.AwaitDown(doomed, "no queue")
 	f.inject("", queue, numbered(3)...)
 	f.awaitReady(out, 3)
+	f.queue("doomed", "classic")
+	s.AwaitDown(doomed, "it is a classic queue")
+	_, err = f.ch.QueueDelete(doomed, false, false, false)
+	f.check(err)
 	f.inject("", f.queue("doomed", "quorum"), numbered(1)...)
 	s.AwaitRuns(4)
+	s.Eventually("the service is ready", s.Ready)
+	s.Stop()
+}
+
+func TestBindingsReturnToExchangesThatAreDeclaredAgain(t *testing.T) {
+	f := newFixture(t)
+	quick, late := f.exchange("quick", "topic"), f.exchange("late", "topic")
+	s, in := f.service()
+	options := settings.SubscribeOptions{Group: f.queue("q", "quorum"), Bindings: []string{quick + "/group"}}
+	s.Handle(in.Subscription(late+"/group", host.Options(options)), servicetest.Always(nil))
+	s.Handle(in.Subscription(quick+"/temporary", host.Options(settings.SubscribeOptions{Temporary: true})), servicetest.Always(nil))
+	s.Start()
+	c := f.connect()
+	awaitBinding := func(name string) {
+		waittest.Until(t, name+" is bound", func() bool { return f.publish(c, servicetest.Message(name, "m"))[0] == "confirmed" })
+		if run := s.AwaitRuns(1)[0]; !strings.HasPrefix(run, name) {
+			t.Errorf("got the run %q, want one of %s", run, name)
+		}
+	}
+	f.check(f.ch.ExchangeDelete(late, false, false))
+	f.check(f.ch.ExchangeDelete(quick, false, false))
+	f.exchange("quick", "topic")
+	s.AwaitDown(late+"/group", "no exchange")
+	f.exchange("late", "topic")
+	awaitBinding(quick + "/group")
+	awaitBinding(quick + "/temporary")
+	awaitBinding(late + "/group")
 	s.Eventually("the service is ready", s.Ready)
 	s.Stop()
 }

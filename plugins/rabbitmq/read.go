@@ -4,7 +4,6 @@ package rabbitmq
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -16,14 +15,6 @@ import (
 // Read consumes a queue on a dedicated channel. When it closes the channel, the broker requeues the
 // unacked messages.
 func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
-	err := s.read(sub)
-	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && !sub.Opened.IsZero() {
-		f.Transient = true // wait for the queue or exchange to be declared again
-	}
-	return err
-}
-
-func (s *session) read(sub *driver.Subscription) error {
 	src, err := parseSource(s.settings, sub.Registration)
 	if err != nil {
 		return err
@@ -33,28 +24,20 @@ func (s *session) read(sub *driver.Subscription) error {
 		return err
 	}
 	defer release()
+	defer s.deleteTemporaryQueue(src)
 	action := fmt.Sprintf("subscribe to %q", sub.Name)
+	if err := s.prepare(src); err != nil {
+		return classify(action, err)
+	}
 	ch, err := s.consuming.Channel()
 	if err != nil {
 		return classify(action, err)
 	}
 	c := newConsumer(s, sub, src, ch)
 	defer c.close()
-	// A quorum queue counts each delivery toward its limit, so fetch starts that consumer once the host
-	// asks for messages.
-	if err = s.prepare(ch, src); err == nil && src.QueueType != quorum {
-		err = c.consume()
-	}
-	if err != nil {
-		// Delete the temporary queue explicitly. The broker auto-deletes a queue only after it has
-		// had a consumer.
-		if src.Temporary && src.queue != "" {
-			_ = s.consuming.withChannel(func(ch *amqp.Channel) error {
-				_, err := ch.QueueDelete(src.queue, false, false, false)
-				return err
-			})
-		}
-		return classify(action, err)
+	if len(src.bindings) > 0 {
+		s.bound.Store(c.bound, nil)
+		defer s.bound.Delete(c.bound)
 	}
 	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
 	sub.OnConfirm(c.confirm)
@@ -105,7 +88,11 @@ func (c *consumer) backlog(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	c.unseen = 0
-	c.sub.SetProblem(nil)
+	if missing := c.bound.missing.Load(); missing != nil {
+		c.sub.SetProblem(missing)
+	} else {
+		c.sub.SetProblem(nil)
+	}
 	if lost := c.session.majority.lost.Load(); lost != nil {
 		return 0, lost
 	}

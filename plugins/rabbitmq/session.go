@@ -29,7 +29,7 @@ type session struct {
 	closing    chan struct{}
 
 	majority     majority
-	stopWatching context.CancelFunc // ends watchMajority
+	stopWatching context.CancelFunc // ends watchCluster
 
 	inspecting chan struct{} // guards inspector; a channel, so that waiting for it can be canceled
 	inspector  *amqp.Channel // used for backlog queries, so that a failed query cannot close a consumer's channel
@@ -37,6 +37,7 @@ type session struct {
 	// overfetched holds the IDs of the subscriptions whose prefetched messages the broker took back,
 	// as it does at the consumer timeout. Their next consumer takes only what the host asks for.
 	overfetched sync.Map
+	bound       sync.Map // the set of *boundQueue
 
 	mu      sync.Mutex
 	senders map[route]*sender
@@ -98,7 +99,7 @@ func (s *session) open(ctx context.Context, to server) (err error) {
 	})
 	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stopWatching = stop
-	s.tasks.Go(func() { s.watchMajority(watching, to) })
+	s.tasks.Go(func() { s.watchCluster(watching, to) })
 	return nil
 }
 

@@ -4,7 +4,6 @@ package rabbitmq
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -33,32 +32,6 @@ func findQueue(name string) func(*amqp.Channel) error {
 		_, err := ch.QueueDeclarePassive(name, false, false, false, false, nil)
 		return err
 	}
-}
-
-// createExchange creates a durable topic exchange, unless an exchange of any type already has that
-// name.
-func (c *connection) createExchange(name string) error {
-	_, err := c.create(func(ch *amqp.Channel) error {
-		return ch.ExchangeDeclare(name, amqp.ExchangeTopic, true, false, false, false, nil)
-	}, func(ch *amqp.Channel) error {
-		return ch.ExchangeDeclarePassive(name, amqp.ExchangeTopic, false, false, false, false, nil)
-	})
-	return err
-}
-
-// isHeadersExchange reports whether an exchange is known to have the type headers.
-//
-// AMQP has no request for an exchange's type, so this declares the exchange in a way that the broker
-// always refuses. It compares the type first, and then the arguments. The invalid argument also keeps
-// it from creating a missing exchange.
-func (c *connection) isHeadersExchange(name string) bool {
-	if strings.HasPrefix(name, "amq.") {
-		return name == "amq.headers" || name == "amq.match"
-	}
-	e := channelException(c.withChannel(func(ch *amqp.Channel) error {
-		return ch.ExchangeDeclare(name, amqp.ExchangeHeaders, true, false, false, false, amqp.Table{"alternate-exchange": 0})
-	}))
-	return e != nil && strings.Contains(e.Reason, "inequivalent arg") && !strings.Contains(e.Reason, "inequivalent arg 'type'")
 }
 
 // create calls declare, and reports whether it succeeded. If the broker refuses the declaration,
@@ -99,8 +72,8 @@ func (c *connection) checkQueueType(name, want string) error {
 	}
 }
 
-// checkReadable returns an error if the user may not read a quorum queue. Without it, a denial would
-// show only after startup, when the consumer starts.
+// checkReadable returns an error if the user may not read a queue. Without it, a denial would show
+// only after startup, when the consumer starts.
 func (c *connection) checkReadable(name string) error {
 	err := c.checkQueueType(name, quorum)
 	if _, isType := errors.AsType[*core.Fault](err); isType {
@@ -109,42 +82,74 @@ func (c *connection) checkReadable(name string) error {
 	return err
 }
 
+// isLavinMQ reports whether the broker is LavinMQ, which accepts the requests that RabbitMQ refuses
+// in checkQueueType and exchangeType.
+func (c *connection) isLavinMQ() bool { return c.Properties["product"] == "LavinMQ" }
+
+// checkLavinQueue is like checkQueueType, for LavinMQ. Its queues count deliveries only if they have
+// a delivery limit. known says that the queue has the arguments of src.
+func (c *connection) checkLavinQueue(src *source, known bool) error {
+	if err := c.withChannel(findQueue(src.queue)); err != nil {
+		return err
+	}
+	counts := src.limit != noDeliveryLimit && (known || src.DeliveryLimit != nil)
+	if src.QueueType == quorum && !counts {
+		return faultf(core.FaultInvalid, "read queue %q: LavinMQ counts deliveries only on a queue with a delivery limit; "+
+			"set queue_type: classic, or set delivery_limit to that limit", src.queue)
+	}
+	return nil
+}
+
 // prepare creates the subscription's queue or checks its type, and then adds its bindings.
-func (s *session) prepare(ch *amqp.Channel, src *source) (err error) {
-	c, known := s.consuming, src.Temporary
-	switch {
-	case src.Temporary:
-		var q amqp.Queue
-		q, err = ch.QueueDeclare("", false, true, true, false, amqp.Table{amqp.QueueTypeArg: classic})
-		src.queue = q.Name
-		s.log.Warn("while the temporary queue is bound, matching messages that no other queue takes are neither refused nor passed to an alternate exchange")
-	case s.settings.AutoCreate:
-		known, err = c.createQueue(src.queue, src.QueueType, src.limit)
+func (s *session) prepare(src *source) error {
+	prepareQueue := s.prepareQueue
+	if src.Temporary {
+		prepareQueue = s.createTemporaryQueue
+	}
+	if err := prepareQueue(src); err != nil {
+		return err
+	}
+	return s.addBindings(src)
+}
+
+func (s *session) prepareQueue(src *source) (err error) {
+	c, known := s.consuming, false
+	if s.settings.AutoCreate {
+		if known, err = c.createQueue(src.queue, src.QueueType, src.limit); err != nil {
+			return err
+		}
 		if !known && src.QueueType == quorum && src.DeliveryLimit == nil {
 			src.limit = defaultDeliveryLimit
 		}
 	}
-	if err == nil && !known {
-		err = c.checkQueueType(src.queue, src.QueueType)
-	} else if err == nil && src.QueueType == quorum {
-		err = c.checkReadable(src.queue)
+	switch {
+	case c.isLavinMQ():
+		return c.checkLavinQueue(src, known)
+	case known:
+		return c.checkReadable(src.queue)
+	default:
+		return c.checkQueueType(src.queue, src.QueueType)
 	}
-	if err != nil {
+}
+
+// createTemporaryQueue creates a queue that the broker names, and stores the name in src.
+func (s *session) createTemporaryQueue(src *source) error {
+	s.log.Warn("while the temporary queue is bound, matching messages that no other queue takes are neither refused nor passed to an alternate exchange")
+	return s.consuming.withChannel(func(ch *amqp.Channel) error {
+		q, err := ch.QueueDeclare("", false, true, true, false, amqp.Table{amqp.QueueTypeArg: classic})
+		src.queue = q.Name
 		return err
+	})
+}
+
+// deleteTemporaryQueue deletes the queue of src if it is temporary. The broker does that by itself
+// only after the queue has had a consumer, or when the connection closes.
+func (s *session) deleteTemporaryQueue(src *source) {
+	if !src.Temporary || src.queue == "" {
+		return
 	}
-	for _, b := range src.bindings {
-		if s.settings.AutoCreate && !src.Temporary { // an exchange would outlive a temporary subscription
-			err = c.createExchange(b.exchange)
-		}
-		if err == nil {
-			err = ch.QueueBind(src.queue, b.key, b.exchange, false, nil)
-		}
-		if src.Temporary && isMissing(err) {
-			return faultf(core.FaultNotFound, "there is no exchange %q; create it, since a temporary subscription does not", b.exchange)
-		}
-		if err != nil {
-			return fmt.Errorf("bind to %s: %w", b, err)
-		}
-	}
-	return nil
+	_ = s.consuming.withChannel(func(ch *amqp.Channel) error {
+		_, err := ch.QueueDelete(src.queue, false, false, false)
+		return err
+	})
 }

@@ -36,6 +36,7 @@ func New() pluginapi.Transport {
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),
+		RetriesReads:        true,
 		Dial:                new(dialer).dial,
 		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
