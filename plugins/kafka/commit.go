@@ -69,41 +69,39 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 // commit commits the offsets that have changed since the last commit. The caller must hold
 // m.ownership.
 func (m *member) commit(ctx context.Context, client *kgo.Client) error {
-	moved := make(map[int32]kgo.EpochOffset)
+	var moved []kmsg.OffsetCommitRequestTopicPartition
 	m.mu.Lock()
 	for id, p := range m.partitions {
 		if p.finished.Offset != p.committed && p.finished.Offset != unknown {
-			moved[id] = p.finished
+			moved = append(moved, kmsg.OffsetCommitRequestTopicPartition{Partition: id, Offset: p.finished.Offset, LeaderEpoch: p.finished.Epoch})
 		}
 	}
 	m.mu.Unlock()
-	err := m.commitOffsets(ctx, client, moved)
+	err := m.sendCommit(ctx, client, moved)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, next := range moved {
-		m.partitions[id].committed = next.Offset
+	for _, next := range moved {
+		p := m.partitions[next.Partition]
+		p.committed = next.Offset
 		if err != nil {
 			// The broker may or may not have applied the failed request. Forget the committed
 			// offset, so that the next commit includes this partition.
-			m.partitions[id].committed = unknown
+			p.committed = unknown
 		}
 	}
 	return err
 }
 
-// commitOffsets sends an offset commit request.
+// sendCommit sends an offset commit request.
 //
 // It bypasses the client's commit methods, because they block while the member is joining the
 // group. A join can last until a dead member's session expires, and the broker accepts commits
 // during that time.
-func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset) error {
-	if len(next) == 0 {
+func (m *member) sendCommit(ctx context.Context, client *kgo.Client, partitions []kmsg.OffsetCommitRequestTopicPartition) error {
+	if len(partitions) == 0 {
 		return nil
 	}
-	t := kmsg.OffsetCommitRequestTopic{Topic: m.sub.Name, TopicID: m.topic.id}
-	for id, o := range next {
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: id, Offset: o.Offset, LeaderEpoch: o.Epoch})
-	}
+	t := kmsg.OffsetCommitRequestTopic{Topic: m.sub.Name, TopicID: m.topic.id, Partitions: partitions}
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group, request.InstanceID, request.Topics = m.options.Group, &m.instanceID, []kmsg.OffsetCommitRequestTopic{t}
 	// Use the member ID that was assigned the partitions. If the member is evicted during a join,
@@ -122,53 +120,43 @@ func (m *member) commitOffsets(ctx context.Context, client *kgo.Client, next map
 	return err
 }
 
-// commits returns the group's committed offsets for the topic.
-func (m *member) commits(ctx context.Context) (offsets, error) {
+// commits returns the group's commits for the topic.
+func (m *member) commits(ctx context.Context) (starts, error) {
+	found := starts{offsets: make(offsets), times: make(map[int32]time.Time)}
 	fetched, err := m.session.admin.FetchOffsets(ctx, m.options.Group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil
+		return found, nil
 	}
-	found := make(offsets)
 	for id, o := range fetched[m.sub.Name] {
 		err = cmp.Or(err, o.Err)
 		if o.At >= 0 {
-			found[id] = o.At
+			found.offsets[id] = o.At
+		} else if at, ok := parseStartTime(o.Metadata); ok {
+			found.times[id] = at
 		}
 	}
 	return found, err
 }
 
-// commitStart commits the start offset of every partition if the group is new. Otherwise, after a
-// crash before the first ack, the group would look up its start position again and could skip
-// records. A partition that still has no committed offset was added later, and is read from the
-// beginning.
-func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
-	if m.first == nil {
-		return nil
-	}
-	existing, err := m.commits(ctx)
-	if err == nil && len(existing) == 0 {
-		start := make(map[int32]kgo.EpochOffset)
-		for id, offset := range m.first {
-			start[id] = kgo.EpochOffset{Epoch: unknown, Offset: offset}
-		}
-		err = retry(ctx, func() error { return m.commitOffsets(ctx, client, start) })
-	}
-	if err == nil {
-		m.first = nil
-	}
-	return err
-}
-
 // backlog returns the group's lag: the number of offsets between its committed offsets and the end
 // of the topic.
 func (m *member) backlog(ctx context.Context) (int, error) {
-	commits, commitsErr := m.commits(ctx)
+	commits, err := m.commits(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for id, at := range commits.times {
+		found, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionTime, Time: at})
+		if err != nil {
+			return 0, err
+		}
+		commits.offsets[id] = found[id]
+	}
 	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
 	ends, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
 	var lag int64
 	for id, end := range ends {
-		lag += max(end-max(commits[id], oldest[id]), 0)
+		lag += max(end-max(commits.offsets[id], oldest[id]), 0)
 	}
-	return int(lag), cmp.Or(commitsErr, oldestErr, err)
+	return int(lag), cmp.Or(oldestErr, err)
 }

@@ -34,8 +34,6 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// watchInterval is the time between checks that the topic still exists.
 	watchInterval = 2 * time.Second
-	// clockSkew is how far a producer's clock may be behind ours.
-	clockSkew = time.Minute
 )
 
 // consumer reads one topic for one call of Read.
@@ -100,18 +98,9 @@ func (c *consumer) read(ctx context.Context) (err error) {
 		return fault("open topic "+name, err)
 	}
 	c.topicSum = crc32.ChecksumIEEE(append(c.topic.id[:], name...))
-	if c.session.recreated(c.sub.ID, c.topic.id) {
-		start.Kind = pluginapi.PositionBeginning // the subscription has read nothing from the new topic
-	} else if start.Kind == pluginapi.PositionEnd && !c.sub.Opened.IsZero() && !c.options.Temporary {
-		// Read is restarting. If the group has lost its committed offsets, starting at the current
-		// end would skip unread records. Start from when the subscription first opened.
-		start = pluginapi.Position{Kind: pluginapi.PositionTime, Time: c.sub.Opened.Add(-clockSkew)}
-	}
-	var first offsets
-	if c.options.Temporary || start.Kind != pluginapi.PositionBeginning {
-		if first, err = c.offsetsAt(ctx, start); err != nil {
-			return fault("find the start of "+name, err)
-		}
+	first, err := c.findStarts(ctx, start)
+	if err != nil {
+		return fault("find the start of "+name, err)
 	}
 	if !c.options.Temporary {
 		return c.readInGroup(ctx, first)
@@ -132,17 +121,16 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 }
 
 // addPartitions makes a temporary subscription read all n partitions of the topic. Each partition
-// that it adds starts at its offset in first, or at the beginning if it has none.
-func (c *consumer) addPartitions(n int, first offsets) {
+// that it adds starts where first says.
+func (c *consumer) addPartitions(n int, first starts) {
 	c.ownership.Lock()
 	defer c.ownership.Unlock()
 	added := make(map[int32]kgo.Offset)
 	c.mu.Lock()
 	for id := int32(len(c.partitions)); int(id) < n; id++ {
-		added[id] = kgo.NewOffset().AtStart()
+		added[id] = first.of(id)
 		p := c.own(id)
-		if offset, ok := first[id]; ok {
-			added[id] = kgo.NewOffset().At(offset)
+		if offset, ok := first.offsets[id]; ok {
 			p.moveTo(offset)
 		}
 	}
@@ -191,7 +179,7 @@ func (c *consumer) watchTopic(ctx context.Context) {
 		case err == nil:
 			missing = 0
 			if c.options.Temporary {
-				c.addPartitions(t.partitions, nil)
+				c.addPartitions(t.partitions, starts{})
 			}
 		}
 	}

@@ -30,7 +30,7 @@ var remedies = []struct {
 	{kerr.InvalidTopicException, core.FaultInvalid, "use another topic name"},
 	{kerr.PolicyViolation, core.FaultDenied, "create the topic yourself"},
 	{kerr.InvalidSessionTimeout, core.FaultInvalid, "set session_timeout between the broker's group.min.session.timeout.ms and group.max.session.timeout.ms"},
-	{kerr.InconsistentGroupProtocol, core.FaultConflict, "use another group, or give its other members the cooperative-sticky assignor"},
+	{kerr.InconsistentGroupProtocol, core.FaultConflict, "use another group, or give its other members the cooperative-sticky, range, roundrobin or sticky assignor"},
 	{kerr.MessageTooLarge, core.FaultTooLarge, "raise the topic's max.message.bytes, and max_message_size with it"},
 	{kerr.RecordListTooLarge, core.FaultTooLarge, "raise the topic's segment.bytes"},
 	{kerr.InvalidRecord, core.FaultInvalid, "set the header partition-key if the topic is compacted"},

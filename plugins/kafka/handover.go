@@ -38,6 +38,11 @@ func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map
 		m.session.log.Warn("cannot commit before a rebalance; expect duplicates", "topic", m.sub.Name, "error", err)
 	}
 	m.forget(ids)
+	if m.eager { // it reads nothing until the join is complete
+		m.mu.Lock()
+		m.outSince = time.Now()
+		m.mu.Unlock()
+	}
 }
 
 // lost runs when the member has dropped out of the group. It does not commit, because other members

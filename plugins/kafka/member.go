@@ -4,17 +4,19 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 const (
@@ -38,9 +40,11 @@ const (
 type member struct {
 	*consumer
 	ctx        context.Context //nolint:containedctx // the context of the Read call
-	first      offsets         // start offsets of a new group; nil for the beginning, and after the first join
+	first      starts          // from the start option; empty for the beginning, and after the first join
 	instanceID string          // static member ID; a restarted plugin replaces its old session at once
 	replaces   bool            // an earlier member may have had this instanceID; false after the first join
+	eager      bool            // it gives up all its partitions before each join; see balancers
+	polling    atomic.Bool     // startup no longer waits for joinDone
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
 	// id is the member ID that was assigned the partitions. It is written with both
@@ -52,9 +56,22 @@ type member struct {
 	joinErr  error
 }
 
-func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
+// errNotCooperative reports that a group has refused a member that offers only cooperative
+// rebalances.
+var errNotCooperative = errors.New("the group does not rebalance cooperatively")
+
+func (c *consumer) readInGroup(ctx context.Context, first starts) error {
+	err := c.readAsMember(ctx, first, false)
+	if errors.Is(err, errNotCooperative) {
+		c.session.log.Info("the group has members without the cooperative-sticky assignor, so a rebalance pauses all of this member's partitions", "group", c.options.Group)
+		err = c.readAsMember(ctx, first, true)
+	}
+	return err
+}
+
+func (c *consumer) readAsMember(ctx context.Context, first starts, eager bool) error {
 	s, timeout := c.session, time.Duration(c.session.settings.SessionTimeout)
-	m := &member{consumer: c, ctx: ctx, first: first, joinDone: make(chan error, 1), outSince: time.Now()}
+	m := &member{consumer: c, ctx: ctx, first: first, eager: eager, joinDone: make(chan error, 1), outSince: time.Now()}
 	m.instanceID = fmt.Sprintf("longshore-%s-%d", s.instanceID, c.sub.ID)
 	groups, err := s.admin.DescribeGroups(ctx, c.options.Group)
 	m.replaces = err != nil || slices.ContainsFunc(groups[c.options.Group].Members, func(other kadm.DescribedGroupMember) bool {
@@ -63,7 +80,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	clientCtx, abort := context.WithCancel(s.ctx) // outlives ctx, so that the final commit can run
 	defer abort()
 	client, err := c.newClient(clientCtx,
-		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(m.instanceID), kgo.ConsumeTopics(c.sub.Name),
+		kgo.ConsumerGroup(c.options.Group), kgo.InstanceID(m.instanceID), kgo.ConsumeTopics(c.sub.Name), kgo.Balancers(balancers(eager)...),
 		kgo.SessionTimeout(timeout), kgo.HeartbeatInterval(min(timeout/4, time.Second)), // members learn of a rebalance from heartbeats
 		kgo.RebalanceTimeout(rebalanceTimeout), kgo.DisableAutoCommit(), kgo.WithHooks(m),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.resumeAt), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
@@ -96,6 +113,7 @@ func (c *consumer) readInGroup(ctx context.Context, first offsets) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	m.polling.Store(true)
 	c.sub.OnBacklog(m.backlog)
 	c.sub.OnConfirm(m.confirm)
 	return c.poll(ctx)
@@ -146,14 +164,20 @@ func (m *member) problem() error {
 	return m.commitErr
 }
 
-// OnGroupManageError implements [kgo.HookGroupManageError]. It only records and reports the error,
-// because the client retries the join by itself.
+// OnGroupManageError implements [kgo.HookGroupManageError]. The client retries the join by itself,
+// but always with the same assignors.
 func (m *member) OnGroupManageError(err error) {
 	f := fault("join group "+m.options.Group, err)
 	m.mu.Lock()
 	m.joinErr = f
 	m.mu.Unlock()
-	if !f.Transient {
+	refused := !m.eager && errors.Is(err, kerr.InconsistentGroupProtocol)
+	switch {
+	case refused && m.polling.Load():
+		m.sub.Fail(&core.Fault{Code: core.FaultConflict, Transient: true, Message: "group " + m.options.Group + " has changed its assignor; joining it again"})
+	case refused:
+		m.reportJoin(errNotCooperative)
+	case !f.Transient:
 		m.reportJoin(f)
 	}
 }
@@ -204,30 +228,4 @@ func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[st
 	m.outSince, m.joinErr = time.Time{}, nil
 	m.session.log.Debug("joined the group", "group", m.options.Group, "topic", m.sub.Name)
 	m.reportJoin(nil)
-}
-
-// resumeAt is called with the committed offsets of newly assigned partitions, and returns the
-// offsets to read from. If the records at a committed offset have been deleted, it skips to the
-// oldest remaining offset and logs the loss. Checking here detects the loss even if no further
-// record arrives.
-func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
-	// If this lookup fails, resume detects the loss when the next record arrives.
-	oldest, _ := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, commit := range commits[m.sub.Name] {
-		p, offset := m.partitions[id], commit.EpochOffset().Offset
-		if p == nil || offset < 0 || p.read.Offset != unknown {
-			continue // the partition is not owned, has no committed offset, or was moved by a seek
-		}
-		p.moveTo(offset)
-		p.committed = offset
-		if offset < oldest[id] {
-			m.logExpired(p, offset, oldest[id])
-			p.moveTo(oldest[id])
-			p.finish(p.read)
-			commits[m.sub.Name][id] = kgo.NewOffset().At(oldest[id])
-		}
-	}
-	return commits, nil
 }

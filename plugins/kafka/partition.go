@@ -124,7 +124,7 @@ func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
 		// commit past new records.
 		c.sub.Revoke(p.scope)
 	case first > expected && fetched.LogStartOffset > expected:
-		c.logExpired(p, expected, min(first, fetched.LogStartOffset))
+		c.reportExpired(p, expected, min(first, fetched.LogStartOffset))
 		return p
 	default:
 		return p
@@ -135,7 +135,7 @@ func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
 	return p
 }
 
-func (c *consumer) logExpired(p *partition, from, to int64) {
+func (c *consumer) reportExpired(p *partition, from, to int64) {
 	c.session.log.Error("records were deleted before they were read; raise the topic's retention, or read faster",
 		"partition", p.scope, "offsets", fmt.Sprintf("%d to %d", from, to-1))
 }

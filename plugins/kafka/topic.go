@@ -3,6 +3,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -87,29 +88,38 @@ func retry(ctx context.Context, request func() error) error {
 type offsets map[int32]int64
 
 // offsetsAt returns the offset of each partition at a position, which is the beginning, the end or
-// a time.
+// a time. With an error, it returns the offsets that it could find. It does not wait for a partition
+// that has no leader, and returns kerr.LeaderNotAvailable.
 func (c *consumer) offsetsAt(ctx context.Context, at pluginapi.Position) (offsets, error) {
-	admin, name := c.session.admin, c.sub.Name
 	var listed kadm.ListedOffsets
+	var leaderless error
 	err := retry(ctx, func() (err error) {
-		switch {
-		case at.Kind == pluginapi.PositionBeginning:
-			listed, err = admin.ListStartOffsets(ctx, name)
-		case at.Kind == pluginapi.PositionTime:
-			listed, err = admin.ListOffsetsAfterMilli(ctx, max(at.Time.UnixMilli(), 0), name) // negative times have special meanings
-		case *c.options.ReadCommitted:
-			listed, err = admin.ListCommittedOffsets(ctx, name) // stops before the first open transaction
-		default:
-			listed, err = admin.ListEndOffsets(ctx, name)
+		listed, err = c.listOffsets(ctx, at)
+		err = cmp.Or(err, listed.Error())
+		if errors.Is(err, kerr.LeaderNotAvailable) {
+			leaderless = err
+			return nil
 		}
-		if err != nil {
-			return err
-		}
-		return listed.Error()
+		return err
 	})
 	found := make(offsets)
-	for id, o := range listed[name] {
-		found[id] = o.Offset
+	for id, o := range listed[c.sub.Name] {
+		if o.Err == nil && o.Offset >= 0 {
+			found[id] = o.Offset
+		}
 	}
-	return found, err
+	return found, cmp.Or(err, leaderless)
+}
+
+func (c *consumer) listOffsets(ctx context.Context, at pluginapi.Position) (kadm.ListedOffsets, error) {
+	admin, name := c.session.admin, c.sub.Name
+	switch {
+	case at.Kind == pluginapi.PositionBeginning:
+		return admin.ListStartOffsets(ctx, name)
+	case at.Kind == pluginapi.PositionTime:
+		return admin.ListOffsetsAfterMilli(ctx, max(at.Time.UnixMilli(), 0), name) // negative times have special meanings
+	case *c.options.ReadCommitted:
+		return admin.ListCommittedOffsets(ctx, name) // stops before the first open transaction
+	}
+	return admin.ListEndOffsets(ctx, name)
 }

@@ -10,6 +10,10 @@ type SubscribeOptions struct {
 	// beginning, or end if the subscription is temporary. Kafka's own words, earliest and latest, mean
 	// beginning and end.
 	Start string `json:"start,omitempty" doc:"Where a new group starts: beginning (or earliest), end (or latest) or an RFC 3339 time. The default is beginning, or end if temporary."`
+	// StartUncommitted applies Start to the partitions for which an existing group has no commit. By
+	// default they are read from their beginning, because they may have been added while the service
+	// was down.
+	StartUncommitted bool `json:"start_uncommitted,omitempty" doc:"Applies start to the partitions for which an existing group has no commit. By default they are read from their beginning."`
 	// ReadCommitted skips aborted transactions and waits for open ones. It is on unless set to new(false).
 	ReadCommitted *bool `json:"read_committed,omitempty" default:"true" doc:"Skips aborted transactions and waits for open ones."`
 	// Temporary reads all partitions without joining a group, and commits nothing.

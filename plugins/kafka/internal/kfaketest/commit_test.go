@@ -3,7 +3,6 @@
 package kfaketest
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,15 +47,13 @@ func TestRebalanceCommitsAcksAndIgnoresLateOnes(t *testing.T) {
 	first.ack(first.expect("done"))
 	open1 := first.expect("open")
 
-	moved := c.join().expect("open").Scope
+	moved := c.join().expect("open")
 	first.ack(open0)
 	first.ack(open1)
 	first.leave()
-	want := [2]int64{2, 1}
-	if strings.HasSuffix(moved, "/0") {
-		want = [2]int64{1, 2}
-	}
+	want := [2]int64{2, 2}
+	want[partitionOf(moved)] = 1
 	if got := [2]int64{c.committed(0), c.committed(1)}; got != want {
-		t.Errorf("got the commits %v after %s moved, want %v", got, moved, want)
+		t.Errorf("got the commits %v after %s moved, want %v", got, moved.Scope, want)
 	}
 }

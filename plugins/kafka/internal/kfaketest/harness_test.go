@@ -10,6 +10,8 @@ package kfaketest
 import (
 	"context"
 	"fmt"
+	"path"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -174,4 +176,9 @@ func (m *member) expect(payload string) pluginapi.Delivery {
 
 func (m *member) ack(d pluginapi.Delivery) {
 	m.sub.Settle(m.c.ctx, []pluginapi.Verdict{{Handle: d.Handle, Kind: core.VerdictAck}})
+}
+
+func partitionOf(d pluginapi.Delivery) int {
+	id, _ := strconv.Atoi(path.Base(d.Scope))
+	return id
 }

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kfaketest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+func TestRollingDeployRepeatsNoMessage(t *testing.T) {
+	t.Parallel()
+	const partitions, keys = 4, "abcdefgh"
+	c := newCluster(t, partitions)
+	var mu sync.Mutex
+	runs := make(map[string]int)
+	handled := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(runs)
+	}
+	// topUp keeps a backlog, so that each step of the deploy finds running and prefetched messages.
+	var produced int
+	topUp := func() {
+		for produced-handled() < 200 {
+			for i, key := range keys {
+				c.produce(int32(i%partitions), fmt.Sprintf("%c%d", key, produced))
+				produced++
+			}
+		}
+	}
+	start := func() *servicetest.Service {
+		var working atomic.Bool
+		s := c.replica(func(_ context.Context, value string) error {
+			time.Sleep(rand.N(40 * time.Millisecond)) // the work; handlers finish out of order
+			working.Store(true)
+			mu.Lock()
+			defer mu.Unlock()
+			runs[value]++
+			return nil
+		})
+		waittest.Until(t, "the new replica works", func() bool {
+			topUp()
+			return working.Load()
+		})
+		return s
+	}
+
+	for _, old := range []*servicetest.Service{start(), start()} {
+		start()
+		old.Stop()
+	}
+	waittest.Count(t, "handled messages", produced, handled)
+	for id := range int32(partitions) {
+		c.awaitCommit(id, int64(produced/partitions))
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	for value, n := range runs {
+		if n > 1 {
+			t.Errorf("%s ran %d times", value, n)
+		}
+	}
+}
