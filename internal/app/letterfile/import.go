@@ -3,7 +3,6 @@
 package letterfile
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -16,16 +15,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
 const (
-	// maxRecord fits the largest message and its original, each as text and as base64.
-	maxRecord = 512 << 20
 	// A page is one transaction. It is small, because the service's writes wait for it.
 	pageLetters = 250
 	pageBytes   = 4 << 20
@@ -75,9 +69,7 @@ func (e *lineError) Unwrap() error { return fs.ErrInvalid }
 
 // readPages parses an export and passes its letters to use, a page at a time.
 func readPages(ctx context.Context, r io.Reader, use func([]dlq.Letter) error) error {
-	// Windows tools add a byte order mark, and PowerShell converts to UTF-16.
-	in := recordReader{lines: bufio.NewScanner(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))}
-	in.lines.Buffer(nil, maxRecord)
+	in := newRecordReader(r)
 	var page []dlq.Letter
 	for size := 0; ctx.Err() == nil; {
 		record, line, err := in.next()
@@ -102,52 +94,12 @@ func readPages(ctx context.Context, r io.Reader, use func([]dlq.Letter) error) e
 	return ctx.Err()
 }
 
-// recordReader splits its input into JSON objects. Each is on one line, or is indented as by jq:
-// it then runs from a line "{" to the next line that starts with "}".
-type recordReader struct {
-	lines *bufio.Scanner
-	count int
-}
-
-// next returns an object and its first line, or nil at the end.
-func (r *recordReader) next() (record []byte, first int, err error) {
-	for len(record) <= maxRecord {
-		if record == nil {
-			first = r.count + 1
-		}
-		if !r.lines.Scan() {
-			break
-		}
-		r.count++
-		line := bytes.TrimPrefix(r.lines.Bytes(), []byte("\ufeff")) // joined files have one mark each
-		start := record == nil
-		if start && len(bytes.TrimSpace(line)) == 0 {
-			continue
-		}
-		record = append(append(record, line...), '\n')
-		if start && string(bytes.TrimSpace(line)) != "{" || bytes.HasPrefix(line, []byte("}")) {
-			break
-		}
-	}
-	// Check for an error even after a line, which a failed read may have cut short.
-	if err = r.lines.Err(); errors.Is(err, bufio.ErrTooLong) || len(record) > maxRecord {
-		err = &lineError{first, fmt.Errorf("the object exceeds %d MiB: %s", maxRecord>>20, useExport)}
-	}
-	return record, first, err
-}
-
 func parse(record []byte) (dlq.Letter, error) {
 	var l Letter
-	record = bytes.TrimSpace(record)
-	switch {
-	case !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0:
-		return dlq.Letter{}, errors.New("the text is not UTF-8: save the file as UTF-8, without compression")
-	case record[0] == '[':
-		return dlq.Letter{}, errors.New("found a JSON array: put one object on each line, as jq -c '.[]' does")
-	case record[0] != '{':
-		return dlq.Letter{}, errors.New("expected a JSON object: " + useExport)
+	if !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0 {
+		return dlq.Letter{}, errNotUTF8
 	}
-	err := json.Unmarshal(record, &l)
+	err := json.Unmarshal(bytes.TrimSpace(record), &l)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return dlq.Letter{}, fmt.Errorf("%q cannot be this JSON %.40s: %s", jsonPath.Replace(e.Field), e.Value, useExport)
 	}

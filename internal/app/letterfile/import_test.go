@@ -123,6 +123,20 @@ func TestFailedReadAddsNothingAndDoesNotBlameALine(t *testing.T) {
 	}
 }
 
+func TestLongLineThatIsNoObjectIsRefusedAtItsStart(t *testing.T) {
+	const size, enough = 1 << 20, 64 << 10
+	for start, want := range map[string]error{"[": errArray, "id,name": errNotObject, "\x1f\x8b": errNotUTF8, "PK\x03\x04\x00": errNotUTF8} {
+		input := strings.NewReader(start + strings.Repeat("é", size))
+		_, _, err := Import(t.Context(), input, new(recorder))
+		if !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), want.Error()) {
+			t.Errorf("%q: got %v, want %v", start, err, want)
+		}
+		if read := int(input.Size()) - input.Len(); read > enough {
+			t.Errorf("%q: read %d bytes, want at most %d", start, read, enough)
+		}
+	}
+}
+
 func TestPagesAreBoundedByCountAndSize(t *testing.T) {
 	large, got := sample(), new(recorder)
 	large.Message.Payload = make([]byte, pageBytes)
