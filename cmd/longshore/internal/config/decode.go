@@ -165,8 +165,9 @@ func (d *decoder) eachPair(n *yaml.Node, path, fix string, each func(key, value 
 func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *yaml.Node)) {
 	var merged []*yaml.Node
 	lines := map[string]int{}
-	for i := 0; i+1 < len(n.Content) && !d.tooLarge; i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
+	entries := d.withoutSplitValues(n, path)
+	for i := 0; i+1 < len(entries) && !d.tooLarge; i += 2 {
+		key, value := entries[i], entries[i+1]
 		switch {
 		case key.Kind != yaml.ScalarNode || isNull(key):
 			d.visit(key)
@@ -200,9 +201,6 @@ func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *ya
 
 // decodeStruct decodes a mapping with known fields.
 func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
-	if v.Type() == reflect.TypeFor[Journal]() && d.reportSplitURL(n, path) {
-		return
-	}
 	fields := fieldsOf(v.Type())
 	given := map[string]bool{}
 	d.eachPair(n, path, "use a mapping with these fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {

@@ -4,7 +4,6 @@ package config
 
 import (
 	"regexp"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -51,19 +50,6 @@ func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 		return
 	}
 	d.inputUnavailable = d.inputUnavailable || reference.MatchString(n.Value)
-}
-
-// reportSplitURL reports a journal section in which YAML has read part of a URL as a key, for example
-// after a comma. The usual error for an unknown field would show a part of the password.
-func (d *decoder) reportSplitURL(n *yaml.Node, path string) bool {
-	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
-		if key := n.Content[i]; strings.ContainsAny(key.Value, "@=/") && !strings.HasPrefix(key.Value, extensionPrefix) {
-			d.fail(key, path, `write postgres: "URL", with the space and the quotes`, "YAML reads a part of the URL as a field name")
-			d.incomplete = true
-			return true
-		}
-	}
-	return false
 }
 
 // checkJournal checks that the fields belong to one kind of journal.
