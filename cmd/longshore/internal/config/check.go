@@ -41,6 +41,10 @@ func (c *checker) fail(path, fix, format string, args ...any) {
 	})
 }
 
+func (c *checker) warn(path, fix, message string) {
+	c.file.warnings = append(c.file.warnings, Problem{Position: c.file.At(path), Path: path, Message: message, Fix: fix})
+}
+
 // checkEndpoints checks that the file has at least one endpoint, and at most one with stdio.
 func (c *checker) checkEndpoints() {
 	if c.file.Endpoints != nil && len(c.file.Endpoints) == 0 {

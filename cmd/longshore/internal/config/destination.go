@@ -42,8 +42,6 @@ func (c *checker) checkRetryTo(path string, r *RetryTo) {
 // warnIfTemplate warns of a fixed name that looks like a template.
 func (c *checker) warnIfTemplate(path, name string) {
 	if _, err := naming.Parse(name); err == nil {
-		c.file.warnings = append(c.file.warnings, Problem{
-			Position: c.file.At(path), Path: path, Message: "is used as is", Fix: "placeholders work only in forward.name_template",
-		})
+		c.warn(path, "placeholders work only in forward.name_template", "is used as is")
 	}
 }

@@ -3,7 +3,9 @@
 package config
 
 import (
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -88,4 +90,33 @@ func (c *checker) checkHTTP(path string, s *Subscription) {
 			c.fail(path+".http.on_status."+status, "add snooze: {delay: 30s}", "snooze has no delay")
 		}
 	}
+	c.warnIfClassOmitsStatuses(path+".http.on_status.4xx", s)
+}
+
+// warnIfClassOmitsStatuses names the statuses that are retried although on_status gives 4xx
+// another outcome.
+func (c *checker) warnIfClassOmitsStatuses(path string, s *Subscription) {
+	class, omitted := s.HTTP.OnStatus["4xx"], c.file.RetriedClientErrors(s)
+	if class == "" || class == OutcomeRetry || len(omitted) == 0 {
+		return
+	}
+	c.warn(path, fmt.Sprintf("give each its own outcome, as in %s: %s or %[1]s: retry", omitted[0], class),
+		fmt.Sprintf("does not apply to %s, so such a response is retried", oneOf(omitted)))
+}
+
+// RetriedClientErrors returns the sorted 4xx statuses that the HTTP handler of s retries by
+// default. Only an on_status entry for the status itself changes that.
+func (f *File) RetriedClientErrors(s *Subscription) []string {
+	statuses := []string{"408", "429"}
+	// Authentication and routing errors are not the message's fault. An entry for 4xx covers
+	// them only if it is snooze or fail_fast, which do not discard the message.
+	if class := s.HTTP.OnStatus["4xx"]; class != OutcomeSnooze && class != OutcomeFailFast {
+		statuses = append(statuses, "401", "403", "407")
+		// A 404 may be permanent for this message, so retry it only if retries are limited.
+		if f.HasRetryLimit(s) {
+			statuses = append(statuses, "404")
+		}
+	}
+	slices.Sort(statuses)
+	return slices.DeleteFunc(statuses, func(status string) bool { return s.HTTP.OnStatus[status] != "" })
 }

@@ -31,17 +31,9 @@ type statusOutcome struct {
 type statusTable []statusOutcome
 
 func statusOutcomes(f *config.File, s *config.Subscription) statusTable {
-	outcomes := map[string]string{"2xx": outcomeAck, "408": config.OutcomeRetry, "429": config.OutcomeRetry, "4xx": config.OutcomeDeadLetter}
-	// Authentication and routing errors are not the message's fault, so they are
-	// retried. An on_status entry for 4xx overrides that only if it is snooze or
-	// fail_fast, which do not discard the message.
-	if class := s.HTTP.OnStatus["4xx"]; class != config.OutcomeSnooze && class != config.OutcomeFailFast {
-		outcomes["401"], outcomes["403"], outcomes["407"] = config.OutcomeRetry, config.OutcomeRetry, config.OutcomeRetry
-		// A 404 may be permanent for this message, so retry it only if retries are
-		// limited.
-		if f.HasRetryLimit(s) {
-			outcomes["404"] = config.OutcomeRetry
-		}
+	outcomes := map[string]string{"2xx": outcomeAck, "4xx": config.OutcomeDeadLetter}
+	for _, status := range f.RetriedClientErrors(s) {
+		outcomes[status] = config.OutcomeRetry
 	}
 	maps.Copy(outcomes, s.HTTP.OnStatus)
 	var t statusTable
