@@ -8,13 +8,13 @@
 package credential
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/secretfile"
 )
 
 // maxFileSize limits the size of a credential file. The largest CA bundles are far
@@ -22,19 +22,19 @@ import (
 const maxFileSize = 16 << 20
 
 // ReadFile returns the content of a token or password file, without a byte order mark
-// or trailing line breaks. An empty file is an error. The setting argument names the
-// setting that holds the path. Errors are of type [*core.Fault], and report that
-// setting as invalid.
+// or trailing line breaks. UTF-16 text is converted to UTF-8. An empty file is an error.
+// The setting argument names the setting that holds the path. Errors are of type
+// [*core.Fault], and report that setting as invalid.
 func ReadFile(setting, path string) ([]byte, error) {
 	data, err := readRegular(path)
-	data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n")
-	if err == nil && len(data) == 0 {
-		err = fmt.Errorf("%s is empty", path)
-	}
 	if err != nil {
 		return nil, invalid(setting, err.Error(), "use a non-empty file that this process may read")
 	}
-	return data, nil
+	secret, err := secretfile.Decode(data)
+	if err != nil {
+		return nil, invalid(setting, fmt.Sprintf("%s %v", path, err), "use a non-empty file in UTF-8")
+	}
+	return secret, nil
 }
 
 // readRegular reads a regular file. It refuses pipes and devices, which could block or

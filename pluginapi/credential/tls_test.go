@@ -64,10 +64,12 @@ func TestLoadNamesTheWrongSetting(t *testing.T) {
 
 func TestReadFileRemovesWhatEditorsAdd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(path, []byte("\uFEFF two words \r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := credential.ReadFile("password_file", path); err != nil || string(got) != " two words " {
-		t.Errorf("ReadFile() = %q, %v, want the password with its spaces", got, err)
+	for _, content := range []string{"\uFEFF a \r\n", "\xff\xfe \x00a\x00 \x00\r\x00\n\x00"} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := credential.ReadFile("password_file", path); err != nil || string(got) != " a " {
+			t.Errorf("%q: got %q, %v, want the password with its spaces", content, got, err)
+		}
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/secretfile"
 )
 
 // maxFileBytes is the file size limit in bytes. It is far larger than any real service file.
@@ -76,7 +76,7 @@ func read(path, kind string) ([]byte, error) {
 	return text, nil
 }
 
-// readSecret returns a file's text without a byte order mark or final line endings. Its
+// readSecret returns a file's text in UTF-8, without a byte order mark or final line endings. Its
 // errors omit the path, because a user may have written the secret itself in place of
 // the path.
 func readSecret(path string) (string, error) {
@@ -84,16 +84,17 @@ func readSecret(path string) (string, error) {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = fmt.Errorf("read secret file: %w", e.Err)
 	}
-	secret := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+	if err != nil {
+		return "", err
+	}
+	secret, err := secretfile.Decode(text)
 	switch {
 	case err != nil:
-		return "", err
-	case secret == "":
-		return "", errors.New("the secret file is empty")
-	case !utf8.ValidString(secret):
+		return "", fmt.Errorf("the secret file %w", err)
+	case !utf8.Valid(secret):
 		return "", errors.New("the secret file is not UTF-8")
 	}
-	return secret, nil
+	return string(secret), nil
 }
 
 // Parse is like Load, for a file's content. name is the file name to use in errors.

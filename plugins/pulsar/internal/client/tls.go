@@ -69,5 +69,5 @@ func tlsFault(err error) error {
 	if errors.As(err, new(*core.Fault)) {
 		return err
 	}
-	return settingFault(core.FaultInvalid, "load tls_ca: "+err.Error(), "tls_ca", "use a readable PEM file")
+	return settingFault(core.FaultInvalid, "load tls_ca: "+err.Error(), "tls_ca", "use a readable PEM file in UTF-8, without a byte order mark")
 }
