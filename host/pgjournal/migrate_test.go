@@ -208,6 +208,17 @@ func TestStartupNamesWhatIsWrong(t *testing.T) {
 	}
 }
 
+func TestServerWithoutTLSIsBlamedOnlyIfTLSIsRequired(t *testing.T) {
+	t.Parallel()
+	url := strings.Replace(server.Database(t), "postgres@", "nobody:hunter2@", 1)
+	withMode := func(mode string) *pgxpool.Pool { return postgres.Pool(t, strings.Replace(url, "disable", mode, 1)) }
+	_, err := Open(t.Context(), withMode("prefer"), "shop")
+	if got := fmt.Sprint(err); !strings.Contains(got, "password authentication failed") || strings.Contains(got, "TLS") {
+		t.Errorf("got %s, want only the wrong password", got)
+	}
+	wantRefusal(t, withMode("require"), tlsRefusal)
+}
+
 func TestDueTimesFollowTheDatabasesClock(t *testing.T) {
 	var d database
 	now := time.Now()
