@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
@@ -20,6 +21,9 @@ type Admin struct{ db *database }
 // OpenAdmin opens an existing journal without keeping a host from using it. If there is no
 // journal at path, the error matches [fs.ErrNotExist].
 func OpenAdmin(path string) (*Admin, error) {
+	if journalpath.IsMistake(path) {
+		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, errAddress)
+	}
 	db, err := openExisting(path)
 	if err != nil {
 		return nil, wrapError(path, err)

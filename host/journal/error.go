@@ -9,6 +9,8 @@ import (
 
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 var (
@@ -17,6 +19,7 @@ var (
 	// ErrNotFound means that no retry, dead letter or replay has the given ID.
 	ErrNotFound = errors.New("no such entry")
 
+	errAddress       = errors.New("the journal's path is a database address: use a path such as retries.db, or open a postgres:// URL with package pgjournal")
 	errCorrupt       = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
 	errNotJournal    = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
 	errOtherDatabase = errors.New("the file is another application's SQLite database: use another path")
@@ -53,5 +56,5 @@ func wrapError(path string, err error) error {
 	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN:
 		err = fmt.Errorf("%w: check that this user can write to the file and its directory", err)
 	}
-	return fmt.Errorf("journal %s: %w", path, err)
+	return fmt.Errorf("journal %s: %w", journalpath.Printable(path), err)
 }

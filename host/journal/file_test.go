@@ -117,6 +117,31 @@ func TestMissingPathsAreNotCreated(t *testing.T) {
 	equal(t, len(must(os.ReadDir(filepath.Dir(path)))), 0)
 }
 
+func TestDatabaseAddressOpensOnlyAsAnExistingFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const settings = "host=db password=hush"
+	wantError := func(err error, want string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("got %v, want %q without the password", err, want)
+		}
+	}
+	for _, address := range []string{settings, "jdbc:postgresql://u:hush@db/shop"} {
+		_, err := Open(address)
+		wantError(err, "postgres://")
+		_, err = OpenAdmin(address)
+		wantError(err, "postgres://")
+		equal(t, err, fs.ErrNotExist)
+	}
+	equal(t, len(must(os.ReadDir("."))), 0)
+
+	equal(t, must(Open("./"+settings)).Close(), nil)
+	j := must(Open(settings))
+	defer j.Close()
+	_, err := Open(settings)
+	wantError(err, "in use")
+}
+
 func TestSecondHostIsRefusedEvenThroughALink(t *testing.T) {
 	j, link := openAt(t, tempPath(t)), tempPath(t)
 	add(j, entry("a", 0))

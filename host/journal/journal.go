@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Journal is a [host.BatchJournal], a [dlq.Store] and a [localretry.Store] in a SQLite file.
@@ -42,10 +43,14 @@ var (
 // previous host had claimed can be claimed again at once.
 //
 // Open refuses a file that is corrupt, read-only, not a journal, from a newer version or
-// in use ([ErrInUse]). It leaves such a file unchanged.
+// in use ([ErrInUse]). It leaves such a file unchanged. It does not create a file whose name
+// looks like a database address, such as "host=db dbname=shop".
 func Open(path string) (*Journal, error) {
 	if path == "" {
 		return nil, errors.New("journal path is empty: use a path such as retries.db")
+	}
+	if journalpath.IsMistake(path) {
+		return nil, errAddress
 	}
 	j, err := open(path)
 	return j, wrapError(path, err)

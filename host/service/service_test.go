@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -98,6 +99,24 @@ func TestRestartedServiceServesItsStoredDeadLetters(t *testing.T) {
 	}
 }
 
+func TestJournalNamedLikeAnAddressOpensWithAWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s, hosts := orders(t, hosttest.NewBroker(), giveUp)
+	s.Journal = "host=db password=hush"
+	if err := os.WriteFile(s.Journal, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	s.Logger = slog.New(slog.NewTextHandler(&out, nil))
+	start(t, s, hosts)()
+	if err := s.execute(t.Context(), []string{"doctor"}, &out); err != nil {
+		t.Error(err)
+	}
+	if got := out.String(); strings.Count(got, "looks like a database address") != 2 || strings.Contains(got, "hush") {
+		t.Errorf("want a warning from run and from doctor, without the password:\n%s", got)
+	}
+}
+
 func TestSpansOfTheHostAndTheHandlerReachTheCollector(t *testing.T) {
 	exports := make(chan string, 100)
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -159,7 +178,8 @@ func TestMistakesNameTheirFix(t *testing.T) {
 		"no journal":           {func(s *Service) { s.Journal = "" }, "explain", serve.ExitUsage, "set Service.Journal"},
 		"no handlers":          {func(s *Service) { s.Register = nil }, "doctor", serve.ExitUsage, "set Service.Register"},
 		"other database":       {func(s *Service) { s.Journal = "mysql://u:hush@db/shop" }, "", serve.ExitUsage, "use postgres://"},
-		"quoted URL":           {func(s *Service) { s.Journal = `"postgres://u:hush@db/shop"` }, "", serve.ExitUsage, "use postgres://"},
+		"JDBC URL":             {func(s *Service) { s.Journal = "jdbc:postgresql://db/shop?password=hush" }, "", serve.ExitUsage, "remove jdbc:"},
+		"half a quote":         {func(s *Service) { s.Journal = `"postgres://u:hush@db/shop` }, "", serve.ExitUsage, "use postgres://"},
 		"URL without a scheme": {func(s *Service) { s.Journal = "u:hush@db:5432" }, "", serve.ExitUsage, "use postgres://"},
 		"ambiguous URL":        {func(s *Service) { s.Journal = "postgres://u:hush@x@db/shop" }, "", serve.ExitUsage, "write @ as %40"},
 		"missing directory":    {func(s *Service) { s.Journal += "/missing/orders.db" }, "", serve.ExitStart, "directory"},

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/destination"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // The help texts and defaults of the command's flags.
@@ -121,7 +122,10 @@ func (r *Report) checkJournal(ctx context.Context, path string, names configured
 	if err == nil {
 		err = errors.Join(r.checkOrphans(ctx, admin, names), admin.Close())
 	}
-	r.Add("journal", path, err)
+	r.Add("journal", journalpath.Printable(path), err)
+	if journalpath.IsAddress(path) {
+		r.Warn("journal", journalpath.Warning+"; "+journalpath.Fix)
+	}
 }
 
 // checkDirectory checks that this user can create files in dir.

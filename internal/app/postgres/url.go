@@ -35,7 +35,7 @@ func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 }
 
 func parse(url string) (*pgxpool.Config, error) {
-	c, err := pgxpool.ParseConfig(url)
+	c, err := pgxpool.ParseConfig(storage.TrimPostgres(url))
 	if err != nil {
 		return nil, parseError(err)
 	}
@@ -54,6 +54,9 @@ func parse(url string) (*pgxpool.Config, error) {
 	isOtherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != conn.Host || f.Port != conn.Port }
 	if conn.ConnectTimeout == 0 && slices.ContainsFunc(conn.Fallbacks, isOtherHost) {
 		conn.ConnectTimeout = nextHostTimeout
+	}
+	if err := applyClientSettings(&conn.Config); err != nil {
+		return nil, fmt.Errorf("invalid connection string: %w", err)
 	}
 	return c, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Config describes a process.
@@ -70,6 +71,9 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 // openJournal opens the journal, and gives the admin server access to it.
 func (c *Config) openJournal(ctx context.Context) (_ host.Journal, closeJournal func() error, _ error) {
 	if c.Journal.Postgres == "" {
+		if journalpath.IsAddress(c.Journal.Path) {
+			c.Log.Warn(journalpath.Warning, "code", core.LogCheck.String(), "fix", journalpath.Fix)
+		}
 		j, err := journal.Open(c.Journal.Path)
 		c.Admin.JournalPath = c.Journal.Path
 		return j, j.Close, err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 func (a *App) dlqExportCommand() *cobra.Command {
@@ -50,7 +50,7 @@ repeat an import. If a line is invalid, nothing is added.
 
 To change a payload or header in the file, edit its "text" and remove its "base64".`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 || storage.IsPostgres(args[1]) {
+			if len(args) != 2 || journalpath.IsMistake(args[1]) {
 				return errors.New("expected JOURNAL and then FILE, or - for standard input")
 			}
 			path = args[1]

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put
@@ -51,6 +52,9 @@ func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, er
 	}
 	if err != nil {
 		return nil, err
+	}
+	if journalpath.IsAddress(c.Path) {
+		a.note("Warning: " + journalpath.Warning + "; " + journalpath.Fix + ".\n")
 	}
 	s, err := retries.Open(cmd.Context(), c, f)
 	if err != nil {

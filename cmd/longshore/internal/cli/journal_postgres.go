@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 func (a *App) journalCommand() *cobra.Command {
@@ -79,7 +80,7 @@ file, so a service that used it again would repeat the imported retries.
 The import is all or nothing, and a second run adds nothing. Like longshore run,
 it first updates the schema, unless the journal has migrate: false.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 || storage.IsPostgres(args[1]) {
+			if len(args) != 2 || journalpath.IsMistake(args[1]) {
 				return errors.New("expected JOURNAL and SQLITE_FILE")
 			}
 			return nil

@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Journal configures durable retries. Exactly one of Path and Postgres is set.
@@ -40,8 +41,8 @@ func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	switch problem, fix := storage.CheckPostgres(s); {
 	case !d.shouldExpand(path):
 		return
-	case path == "journal.path" && storage.IsPostgres(s):
-		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a PostgreSQL address, not a file")
+	case path == "journal.path" && journalpath.IsMistake(s):
+		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a database address, not a file")
 	case path == "journal.service" && !serviceName.MatchString(s):
 		d.fail(n, path, "use 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit", "is not a valid name")
 	case path == "journal.postgres" && problem != "":

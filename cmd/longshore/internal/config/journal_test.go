@@ -25,7 +25,9 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 		{`{postgresql: "postgres://u:hush@h/d", service: a}`, "did you mean postgres?"},
 		{`{postgres: "", service: a}`, "journal.postgres: is empty"},
 		{`{postgres: {password: hush}, service: a}`, "is a mapping, not a string"},
-		{`{postgres: "jdbc:postgresql://h/d?password=hush", service: a}`, "is not a PostgreSQL URL"},
+		{`{postgres: "jdbc:postgresql://h/d?password=hush", service: a}`, "is a JDBC URL; remove jdbc:"},
+		{`{postgres: "DATABASE_URL=postgres://u:hush@h/d\nOTHER=1", service: a}`, "has several lines"},
+		{`{postgres: "DATABASE_URL=mysql://u:hush@h/d", service: a}`, "is not a PostgreSQL URL"},
 		{`{postgres: "postgres://u:a@hush@h/d", service: a}`, "write @ as %40"},
 		{`{postgres: "postgres://u:1/hush@h/d", service: a}`, "/ as %2F"},
 		{`{postgres: "postgres://h?password=hush@hush", service: a}`, "has an ambiguous @"},
@@ -37,6 +39,8 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 		{`{postgres: "host=h", service: a, migrate: never}`, "use true or false"},
 		{`{path: "postgres://u:hush@h/d"}`, "write journal: {postgres: URL, service: NAME}"},
 		{`{path: "host=h password=hush"}`, "write journal: {postgres: URL, service: NAME}"},
+		{`{path: "host=db user=app dbname=shop"}`, "write journal: {postgres: URL, service: NAME}"},
+		{`{path: "jdbc:postgresql://h/d?password=hush"}`, "write journal: {postgres: URL, service: NAME}"},
 		{`postgres://u:hush@${env:HOST}/d`, "use a mapping with these fields: path, postgres"},
 	} {
 		_, err := Parse("x", []byte("journal: "+tt.journal+afterJournal), environment)
@@ -44,6 +48,16 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 		if !ok || bad.Unavailable || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%s: got %v, want %q without the password", tt.journal, err, tt.want)
 		}
+	}
+}
+
+func TestExistingJournalMayBeNamedLikeAnAddress(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("host=db dbname=shop", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Parse("x", []byte(`journal: {path: "host=db dbname=shop"}`+afterJournal), environment); err != nil {
+		t.Error(err)
 	}
 }
 
