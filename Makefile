@@ -160,6 +160,14 @@ crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
 		-seed $(SEED) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
+CLUSTERS ?= all
+
+.PHONY: chaos
+chaos: FAULTS = all
+chaos: needs ## run a service through FAULTS on three-node CLUSTERS of NATS, Kafka and RabbitMQ
+	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v ./test/chaos \
+		-timed -clusters '$(CLUSTERS)' -faults '$(FAULTS)' | grep --line-buffered -v '^ .*--- PASS'
+
 SEEDS   ?= 10000
 HISTORY ?= false
 

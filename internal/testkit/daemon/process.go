@@ -84,6 +84,12 @@ func (p *Process) await(ready func(context.Context) error) error {
 // Exited returns a channel that is closed when the process has exited.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
+// ExitCode waits for the process to exit. It returns -1 if a signal ended it.
+func (p *Process) ExitCode() int {
+	<-p.exited
+	return p.cmd.ProcessState.ExitCode()
+}
+
 // Log returns the last 16 KiB of the output.
 func (p *Process) Log() string {
 	const maxBytes = 16 << 10

@@ -61,6 +61,11 @@ func Start(tb testing.TB, setup Setup) *Server {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	s.closeWith(tb)
+	return s
+}
+
+func (s *Server) closeWith(tb testing.TB) {
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			tb.Logf("server log:\n%s", s.Process.Log())
@@ -69,7 +74,6 @@ func Start(tb testing.TB, setup Setup) *Server {
 			tb.Error(err)
 		}
 	})
-	return s
 }
 
 // Port reserves a port on 127.0.0.1 until Close.

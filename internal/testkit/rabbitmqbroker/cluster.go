@@ -3,17 +3,21 @@
 package rabbitmqbroker
 
 import (
+	"bufio"
+	"bytes"
 	"context"
-	"errors"
+	"encoding/binary"
 	"fmt"
 	"net"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync"
+	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 )
 
 // node is the place of a broker in a cluster.
@@ -22,34 +26,44 @@ type node struct {
 	epmdPort int
 }
 
-// StartCluster starts n brokers that form a cluster, and run until the test ends. Each takes about
-// nine seconds of CPU time to start.
-func StartCluster(tb testing.TB, n int) []*daemon.Server {
+// StartCluster starts n brokers that form a cluster, and run until the test ends. They reach each
+// other through via. Each takes about nine seconds of CPU time to start.
+func StartCluster(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	tb.Helper()
 	var epmdPort int
 	daemon.Start(tb, func(s *daemon.Server) (err error) {
 		epmdPort, err = setupEPMD(s)
 		return err
 	})
+	epmdPort = redirectEPMD(tb, epmdPort, n, via)
 	conf := []string{"distribution.listener.interface = 127.0.0.1", "cluster_formation.peer_discovery_backend = classic_config"}
 	for i := range n {
 		conf = append(conf, fmt.Sprintf("cluster_formation.classic_config.nodes.%d = %s", i+1, nodeName(i)))
 	}
-	servers, errs := make([]*daemon.Server, n), make([]error, n)
-	var starting sync.WaitGroup
+	var setups []daemon.Setup
 	for i := range n {
-		starting.Go(func() { // the nodes wait for each other
-			servers[i], errs[i] = daemon.New(Config{Conf: conf, node: &node{nodeName(i), epmdPort}}.Setup)
-			if errs[i] == nil {
-				tb.Cleanup(func() { _ = servers[i].Close() })
+		setups = append(setups, Config{Conf: conf, node: &node{nodeName(i), epmdPort}}.Setup)
+	}
+	return daemon.StartCluster(tb, setups)
+}
+
+// redirectEPMD starts a proxy for epmd and returns its port. Erlang cannot advertise another port
+// than it listens on, so the proxy changes the port in epmd's answers.
+func redirectEPMD(tb testing.TB, epmdPort, n int, via daemon.Route) int {
+	const found = "w\x00" // PORT2_RESP without an error. The node's port follows, and later its name.
+	proxy := tcpproxy.Start(tb, fmt.Sprint("127.0.0.1:", epmdPort), func(from *bufio.Reader, _ string) ([]byte, int, error) {
+		packet, kind, err := tcpproxy.Chunks(from, "")
+		for i := range n {
+			name, _, _ := strings.Cut(nodeName(i), "@")
+			if bytes.HasPrefix(packet, []byte(found)) && bytes.Contains(packet, []byte(name)) {
+				port := packet[len(found):]
+				address := via(i, fmt.Sprint("127.0.0.1:", binary.BigEndian.Uint16(port)))
+				binary.BigEndian.PutUint16(port, netip.MustParseAddrPort(address).Port())
 			}
-		})
-	}
-	starting.Wait()
-	if err := errors.Join(errs...); err != nil {
-		tb.Fatal(err)
-	}
-	return servers
+		}
+		return packet, kind, err
+	})
+	return int(netip.MustParseAddrPort(proxy.Address()).Port())
 }
 
 func nodeName(i int) string { return fmt.Sprintf("rabbit%d@localhost", i) }

@@ -14,6 +14,8 @@ type pair struct {
 	ends   [2]net.Conn // the broker's connection at index ToServer, and the client's at ToClient
 	closed chan struct{}
 	once   sync.Once
+
+	stalled bool // by StallClients; guarded by p.mu
 }
 
 func (c *pair) close() {
@@ -31,7 +33,7 @@ func (c *pair) forward(d Direction) {
 		if err != nil {
 			return
 		}
-		if !c.p.waitWhileStalled(d, c.closed) {
+		if !c.p.waitWhileStalled(c, d) {
 			return
 		}
 		at, matched := c.p.matchCut(d, kind)

@@ -9,6 +9,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -29,6 +31,16 @@ const (
 // Protocol reads one packet and returns it with its type. It may rewrite the packet.
 // proxyAddr is the proxy's host and port.
 type Protocol func(from *bufio.Reader, proxyAddr string) (packet []byte, kind int, err error)
+
+// Chunks is a [Protocol] for any traffic. A packet is whatever has arrived, and its type is 0.
+func Chunks(from *bufio.Reader, _ string) ([]byte, int, error) {
+	if _, err := from.Peek(1); err != nil {
+		return nil, 0, err
+	}
+	chunk := make([]byte, from.Buffered())
+	_, err := io.ReadFull(from, chunk)
+	return chunk, 0, err
+}
 
 // CutPoint says how much of a packet is forwarded before the connection is cut.
 type CutPoint int
@@ -58,6 +70,7 @@ type Proxy struct {
 	pairs       map[*pair]bool
 	cuts        []*cut
 	stalled     [2]bool
+	stalls      func(client net.Addr) bool // set by StallClients
 	refusing    bool
 	closed      bool
 	recordKinds map[int]bool // packet types to record
@@ -145,6 +158,7 @@ func (p *Proxy) serve(client net.Conn) {
 			c.close()
 		}
 	})
+	p.stallIfChosen(c)
 	var both sync.WaitGroup
 	both.Go(func() { c.forward(ToServer) })
 	both.Go(func() { c.forward(ToClient) })
@@ -246,9 +260,36 @@ func (p *Proxy) Stall(ds ...Direction) {
 	})
 }
 
-// Resume ends Stall and Refuse.
+// StallClients is like Stall, but only for the connections whose client address chosen returns
+// true for. That includes later connections.
+func (p *Proxy) StallClients(chosen func(client net.Addr) bool) {
+	var open []*pair
+	p.update(func() {
+		p.stalls = chosen
+		open = slices.Collect(maps.Keys(p.pairs))
+	})
+	for _, c := range open {
+		p.stallIfChosen(c)
+	}
+}
+
+func (p *Proxy) stallIfChosen(c *pair) {
+	p.mu.Lock()
+	chosen := p.stalls
+	p.mu.Unlock()
+	if chosen != nil && chosen(c.ends[ToClient].RemoteAddr()) {
+		p.update(func() { c.stalled = p.stalls != nil }) // Resume may have been called meanwhile
+	}
+}
+
+// Resume ends Stall, StallClients and Refuse.
 func (p *Proxy) Resume() {
-	p.update(func() { p.stalled, p.refusing = [2]bool{}, false })
+	p.update(func() {
+		p.stalled, p.stalls, p.refusing = [2]bool{}, nil, false
+		for c := range p.pairs {
+			c.stalled = false
+		}
+	})
 }
 
 // matchCut records a packet and reports whether it triggers a scheduled cut.
@@ -287,17 +328,17 @@ func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
 
 // waitWhileStalled blocks while a direction is stalled. It returns false if the
 // connection closes first, in which case the packet must not be forwarded.
-func (p *Proxy) waitWhileStalled(d Direction, closed <-chan struct{}) bool {
+func (p *Proxy) waitWhileStalled(c *pair, d Direction) bool {
 	for {
 		p.mu.Lock()
-		stalled, changed := p.stalled[d], p.changed
+		stalled, changed := p.stalled[d] || c.stalled, p.changed
 		p.mu.Unlock()
 		if !stalled {
 			return true
 		}
 		select {
 		case <-changed:
-		case <-closed:
+		case <-c.closed:
 			return false
 		}
 	}

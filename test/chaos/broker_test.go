@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+)
+
+const (
+	clusterSize = 3
+	// keys is the number of message keys. On Kafka each has a partition, with a leader of its own.
+	keys = 3
+	// requestTimeout is short, so that a request lost in an election is soon repeated.
+	requestTimeout = 3 * time.Second
+)
+
+type object = map[string]any
+
+// broker is what a trial needs of one kind of cluster. It uses only that broker's own client.
+// A message's payload is its ID.
+type broker interface {
+	String() string
+	start(t *testing.T, via daemon.Route) []*daemon.Server
+
+	// create creates the topics with three replicas. It may be repeated after an error.
+	create(ctx context.Context, urls []string, t topics) error
+	// leader returns the index of the node that the service depends on most.
+	leader(ctx context.Context, urls []string, t topics) (int, error)
+	// checkReplicas returns nil once every node has caught up.
+	checkReplicas(ctx context.Context, urls []string, t topics) error
+
+	// dial returns a producer for the source.
+	dial(url string, t topics) (producer, error)
+	// read calls found for the messages in the service's destination, until ctx ends or it fails.
+	// It may be repeated, and then skips no message.
+	read(ctx context.Context, url string, t topics, found func(id int)) error
+
+	// configure returns the service's endpoint settings, subscription name and subscription options.
+	configure(j job) (settings object, name string, options object)
+	// forward is the bare client. It runs until ctx ends or it fails, and is then called again.
+	forward(ctx context.Context, j job, forwarded func(id int)) error
+}
+
+// producer publishes to the source, and waits for the confirmation. Closing it ends that wait.
+type producer struct {
+	publish func(ctx context.Context, id int) error
+	close   func()
+}
+
+// topics is the prefix of one trial's names.
+type topics string
+
+func (t topics) source() string             { return string(t) + "-source" }
+func (t topics) group(of team) string       { return string(t) + "-for-" + string(of) }
+func (t topics) destination(of team) string { return string(t) + "-from-" + string(of) }
+
+func payload(id int) []byte { return []byte(strconv.Itoa(id)) }
+
+func parseID(payload []byte) int {
+	id, err := strconv.Atoi(string(payload))
+	if err != nil {
+		panic(err)
+	}
+	return id
+}
+
+// persist calls f until it succeeds or ctx ends. It returns the last error.
+func persist(ctx context.Context, f func() error) error {
+	for pace := time.Tick(200 * time.Millisecond); ; {
+		err := f()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-pace:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}

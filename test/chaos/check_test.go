@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	// tolerance is how much longer than the bare client the service may pause.
+	tolerance = 15 * time.Second
+	// reportLimit is the minute that makes a stall, and the time between the host's checks.
+	reportLimit = time.Minute + 5*time.Second
+	// shownViolations limits the output of a failed trial.
+	shownViolations = 5
+)
+
+func (tr *trial) checkPauses(r *result, from, to time.Time) {
+	pauses := tr.timeline.pauses(serviceTeam, from, to)
+	r.pause = pauses[0].length()
+	r.barePause = tr.timeline.pauses(bareTeam, from, to)[0].length()
+	r.unreadyAfter = tr.timeline.reportedAfter(pauses[0], health.isUnready)
+	r.stalledAfter = tr.timeline.reportedAfter(pauses[0], health.isStalled)
+	if !*timed {
+		return
+	}
+	if r.pause > r.barePause+tolerance {
+		tr.Errorf("the service paused for %v from %s, and the bare client for only %v", r.pause, pauses[0].from.Format(time.TimeOnly), r.barePause)
+	}
+	for _, p := range pauses {
+		inTime := pause{p.from, p.from.Add(reportLimit)}
+		if p.length() > reportLimit && tr.timeline.reportedAfter(inTime, func(h health) bool { return h.isUnready() || h.isStalled() }) == 0 {
+			tr.Errorf("the service paused for %v from %s, and did not report it within %v", p.length(), p.from.Format(time.TimeOnly), reportLimit)
+		}
+	}
+}
+
+func (tr *trial) checkExits(r *result) {
+	for _, replica := range tr.replicas {
+		if replica.hasFailed() {
+			r.exits++
+			tr.Errorf("%s exited with status %d", replica.Name, replica.Process.ExitCode())
+		}
+	}
+}
+
+func (tr *trial) checkMessages(r *result, mayRepeat bool) {
+	for _, replica := range tr.replicas {
+		if replica.Team == serviceTeam {
+			tr.recordDeadLetters(replica)
+		}
+	}
+	violations := tr.ledger.audit(r, mayRepeat)
+	if len(violations) > 0 {
+		tr.Errorf("%d violations of the guarantees", len(violations))
+	}
+	for _, v := range violations[:min(len(violations), shownViolations)] {
+		tr.Error(v)
+	}
+}
+
+func (tr *trial) recordDeadLetters(r *replica) {
+	admin, err := journal.OpenAdmin(r.Journal)
+	check(tr.T, err)
+	defer admin.Close()
+	for page := (journal.Page{Limit: 1000}); ; {
+		letters, err := admin.DeadLetters(tr.Context(), journal.DeadLetterFilter{}, page)
+		check(tr.T, err)
+		if len(letters) == 0 {
+			return
+		}
+		for _, l := range letters {
+			tr.ledger.record(parseID(l.Message.Payload), history.Event{Kind: history.DeadLettered, Process: r.Name})
+			page.After = l.ID
+		}
+	}
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// holdLimit ends a fault that the bare client does not get around, such as that of its own node.
+const holdLimit = 40 * time.Second
+
+// fault is one way to disturb the service. The trial restores the cluster after inject returns.
+type fault struct {
+	name, title string
+	inject      func(*trial)
+	only        broker // nil for all
+	graceful    bool   // no message may run twice
+}
+
+func (f fault) String() string { return f.name }
+
+var faults = []fault{
+	{name: "restart", title: "Rolling restart", inject: restartNodes},
+	{name: "kill", title: "Leader killed", inject: killLeader},
+	{name: "freeze", title: "Leader frozen", inject: freezeLeader},
+	{name: "cut", title: "Leader cut off", inject: cutLeaderOff},
+	{name: "quorum", title: "Quorum lost", inject: loseQuorum},
+	{name: "replica", title: "Replica frozen", inject: freezeReplica},
+	{name: "election", title: "Start in an election", inject: startInElection},
+	{name: "deploy", title: "Rolling deploy", inject: deploy, only: kafkaBroker{}, graceful: true},
+}
+
+func (tr *trial) leaderProcess() *daemon.Process { return tr.cluster.nodes[tr.leader].Process }
+
+// hold keeps a fault in place until both teams work again, or the service has missed its time.
+func (tr *trial) hold() {
+	tr.Helper()
+	first := tr.load.nextID()
+	bare := waittest.Within(holdLimit, func() bool { return tr.timeline.teamWorks(bareTeam, first) })
+	serviceWorks := func() bool { return tr.timeline.teamWorks(serviceTeam, first) }
+	if bare {
+		waittest.Within(tolerance+time.Second, serviceWorks)
+	}
+	tr.note("work has resumed during the fault: bare client %t, service %t", bare, serviceWorks())
+}
+
+func restartNodes(tr *trial) {
+	for i, node := range tr.cluster.nodes {
+		tr.note("shutting down node %d", i)
+		check(tr.T, node.Process.Stop())
+		tr.restore()
+		tr.hold()
+	}
+}
+
+func killLeader(tr *trial) {
+	tr.leaderProcess().Kill()
+	tr.hold()
+}
+
+func freezeLeader(tr *trial) {
+	tr.leaderProcess().Signal(syscall.SIGSTOP)
+	tr.hold()
+}
+
+// cutLeaderOff separates the leader from the other nodes. Its clients still reach it.
+func cutLeaderOff(tr *trial) {
+	tr.cluster.network.isolate(tr.leader, tr.leaderProcess())
+	tr.hold()
+}
+
+// loseQuorum spares the leader, which can go on answering as if nothing had happened. The fault
+// lasts until every replica reports a stall, and so for over a minute.
+func loseQuorum(tr *trial) {
+	for i, node := range tr.cluster.nodes {
+		if i != tr.leader {
+			node.Process.Kill()
+		}
+	}
+	deadline := time.Now().Add(waittest.Timeout)
+	want := health{HasReason: true, Stalled: true} // and neither ready nor with a known backlog
+	for _, r := range tr.running() {
+		if r.Team == serviceTeam && !waittest.Within(time.Until(deadline), func() bool { return tr.timeline.health(r.Name) == want }) {
+			tr.Errorf("%s without a quorum: got %+v, want %+v", r.Name, tr.timeline.health(r.Name), want)
+		}
+	}
+}
+
+// freezeReplica freezes a replica with its plugin, as when a virtual machine is suspended. It lasts
+// until the broker has given the replica's messages to the other one.
+func freezeReplica(tr *trial) {
+	pair := tr.oldestPair()
+	signal := func(s syscall.Signal) {
+		for _, r := range pair {
+			r.Process.Signal(s)
+			if pid := tr.timeline.pluginPID(r.Name); pid != 0 {
+				check(tr.T, syscall.Kill(pid, s))
+			}
+		}
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	tr.hold()
+	first := tr.load.nextID()
+	waittest.Until(tr, "the other replica has handled the frozen one's messages", func() bool { return tr.ledger.hasHandledBelow(first) })
+}
+
+// startInElection replaces all replicas, so that work resumes only if the new ones start.
+func startInElection(tr *trial) {
+	stop(tr.T, tr.running())
+	tr.leaderProcess().Kill()
+	tr.startPair()
+	tr.startPair()
+	tr.hold()
+}
+
+// deploy replaces both replicas twice: by starting the new one first, and by stopping the old one first.
+func deploy(tr *trial) {
+	for range 2 {
+		tr.startPair()
+		tr.awaitAllReplicas()
+		stop(tr.T, tr.oldestPair())
+		tr.awaitAllReplicas()
+	}
+	for range 2 {
+		stop(tr.T, tr.oldestPair())
+		tr.startPair()
+		tr.awaitAllReplicas()
+	}
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/service"
+)
+
+// jobEnv holds a job as JSON. It makes the test binary run that job.
+const jobEnv = "LONGSHORE_CHAOS_JOB"
+
+const (
+	workers = 4
+	// handlerTime is long enough for most faults and shutdowns to meet a running handler.
+	handlerTime = 50 * time.Millisecond
+)
+
+// team is a kind of replica.
+type team string
+
+const (
+	serviceTeam team = "service"
+	bareTeam    team = "bare"
+)
+
+var teams = []team{serviceTeam, bareTeam}
+
+// job is the configuration of a replica's process.
+type job struct {
+	Name    string
+	Team    team
+	Broker  int // an index of brokers
+	URLs    []string
+	Topics  topics
+	Timed   bool
+	Plugin  host.Plugin
+	Journal string
+}
+
+// report is a line that a replica writes to file descriptor 3. One field after Team is set.
+// It must be short, because all replicas share the pipe and only short writes are atomic.
+type report struct {
+	Replica   string
+	Team      team
+	Handled   *int    `json:",omitempty"`
+	Forwarded *int    `json:",omitempty"` // the forward is confirmed, and the message acked
+	PluginPID int     `json:",omitempty"`
+	Health    *health `json:",omitempty"`
+}
+
+// health is the part of [host.Health] that shows an outage.
+type health struct {
+	Ready, HasReason, HasBacklog, Stalled bool
+}
+
+// child is a running job.
+type child struct {
+	job
+	reports *os.File
+}
+
+// runJob runs until SIGTERM.
+func runJob(config string) error {
+	c := child{reports: os.NewFile(3, "reports")}
+	if err := json.Unmarshal([]byte(config), &c.job); err != nil {
+		return err
+	}
+	if c.Team == bareTeam {
+		c.runBare()
+		return nil
+	}
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{ReplaceAttr: c.findPluginPID}))
+	return service.Service{Name: "chaos", Journal: c.Journal, Logger: log, Register: c.register}.Run(context.Background())
+}
+
+func (c child) send(r report) {
+	r.Replica, r.Team = c.Name, c.Team
+	if err := json.NewEncoder(c.reports).Encode(r); err != nil {
+		panic(err)
+	}
+}
+
+func (c child) runBare() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	persist(ctx, func() error {
+		err := brokers[c.Broker].forward(ctx, c.job, func(id int) { c.send(report{Forwarded: &id}) })
+		fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), err)
+		return err
+	})
+}
+
+func (c child) register(h *host.Host) {
+	settings, name, options := brokers[c.Broker].configure(c.job)
+	e := h.Endpoint("cluster", c.Plugin, settings)
+	host.Handle(e.Subscription(name, host.Options(options)), c.handle,
+		host.Workers(workers), host.Forward(e.To(c.Topics.destination(serviceTeam))), host.AfterSettle(c.settled))
+	go c.watchHealth(h)
+}
+
+func (c child) handle(_ context.Context, m *host.Message[[]byte]) error {
+	time.Sleep(handlerTime)
+	c.send(report{Handled: new(parseID(m.Value))})
+	return nil
+}
+
+func (c child) settled(_ context.Context, s host.Settled) {
+	if s.Result == host.ResultAcked {
+		c.send(report{Forwarded: new(parseID(s.Message.Payload))})
+	}
+}
+
+func (c child) findPluginPID(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == "pid" {
+		c.send(report{PluginPID: int(a.Value.Int64())})
+	}
+	return a
+}
+
+// watchHealth reports each change of the host's health, until the process exits.
+func (c child) watchHealth(h *host.Host) {
+	var last health
+	for range time.Tick(250 * time.Millisecond) {
+		all := h.Health()
+		if len(all.Endpoints) == 0 {
+			continue
+		}
+		e := all.Endpoints[0]
+		s := e.Subscriptions[0]
+		now := health{Ready: all.Ready, HasReason: cmp.Or(e.Reason, s.Reason) != "", HasBacklog: s.Backlog != nil, Stalled: len(all.Stalls) > 0}
+		if now != last {
+			c.send(report{Health: &now})
+		}
+		last = now
+	}
+}

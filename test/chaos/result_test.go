@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+// result is the outcome of a trial.
+type result struct {
+	cluster, fault                        string
+	messages, lost, dead, repeated, exits int
+	pause, barePause                      time.Duration // the longest of each team
+	unreadyAfter, stalledAfter            time.Duration // within the service's longest pause; 0 if never
+	failed                                bool
+}
+
+// printResults writes a Markdown table.
+func printResults(w io.Writer, results []result) {
+	if len(results) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\n| Cluster | Fault | Messages | Lost | Dead letters | Duplicates | Exits | Pause | Bare client's pause | Unready after | Stall after | Result |")
+	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|")
+	for _, r := range results {
+		verdict := "pass"
+		if r.failed {
+			verdict = "**fail**"
+		}
+		fmt.Fprintf(w, "| %s | %s | %d | %d | %d | %d | %d | %s | %s | %s | %s | %s |\n",
+			r.cluster, r.fault, r.messages, r.lost, r.dead, r.repeated, r.exits,
+			seconds(r.pause), seconds(r.barePause), seconds(r.unreadyAfter), seconds(r.stalledAfter), verdict)
+	}
+	fmt.Fprintln(w)
+}
+
+func seconds(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.1f s", d.Seconds())
+}

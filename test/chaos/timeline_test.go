@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+)
+
+// timeline records when the replicas worked and what they reported. It is safe for concurrent use.
+type timeline struct {
+	mu      sync.Mutex
+	entries []entry
+}
+
+type entry struct {
+	report
+	at time.Time
+}
+
+// pause is a time in which a team forwarded no message of some key.
+type pause struct{ from, to time.Time }
+
+func (p pause) length() time.Duration { return p.to.Sub(p.from) }
+
+func (l *timeline) add(r report) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entries = append(l.entries, entry{r, time.Now()})
+}
+
+// all returns the entries so far. They never change.
+func (l *timeline) all() []entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries
+}
+
+// latest returns the last entry that matches.
+func (l *timeline) latest(matches func(entry) bool) (entry, bool) {
+	for _, e := range slices.Backward(l.all()) {
+		if matches(e) {
+			return e, true
+		}
+	}
+	return entry{}, false
+}
+
+// teamWorks reports whether a team has forwarded, for each key, a message with an ID of at least first.
+func (l *timeline) teamWorks(of team, first int) bool {
+	for key := range keys {
+		_, ok := l.latest(func(e entry) bool {
+			return e.Team == of && e.Forwarded != nil && *e.Forwarded >= first && *e.Forwarded%keys == key
+		})
+		if !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// replicaWorks reports whether a replica has forwarded a message with an ID of at least first.
+func (l *timeline) replicaWorks(name string, first int) bool {
+	_, ok := l.latest(func(e entry) bool { return e.Replica == name && e.Forwarded != nil && *e.Forwarded >= first })
+	return ok
+}
+
+func (l *timeline) health(name string) health {
+	if e, ok := l.latest(func(e entry) bool { return e.Replica == name && e.Health != nil }); ok {
+		return *e.Health
+	}
+	return health{}
+}
+
+// pluginPID returns 0 for a bare client.
+func (l *timeline) pluginPID(name string) int {
+	e, _ := l.latest(func(e entry) bool { return e.Replica == name && e.PluginPID != 0 })
+	return e.PluginPID
+}
+
+// pauses returns a team's pauses between two times, the longest first.
+func (l *timeline) pauses(of team, from, to time.Time) (pauses []pause) {
+	last := slices.Repeat([]time.Time{from}, keys)
+	for _, e := range l.all() {
+		if e.Team == of && e.Forwarded != nil && e.at.After(from) && e.at.Before(to) {
+			key := *e.Forwarded % keys
+			pauses = append(pauses, pause{last[key], e.at})
+			last[key] = e.at
+		}
+	}
+	for _, at := range last {
+		pauses = append(pauses, pause{at, to})
+	}
+	slices.SortFunc(pauses, func(a, b pause) int { return cmp.Compare(b.length(), a.length()) })
+	return pauses
+}
+
+// reportedAfter returns how far into a pause a replica's health first matched, or 0 if none did.
+func (l *timeline) reportedAfter(p pause, matches func(health) bool) time.Duration {
+	for _, e := range l.all() {
+		if e.Health != nil && matches(*e.Health) && e.at.After(p.from) && e.at.Before(p.to) {
+			return e.at.Sub(p.from)
+		}
+	}
+	return 0
+}
+
+func (h health) isUnready() bool { return !h.Ready && h.HasReason }
+func (h health) isStalled() bool { return h.Stalled }

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// trial is one fault on one cluster.
+type trial struct {
+	*testing.T
+	cluster  *cluster
+	topics   topics
+	leader   int // the index of a node, before the fault
+	plugin   host.Plugin
+	reports  *os.File // the pipe that replicas write to
+	replicas []*replica
+	load     *load
+	ledger   *ledger
+	timeline timeline
+}
+
+func runTrial(t *testing.T, c *cluster, f fault) {
+	r := result{cluster: c.String(), fault: f.title}
+	defer func() {
+		r.failed = t.Failed()
+		results = append(results, r)
+		check(t, c.restore()) // for the next trial, if this one has ended early
+	}()
+	tr := newTrial(t, c, topics(f.name))
+	stopListening := tr.listen()
+	stopLoad := tr.background(tr.load.run)
+	tr.startPair()
+	tr.startPair()
+	tr.awaitAllReplicas()
+
+	began := time.Now()
+	tr.note("the fault begins")
+	f.inject(tr)
+	tr.restore()
+	tr.awaitAllReplicas()
+	tr.note("all replicas work")
+	tr.checkPauses(&r, began, time.Now())
+
+	stopLoad()
+	tr.drain(stopListening)
+	tr.checkExits(&r)
+	tr.checkMessages(&r, !f.graceful)
+}
+
+func newTrial(t *testing.T, c *cluster, names topics) *trial {
+	transport := strings.ToLower(c.String())
+	tr := &trial{T: t, cluster: c, topics: names, ledger: newLedger()}
+	tr.plugin = host.Plugin{Name: transport, Path: programtest.Path(t, "./plugins/"+transport+"/longshore-transport-"+transport)}
+	c.ask(t, "create the topics", func(ctx context.Context, urls []string) error { return c.create(ctx, urls, names) })
+	tr.awaitAllNodes()
+	c.ask(t, "find the leader", func(ctx context.Context, urls []string) (err error) {
+		tr.leader, err = c.leader(ctx, urls, names)
+		return err
+	})
+	tr.load = &load{broker: c.broker, urls: c.urls(tr.leader + 1), topics: names, ledger: tr.ledger}
+	return tr
+}
+
+// note logs a step, and adds it to the history.
+func (tr *trial) note(format string, args ...any) {
+	tr.Helper()
+	text := fmt.Sprintf(format, args...)
+	tr.Log(time.Now().Format(time.TimeOnly), text)
+	tr.ledger.note(text)
+}
+
+// background runs f until the test ends or stop is called. That waits for f to return.
+func (tr *trial) background(f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(tr.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f(ctx)
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	tr.Cleanup(stop)
+	return stop
+}
+
+// listen records the replicas' reports. The returned function waits for the last one, so the
+// replicas must have exited.
+func (tr *trial) listen() (stop func()) {
+	pipe, reports, err := os.Pipe()
+	check(tr.T, err)
+	tr.reports = reports
+	return tr.background(func(ctx context.Context) {
+		defer pipe.Close()
+		context.AfterFunc(ctx, func() { reports.Close() })
+		for decoder := json.NewDecoder(pipe); decoder.More(); {
+			var r report
+			if err := decoder.Decode(&r); err != nil {
+				tr.Error(err)
+				return
+			}
+			tr.timeline.add(r)
+			if r.Handled != nil {
+				tr.ledger.record(*r.Handled, history.Event{Kind: history.Finished, Process: r.Replica})
+			}
+		}
+	})
+}
+
+// startPair starts one replica of each team. The leader is their first address.
+func (tr *trial) startPair() (pair []*replica) {
+	for _, of := range teams {
+		j := job{
+			Name: fmt.Sprint(of, len(tr.replicas)/len(teams)), Team: of, Timed: *timed,
+			Broker: slices.Index(brokers, tr.cluster.broker), URLs: tr.cluster.urls(tr.leader), Topics: tr.topics,
+			Plugin: tr.plugin, Journal: filepath.Join(tr.TempDir(), "journal.db"),
+		}
+		r := startReplica(tr.T, j, tr.reports)
+		pair = append(pair, r)
+		tr.replicas = append(tr.replicas, r)
+	}
+	return pair
+}
+
+// running returns the replicas that have not exited, oldest first.
+func (tr *trial) running() []*replica {
+	return slices.DeleteFunc(slices.Clone(tr.replicas), func(r *replica) bool { return hasExited(r.Server) })
+}
+
+func (tr *trial) oldestPair() []*replica { return tr.running()[:len(teams)] }
+
+// restore ends the faults of the cluster, and waits until its nodes have caught up.
+func (tr *trial) restore() {
+	tr.Helper()
+	tr.note("restoring the cluster")
+	check(tr.T, tr.cluster.restore())
+	tr.awaitAllNodes()
+	tr.note("all nodes have caught up")
+}
+
+func (tr *trial) awaitAllNodes() {
+	tr.Helper()
+	tr.cluster.ask(tr.T, "wait for all nodes", func(ctx context.Context, urls []string) error {
+		return tr.cluster.checkReplicas(ctx, urls, tr.topics)
+	})
+}
+
+// awaitAllReplicas waits until new messages of every key are forwarded, every running replica takes
+// part in that, and the service is ready. After a timeout the trial goes on, to check the messages.
+func (tr *trial) awaitAllReplicas() {
+	tr.Helper()
+	first := tr.load.nextID()
+	var idle []string
+	waittest.Within(waittest.Timeout, func() bool {
+		idle = nil
+		for _, r := range tr.running() {
+			ready := r.Team == bareTeam || tr.timeline.health(r.Name).Ready
+			if !ready || !tr.timeline.replicaWorks(r.Name, first) || !tr.timeline.teamWorks(r.Team, first) {
+				idle = append(idle, r.Name)
+			}
+		}
+		return len(idle) == 0
+	})
+	if len(idle) > 0 {
+		tr.Errorf("%v did not work or were unready for %v", idle, waittest.Timeout)
+	}
+}
+
+// drain reads the destination until all messages have arrived, and shuts the replicas down.
+// The history shows the messages that never arrive.
+func (tr *trial) drain(stopListening func()) {
+	stopReading := tr.background(func(ctx context.Context) {
+		persist(ctx, func() error {
+			return tr.cluster.read(ctx, tr.cluster.nodes[0].URL, tr.topics, func(id int) {
+				tr.ledger.record(id, history.Event{Kind: history.Forwarded})
+			})
+		})
+	})
+	defer stopReading()
+	complete := waittest.Within(waittest.Timeout, tr.ledger.isComplete)
+	stop(tr.T, tr.replicas)
+	stopListening()
+	if complete { // an unconfirmed message may have been handled since
+		waittest.Within(waittest.Timeout, tr.ledger.isComplete)
+	}
+}
