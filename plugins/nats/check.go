@@ -11,17 +11,14 @@ import (
 
 // FindDestination implements [pluginapi.DestinationFinder].
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
-	first := firstToken(to.Name)
-	reserved := first[0] == '$' || first == "_INBOX" // auto_create makes no stream for these
-	if s.settings.AutoCreate && !reserved {
-		return nil
-	}
-	names, err := s.streamNames(ctx, to.Name)
-	switch {
+	// Ask even with auto_create, which cannot work unless JetStream answers.
+	switch names, err := s.streamNames(ctx, to.Name); {
 	case err != nil || len(names) > 0:
 		return err
-	case reserved:
+	case isReserved(s.settings, to.Name):
 		return fault(core.FaultNotFound, "no stream stores subject %s; add the subject to a stream", to.Name)
+	case s.settings.AutoCreate:
+		return nil
 	}
 	return noStream(to.Name)
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,6 +69,48 @@ func TestStreamOnAStoppedServerFailsAsTransient(t *testing.T) {
 	})
 	if got := wantTransient(t, f.publish(conn, servicetest.Message(f.name, "1"))[0]); !strings.Contains(got, "did not answer") {
 		t.Errorf("got %q, want what was observed", got)
+	}
+}
+
+func TestServiceWaitsWhileTheServerOfItsStreamIsUpgraded(t *testing.T) {
+	t.Parallel()
+	servers := natsbroker.StartCluster(t, 3)
+	f := fixtureAt(t, servers[0].URL)
+	f.createInCluster(onServer(f.name, 2))
+	f.settings.URL = settings.URL(servers[1].URL + "," + servers[2].URL)
+	s, e := f.service()
+	s.Handle(e.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil))
+	s.Start()
+	s.AwaitRuns(1)
+	s.Eventually("the message is acked", func() bool { return f.consumerInfo().NumAckPending == 0 })
+
+	servers[2].Process.Signal(syscall.SIGUSR2) // lame duck mode
+	waittest.Receive(t, servers[2].Process.Exited())
+	s.AwaitDown(f.name, "offline")
+	check(t, servers[2].Start())
+	s.Eventually("the service is ready", s.Ready)
+	f.produce("1")
+	s.AwaitRuns(1)
+	s.Stop()
+}
+
+func TestAutoCreateReplicatesWhereTheClusterAllowsIt(t *testing.T) {
+	t.Parallel()
+	for servers, want := range map[int]int{2: 1, 3: 3} {
+		t.Run(strconv.Itoa(servers), func(t *testing.T) {
+			t.Parallel()
+			f := fixtureAt(t, natsbroker.StartCluster(t, servers)[0].URL)
+			f.createInCluster(jetstream.StreamConfig{Name: "all-have-joined", Replicas: servers})
+			f.settings.AutoCreate = true
+			conn := f.connect()
+			waittest.Until(t, "a confirmed publish", func() bool { return f.publish(conn, servicetest.Message(f.name, "1"))[0] == nil })
+			if got := f.stream().CachedInfo().Config.Replicas; got != want {
+				t.Errorf("got %d replicas, want %d", got, want)
+			}
+			if want == 1 {
+				f.awaitLog("WARN", "one replica")
+			}
+		})
 	}
 }
 

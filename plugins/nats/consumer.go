@@ -5,14 +5,12 @@ package nats
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
@@ -61,6 +59,11 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 		return nil, err
 	}
 	stream := &found.CachedInfo().Config
+	if o.Stream != "" {
+		if err := s.checkFilter(ctx, found, sub.Name); err != nil {
+			return nil, err
+		}
+	}
 	// Lift the limit on pending messages, which is 1,000 by default. Messages with a delayed nak
 	// count as pending, so 1,000 waiting retries would stall the consumer.
 	want := jetstream.ConsumerConfig{
@@ -91,7 +94,7 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	if errors.Is(err, jetstream.ErrNotPullConsumer) {
 		return nil, fault(core.FaultConflict, "%s is a push consumer; use another group", what)
 	} else if err != nil {
-		return nil, classify("open "+what, err)
+		return nil, s.classifyRequest("open "+what, err)
 	}
 	config := &consumer.CachedInfo().Config
 	if problem := checkConsumer(config, stream, sub.Name, time.Duration(o.AckWait)); problem != "" {
@@ -176,49 +179,4 @@ func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerCo
 		s.log.Warn("the stream's limits delete old messages even if they are unread; watch the backlog",
 			"stream", stream.Name, "max_age", stream.MaxAge, "max_msgs", stream.MaxMsgs, "max_bytes", stream.MaxBytes)
 	}
-}
-
-// watchAdvisories subscribes to the server's advisories about the consumer. It logs each unacked
-// message that the server stops redelivering. It also ends Read if the consumer or stream is
-// deleted, because a late ack could otherwise remove an unrelated message from a recreated stream.
-func (r *reader) watchAdvisories() (stop func(), err error) {
-	o := r.origin
-	logLoss := func(reason string) nats.MsgHandler {
-		return func(m *nats.Msg) {
-			advisory := struct {
-				Sequence uint64 `json:"stream_seq"`
-				Reason   string `json:"reason"`
-			}{Reason: reason}
-			// An advisory without a reason is for a message that the host rejected. The host logs
-			// those itself.
-			if json.Unmarshal(m.Data, &advisory) == nil && advisory.Reason != "" {
-				r.session.log.Error("the server will not redeliver an unacked message", "stream", o.stream, "consumer", o.name, "sequence", advisory.Sequence, "reason", advisory.Reason)
-			}
-		}
-	}
-	deleted := func(*nats.Msg) {
-		o.closed.Store(true)
-		r.sub.Fail(r.deleted())
-	}
-	var subscriptions []*nats.Subscription
-	stop = func() {
-		for _, sub := range subscriptions {
-			_ = sub.Unsubscribe() // fails only if the connection is closed
-		}
-	}
-	consumer := o.stream + "." + o.name
-	for event, handler := range map[string]nats.MsgHandler{
-		"CONSUMER.MAX_DELIVERIES." + consumer: logLoss("the consumer's max_deliver was reached"),
-		"CONSUMER.MSG_TERMINATED." + consumer: logLoss(""),
-		"CONSUMER.DELETED." + consumer:        deleted,
-		"STREAM.DELETED." + o.stream:          deleted,
-	} {
-		sub, err := r.session.conn.Subscribe("$JS.EVENT.ADVISORY."+event, handler)
-		if err != nil {
-			stop()
-			return nil, err
-		}
-		subscriptions = append(subscriptions, sub)
-	}
-	return stop, nil
 }

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -19,17 +17,26 @@ import (
 
 // Server error codes for which package jetstream has no constants.
 const (
-	codeAccountFull     jetstream.ErrorCode = 10002
-	codeNoLeader        jetstream.ErrorCode = 10008
-	codeServerFull      jetstream.ErrorCode = 10023
-	codeMemoryFull      jetstream.ErrorCode = 10028
-	codeStorageFull     jetstream.ErrorCode = 10047
-	codeInvalidStream   jetstream.ErrorCode = 10052
-	codeSubjectsOverlap jetstream.ErrorCode = 10065
-	codeStoreFailed     jetstream.ErrorCode = 10077
-	codeSealed          jetstream.ErrorCode = 10109
-	codeMaxAckPending   jetstream.ErrorCode = 10121
-	codeSameIDInFlight  jetstream.ErrorCode = 10158
+	codeAccountFull         jetstream.ErrorCode = 10002
+	codeNoPeers             jetstream.ErrorCode = 10005
+	codeNoLeader            jetstream.ErrorCode = 10008
+	codeServerFull          jetstream.ErrorCode = 10023
+	codeMemoryFull          jetstream.ErrorCode = 10028
+	codeStorageFull         jetstream.ErrorCode = 10047
+	codeInvalidStream       jetstream.ErrorCode = 10052
+	codeSubjectsOverlap     jetstream.ErrorCode = 10065
+	codeNotClustered        jetstream.ErrorCode = 10074
+	codeStoreFailed         jetstream.ErrorCode = 10077
+	codeSealed              jetstream.ErrorCode = 10109
+	codeMaxBytesRequired    jetstream.ErrorCode = 10113
+	codeNoTier              jetstream.ErrorCode = 10120
+	codeMaxAckPending       jetstream.ErrorCode = 10121
+	codeMaxBytesTooHigh     jetstream.ErrorCode = 10122
+	codeStreamMoving        jetstream.ErrorCode = 10124
+	codeSameIDInFlight      jetstream.ErrorCode = 10158
+	codeMembersChanging     jetstream.ErrorCode = 10202
+	codeStreamRecreated     jetstream.ErrorCode = 10225
+	codeStreamReconfiguring jetstream.ErrorCode = 10226
 )
 
 func fault(code core.FaultCode, format string, args ...any) *core.Fault {
@@ -90,7 +97,26 @@ func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
 		return storeFault(answer, api.Description)
 	case codeSealed:
 		return fault(core.FaultDenied, "%s; move the subject to another stream", answer)
-	case codeInvalidStream, jetstream.JSErrCodeConsumerCreate: // their status is 500, but waiting does not help
+	case codeStreamMoving, codeMembersChanging, codeStreamRecreated, codeStreamReconfiguring: // their status is 400, but they pass
+		return transient(core.FaultUnavailable, "%s", answer)
+	case codeNoPeers:
+		if strings.Contains(api.Description, "peer offline") {
+			return transient(core.FaultUnavailable, "%s; start the cluster's other servers, or lower stream_replicas", answer)
+		}
+		return transient(core.FaultExhausted, "%s; add servers or storage, or lower stream_replicas or stream_max_bytes", answer)
+	case codeNotClustered:
+		return fault(core.FaultInvalid, "%s; remove stream_replicas", answer)
+	case codeNoTier:
+		return fault(core.FaultInvalid, "%s; set stream_replicas to a number that the account allows", answer)
+	case codeMaxBytesRequired:
+		return fault(core.FaultInvalid, "%s; set stream_max_bytes", answer)
+	case codeMaxBytesTooHigh:
+		return fault(core.FaultInvalid, "%s; lower stream_max_bytes", answer)
+	case codeInvalidStream, jetstream.JSErrCodeConsumerCreate:
+		// Their status is 500, but waiting helps only if the server was closing the stream or consumer.
+		if strings.HasSuffix(api.Description, " closed") {
+			return transient(core.FaultUnavailable, "%s; its server may be shutting down", answer)
+		}
 		return fault(core.FaultInvalid, "%s", answer)
 	default:
 	}
@@ -113,117 +139,4 @@ func storeFault(answer, description string) *core.Fault {
 		return transient(core.FaultExhausted, "%s; consume from the stream, or raise its limits", answer)
 	}
 	return transient(core.FaultUnavailable, "%s", answer)
-}
-
-// denial is a permission violation. The server reports it asynchronously, and never answers the
-// request that caused it.
-type denial struct {
-	subject string
-	publish bool // false for a subscription
-}
-
-// parseDenial converts a permission violation error to a denial. It parses the error message,
-// because the client exposes the subject in no other way.
-func parseDenial(err error) (denial, bool) {
-	if !errors.Is(err, nats.ErrPermissionViolation) {
-		return denial{}, false
-	}
-	action, rest, _ := strings.Cut(err.Error(), ` to "`)
-	quoted, _ := strconv.QuotedPrefix(`"` + rest) // on error, quoted is empty and Unquote fails
-	subject, err := strconv.Unquote(quoted)
-	return denial{subject: subject, publish: strings.HasSuffix(action, "Publish")}, err == nil
-}
-
-func (d denial) fault() *core.Fault {
-	action := "subscribe"
-	if d.publish {
-		action = "publish"
-	}
-	return fault(core.FaultDenied, "the user may not %s to %s; add the subject to the user's %[1]s permissions", action, d.subject)
-}
-
-// denials forwards permission violations to the JetStream API calls that are waiting for a
-// response.
-type denials struct{ watchers sync.Map }
-
-type watcher struct {
-	tokens string
-	deny   func(error)
-}
-
-// watch calls deny whenever the server denies a matching API subject, until stop is called. A
-// subject matches if it contains the tokens argument, such as "STREAM.NAMES".
-func (d *denials) watch(tokens string, deny func(error)) (stop func()) {
-	w := &watcher{"." + tokens + ".", deny}
-	d.watchers.Store(w, nil)
-	return func() { d.watchers.Delete(w) }
-}
-
-func (d *denials) notify(denied denial) {
-	for key := range d.watchers.Range {
-		if w := key.(*watcher); strings.Contains(denied.subject+".", w.tokens) {
-			w.deny(denied.fault())
-		}
-	}
-}
-
-// call runs f, which makes a JetStream API request. If the server denies the request, call cancels
-// f and returns the denial instead of waiting for a timeout. tokens identifies the request's
-// subject, as in denials.watch.
-func call[T any](ctx context.Context, s *session, tokens string, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer s.denials.watch(tokens, cancel)()
-	result, err := f(ctx)
-	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
-	return result, err
-}
-
-// handleError handles the client's asynchronous errors.
-func (s *session) handleError(conn *nats.Conn, _ *nats.Subscription, err error) {
-	switch d, denied := parseDenial(err); {
-	case !denied && conn.IsConnected():
-		s.log.Warn("the NATS client reported an error", "error", err)
-	case !denied: // the connection is down, which Dial or Ping reports
-	case d.publish && strings.HasPrefix(d.subject, "$JS."):
-		s.denials.notify(d)
-	case d.publish:
-		s.publisher.deny(d)
-	case strings.HasPrefix(d.subject, nats.InboxPrefix):
-		s.fail(errors.New(d.fault().Message)) // a plain error, so that the driver dials again
-	default:
-		s.log.Warn("messages that the server gives up on will not be logged", "error", d.fault())
-	}
-}
-
-// probe checks a permission. It calls send, which must publish or subscribe to subject, and returns
-// a fault if the server denies it.
-func (s *session) probe(ctx context.Context, subject string, send func() error) error {
-	earlier := s.conn.LastError()
-	err := send()
-	if err == nil {
-		err = s.flush(ctx)
-	}
-	if last := s.conn.LastError(); last != earlier { //nolint:errorlint // compare identity, to tell a new error from an earlier one
-		if d, ok := parseDenial(last); ok && d.subject == subject {
-			return d.fault()
-		}
-	}
-	return err
-}
-
-// checkInbox checks that the user may subscribe to inbox subjects. Without that permission, every
-// request would time out.
-func (s *session) checkInbox(ctx context.Context) error {
-	subject := s.conn.NewInbox()
-	err := s.probe(ctx, subject, func() (err error) {
-		s.inbox, err = s.conn.SubscribeSync(subject)
-		return err
-	})
-	if _, denied := errors.AsType[*core.Fault](err); denied {
-		return denial{subject: nats.InboxPrefix + ">"}.fault()
-	}
-	return err
 }

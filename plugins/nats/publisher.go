@@ -30,6 +30,7 @@ var noRetries = []jetstream.PublishOpt{jetstream.WithRetryAttempts(0)}
 type publisher struct {
 	session *session
 	lookups sync.WaitGroup
+	begin   sync.Once // runs before the first publish
 
 	// Never call the NATS client while holding mu. The client calls finish with its own lock held,
 	// so that could deadlock.
@@ -168,6 +169,7 @@ func (p *publisher) publish(m *nats.Msg) {
 	if p.joinRefused(m) {
 		return
 	}
+	p.begin.Do(func() { unsubscribe(p.session.inbox) }) // makes room for the client's subscription to confirmations
 	if _, err := p.session.js.PublishMsgAsync(m, noRetries...); err != nil {
 		p.fail(m, err)
 	}

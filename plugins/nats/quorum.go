@@ -32,7 +32,9 @@ type quorum struct {
 
 // check returns a fault if the server has been reporting that there is no leader.
 func (q *quorum) check(ctx context.Context, s *session) error {
-	if q.denied || time.Now().Before(q.next) || s.conn.ConnectedClusterName() == "" {
+	// A leaf node has no cluster name even if the JetStream that it uses is clustered.
+	mayBeClustered := s.conn.ConnectedClusterName() != "" || apiPrefix(s.settings) != jetstream.DefaultAPIPrefix
+	if q.denied || time.Now().Before(q.next) || !mayBeClustered {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)

@@ -47,11 +47,12 @@ const (
 // it starts the ack wait (the message's lease) and increments the delivery count. Only one pull
 // request is open at a time, which preserves the stream's order.
 type reader struct {
-	session  *session
-	sub      *driver.Subscription
-	consumer jetstream.Consumer
-	origin   *origin
-	ctx      context.Context //nolint:containedctx // Read's context, because a pull outlives the fetch call that opens it
+	session     *session
+	sub         *driver.Subscription
+	consumer    jetstream.Consumer
+	origin      *origin
+	placeholder *nats.Subscription // reserves a NATS subscription until the first pull
+	ctx         context.Context    //nolint:containedctx // Read's context, because a pull outlives the fetch call that opens it
 
 	mu          sync.Mutex             // held by fetch, and by renew between fetches
 	pull        jetstream.MessageBatch // nil if no pull is open
@@ -87,9 +88,9 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	}
 	// Check the permission to pull by sending a pull request without a reply subject. The server
 	// checks the permission, and then ignores the request.
-	pullSubject := jetstream.DefaultAPIPrefix + "CONSUMER.MSG.NEXT." + info.Stream + "." + info.Name
+	pull := "CONSUMER.MSG.NEXT." + info.Stream + "." + info.Name
 	defer s.denials.watch(info.Stream+"."+info.Name, sub.Fail)() // matches the subjects of both pulls and acks
-	if err := s.probe(ctx, pullSubject, func() error { return s.conn.Publish(pullSubject, nil) }); err != nil {
+	if err := s.probe(ctx, pull, func() error { return s.conn.Publish(apiPrefix(s.settings)+pull, nil) }); err != nil {
 		return err
 	}
 
@@ -105,6 +106,11 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		return err
 	}
 	defer stopWatching()
+	r.placeholder, err = s.reservePull(ctx)
+	if err != nil {
+		return err
+	}
+	defer unsubscribe(r.placeholder)
 	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
 	sub.OnBacklog(r.backlog)
 	return sub.Poll(r.fetch)
@@ -194,6 +200,7 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 		messages = max(min(messages, bytes/max(r.largest, 1)), 1)
 		r.largest -= r.largest / 4
 	}
+	unsubscribe(r.placeholder)
 	r.pull, err = r.consumer.Fetch(messages, options...)
 	if err != nil {
 		cancel()

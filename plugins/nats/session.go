@@ -5,19 +5,17 @@ package nats
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"syscall"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
@@ -38,12 +36,16 @@ type session struct {
 	socket net.Conn
 	conn   *nats.Conn
 	js     jetstream.JetStream
-	inbox  *nats.Subscription // receives nothing; see checkInbox and settle
+	// inbox receives nothing. It tests the permission for inboxes, binds acks to the connection, and
+	// reserves a subscription for the publisher.
+	inbox     *nats.Subscription
+	overLimit atomic.Bool // the server has refused a subscription because there are too many
 
 	ctx  context.Context //nolint:containedctx // canceled when the connection is lost or closed
 	fail context.CancelCauseFunc
 
 	denials   denials
+	deletions deletions
 	publisher publisher
 	quorum    quorum // used only by Ping
 }
@@ -61,7 +63,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		return nil, err
 	}
 	var err error
-	s.js, err = jetstream.New(s.conn, append(s.publisher.options(), jetstream.WithDefaultTimeout(requestTimeout))...)
+	s.js, err = newJetStream(s.conn, s.settings, append(s.publisher.options(), jetstream.WithDefaultTimeout(requestTimeout))...)
 	if err == nil {
 		err = s.checkInbox(ctx)
 	}
@@ -76,7 +78,15 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 }
 
 func (s *session) connect(ctx context.Context) error {
-	options, err := loginOptions(s.settings)
+	servers, err := parseServers(s.settings.URL)
+	if err != nil {
+		return err
+	}
+	login, err := loginOption(s.settings)
+	if err != nil {
+		return err
+	}
+	options, err := tlsOptions(s.settings)
 	if err != nil {
 		return err
 	}
@@ -93,7 +103,8 @@ func (s *session) connect(ctx context.Context) error {
 		}
 		return socket, err
 	})
-	s.conn, err = nats.Connect(string(s.settings.URL), append(options,
+	s.conn, err = nats.Connect(servers.forClient(), append(options, login,
+		nats.CustomInboxPrefix(strings.TrimSuffix(inboxPrefix(s.settings), ".")),
 		nats.Name("longshore"), nats.NoReconnect(), nats.Timeout(connectTimeout), nats.SetCustomDialer(dialer), nats.SkipHostLookup(),
 		nats.ErrorHandler(s.handleError),
 		nats.ClosedHandler(func(conn *nats.Conn) {
@@ -103,75 +114,10 @@ func (s *session) connect(ctx context.Context) error {
 		err = cmp.Or(dialErr, err)
 	}
 	if err != nil {
-		return connectError(s.settings.URL, err)
+		return connectError(s.settings, err)
 	}
 	keepSocket()
 	return nil
-}
-
-// loginOptions returns the client options for authentication and TLS. It reads the credential and
-// certificate files named in the settings.
-func loginOptions(s *settings.Settings) (options []nats.Option, err error) {
-	secret := func(value core.Secret, setting, path string) string {
-		if path == "" {
-			return value.Reveal()
-		}
-		var content []byte
-		content, err = credential.ReadFile(setting, path)
-		return string(content)
-	}
-	switch {
-	case s.Username != "":
-		options = append(options, nats.UserInfo(s.Username, secret(s.Password, "password_file", s.PasswordFile)))
-	case s.CredentialsFile != "":
-		login := nats.UserCredentialBytes([]byte(secret(core.Secret{}, "credentials_file", s.CredentialsFile)))
-		options = append(options, login)
-		if err == nil && !canSign(login) {
-			err = invalid("credentials_file", s.CredentialsFile+" has no user seed", "use a .creds file, as nsc generate creds writes it")
-		}
-	default:
-		options = append(options, nats.Token(secret(s.Token, "token_file", s.TokenFile)))
-	}
-	if err != nil || !usesTLS(s) {
-		return options, err
-	}
-	config, err := s.Load()
-	return append(options, nats.Secure(config)), err
-}
-
-// canSign reports whether a JWT login has a usable seed. It is checked in advance because Connect's
-// error for a bad seed cannot be told apart from a network error.
-func canSign(login nats.Option) bool {
-	var o nats.Options
-	if login(&o) != nil {
-		return false
-	}
-	_, err := o.SignatureCB(nil)
-	return err == nil
-}
-
-// connectError returns a fault for authentication and TLS errors, which retrying would not fix. It
-// returns other errors as plain errors.
-func connectError(url settings.URL, err error) error {
-	var fix string
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	switch netErr, _ := errors.AsType[*net.OpError](err); {
-	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked), errors.Is(err, nats.ErrAccountAuthExpired):
-		fix = "check username and password, token or credentials_file"
-	case untrusted:
-		fix = "check tls_ca and tls_server_name"
-	case netErr != nil && netErr.Op == "remote error", errors.Is(err, nats.ErrTLS) && errors.Is(err, syscall.EPIPE):
-		// The server sent a TLS alert, or closed the connection before the client could read the
-		// alert.
-		fix = "check tls_cert and tls_key"
-	case errors.Is(err, nats.ErrSecureConnWanted):
-		err, fix = errors.New("the server does not encrypt"), "enable TLS on it, or use nats:// without tls_ settings"
-	case netErr != nil && netErr.Op == "dial":
-		return fmt.Errorf("%w; check url, and that the server is running", err)
-	default:
-		return fmt.Errorf("connect to %v: %w", url, err)
-	}
-	return fault(core.FaultDenied, "connect to %v: %v; %s", url, err, fix)
 }
 
 // Ping implements [driver.Pinger]. It returns a fault while the cluster has no JetStream leader.
@@ -186,6 +132,9 @@ func (s *session) Ping(ctx context.Context) error {
 	})()
 	if err := s.flush(ctx); err != nil {
 		return err
+	}
+	if f := s.checkSubscriptionLimit(); f != nil {
+		return errors.New(f.Message) // a plain error, because only a new connection restores what was refused
 	}
 	return s.quorum.check(ctx, s)
 }

@@ -6,9 +6,12 @@ package nats_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,6 +60,7 @@ func TestTLSLoginsAndPermissions(t *testing.T) {
 	for want, change := range map[string]func(*settings.Settings){
 		"check username and password": func(s *settings.Settings) { s.PasswordFile, s.Password = "", core.NewSecret("wrong") },
 		"check tls_ca":                func(s *settings.Settings) { s.CA = "" },
+		"remove tls_first":            func(s *settings.Settings) { s.TLSFirst = true },
 		"subscribe to _INBOX.>":       func(s *settings.Settings) { s.Username = "deaf" },
 		"enable TLS":                  func(s *settings.Settings) { s.URL = settings.URL(shared.Server(t).URL) },
 	} {
@@ -109,26 +113,76 @@ func TestCredentialsFileLogin(t *testing.T) {
 	claims.Limits.DiskStorage = jwt.NoLimit
 	server := daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf("operator: %q\nsystem_account: %s\nresolver: MEMORY\nresolver_preload: {%[2]s: %q, %s: %q}",
 		must(jwt.NewOperatorClaims(operatorID).Encode(operator)), systemID, must(jwt.NewAccountClaims(systemID).Encode(operator)), accountID, must(claims.Encode(operator)))}.Setup)
-	credentials := func(issuer nkeys.KeyPair) string {
+	credentials := func(issuer nkeys.KeyPair, expires int64) string {
 		user, id := newKey(nkeys.CreateUser)
 		seed, err := user.Seed()
 		check(t, err)
-		content, err := jwt.FormatUserConfig(must(jwt.NewUserClaims(id).Encode(issuer)), seed)
+		claims := jwt.NewUserClaims(id)
+		claims.Expires = expires
+		content, err := jwt.FormatUserConfig(must(claims.Encode(issuer)), seed)
 		check(t, err)
 		return tempFile(t, string(content))
 	}
-	valid := credentials(account)
+	valid := credentials(account, 0)
 	f := fixtureAt(t, server.URL, natsgo.UserCredentials(valid))
 	f.settings.AutoCreate, f.settings.CredentialsFile = true, valid
 	check(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0])
 
 	stranger, _ := newKey(nkeys.CreateAccount)
-	f.settings.CredentialsFile = credentials(stranger)
+	f.settings.CredentialsFile = credentials(stranger, 0)
 	_, err := f.dial(f.settings)
 	wantFault(t, err, core.FaultDenied, "credentials_file")
 	f.settings.CredentialsFile = tempFile(t, "something else")
 	_, err = f.dial(f.settings)
 	wantFault(t, err, core.FaultInvalid, "credentials_file")
+
+	// The server closes the connection when the JWT expires, and refuses it until the file is renewed.
+	var conn pluginapi.Conn
+	waittest.Until(t, "a login before the expiry", func() bool {
+		f.settings.CredentialsFile = credentials(account, time.Now().Unix()+2)
+		conn, err = f.dial(f.settings)
+		return err == nil
+	})
+	var link atomic.Pointer[pluginapi.LinkState]
+	conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { link.Store(&s) })
+	waittest.Until(t, "a refused login", func() bool { return strings.Contains(link.Load().Reason, "credentials_file") })
+	wantTransient(t, f.publish(conn, servicetest.Message(f.name, "2"))[0])
+	check(t, os.Rename(credentials(account, 0), f.settings.CredentialsFile))
+	waittest.Until(t, "the link is up", func() bool { return link.Load().Up })
+	check(t, f.publish(conn, servicetest.Message(f.name, "2"))[0])
+}
+
+func TestNKeyLoginWithTLSFirst(t *testing.T) {
+	t.Parallel()
+	newUser := func() (public, seedFile string) {
+		key, err := nkeys.CreateUser()
+		check(t, err)
+		public, publicErr := key.PublicKey()
+		seed, seedErr := key.Seed()
+		check(t, errors.Join(publicErr, seedErr))
+		return public, tempFile(t, string(seed)+"\n")
+	}
+	public, seedFile := newUser()
+	dir, authority := t.TempDir(), certtest.NewAuthority()
+	ca, cert, key := filepath.Join(dir, "ca"), filepath.Join(dir, "cert"), filepath.Join(dir, "key")
+	check(t, authority.Write(ca, ""))
+	check(t, authority.Issue("127.0.0.1").Write(cert, key))
+	const config = "tls { cert_file: %q, key_file: %q, handshake_first: true, timeout: 60 }\nauthorization { timeout: 60, users: [{nkey: %s}] }"
+	server := daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf(config, cert, key, public), TLSFirst: true}.Setup)
+	f := &fixture{T: t, name: "orders"}
+	f.settings = settings.Settings{URL: settings.URL(server.URL), AutoCreate: true, NKeyFile: seedFile, TLS: credential.TLS{CA: ca}}
+	if _, err := f.dial(f.settings); !strings.Contains(wantTransient(t, err), "set tls_first") {
+		t.Errorf("got %v, want advice to set tls_first", err)
+	}
+	f.settings.TLSFirst = true
+	check(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0])
+
+	_, f.settings.NKeyFile = newUser()
+	_, err := f.dial(f.settings)
+	wantFault(t, err, core.FaultDenied, "nkey_file")
+	f.settings.NKeyFile = tempFile(t, public)
+	_, err = f.dial(f.settings)
+	wantFault(t, err, core.FaultInvalid, "nkey_file", "no user seed")
 }
 
 func TestSecondServerIsTriedIfTheFirstIsDown(t *testing.T) {

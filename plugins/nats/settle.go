@@ -42,7 +42,7 @@ func (s *session) lookUp(ctx context.Context, o *origin) (*jetstream.ConsumerInf
 		err == nil && !consumer.CachedInfo().Created.Equal(o.created):
 		return nil, driver.ErrStale
 	case err != nil:
-		return nil, transient(core.FaultUnavailable, "%v", classify("look up consumer "+o.name, err))
+		return nil, transient(core.FaultUnavailable, "%v", s.classifyRequest("look up consumer "+o.name, err))
 	}
 	return consumer.CachedInfo(), nil
 }

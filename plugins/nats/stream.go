@@ -4,9 +4,6 @@ package nats
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -15,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// subjectsTimeout is how long a publish waits for the list of its stream's subjects.
+// subjectsTimeout is how long to wait for a list of a stream's subjects that is not essential.
 const subjectsTimeout = time.Second
 
 // findStream returns the stream that stores subject. If there is none, it creates one if create is
@@ -69,13 +66,13 @@ func noStream(subject string) *core.Fault {
 
 func (s *session) stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	stream, err := call(ctx, s, "STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.Stream(ctx, name) })
-	return stream, classify("look up stream "+name, err)
+	return stream, s.classifyRequest("look up stream "+name, err)
 }
 
 // streamNames returns the streams whose subjects overlap with subject.
 func (s *session) streamNames(ctx context.Context, subject string) ([]string, error) {
 	names, err := s.listStreams(ctx, subject)
-	return names, classify("find the stream of "+subject, err)
+	return names, s.classifyRequest("find the stream of "+subject, err)
 }
 
 // listStreams is like streamNames, but returns the client's error, or the fault of a denial.
@@ -87,41 +84,4 @@ func (s *session) listStreams(ctx context.Context, subject string) ([]string, er
 		}
 		return names, list.Err()
 	})
-}
-
-// createStream creates a stream for all subjects that have the same first token as subject. A
-// publisher to orders.paid and a subscriber to orders.* therefore create the same stream, whichever
-// starts first. If an existing stream already stores some of those subjects, the new stream stores
-// only subject.
-func (s *session) createStream(ctx context.Context, subject string) error {
-	first := firstToken(subject)
-	if hasWildcard(first) || first[0] == '$' || first == "_INBOX" {
-		return fault(core.FaultNotFound, "no stream stores subject %s, and auto_create would capture the server's own subjects; create the stream yourself", subject)
-	}
-	var err error
-	for _, config := range []jetstream.StreamConfig{
-		{Name: streamName(first), Subjects: []string{first, first + ".>"}},
-		{Name: hashedName(subject), Subjects: []string{subject}},
-	} {
-		// Creating a stream succeeds if it already exists with the same configuration.
-		_, err = call(ctx, s, "STREAM.CREATE."+config.Name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.CreateStream(ctx, config) })
-		if !hasCode(err, codeSubjectsOverlap) && !errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
-			return classify("create stream "+config.Name, err)
-		}
-	}
-	return nil // another client has just created a stream for subject
-}
-
-func streamName(token string) string {
-	if isName(token) {
-		return token
-	}
-	return hashedName(token + ".>")
-}
-
-// hashedName returns a valid stream name for subject: a readable prefix, followed by a hash that
-// makes it unique.
-func hashedName(subject string) string {
-	sum := sha256.Sum256([]byte(subject))
-	return fmt.Sprintf("%.40s-%x", strings.NewReplacer(".", "_", "*", "_", ">", "_", "/", "_", `\`, "_").Replace(subject), sum[:4])
 }

@@ -8,11 +8,14 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -101,6 +104,65 @@ func TestStreamOptionReadsAMirror(t *testing.T) {
 	_, err := f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: f.name + "-mirror", Mirror: &jetstream.StreamSource{Name: f.name}})
 	check(t, err)
 	f.subscribe(f.name, options{Group: "g", Stream: f.name + "-mirror"}).expect("1")
+}
+
+func TestSubjectThatItsStreamCannotMatchIsRefused(t *testing.T) {
+	f := newFixture(t)
+	paid, sent := f.name+".paid", f.name+".sent"
+	f.createStream(jetstream.StreamConfig{Subjects: []string{paid, sent}})
+	origin := &jetstream.StreamSource{Name: f.name}
+	rename := jetstream.SubjectTransformConfig{Source: f.name + ".*", Destination: "copy.{{wildcard(1)}}"}
+	for _, c := range []struct {
+		name, good, bad string
+		config          jetstream.StreamConfig
+	}{
+		{"plain", "*.a", f.name + "-plain.a.b", jetstream.StreamConfig{Subjects: []string{f.name + "-plain.*"}}},
+		{"mirror", paid, f.name + ".piad", jetstream.StreamConfig{Mirror: origin}},
+		{"filtered", paid, sent, jetstream.StreamConfig{Sources: []*jetstream.StreamSource{{Name: f.name, FilterSubject: paid}}}},
+		{"renamed", "copy.paid", paid, jetstream.StreamConfig{Mirror: &jetstream.StreamSource{Name: f.name, SubjectTransforms: []jetstream.SubjectTransformConfig{rename}}}},
+	} {
+		c.config.Name = f.name + "-" + c.name
+		_, err := f.js.CreateStream(t.Context(), c.config)
+		check(t, err)
+		// The check lets a subject pass if a mirror's origin is slow to answer.
+		waittest.Until(t, "a refusal for "+c.name, func() bool {
+			_, err = f.open(c.bad, options{Temporary: true, Stream: c.config.Name})
+			return err != nil
+		})
+		wantFault(t, err, core.FaultConflict, c.bad, "matches nothing in stream "+c.config.Name)
+		f.subscribe(c.good, options{Group: "g", Stream: c.config.Name})
+	}
+}
+
+func TestMessagesOfARemovedSubjectCanStillBeRead(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	f.produce("old")
+	_, err := f.js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: f.name, Subjects: []string{f.name + ".new"}})
+	check(t, err)
+	f.subscribe(f.name, options{Group: "g", Stream: f.name}).expect("old")
+}
+
+func TestAutoCreateAppliesTheStreamSettings(t *testing.T) {
+	t.Parallel()
+	const account = "accounts { A: { jetstream: {max_bytes_required: true}, users: [{user: a}] } }\nno_auth_user: a"
+	f := fixtureAt(t, daemon.Start(t, natsbroker.Config{Extra: account}.Setup).URL)
+	f.settings.AutoCreate = true
+	_, err := f.open(f.name, options{Group: "g"})
+	wantFault(t, err, core.FaultInvalid, "set stream_max_bytes")
+
+	f.settings.StreamMaxBytes = 1 << 20
+	f.settings.StreamMaxAge = core.Duration(time.Minute)
+	f.settings.StreamReplicas = 3
+	_, err = f.open(f.name, options{Group: "g"})
+	wantFault(t, err, core.FaultInvalid, "remove stream_replicas")
+
+	f.settings.StreamReplicas = 0
+	check(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0])
+	if c := f.stream().CachedInfo().Config; c.MaxBytes != 1<<20 || c.MaxAge != time.Minute || c.Replicas != 1 {
+		t.Errorf("got %+v", c)
+	}
+	f.log.ExpectNoWarnings(t)
 }
 
 func TestGuideQuotesRealErrors(t *testing.T) {

@@ -70,3 +70,20 @@ func covers(pattern, subject string) bool {
 		pattern, subject = patternRest, subjectRest
 	}
 }
+
+// overlaps reports whether some subject matches both patterns.
+func overlaps(a, b string) bool {
+	for {
+		aToken, aRest, aGoesOn := strings.Cut(a, ".")
+		bToken, bRest, bGoesOn := strings.Cut(b, ".")
+		switch {
+		case aToken == ">" || bToken == ">":
+			return true
+		case aToken != "*" && bToken != "*" && aToken != bToken:
+			return false
+		case !aGoesOn || !bGoesOn:
+			return aGoesOn == bGoesOn
+		}
+		a, b = aRest, bRest
+	}
+}

@@ -15,13 +15,11 @@ package nats
 
 import (
 	"cmp"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
@@ -58,40 +56,11 @@ func New() pluginapi.Transport {
 }
 
 func checkSettings(s *settings.Settings) error {
-	var login string // the name of the first login setting found
-	for server := range strings.SplitSeq(string(s.URL), ",") {
-		u, err := url.Parse(strings.TrimSpace(server)) // err is not reported, because it could contain a password
-		if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" {
-			return invalid("url", "is not a list of NATS servers", "write nats://host:4222 or tls://host:4222, with commas between servers")
-		}
-		if u.User != nil {
-			login = "the login in url"
-		}
+	servers, err := parseServers(s.URL)
+	if err != nil {
+		return err
 	}
-	for _, l := range []struct {
-		name string
-		set  bool
-	}{{"username", s.Username != ""}, {"token", !s.Token.IsZero()}, {"token_file", s.TokenFile != ""}, {"credentials_file", s.CredentialsFile != ""}} {
-		if l.set && login != "" {
-			return invalid(l.name, "conflicts with "+login, "set only one of them")
-		} else if l.set {
-			login = l.name
-		}
-	}
-	switch {
-	case !s.Password.IsZero() && s.PasswordFile != "":
-		return invalid("password_file", "conflicts with password", "set only one of them")
-	case s.Username == "" && (!s.Password.IsZero() || s.PasswordFile != ""):
-		return invalid("username", "is required with a password", "set it, or use token instead")
-	case (s.Cert == "") != (s.Key == ""):
-		return invalid("tls_cert", "and tls_key need each other", "set both, even if one file holds both")
-	}
-	return nil
-}
-
-// usesTLS reports whether the settings require TLS. A server can require TLS even if they do not.
-func usesTLS(s *settings.Settings) bool {
-	return s.TLS != credential.TLS{} || strings.Contains(strings.ToLower(string(s.URL)), "tls://")
+	return cmp.Or(checkLogin(s, servers), checkPrefixes(s))
 }
 
 func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
@@ -133,7 +102,7 @@ func checkDestination(s *settings.Settings, name string, p *core.Publishing) err
 	switch first := firstToken(name); {
 	case hasWildcard(name):
 		return invalid("name", "has a wildcard", "publish to one subject")
-	case first == "$JS" || first == "$SYS":
+	case first == "$JS" || first == "$SYS" || strings.HasPrefix(name, apiPrefix(s)):
 		return invalid("name", "is a subject of the server's API", "publish to a subject of a stream")
 	}
 	return checkSubject(name)

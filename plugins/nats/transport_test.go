@@ -3,13 +3,16 @@
 package nats
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -19,11 +22,19 @@ import (
 func TestBadSettingsNameTheirField(t *testing.T) {
 	for raw, want := range map[string]string{
 		`{"url":"nats://u:p@a:4222, tls://b"}`:                                 "",
-		`{"url":"a:4222"}`:                                                     "url",
+		`{"url":"a:4222,b"}`:                                                   "",
 		`{"url":"nats://a,"}`:                                                  "url",
 		`{"url":"http://a"}`:                                                   "url",
 		`{"url":"nats://u:hunter2%@a"}`:                                        "url",
-		`{"url":"nats://u:1/hunter2@a"}`:                                       "url",
+		`{"url":"nats://u:1,hunter2@a"}`:                                       "url",
+		`{"url":"nats://u:hunter2"}`:                                           "url",
+		`{"url":"a","token":"t","nkey_file":"f"}`:                              "nkey_file",
+		`{"url":"a","nkey_file":"SUhunter2` + strings.Repeat("A", 49) + `"}`:   "nkey_file",
+		`{"url":"a","domain":"hub","inbox_prefix":"_INBOX.a."}`:                "",
+		`{"url":"a","domain":"hub","api_prefix":"JS"}`:                         "api_prefix",
+		`{"url":"a","domain":"$JS.hub.API"}`:                                   "domain",
+		`{"url":"a","api_prefix":"JS.>"}`:                                      "api_prefix",
+		`{"url":"a","inbox_prefix":"a b"}`:                                     "inbox_prefix",
 		`{"url":"nats://u:hunter2@a","token":"t"}`:                             "token",
 		`{"url":"nats://a","token":"t","token_file":"f"}`:                      "token_file",
 		`{"url":"nats://a","username":"u","credentials_file":"f"}`:             "credentials_file",
@@ -38,6 +49,78 @@ func TestBadSettingsNameTheirField(t *testing.T) {
 		}
 		if got != want || strings.Contains(fmt.Sprint(err), "hunter2") {
 			t.Errorf("%s: got %v, want an error for %q without the password", raw, err, want)
+		}
+	}
+}
+
+func TestURLIsNormalizedForTheClient(t *testing.T) {
+	for list, want := range map[settings.URL]string{
+		"a:4222, b":               "nats://a:4222,nats://b",
+		"[::1]:4222":              "nats://[::1]:4222",
+		"u:p@a,TLS://token@b/":    "nats://u:p@a,tls://token@b/",
+		"nats://u:1/p?q#r@s t@a":  "nats://u:1%2Fp%3Fq%23r%40s%20t@a",
+		"nats://u:p%2Cq%2Fr%25@a": "nats://u:p%2Cq%2Fr%25@a",
+	} {
+		servers, err := parseServers(list)
+		if got := servers.forClient(); got != want || err != nil {
+			t.Errorf("%s: got %s, %v, want %s", string(list), got, err, want)
+		}
+	}
+}
+
+func FuzzParseServers(f *testing.F) {
+	f.Add("a:4222, tls://u:p/%2C@b")
+	f.Fuzz(func(t *testing.T, list string) {
+		servers, err := parseServers(settings.URL(list))
+		if err != nil {
+			return
+		}
+		// The client's own errors for a URL would quote its password.
+		for text := range strings.SplitSeq(servers.forClient(), ",") {
+			if _, err := url.Parse(text); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestOnlyAnswersThatCanPassAreTransient(t *testing.T) {
+	for _, c := range []struct {
+		status      int
+		code        jetstream.ErrorCode
+		description string
+		want        bool
+	}{
+		{500, 10118, "stream is offline", true},
+		{500, 10119, "consumer is offline", true},
+		{500, 10194, "stream is offline: unsupported", true},
+		{503, 10008, "JetStream system temporarily unavailable", true},
+		{429, 10167, "too many requests", true},
+		{400, 10005, "no suitable peers for placement, peer offline", true},
+		{400, 10124, "stream move already in progress", true},
+		{400, 10202, "cluster member change is in progress", true},
+		{400, 10225, "consumer's stream identity does not match", true},
+		{400, 10226, "stream reconfiguration already in progress", true},
+		{500, 10012, "consumer closed", true},
+		{500, 10012, "deliver policy can not be updated", false},
+		{500, 10074, "replicas > 1 not supported in non-clustered mode", false},
+		{400, 10026, "maximum consumers limit reached", false},
+	} {
+		f := classifyAnswer("ask", &jetstream.APIError{Code: c.status, ErrorCode: c.code, Description: c.description})
+		if f.Transient != c.want {
+			t.Errorf("%s: got transient %v, want %v", c.description, f.Transient, c.want)
+		}
+	}
+}
+
+func TestOutageDoesNotReduceTheReplicasOfANewStream(t *testing.T) {
+	for _, err := range []error{
+		context.DeadlineExceeded,
+		&jetstream.APIError{Code: 503, ErrorCode: codeNoLeader},
+		&jetstream.APIError{Code: 400, ErrorCode: codeNoPeers, Description: "no suitable peers for placement, peer offline"},
+	} {
+		if oneReplicaMayFit(err) {
+			t.Errorf("%v would create a stream with one replica", err)
 		}
 	}
 }
@@ -94,6 +177,17 @@ func TestCovers(t *testing.T) {
 		pattern, subject, _ := strings.Cut(pair, " ")
 		if got := covers(pattern, subject); got != want {
 			t.Errorf("covers(%q, %q) = %v, want %v", pattern, subject, got, want)
+		}
+	}
+}
+
+func TestOverlaps(t *testing.T) {
+	for pair, want := range map[string]bool{
+		"a a": true, "a b": false, "a a.b": false, "a.* *.b": true, "a.* a.b.c": false, "a.> a": false, "*.b.> a.*.c": true, "> a": true,
+	} {
+		a, b, _ := strings.Cut(pair, " ")
+		if overlaps(a, b) != want || overlaps(b, a) != want {
+			t.Errorf("%q and %q: want %v in both orders", a, b, want)
 		}
 	}
 }

@@ -24,6 +24,10 @@ const program = "nats-test-server"
 type Config struct {
 	// Extra is added to the configuration file, for TLS, users, permissions or operator mode.
 	Extra string
+	// Domain is the server's JetStream domain.
+	Domain string
+	// TLSFirst must be set if Extra has handshake_first, because the server then sends no greeting.
+	TLSFirst bool
 }
 
 // Setup is a [daemon.Setup]. The URL is nats://127.0.0.1:PORT, even with TLS.
@@ -39,7 +43,11 @@ func (c Config) Setup(s *daemon.Server) error {
 	s.URL = "nats://" + address
 	s.Command = func() *exec.Cmd { return exec.Command(filepath.Join(s.Dir, program), file) }
 	s.Ready = func(ctx context.Context) error { return awaitGreeting(ctx, address) }
-	return os.WriteFile(file, fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q }\n%s\n", address, s.Dir, c.Extra), 0o600)
+	if c.TLSFirst {
+		s.Ready = s.HasLogged("Server is ready")
+	}
+	config := fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q, domain: %q }\n%s\n", address, s.Dir, c.Domain, c.Extra)
+	return os.WriteFile(file, config, 0o600)
 }
 
 // awaitGreeting reads the server's first line, which needs neither TLS nor a login. The server

@@ -16,9 +16,25 @@ type Settings struct {
 	URL URL `json:"url" required:"true" list:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222."`
 	// AutoCreate creates a stream for a subject that has none.
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates a stream for a subject that has none."`
+	// StreamReplicas is the number of replicas of a stream that AutoCreate creates. If it is unset,
+	// the stream gets three where the servers and the account allow that, and otherwise one.
+	StreamReplicas int `json:"stream_replicas,omitempty" min:"1" max:"5" doc:"The replicas of a stream that auto_create creates. Defaults to 3 where the servers and the account allow that, and otherwise 1."`
+	// StreamMaxBytes limits the size of a stream that AutoCreate creates. At the limit the server
+	// deletes the oldest messages, even if they are unread.
+	StreamMaxBytes int64 `json:"stream_max_bytes,omitempty" min:"1" doc:"Limits the size of a stream that auto_create creates. At the limit the server deletes the oldest messages, even if they are unread."`
+	// StreamMaxAge is how long a stream that AutoCreate creates keeps a message, even an unread one.
+	StreamMaxAge core.Duration `json:"stream_max_age,omitempty" min:"1s" doc:"How long a stream that auto_create creates keeps a message, even an unread one."`
 	// MaxPayload is the largest published message in bytes, with its headers. It should equal the
 	// server's max_payload.
 	MaxPayload int64 `json:"max_payload,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published message in bytes, with its headers. It should equal the server's max_payload."`
+
+	// Domain is the JetStream domain that holds the streams, if it is not the server's own.
+	Domain string `json:"domain,omitempty" doc:"The JetStream domain that holds the streams, if it is not the server's own."`
+	// APIPrefix replaces $JS.API, for a JetStream API that is imported from another account. It
+	// conflicts with Domain.
+	APIPrefix string `json:"api_prefix,omitempty" doc:"Replaces $JS.API, for a JetStream API that is imported from another account."`
+	// InboxPrefix replaces _INBOX in the subjects on which the server answers.
+	InboxPrefix string `json:"inbox_prefix,omitempty" doc:"Replaces _INBOX in the subjects on which the server answers."`
 
 	// Username is the user to log in as.
 	Username string `json:"username,omitempty" doc:"The user to log in as."`
@@ -32,8 +48,12 @@ type Settings struct {
 	TokenFile string `json:"token_file,omitempty" doc:"A file with the token."`
 	// CredentialsFile is a .creds file with a user's JWT and seed.
 	CredentialsFile string `json:"credentials_file,omitempty" doc:"A .creds file with a user's JWT and seed."`
+	// NKeyFile is a file with a user's NKey seed, for a login without a JWT.
+	NKeyFile string `json:"nkey_file,omitempty" doc:"A file with a user's NKey seed, for a login without a JWT."`
 
 	credential.TLS
+	// TLSFirst starts TLS before the server's greeting, for a server that has handshake_first.
+	TLSFirst bool `json:"tls_first,omitempty" doc:"Starts TLS before the server's greeting, for a server that has handshake_first."`
 }
 
 // SubscribeOptions are the options of one subscription. Its name is a subject, which may have
