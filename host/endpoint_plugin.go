@@ -37,7 +37,7 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 		return nil, err
 	}
 	o := process.Options{
-		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env, Lock: a.run.opts.lock,
+		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: pluginEnv(p, a.settings), Lock: a.run.opts.lock,
 		Endpoint:     a.config.name,
 		Host:         version(),
 		Logger:       a.run.opts.logger,

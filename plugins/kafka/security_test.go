@@ -30,7 +30,7 @@ func login(user, mechanism string) settings.Settings {
 
 func TestLogins(t *testing.T) {
 	t.Parallel()
-	for _, mechanism := range []string{"plain", "scram-sha-256", "scram-sha-512", "certificate"} {
+	for _, mechanism := range []string{"PLAIN", "scram-sha-256", "SCRAM-SHA-512", "certificate"} {
 		t.Run(mechanism, func(t *testing.T) {
 			f := setup(t, 1)
 			f.settings = login(kafkabroker.Admin, mechanism)

@@ -8,19 +8,18 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
@@ -43,6 +42,8 @@ const (
 // which would make the driver package replace it.
 type session struct {
 	settings   *settings.Settings
+	brokers    brokerList
+	login      login.Login
 	log        *slog.Logger
 	instanceID string
 	client     *kgo.Client
@@ -59,13 +60,15 @@ type session struct {
 	firstIDs map[uint32][16]byte // by registration; the topic ID that its first Read saw
 }
 
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.IAMSource) (driver.Session, error) {
 	s := &session{
 		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID,
 		outboxes: make(map[string]*outbox), firstIDs: make(map[uint32][16]byte),
 	}
+	s.brokers, _ = parseBrokers(s.settings.Brokers) // already validated by checkSettings
 	_, tlsErr := s.settings.Load()
-	_, err := s.password()
+	var err error
+	s.login, err = login.New(s.settings, iam, s.log)
 	if err = errors.Join(tlsErr, err); err != nil {
 		return nil, err
 	}
@@ -83,17 +86,32 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
 		_ = s.Close(ctx) // never fails
-		// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy
-		// with no broker behind it disconnects without answering anything.
-		if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && hook.answered.Load() && s.settings.SASL == "" {
-			return nil, &core.Fault{Code: core.FaultDenied, Message: "the broker closed the connection after its first answer, as it does if it requires a login; set sasl, username and password"}
-		}
-		return nil, fault("reach "+s.settings.Brokers, err)
+		return nil, s.dialFault(err, hook.answered.Load())
 	}
-	if s.settings.SASL == "plain" && !s.encrypts() {
-		s.log.Warn("the password is sent unencrypted; set tls: true")
+	if s.login.Exposes != "" && !s.brokers.encrypts(s.settings) {
+		s.log.Warn("the " + s.login.Exposes + " is sent unencrypted; set tls: true")
 	}
 	return s, nil
+}
+
+// dialFault explains why the first connection failed. answered says whether a broker had answered
+// any request by then.
+func (s *session) dialFault(err error, answered bool) *core.Fault {
+	// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy
+	// with no broker behind it disconnects without answering anything.
+	if _, hungUp := errors.AsType[*kgo.ErrFirstReadEOF](err); hungUp && answered && s.login.Mechanism == nil {
+		return &core.Fault{Code: core.FaultDenied, Message: "the broker closed the connection after its first answer, as it does if it requires a login; set sasl and its credentials"}
+	}
+	action := "log in to " + s.settings.Brokers
+	switch failed, ok := errors.AsType[*login.Error](err); {
+	case ok && failed.Denied:
+		return &core.Fault{Code: core.FaultDenied, Message: action + ": " + failed.Message}
+	case ok:
+		return fault(action, err)
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return &core.Fault{Code: core.FaultDenied, Message: action + ": " + strings.TrimSuffix(err.Error(), ".") + "; " + s.login.Fix}
+	}
+	return fault("reach "+s.settings.Brokers, err)
 }
 
 // answerHook is a [kgo.HookBrokerE2E] that records whether a broker has answered any request.
@@ -107,14 +125,13 @@ func (h *answerHook) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e kgo.BrokerE2E)
 
 // newClient returns a client whose requests are canceled when ctx is done.
 func (s *session) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
-	brokers, _ := parseBrokers(s.settings.Brokers) // already validated by checkSettings
 	options = append(options,
-		kgo.WithContext(ctx), kgo.SeedBrokers(brokers...), kgo.Dialer(s.connect), kgo.ClientID(s.settings.ClientID), kgo.DisableClientMetrics(),
+		kgo.WithContext(ctx), kgo.SeedBrokers(s.brokers.addresses...), kgo.Dialer(s.connect), kgo.ClientID(s.settings.ClientID), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(retryStep), kgo.MetadataMaxAge(metadataAge),
 		kgo.RetryBackoffFn(func(failures int) time.Duration { return retryStep * time.Duration(min(max(failures, 1), 10)) }),
 	)
-	if s.settings.SASL != "" {
-		options = append(options, kgo.SASL(s.mechanism()))
+	if s.login.Mechanism != nil {
+		options = append(options, kgo.SASL(s.login.Mechanism))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
@@ -123,12 +140,10 @@ func (s *session) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clien
 	return client, nil
 }
 
-func (s *session) encrypts() bool { return s.settings.UseTLS || s.settings.TLS != credential.TLS{} }
-
 // connect opens one connection. It rereads the TLS files, so that users can rotate them.
 func (s *session) connect(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: dialTimeout}
-	if !s.encrypts() {
+	if !s.brokers.encrypts(s.settings) {
 		return dialer.DialContext(ctx, network, address)
 	}
 	config, err := s.settings.Load()
@@ -136,31 +151,6 @@ func (s *session) connect(ctx context.Context, network, address string) (net.Con
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err} // the client retries after dial errors
 	}
 	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
-}
-
-func (s *session) password() (string, error) {
-	if s.settings.PasswordFile == "" {
-		return s.settings.Password.Reveal(), nil
-	}
-	password, err := credential.ReadFile("password_file", s.settings.PasswordFile)
-	return string(password), err
-}
-
-func (s *session) mechanism() sasl.Mechanism {
-	login := func(context.Context) (scram.Auth, error) {
-		password, err := s.password()
-		return scram.Auth{User: s.settings.Username, Pass: password}, err
-	}
-	switch s.settings.SASL {
-	case "scram-sha-256":
-		return scram.Sha256(login)
-	case "scram-sha-512":
-		return scram.Sha512(login)
-	}
-	return plain.Plain(func(ctx context.Context) (plain.Auth, error) {
-		auth, err := login(ctx)
-		return plain.Auth{User: auth.User, Pass: auth.Pass}, err
-	})
 }
 
 func (s *session) Close(context.Context) error {

@@ -13,15 +13,15 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
@@ -37,8 +37,16 @@ const (
 	maxTopicLength = 249
 )
 
-// New returns the transport.
-func New() pluginapi.Transport {
+// transport implements [login.Transport].
+type transport struct{ pluginapi.Transport }
+
+// New returns the transport. It has every login but Amazon MSK's IAM, which package mskiam adds.
+func New() pluginapi.Transport { return transport{newTransport(nil)} }
+
+// WithIAM returns a transport that gets AWS credentials from iam.
+func (transport) WithIAM(iam login.IAMSource) pluginapi.Transport { return newTransport(iam) }
+
+func newTransport(iam login.IAMSource) pluginapi.Transport {
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		Capabilities: core.Capabilities{
@@ -50,9 +58,11 @@ func New() pluginapi.Transport {
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Seeks:               true,
-		Dial:                dial,
-		CheckSettings:       checkSettings,
-		CheckSource:         checkSource,
+		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+			return dial(ctx, e, iam)
+		},
+		CheckSettings: func(s *settings.Settings) error { return checkSettings(s, iam) },
+		CheckSource:   checkSource,
 		CheckDestination: func(s *settings.Settings, name string, p *core.Publishing) error {
 			p.MaxBytes = int64(s.MaxMessageSize) - batchOverhead
 			p.Compresses = s.Compression != "none"
@@ -65,39 +75,17 @@ func invalid(path, message, fix string) error {
 	return &core.Fault{Code: core.FaultInvalid, Message: "configure kafka", Diagnostics: []core.Diagnostic{{Path: path, Message: message, Fix: fix}}}
 }
 
-func checkSettings(s *settings.Settings) error {
-	_, err := parseBrokers(s.Brokers)
-	switch hasPassword := s.Password.Reveal() != "" || s.PasswordFile != ""; {
+func checkSettings(s *settings.Settings, iam login.IAMSource) error {
+	brokers, err := parseBrokers(s.Brokers)
+	switch {
 	case err != nil:
 		return err
-	case s.Password.Reveal() != "" && s.PasswordFile != "":
-		return invalid("password_file", "conflicts with password", "set only one of them")
-	case s.Username == "" && (hasPassword || s.SASL != ""):
-		return invalid("username", "is required for a login", "set it, or remove sasl and the password")
-	case s.Username != "" && !hasPassword:
-		return invalid("password", "is required with username", "set password or password_file")
-	case s.Username != "" && s.SASL == "":
-		return invalid("sasl", "is required with username", "set it to plain, scram-sha-256 or scram-sha-512")
 	case s.Cert != "" && s.Key == "":
 		return invalid("tls_key", "is required with tls_cert", "set both, even if one file holds both")
 	case s.Cert == "" && s.Key != "":
 		return invalid("tls_cert", "is required with tls_key", "set both, even if one file holds both")
 	}
-	return nil
-}
-
-// parseBrokers splits the brokers setting. Its error does not quote the value, which could
-// hold a password.
-func parseBrokers(list string) ([]string, error) {
-	brokers := strings.Split(list, ",")
-	for i := range brokers {
-		brokers[i] = strings.TrimSpace(brokers[i])
-		host, port, _ := net.SplitHostPort(brokers[i])
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || strings.ContainsAny(host, "@/ ") {
-			return nil, invalid("brokers", fmt.Sprintf("entry %d is not host:port", i+1), "use addresses such as a:9092,b:9092, without a scheme or a login")
-		}
-	}
-	return brokers, nil
+	return cmp.Or(login.Check(s, iam), brokers.checkProtocol(s))
 }
 
 func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {

@@ -5,6 +5,7 @@ package kafka
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,10 +13,12 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
 func TestBadSettingsNameTheFieldAndTheFix(t *testing.T) {
 	const good = `"brokers":"127.0.0.1:1",`
+	const client = good + `"sasl":"oauthbearer","oauth2":{"client_id":"me",`
 	for _, tt := range []struct{ name, json, field string }{
 		{"no port", `"brokers":"a"`, "brokers"},
 		{"port out of range", `"brokers":"a:70000"`, "brokers"},
@@ -26,6 +29,20 @@ func TestBadSettingsNameTheFieldAndTheFix(t *testing.T) {
 		{"no user", good + `"sasl":"plain","password":"hunter2"`, "username"},
 		{"no password", good + `"sasl":"plain","username":"me"`, "password"},
 		{"no mechanism", good + `"username":"me","password":"hunter2"`, "sasl"},
+		{"two protocols", `"brokers":"SSL://a:1,PLAINTEXT://b:1"`, "brokers"},
+		{"PLAINTEXT with TLS", `"brokers":"PLAINTEXT://a:1","tls":true`, "brokers"},
+		{"SASL_SSL without a login", `"brokers":"SASL_SSL://a:1"`, "sasl"},
+		{"unknown mechanism", good + `"sasl":"hunter2"`, "sasl"},
+		{"IAM without the SDK", good + `"sasl":"aws-msk-iam"`, "sasl"},
+		{"token without a mechanism", good + `"token_file":"f"`, "sasl"},
+		{"no token", good + `"sasl":"oauthbearer"`, "oauth2"},
+		{"token and password", good + `"sasl":"oauthbearer","token_file":"f","password":"hunter2"`, "sasl"},
+		{"two tokens", client + `"token_url":"https://a"},"token_file":"f"`, "token_file"},
+		{"token URL without a scheme", client + `"token_url":"a/hunter2"}`, "oauth2.token_url"},
+		{"login in the token URL", client + `"token_url":"https://me:hunter2@a"}`, "oauth2.token_url"},
+		{"no client secret", client + `"token_url":"https://a"}`, "oauth2.client_secret"},
+		{"two client secrets", client + `"token_url":"https://a","client_secret":"hunter2","client_secret_file":"f"}`, "oauth2.client_secret_file"},
+		{"extension without a name", good + `"sasl":"oauthbearer","token_file":"f","sasl_extensions":"hunter2"`, "sasl_extensions"},
 		{"no key", good + `"tls_cert":"f"`, "tls_key"},
 		{"no certificate", good + `"tls_key":"f"`, "tls_cert"},
 	} {
@@ -36,6 +53,22 @@ func TestBadSettingsNameTheFieldAndTheFix(t *testing.T) {
 				t.Errorf("got %v, want a fix for %s without the password", err, tt.field)
 			}
 		})
+	}
+}
+
+func TestTheProtocolOfTheBrokersDecidesOnTLS(t *testing.T) {
+	for brokers, want := range map[string]bool{
+		"a:1,b:2":                          false,
+		"PLAINTEXT://a:1, plaintext://b:2": false,
+		"SASL_PLAINTEXT://a:1,b:2":         false,
+		"a:1,ssl://b:2":                    true,
+		"SASL_SSL://a:1,SASL_SSL://b:2":    true,
+	} {
+		list, err := parseBrokers(brokers)
+		got := list.encrypts(new(settings.Settings))
+		if err != nil || got != want || !slices.Equal(list.addresses, []string{"a:1", "b:2"}) {
+			t.Errorf("%s: got %q, TLS %v, error %v; want TLS %v", brokers, list.addresses, got, err, want)
+		}
 	}
 }
 
@@ -79,6 +112,7 @@ func FuzzParsePosition(f *testing.F) {
 
 func FuzzParseBrokers(f *testing.F) {
 	f.Add("a:9092, [::1]:9092")
+	f.Add("SASL_SSL://a:9092")
 	f.Add("me:secret@a:9092")
 	f.Fuzz(func(t *testing.T, list string) {
 		if _, err := parseBrokers(list); err == nil && strings.Contains(list, "@") {

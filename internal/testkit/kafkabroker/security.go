@@ -3,16 +3,19 @@
 package kafkabroker
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
 // The logins of a broker with [Security]. They work with PLAIN and both SCRAM mechanisms.
+// For OAUTHBEARER, see [Token].
 const (
 	Admin    = "admin" // may do anything
 	Guest    = "guest" // may do only what an ACL allows
@@ -33,11 +36,19 @@ ssl.keystore.location=%[1]s
 ssl.truststore.type=PEM
 ssl.truststore.location=%[2]s
 listener.name.tls.ssl.client.auth=required
-sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
 listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_%[3]s="%[5]s" user_%[4]s="%[5]s";
 listener.name.login.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.login.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+listener.name.login.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="%[3]s";
 `
+
+// Token returns an unsigned JWT that logs user in with OAUTHBEARER until it expires.
+func Token(user string, lifetime time.Duration) string {
+	encode := base64.RawURLEncoding.EncodeToString
+	expiry := float64(time.Now().Add(lifetime).UnixMilli()) / 1000
+	return encode([]byte(`{"alg":"none"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q,"exp":%.3f}`, user, expiry)) + "."
+}
 
 // setup writes the certificates, fills in sec and returns the broker's properties.
 func (sec *Security) setup(s *daemon.Server) (string, error) {

@@ -6,10 +6,10 @@ package main
 import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/gctune"
-	"github.com/longshore-go/longshore/plugins/kafka"
+	"github.com/longshore-go/longshore/plugins/kafka/mskiam"
 )
 
 func main() {
 	defer gctune.AddBallast()()
-	pluginapi.Serve(kafka.New())
+	pluginapi.Serve(mskiam.New())
 }

@@ -11,19 +11,27 @@ import (
 
 // Settings configures a Kafka endpoint. Only Brokers is required; the field tags give the defaults.
 type Settings struct {
-	// Brokers lists the bootstrap servers, such as a:9092,b:9092.
+	// Brokers lists the bootstrap servers, such as a:9092,b:9092. An address may start with a
+	// security protocol, as in SASL_SSL://a:9093. SSL:// and SASL_SSL:// imply UseTLS.
 	Brokers string `json:"brokers" required:"true" list:"true" doc:"The bootstrap servers, such as a:9092,b:9092."`
 	// UseTLS encrypts connections. Any field of TLS implies it.
 	UseTLS bool `json:"tls,omitempty" doc:"Encrypts connections. Any tls_ setting implies it."`
 	credential.TLS
-	// SASL is the login mechanism: plain, scram-sha-256 or scram-sha-512.
-	SASL string `json:"sasl,omitempty" enum:"plain,scram-sha-256,scram-sha-512" doc:"The login mechanism. Required with username."`
+	// SASL is the login mechanism: plain, scram-sha-256, scram-sha-512, oauthbearer or
+	// aws-msk-iam. Kafka's own spellings, such as AWS_MSK_IAM, work too. IAM implies UseTLS.
+	SASL string `json:"sasl,omitempty" doc:"The login mechanism, in any case: plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam."`
 	// Username is the SASL user.
 	Username string `json:"username,omitempty" doc:"The SASL user."`
 	// Password is the SASL password.
 	Password core.Secret `json:"password,omitempty" doc:"The SASL password."`
-	// PasswordFile is a file with the password, reread for each connection.
-	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password, reread for each connection."`
+	// PasswordFile is a file with the password, reread for each login.
+	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password, reread for each login."`
+	// TokenFile is a file with the token for oauthbearer, reread for each login.
+	TokenFile string `json:"token_file,omitempty" doc:"A file with the token for oauthbearer, reread for each login."`
+	// OAuth2 gets the tokens for oauthbearer from an authorization server. It excludes TokenFile.
+	OAuth2 *OAuth2 `json:"oauth2,omitempty" doc:"Gets the tokens for oauthbearer with OAuth2 client credentials."`
+	// SASLExtensions are sent with the token, such as logicalCluster=lkc-1,identityPoolId=pool-1.
+	SASLExtensions string `json:"sasl_extensions,omitempty" list:"true" doc:"Pairs to send with the token, such as logicalCluster=lkc-1,identityPoolId=pool-1."`
 	// ClientID is the name that brokers use in quotas and logs.
 	ClientID string `json:"client_id,omitempty" default:"longshore" min:"1" max:"200" doc:"The name that brokers use in quotas and logs."`
 	// AutoCreate creates missing topics, with the broker's default partitions and replicas.
@@ -40,4 +48,22 @@ type Settings struct {
 	// match the topics' max.message.bytes. Unless Compression is none, a larger message is
 	// compressed and sent alone, and the broker decides whether it fits.
 	MaxMessageSize int32 `json:"max_message_size,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published batch in bytes, before compression. It should match the topics' max.message.bytes."`
+}
+
+// OAuth2 configures the client credentials grant. It needs ClientSecret or ClientSecretFile.
+type OAuth2 struct {
+	// TokenURL is the authorization server's token endpoint.
+	TokenURL string `json:"token_url" required:"true" doc:"The authorization server's token endpoint."`
+	// ClientID is the client's ID at that server.
+	ClientID string `json:"client_id" required:"true" min:"1" doc:"The client's ID at that server."`
+	// ClientSecret is the client's secret.
+	ClientSecret core.Secret `json:"client_secret,omitempty" doc:"The client's secret."`
+	// ClientSecretFile is a file with the secret, reread for each token.
+	ClientSecretFile string `json:"client_secret_file,omitempty" doc:"A file with the secret, reread for each token."`
+	// Scope lists the scopes to request, separated by spaces.
+	Scope string `json:"scope,omitempty" doc:"The scopes to request, separated by spaces."`
+	// Audience is the audience to request.
+	Audience string `json:"audience,omitempty" doc:"The audience to request."`
+	// CA is a PEM file of the authorities to trust for TokenURL. The default is the system's roots.
+	CA string `json:"tls_ca,omitempty" doc:"PEM file of the authorities to trust for token_url; defaults to the system's roots."`
 }

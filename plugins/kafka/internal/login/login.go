@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package login implements the SASL logins of the Kafka transport. It gets credentials when a
+// connection logs in, so they renew without a restart.
+package login
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
+)
+
+// Login is how an endpoint logs in. All its clients share one Login.
+type Login struct {
+	// Mechanism is nil if the endpoint does not log in.
+	Mechanism sasl.Mechanism
+	// Fix says what to check if a broker refuses the login.
+	Fix string
+	// Exposes names the secret that a connection without TLS would reveal, if any.
+	Exposes string
+}
+
+// Error is a failed login. Its message holds no secret and ends with the fix. It wraps nothing, so
+// that a network error of a token endpoint is not mistaken for one of a broker.
+type Error struct {
+	Message string
+	// Denied is set if the login is unlikely to work when repeated. That matters only at startup.
+	Denied bool
+}
+
+// Error returns the message.
+func (e *Error) Error() string { return e.Message }
+
+// Temporary makes the Kafka client retry the request that needed the login.
+func (e *Error) Temporary() bool { return true }
+
+// New returns the login for settings that have passed [Check]. It reads the credential files once,
+// to report mistakes at startup.
+func New(s *settings.Settings, iam IAMSource, log *slog.Logger) (Login, error) {
+	if _, err := password(s); err != nil {
+		return Login{}, err
+	}
+	const fix = "check username, password and sasl"
+	auth := func(context.Context) (scram.Auth, error) {
+		secret, err := password(s)
+		return scram.Auth{User: s.Username, Pass: secret}, fileError(err)
+	}
+	switch mechanismName(s) {
+	case namePlain:
+		mechanism := plain.Plain(func(ctx context.Context) (plain.Auth, error) {
+			a, err := auth(ctx)
+			return plain.Auth{User: a.User, Pass: a.Pass}, err
+		})
+		return Login{Mechanism: mechanism, Fix: fix, Exposes: "password"}, nil
+	case nameSCRAM256:
+		return Login{Mechanism: scram.Sha256(auth), Fix: fix}, nil
+	case nameSCRAM512:
+		return Login{Mechanism: scram.Sha512(auth), Fix: fix}, nil
+	case nameOAuth:
+		return newOAuth(s, log)
+	case nameIAM:
+		return newIAM(iam, log), nil
+	}
+	return Login{}, nil
+}
+
+func password(s *settings.Settings) (string, error) {
+	return readSecret(s.Password, "password_file", s.PasswordFile)
+}
+
+// readSecret returns the content of the file at path, or value if path is empty.
+func readSecret(value core.Secret, setting, path string) (string, error) {
+	if path == "" {
+		return value.Reveal(), nil
+	}
+	content, err := credential.ReadFile(setting, path)
+	return string(content), err
+}
+
+// fileError makes the error of a credential file temporary, because a rotation may be half done.
+func fileError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &Error{Message: err.Error()}
+}
+
+func invalid(path, message, fix string) error {
+	return &core.Fault{Code: core.FaultInvalid, Message: "configure kafka", Diagnostics: []core.Diagnostic{{Path: path, Message: message, Fix: fix}}}
+}
