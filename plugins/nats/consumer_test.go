@@ -147,6 +147,45 @@ func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	sub.expect("prefetched")
 }
 
+// pauseWithALateArrival pauses a subscription whose pull is open, and has received a message that
+// the host has not asked for.
+func (f *fixture) pauseWithALateArrival(config jetstream.ConsumerConfig) subscription {
+	f.Helper()
+	f.createStream(jetstream.StreamConfig{})
+	config.AckWait = time.Hour
+	f.createConsumer(config)
+	sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(time.Hour)})
+	f.produce("first")
+	_, err := sub.Receive(f.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
+	check(f.T, err)
+	f.produce("late")
+	waittest.Until(f, "both are delivered", func() bool { return f.consumerInfo().NumAckPending == 2 })
+	sub.Subscription.(pluginapi.Pauser).SetPaused(true)
+	waittest.Until(f, "the pull is closed", func() bool { return f.consumerInfo().NumWaiting == 0 })
+	return sub
+}
+
+func TestPauseGivesLateArrivalsToAnotherReplica(t *testing.T) {
+	f := newFixture(t)
+	paused := f.pauseWithALateArrival(jetstream.ConsumerConfig{})
+	other := f.subscribe(f.name, options{Group: "g"})
+	other.expect("late")
+	check(t, other.Close(t.Context()))
+	waittest.Until(t, "no pull is open", func() bool { return f.consumerInfo().NumWaiting == 0 })
+	f.produce("next")
+	paused.Subscription.(pluginapi.Pauser).SetPaused(false)
+	paused.expect("next")
+}
+
+func TestPauseDoesNotUseUpMaxDeliver(t *testing.T) {
+	f := newFixture(t)
+	sub := f.pauseWithALateArrival(jetstream.ConsumerConfig{MaxDeliver: 2})
+	sub.Subscription.(pluginapi.Pauser).SetPaused(false)
+	if d := sub.expect("late")[0]; d.Attempt != 1 {
+		t.Errorf("got delivery %d, want 1", d.Attempt)
+	}
+}
+
 func TestMessageLargerThanTheRoomArrives(t *testing.T) {
 	f := newFixture(t)
 	f.createStream(jetstream.StreamConfig{})

@@ -26,11 +26,13 @@ const maxKnownSubjects = 4096
 var noRetries = []jetstream.PublishOpt{jetstream.WithRetryAttempts(0)}
 
 // publisher publishes messages asynchronously and matches the server's responses to them. The
-// host's publish window limits the number of messages in pending and queued.
+// host's publish window limits the number of pending messages.
 type publisher struct {
 	session *session
-	lookups sync.WaitGroup
-	begin   sync.Once // runs before the first publish
+	// queue holds messages while auto_create looks up their stream. Its key is a subject's first token.
+	queue   *driver.SendQueue[string, *nats.Msg]
+	lookups sync.WaitGroup // for the reasons of refusals
+	begin   sync.Once      // runs before the first publish
 
 	// Never call the NATS client while holding mu. The client calls finish with its own lock held,
 	// so that could deadlock.
@@ -39,9 +41,7 @@ type publisher struct {
 	count   uint64
 	pending map[*nats.Msg]receiver // messages without a receipt
 	refused map[string][]*nats.Msg // by subject: messages that wait, in order, for the reason of a refusal
-	// known and queued are used only with auto_create. Both are keyed by a subject's first token.
-	known  map[string][]string    // the subjects of streams that exist
-	queued map[string][]*nats.Msg // messages that wait, in order, while a stream is looked up
+	known   map[string][]string    // by first token: the subjects of streams that exist; used only with auto_create
 }
 
 // receiver holds the callback for a message's receipt.
@@ -54,7 +54,8 @@ type receiver struct {
 func (p *publisher) init(s *session) {
 	p.session, p.pending = s, make(map[*nats.Msg]receiver)
 	p.refused = make(map[string][]*nats.Msg)
-	p.known, p.queued = make(map[string][]string), make(map[string][]*nats.Msg)
+	p.known = make(map[string][]string)
+	p.queue = driver.NewSendQueue(p.publishQueued)
 }
 
 func (p *publisher) options() []jetstream.JetStreamOpt {
@@ -72,14 +73,12 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 		if m, err := encode(&msgs[i], maxPayload); err != nil {
 			done(i, driver.Receipt(err))
 		} else if s.publisher.add(m, receiver{done: done, index: i}) {
-			s.publisher.publish(m)
+			s.publisher.publishOrQueue(m)
 		}
 	}
 }
 
-// add registers a message as pending, and reports whether the caller should publish it now. It
-// returns false if the publisher is closed, or if it has queued the message until a stream lookup
-// finishes.
+// add registers a message as pending. It returns false if the publisher is closed.
 func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,61 +88,45 @@ func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	p.count++
 	r.number = p.count
 	p.pending[m] = r
-	if !p.session.settings.AutoCreate {
-		return true
-	}
-	first := firstToken(m.Subject)
-	queue, waits := p.queued[first]
-	if !waits && p.hasStream(m.Subject) {
-		return true
-	}
-	p.queued[first] = append(queue, m)
-	if !waits {
-		p.lookups.Go(func() { p.publishQueued(first) })
-	}
-	return false
+	return true
 }
 
-// hasStream reports whether a stream is known to store subject. The caller must hold p.mu.
+// publishOrQueue publishes m, unless it or an earlier message must wait for a stream lookup.
+func (p *publisher) publishOrQueue(m *nats.Msg) {
+	first := firstToken(m.Subject)
+	if p.session.settings.AutoCreate && (p.queue.Busy(first) || !p.hasStream(m.Subject)) {
+		p.queue.Add(first, m)
+		return
+	}
+	p.publish(m)
+}
+
+// hasStream reports whether a stream is known to store subject.
 func (p *publisher) hasStream(subject string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	return slices.ContainsFunc(p.known[firstToken(subject)], func(stored string) bool { return covers(stored, subject) })
 }
 
-// publishQueued publishes the messages in p.queued[first] in order, until the queue is empty. It
-// creates any missing streams first.
-func (p *publisher) publishQueued(first string) {
+// publishQueued publishes messages in order, and creates any missing streams first.
+func (p *publisher) publishQueued(_ string, batch []*nats.Msg, _ <-chan struct{}) {
 	// Remember failures by subject, so that a batch waits for a lookup timeout once per subject and
 	// not once per message.
 	failed := make(map[string]error)
-	for {
-		p.mu.Lock()
-		queue := p.queued[first]
-		p.queued[first] = nil
-		if len(queue) == 0 {
-			delete(p.queued, first)
-			p.mu.Unlock()
-			return
+	for _, m := range batch {
+		if failed[m.Subject] == nil {
+			failed[m.Subject] = p.ensureStream(m.Subject)
 		}
-		p.mu.Unlock()
-		clear(failed)
-		for _, m := range queue {
-			if failed[m.Subject] == nil {
-				failed[m.Subject] = p.ensureStream(m.Subject)
-			}
-			if err := failed[m.Subject]; err != nil {
-				p.finish(m, err)
-			} else {
-				p.publish(m)
-			}
+		if err := failed[m.Subject]; err != nil {
+			p.finish(m, err)
+		} else {
+			p.publish(m)
 		}
 	}
 }
 
 func (p *publisher) ensureStream(subject string) error {
-	p.mu.Lock()
-	known := p.hasStream(subject)
-	p.mu.Unlock()
-	if known {
+	if p.hasStream(subject) {
 		return nil
 	}
 	subjects, err := p.session.storedSubjects(p.session.ctx, subject)
@@ -206,6 +189,7 @@ func (p *publisher) close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
+	p.queue.Close()
 	p.lookups.Wait()
 	if js := p.session.js; js != nil {
 		js.CleanupPublisher()

@@ -54,7 +54,7 @@ type reader struct {
 	placeholder *nats.Subscription // reserves a NATS subscription until the first pull
 	ctx         context.Context    //nolint:containedctx // Read's context, because a pull outlives the fetch call that opens it
 
-	mu          sync.Mutex             // held by fetch, and by renew between fetches
+	mu          sync.Mutex             // held by fetch, and by renew and setDemand between fetches
 	pull        jetstream.MessageBatch // nil if no pull is open
 	arrivals    <-chan jetstream.Msg   // the open pull's messages
 	cancelPull  context.CancelFunc
@@ -76,9 +76,6 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		return err
 	}
 	consumer, err := s.openConsumer(ctx, sub, &o)
-	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && !sub.Opened.IsZero() {
-		f.Transient = true // wait for the stream to be created again
-	}
 	if err != nil {
 		return err
 	}
@@ -113,6 +110,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	defer unsubscribe(r.placeholder)
 	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
 	sub.OnBacklog(r.backlog)
+	sub.OnDemand(r.setDemand)
 	return sub.Poll(r.fetch)
 }
 
@@ -297,24 +295,4 @@ func (r *reader) put(room pluginapi.Room) error {
 	r.waiting = slices.Delete(r.waiting, 0, len(r.deliveries))
 	r.deliveries = slices.Delete(r.deliveries, 0, len(r.deliveries))
 	return nil
-}
-
-// renew periodically extends the leases of messages that arrived after the host stopped reading.
-// This is necessary because the host assumes that a lease starts when it receives the message.
-func (r *reader) renew(interval time.Duration) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-r.ctx.Done():
-			return
-		}
-		r.mu.Lock()
-		r.collect()
-		for _, m := range r.waiting {
-			_ = m.InProgress() // fails only if the connection is lost, which ends Read
-		}
-		r.mu.Unlock()
-	}
 }

@@ -47,6 +47,7 @@ func New() pluginapi.Transport {
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Dedups: true,
 			Headers: core.HeadersNativeText, Repeats: true,
 		},
+		RetriesReads:        true,
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
