@@ -17,23 +17,18 @@ import (
 )
 
 const (
-	// publishTimeout is how long the client tries to deliver one round of records. See outbox.
+	// publishTimeout is how long the client tries to deliver one round of records. See sendRound.
 	publishTimeout = 30 * time.Second
 	// stickyBytes is how much keyless data goes to one partition before the next is chosen.
 	stickyBytes = 64 << 10
 )
 
-// outbox queues the messages for one topic and publishes them in rounds. A round contains all
-// messages that were queued during the previous round. Only one round is in flight, so if the
-// broker rejects a batch, its messages can be resent before any later round. The host's publish
-// window limits the length of the queue.
-type outbox struct {
+// destination is what a session remembers about a topic that it publishes to. Only the topic's
+// running round uses it.
+type destination struct {
 	name    string
-	queue   []publish // guarded by session.mu
-	sending bool      // whether a goroutine is running session.drain; guarded by session.mu
-
-	topic   topic // the topic's metadata from the last successful check
-	checked bool  // the last check succeeded, and no publish has had an unknown outcome since
+	id      [16]byte // the topic's ID at the last successful check
+	checked bool     // the last check succeeded, and no publish has had an unknown outcome since
 }
 
 // publish is a queued record and the callback for its receipt.
@@ -78,57 +73,36 @@ func (s *session) largeOptions() []kgo.Opt {
 
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	records := make([]kgo.Record, len(msgs))
-	for i := range msgs {
-		records[i] = toRecord(&msgs[i].Message)
-	}
+	byTopic := make(map[string][]publish)
 	limit := int(s.settings.MaxMessageSize) - batchOverhead
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		return // the session is closed; the driver package supplies the missing receipts
+	for i := range msgs {
+		r := &records[i]
+		*r = toRecord(&msgs[i].Message)
+		byTopic[r.Topic] = append(byTopic[r.Topic], publish{record: r, large: msgs[i].Message.Size() > limit, index: i, done: done})
 	}
-	for i := range records {
-		o := s.outboxes[records[i].Topic]
-		if o == nil {
-			o = &outbox{name: records[i].Topic}
-			s.outboxes[o.name] = o
-		}
-		o.queue = append(o.queue, publish{record: &records[i], large: msgs[i].Message.Size() > limit, index: i, done: done})
-		if !o.sending {
-			o.sending = true
-			s.senders.Go(func() { s.drain(o) })
-		}
+	// Add a topic's records together, or its first record would take a round of its own.
+	for name, publishes := range byTopic {
+		s.queue.Add(name, publishes...)
 	}
 }
 
-// drain sends rounds until the queue is empty.
-func (s *session) drain(o *outbox) {
-	for {
-		s.mu.Lock()
-		round := o.queue
-		o.queue, o.sending = nil, len(round) > 0
-		if len(round) == 0 && o.topic.partitions == 0 {
-			// The topic was never opened. Drop its outbox, because handlers can publish to any
-			// number of nonexistent topics.
-			delete(s.outboxes, o.name)
+// sendRound publishes the records that were queued for a topic during its previous round. Only one
+// round is in flight, so if the broker rejects a batch, its records can be resent before any later
+// round.
+func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
+	d, f := s.openDestination(name)
+	if f != nil {
+		for _, p := range round {
+			p.done(p.index, pluginapi.Refused(f))
 		}
-		s.mu.Unlock()
-		if len(round) == 0 {
-			return
-		}
-		if f := s.check(o); f != nil {
-			for _, p := range round {
-				p.done(p.index, pluginapi.Refused(f))
-			}
-			continue
-		}
-		ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
-		for len(round) > 0 {
-			n := nextRun(round)
-			s.produce(ctx, o, round[:n])
-			round = round[n:]
-		}
-		cancel()
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
+	defer cancel()
+	for len(round) > 0 {
+		n := nextRun(round)
+		s.produce(ctx, d, round[:n])
+		round = round[n:]
 	}
 }
 
@@ -140,29 +114,37 @@ func nextRun(round []publish) int {
 	return len(round)
 }
 
-// check returns a fault if the topic is missing or the user may not write to it. It runs before
-// records are sent, so that they can be reported as definitely not sent. The same error from a
-// produce request would leave their outcome unknown.
-func (s *session) check(o *outbox) *core.Fault {
-	if o.checked {
-		return nil
+// openDestination returns a fault if the topic is missing or the user may not write to it. It runs
+// before records are sent, so that they can be reported as definitely not sent. The same error from
+// a produce request would leave their outcome unknown.
+//
+// It remembers only topics that exist, because handlers can publish to any number of others.
+func (s *session) openDestination(name string) (*destination, *core.Fault) {
+	s.mu.Lock()
+	known := s.destinations[name]
+	s.mu.Unlock()
+	if known != nil && known.checked {
+		return known, nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
 	defer cancel()
-	t, err := s.openTopic(ctx, o.name, kmsg.ACLOperationWrite)
+	t, err := s.openTopic(ctx, name, kmsg.ACLOperationWrite)
 	if err != nil {
-		f := fault("publish to "+o.name, err)
+		f := fault("publish to "+name, err)
 		// A denial is transient here, because the credentials may be in the middle of a rotation.
 		f.Transient = f.Transient || f.Code == core.FaultDenied
-		return f
+		return nil, f
 	}
-	if o.topic.partitions > 0 && t.id != o.topic.id {
+	if known != nil && t.id != known.id {
 		// The topic was recreated. The client cannot publish to it until it forgets the old one.
-		s.client.PurgeTopicsFromProducing(o.name)
-		s.large.PurgeTopicsFromProducing(o.name)
+		s.client.PurgeTopicsFromProducing(name)
+		s.large.PurgeTopicsFromProducing(name)
 	}
-	o.topic, o.checked = t, true
-	return nil
+	d := &destination{name: name, id: t.id, checked: true}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.destinations[name] = d
+	return d, nil
 }
 
 // produce sends records and reports their receipts.
@@ -170,7 +152,7 @@ func (s *session) check(o *outbox) *core.Fault {
 // A record that is too large or invalid fails its whole batch, and all later batches for the same
 // partition. produce then splits the failed records in half and resends each half, recursively,
 // until it has isolated the bad records.
-func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
+func (s *session) produce(ctx context.Context, d *destination, round []publish) {
 	records := make([]*kgo.Record, len(round))
 	for i, p := range round {
 		records[i] = p.record
@@ -192,11 +174,11 @@ func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 			p.done(p.index, pluginapi.Confirmed())
 			continue
 		}
-		switch f := fault("publish to "+o.name, err); {
+		switch f := fault("publish to "+d.name, err); {
 		case f.Code != core.FaultTooLarge && f.Code != core.FaultInvalid:
 			// The outcome is unknown whatever the error is. The client retries internally, so the
 			// broker may have stored an earlier attempt.
-			o.checked, f.Code, f.Transient = false, core.FaultTimeout, true
+			d.checked, f.Code, f.Transient = false, core.FaultTimeout, true
 			if errors.Is(err, context.DeadlineExceeded) {
 				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas"
 			}
@@ -204,11 +186,11 @@ func (s *session) produce(ctx context.Context, o *outbox, round []publish) {
 		case len(round) == 1:
 			p.done(p.index, pluginapi.Refused(f))
 		default:
-			p.record = &kgo.Record{Topic: o.name, Key: p.record.Key, Value: p.record.Value, Headers: p.record.Headers}
+			p.record = &kgo.Record{Topic: d.name, Key: p.record.Key, Value: p.record.Value, Headers: p.record.Headers}
 			again = append(again, p)
 		}
 	}
 	for half := range slices.Chunk(again, max((len(again)+1)/2, 1)) {
-		s.produce(ctx, o, half)
+		s.produce(ctx, d, half)
 	}
 }

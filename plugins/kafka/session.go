@@ -51,20 +51,21 @@ type session struct {
 	large      *kgo.Client // publishes the records above max_message_size; see largeOptions
 	pinger     pinger      // used only by Ping
 
-	ctx     context.Context //nolint:containedctx // canceled by Close
-	cancel  context.CancelFunc
-	senders sync.WaitGroup
+	ctx    context.Context //nolint:containedctx // canceled by Close
+	cancel context.CancelFunc
+	queue  *driver.SendQueue[string, publish] // by topic
 
-	mu       sync.Mutex
-	outboxes map[string]*outbox  // by topic
-	firstIDs map[uint32][16]byte // by registration; the topic ID that its first Read saw
+	mu           sync.Mutex
+	destinations map[string]*destination // by topic
+	firstIDs     map[uint32][16]byte     // by registration; the topic ID that its first Read saw
 }
 
 func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.IAMSource) (driver.Session, error) {
 	s := &session{
 		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID,
-		outboxes: make(map[string]*outbox), firstIDs: make(map[uint32][16]byte),
+		destinations: make(map[string]*destination), firstIDs: make(map[uint32][16]byte),
 	}
+	s.queue = driver.NewSendQueue(s.sendRound)
 	s.brokers, _ = parseBrokers(s.settings.Brokers) // already validated by checkSettings
 	_, tlsErr := s.settings.Load()
 	var err error
@@ -154,11 +155,9 @@ func (s *session) connect(ctx context.Context, network, address string) (net.Con
 }
 
 func (s *session) Close(context.Context) error {
-	s.mu.Lock()
-	s.cancel() // under the lock, so that Send cannot start another sender
-	s.mu.Unlock()
+	s.cancel()
 	s.client.Close()
 	s.large.Close()
-	s.senders.Wait()
+	s.queue.Close()
 	return nil
 }
