@@ -10,8 +10,8 @@ import (
 	"unicode/utf16"
 )
 
-// Decode returns the secret in a file's content, without a byte order mark or final line
-// breaks. It converts UTF-16, which PowerShell writes, to UTF-8. Other bytes stay as they are,
+// Decode returns the secret in a file's content, without a byte order mark or final blank
+// lines. It converts UTF-16, which PowerShell writes, to UTF-8. Other bytes stay as they are,
 // because a password may be binary. An error completes a sentence about the file.
 func Decode(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
@@ -23,11 +23,21 @@ func Decode(data []byte) ([]byte, error) {
 			break
 		}
 	}
-	data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\ufeff")), "\r\n")
+	data = trimBlankLines(bytes.TrimPrefix(data, []byte("\ufeff")))
 	if len(data) == 0 {
 		return nil, errors.New("is empty")
 	}
 	return data, nil
+}
+
+// trimBlankLines removes the final line break and any blank lines after it. It keeps spaces
+// before that line break, because a password may end with them.
+func trimBlankLines(data []byte) []byte {
+	end := len(bytes.TrimRight(data, " \t\r\n"))
+	if i := bytes.IndexAny(data[end:], "\r\n"); i >= 0 {
+		return data[:end+i]
+	}
+	return data
 }
 
 // decodeUTF16 converts data if it is UTF-16 text. Random bytes are often valid UTF-16, so the

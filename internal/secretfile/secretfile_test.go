@@ -10,7 +10,7 @@ import (
 
 func TestTextIsDecodedAndBinaryIsKept(t *testing.T) {
 	for content, want := range map[string]string{
-		"\ufeff a b \r\n\n":                 " a b ",
+		"\ufeff a b \r\n  \n\t":             " a b ",
 		"\xff\xfea\x00\xe9\x00\r\x00\n\x00": "aé",
 		"\xfe\xff\x00a\x00\xe9\x00\n":       "aé",
 		"a\x00b\x00\n\x00":                  "ab",

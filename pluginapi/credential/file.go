@@ -22,7 +22,7 @@ import (
 const maxFileSize = 16 << 20
 
 // ReadFile returns the content of a token or password file, without a byte order mark
-// or trailing line breaks. UTF-16 text is converted to UTF-8. An empty file is an error.
+// or trailing blank lines. UTF-16 text is converted to UTF-8. An empty file is an error.
 // The setting argument names the setting that holds the path. Errors are of type
 // [*core.Fault], and report that setting as invalid.
 func ReadFile(setting, path string) ([]byte, error) {

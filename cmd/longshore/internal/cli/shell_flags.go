@@ -118,7 +118,7 @@ func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error
 	values := map[string]any{}
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
-		if !ok || key == "" {
+		if !ok || key == "" || strings.Contains(key, "://") { // the = may be in a URL's query
 			return nil, fmt.Errorf("invalid %s: use key=value", flag)
 		}
 		values[key] = value
