@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"hash/crc32"
-	"net"
 	"strconv"
 	"sync"
 	"time"
@@ -21,20 +20,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-const (
-	// fetchBytes limits what the client buffers from each broker, before decompression.
-	fetchBytes = 4 << 20
-	// pollRecords is how many records a group member asks the client for, unless the host has room
-	// for more. The client fetches again only when its buffer is empty, so a large batch keeps the
-	// handlers busy during that fetch.
-	pollRecords = 2048
-	// fetchWait is how long a broker may wait for records before it answers a fetch. A partition
-	// that becomes readable during the wait, for example in a rebalance, is not read until the next
-	// fetch.
-	fetchWait = 500 * time.Millisecond
-	// watchInterval is the time between checks that the topic still exists.
-	watchInterval = 2 * time.Second
-)
+// watchInterval is the time between checks that the topic still exists.
+const watchInterval = 2 * time.Second
 
 // consumer reads one topic for one call of Read.
 type consumer struct {
@@ -45,35 +32,28 @@ type consumer struct {
 	topicSum uint32 // checksum of the topic's ID and name, stored in positions
 	client   *kgo.Client
 
-	deliveries []pluginapi.Delivery // reused by fetch
+	// These are used only by fetch.
+	budget     *budget
+	paused     []int32              // the partitions that the client does not fetch
+	checkedAt  time.Time            // when the client was last polled, or paused was updated
+	shares     []share              // reused
+	deliveries []pluginapi.Delivery // reused
 
 	// ownership is held during a commit, a seek and the last step of a revoke. It ensures that a
 	// partition is not given up while its offset is being committed. Lock it before mu.
 	ownership sync.Mutex
-	mu        sync.Mutex // guards partitions, commitErr, fetching and the fields of each partition
+	mu        sync.Mutex // guards the fields below and those of each partition
 	// partitions holds the partitions that this consumer owns.
-	partitions map[int32]*partition
-	commitErr  error         // set while commits keep failing
-	fetching   *runningFetch // the latest one, or nil
-	progress   chan struct{} // signaled when there may be something to commit
-}
-
-// runningFetch is a call of consumer.fetch.
-type runningFetch struct {
-	cancel context.CancelFunc
-	done   chan struct{}
+	partitions  map[int32]*partition
+	queuedBytes int           // the memory of the records in their queues
+	commitErr   error         // set while commits keep failing
+	fetching    *runningFetch // the latest one, or nil
+	progress    chan struct{} // signaled when there may be something to commit
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
-	c := &consumer{session: s, sub: sub, partitions: make(map[int32]*partition), progress: make(chan struct{}, 1)}
-	err := c.read(ctx)
-	if f, ok := errors.AsType[*core.Fault](err); ok && !sub.Opened.IsZero() {
-		again := *f
-		// The subscription has worked before, so keep retrying until the topic or group is fixed.
-		again.Transient = true
-		return &again
-	}
-	return err
+	c := &consumer{session: s, sub: sub, budget: newBudget(), partitions: make(map[int32]*partition), progress: make(chan struct{}, 1)}
+	return c.read(ctx)
 }
 
 // recreated reports whether a subscription's topic was recreated, by comparing id with the topic ID
@@ -117,7 +97,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 	if *c.options.ReadCommitted {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	return c.session.newClient(ctx, append(options, kgo.KeepControlRecords(), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(fetchWait))...)
+	options = append(options, kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait))
+	return c.session.newClient(ctx, append(options, c.budget.options()...)...)
 }
 
 // addPartitions makes a temporary subscription read all n partitions of the topic. Each partition
@@ -186,68 +167,4 @@ func (c *consumer) watchTopic(ctx context.Context) {
 	c.session.log.Error("the topic was deleted, with any unread records", "topic", c.sub.Name)
 	c.sub.SourceLost()
 	c.sub.Fail(&core.Fault{Code: core.FaultNotFound, Message: "the topic was deleted; create it again", Transient: true})
-}
-
-func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) (err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	running := &runningFetch{cancel: cancel, done: make(chan struct{})}
-	defer close(running.done)
-	defer cancel()
-	c.mu.Lock()
-	failing := c.commitErr != nil
-	c.fetching = running
-	c.mu.Unlock()
-	if failing {
-		// Stop reading while commits fail. Otherwise there would be no limit on the number of
-		// records that are redelivered after a crash.
-		return nil
-	}
-	// Only a group member reads ahead. A temporary subscription has no acks, so records that the
-	// host had no room for would count as lost at shutdown.
-	if !c.options.Temporary {
-		room.Messages = max(room.Messages, pollRecords)
-	}
-	fetches := c.client.PollRecords(ctx, room.Messages)
-	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		if len(p.Records) > 0 {
-			c.convert(&p.FetchPartition)
-		}
-		if p.Err != nil && ctx.Err() == nil && err == nil {
-			err = c.fetchFault(p.Err)
-		}
-	})
-	c.sub.Put(c.deliveries...)
-	clear(c.deliveries)
-	c.deliveries = c.deliveries[:0]
-	return err
-}
-
-// interruptFetch ends the running fetch, and waits until it has passed its records on. Unlike the
-// client's BlockRebalanceOnPoll, this lets fetches continue during a handover.
-func (c *consumer) interruptFetch() {
-	c.mu.Lock()
-	running := c.fetching
-	c.mu.Unlock()
-	if running != nil {
-		running.cancel()
-		<-running.done
-	}
-}
-
-// fetchFault converts a fetch error to a transient fault. It returns nil if the client recovers
-// from the error by itself.
-func (c *consumer) fetchFault(err error) error {
-	if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok {
-		return nil // handled by member.OnGroupManageError
-	}
-	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
-		c.session.log.Error("the broker lost records; check its replication settings", "error", err)
-		return nil
-	}
-	if _, ok := errors.AsType[*net.OpError](err); ok || kerr.IsRetriable(err) && !errors.Is(err, kerr.CorruptMessage) {
-		return nil // if the problem persists, Ping or watchTopic reports it
-	}
-	f := fault("fetch", err)
-	f.Transient = true
-	return f
 }

@@ -65,6 +65,7 @@ func (m *member) stopReading(ids []int32) (scopes []string) {
 	for _, id := range ids {
 		if p := m.partitions[id]; p != nil {
 			p.leaving = true
+			p.dropQueue()
 			scopes = append(scopes, p.scope)
 		}
 	}

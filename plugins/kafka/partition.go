@@ -5,7 +5,7 @@ package kafka
 import (
 	"context"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,10 +24,15 @@ type partition struct {
 	scope    string
 	leaving  bool // it is being given up, so its records are no longer delivered
 
-	read      kgo.EpochOffset // the offset after the last record or transaction marker fetched
-	delivered int64           // the offset after the last record delivered to the host
+	read      kgo.EpochOffset // the offset after the last record or transaction marker taken from queue
 	finished  kgo.EpochOffset // the offset to commit; all records before it are acked
 	committed int64
+
+	queue       []*kgo.Record // fetched, and not delivered yet
+	sent, acked int64         // counts of deliveries
+	taken       int           // how many records have left queue since consumer.checkedAt
+	servedAt    time.Time     // when the last one did
+	pace        pace
 }
 
 // handle identifies a delivery. It has no reference to the record, so the record can be garbage
@@ -35,22 +40,65 @@ type partition struct {
 type handle struct {
 	partition *partition
 	next      kgo.EpochOffset
+	number    int64 // the value of partition.sent after this delivery
 }
 
+// moveTo forgets the queued records and the unacked deliveries, and continues at an offset.
 func (p *partition) moveTo(offset int64) {
+	p.dropQueue()
 	p.read = kgo.EpochOffset{Epoch: unknown, Offset: offset}
-	p.delivered, p.finished = offset, p.read
+	p.finished = p.read
+	p.acked = p.sent
 }
 
-// idle reports whether all deliveries are acked.
-func (p *partition) idle() bool { return p.finished.Offset >= p.delivered }
+// unacked returns the number of deliveries from the first unacked one on.
+func (p *partition) unacked() int { return int(p.sent - p.acked) }
+
+// nextToFetch returns the offset after the last fetched record.
+func (p *partition) nextToFetch() int64 {
+	if len(p.queue) > 0 {
+		return p.queue[len(p.queue)-1].Offset + 1
+	}
+	return p.read.Offset
+}
+
+func (p *partition) push(records []*kgo.Record) {
+	p.queue = append(p.queue, records...)
+	for _, r := range records {
+		p.consumer.queuedBytes += memoryOf(r)
+	}
+}
+
+// take removes up to n records from the queue, with the transaction markers around them.
+func (p *partition) take(n int) []*kgo.Record {
+	end := 0
+	for _, r := range p.queue {
+		if !r.Attrs.IsControl() {
+			if n == 0 {
+				break
+			}
+			n--
+		}
+		p.consumer.queuedBytes -= memoryOf(r)
+		end++
+	}
+	records := p.queue[:end]
+	p.queue = p.queue[end:]
+	p.taken += end
+	return records
+}
+
+func (p *partition) dropQueue() {
+	p.take(len(p.queue))
+	p.queue = nil
+}
 
 // finish marks all records before next as acked. If no delivery remains unacked, it also advances
 // past any transaction markers and aborted records that follow. They would otherwise count as
 // backlog until the next record arrives.
 func (p *partition) finish(next kgo.EpochOffset) {
 	p.finished = next
-	if p.idle() {
+	if p.unacked() == 0 {
 		p.finished = p.read
 	}
 	select {
@@ -64,80 +112,22 @@ func (p *partition) finish(next kgo.EpochOffset) {
 func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func(int, error)) {
 	for _, v := range verdicts {
 		h := v.Handle.(*handle)
-		h.partition.consumer.mu.Lock()
-		h.partition.finish(h.next)
-		h.partition.consumer.mu.Unlock()
-	}
-}
-
-// convert appends the deliveries for one partition's records to c.deliveries.
-func (c *consumer) convert(fetched *kgo.FetchPartition) {
-	p := c.resume(fetched)
-	if p == nil {
-		return
-	}
-	records, headerCount := fetched.Records, 0
-	for _, r := range records {
-		headerCount += len(r.Headers)
-		if r.Key != nil {
-			headerCount++
+		p := h.partition
+		p.consumer.mu.Lock()
+		if h.number > p.acked { // otherwise a seek has moved the partition since
+			p.acked = h.number
+			p.finish(h.next)
 		}
-	}
-	handles, headers, identities := make([]handle, len(records)), make(core.Headers, 0, headerCount), make([]byte, 0, len(records)*identitySize)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i, r := range records {
-		p.read = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
-		if r.Attrs.IsControl() {
-			continue
-		}
-		p.delivered, handles[i] = p.read.Offset, handle{p, p.read}
-		headers, identities = appendHeaders(headers[len(headers):], r), appendIdentity(identities[len(identities):], c.topicSum, r)
-		c.deliveries = append(c.deliveries, pluginapi.Delivery{
-			Handle: &handles[i], Scope: p.scope, Identity: identities, Position: identities[:positionSize], PublishedAt: r.Timestamp,
-			Message: core.Message{Name: r.Topic, Headers: slices.Clip(headers), Payload: r.Value},
-		})
-	}
-	if p.idle() || c.options.Temporary { // a temporary subscription gets no acks
-		p.finish(p.read)
+		p.consumer.mu.Unlock()
 	}
 }
 
-// resume returns the partition of the fetched records, or nil if the consumer does not own it.
-//
-// The client silently resets an offset that is out of range. resume detects this by comparing the
-// first fetched offset with the expected one, and logs the truncation or the deleted records.
-func (c *consumer) resume(fetched *kgo.FetchPartition) *partition {
-	c.mu.Lock()
-	p := c.partitions[fetched.Partition]
-	if p == nil || p.leaving {
-		c.mu.Unlock()
-		return nil
-	}
-	expected, first := p.read.Offset, fetched.Records[0].Offset
-	c.mu.Unlock()
-	switch {
-	case expected == unknown:
-	case first < expected:
-		c.session.log.Error("the partition was truncated, and is read again from an earlier offset", "partition", p.scope, "from", expected, "to", first)
-		// Void the earlier deliveries. The truncated log reuses their offsets, so acking them would
-		// commit past new records.
-		c.sub.Revoke(p.scope)
-	case first > expected && fetched.LogStartOffset > expected:
-		c.reportExpired(p, expected, min(first, fetched.LogStartOffset))
-		return p
-	default:
-		return p
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p.moveTo(first)
-	return p
-}
-
+// reportExpired logs and counts the records that retention has deleted. In a compacted or
+// transactional topic, some of the offsets were no messages.
 func (c *consumer) reportExpired(p *partition, from, to int64) {
 	c.session.log.Error("records were deleted before they were read; raise the topic's retention, or read faster",
 		"partition", p.scope, "offsets", fmt.Sprintf("%d to %d", from, to-1))
+	c.session.lost.Add(int(to - from))
 }
 
 // seek moves the partitions that this consumer owns to a position. An exact position applies to

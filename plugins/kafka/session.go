@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
@@ -46,6 +47,7 @@ type session struct {
 	login      login.Login
 	log        *slog.Logger
 	instanceID string
+	lost       *pluginapi.LossCounter
 	client     *kgo.Client
 	admin      *kadm.Client
 	large      *kgo.Client // publishes the records above max_message_size; see largeOptions

@@ -10,7 +10,9 @@ package kfaketest
 import (
 	"context"
 	"fmt"
+	"os"
 	"path"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -35,7 +37,11 @@ const (
 	sessionTimeout = 2 * waittest.Timeout
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	// The tests mostly wait for heartbeats, so more of them can run at once than there are cores.
+	os.Args = slices.Insert(os.Args, 1, "-test.parallel=16")
+	leaktest.Main(m)
+}
 
 // cluster is one fake broker on loopback with one topic, and a bare client to look at it.
 type cluster struct {
