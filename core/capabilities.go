@@ -156,4 +156,7 @@ type Publishing struct {
 	// Compresses means that the broker limits a message's size after compression. A message
 	// above MaxBytes is then passed to the transport, which may still refuse it.
 	Compresses bool
+	// ForwardsCarry asks the host to pass a delivery's carry with its forwards, as it does with
+	// copies and dead letters. It applies if the delivery came from the same transport.
+	ForwardsCarry bool
 }

@@ -58,6 +58,7 @@ type servedSubscription struct {
 	causeHeaders    bool
 
 	forwardOptions []byte
+	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
 	disconnects    disconnectCounts
 
 	consumer            *engine.Consumer

@@ -9,6 +9,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 func TestReplaceHeaders(t *testing.T) {
@@ -51,6 +53,35 @@ func TestReplaceHeaders(t *testing.T) {
 			took := out.took("out")
 			if got := fmt.Sprint([]core.Header(took[0].Headers)); got != tt.want || len(took[1].Headers) > 0 {
 				t.Errorf("got %s and then %v, want %s and then none", got, took[1].Headers, tt.want)
+			}
+		})
+	}
+}
+
+func TestForwardHasTheCarryOnlyIfTheSameTransportAsks(t *testing.T) {
+	for name, c := range map[string]struct {
+		transport string
+		asks      bool
+		want      string
+	}{
+		"the same transport asks":         {transport: "queues", asks: true, want: "carry"},
+		"the same transport does not ask": {transport: "queues"},
+		"another transport asks":          {transport: "other", asks: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in, out, carries := newQueues(), newQueues(), make(chan string, 1)
+			out.publishing.ForwardsCarry = c.asks
+			out.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+				carries <- string(m.Carry)
+				return nil
+			}
+			s := newService()
+			to := s.Endpoint("out", host.Plugin{InProcess: namedQueues{out, c.transport}}, nil).To("copies")
+			host.Handle(attach(s.Host, "in", in).Subscription("ask"), acks, host.Forward(to))
+			s.serve(t)
+			in.take(ask("{}"), []byte("carry"))
+			if got := waittest.Receive(t, carries); got != c.want {
+				t.Errorf("got carry %q, want %q", got, c.want)
 			}
 		})
 	}

@@ -102,17 +102,17 @@ func toRecord(id string, c Copy, due time.Time) *copies.Record {
 	}
 }
 
-// packedOptions is stored in Copy.Carry, which a delayed publish does not otherwise
-// use. An older Journal implementation may not save Copy.DedupID and Copy.Options, but
-// it does save Carry.
+// packedOptions is stored in Copy.Carry, because an older Journal implementation may not
+// save Copy.DedupID and Copy.Options.
 type packedOptions struct {
 	DedupID string `json:"dedup_id,omitempty"`
 	Options []byte `json:"options,omitempty"`
+	Carry   []byte `json:"carry,omitempty"` // of a forward
 }
 
 func packOptions(c Copy) Copy {
 	if c.Purpose == pluginapi.PurposeApplication && (c.DedupID != "" || len(c.Options) > 0) {
-		c.Carry, _ = json.Marshal(packedOptions{c.DedupID, c.Options}) // strings and bytes always encode
+		c.Carry, _ = json.Marshal(packedOptions{c.DedupID, c.Options, c.Carry}) // strings and bytes always encode
 	}
 	return c
 }
@@ -123,7 +123,7 @@ func unpackOptions(c Copy) Copy {
 	}
 	var p packedOptions
 	if json.Unmarshal(c.Carry, &p) == nil && (p.DedupID != "" || len(p.Options) > 0) {
-		c.Carry, c.DedupID, c.Options = nil, p.DedupID, p.Options
+		c.Carry, c.DedupID, c.Options = p.Carry, p.DedupID, p.Options
 	}
 	return c
 }

@@ -101,6 +101,8 @@ func (s *servedSubscription) resolvePolicy() bool {
 	if !rules.forward.IsZero() {
 		s.declared.Forward = to(s.forwardTarget(), transportpb.Purpose_PURPOSE_APPLICATION)
 		s.declared.Forward.To.Name = rules.forward.Name // show the template, not its example expansion
+		target := s.endpoint.run.byName[s.forwardTarget().Endpoint]
+		s.forwardsCarry = s.declared.Forward.Caps.ForwardsCarry && target != nil && target.spec.GetName() == s.endpoint.spec.GetName()
 	}
 	if s.config.handler.funcName == "HandleReply" {
 		on := s.endpoint

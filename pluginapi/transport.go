@@ -252,7 +252,7 @@ const (
 type Outgoing struct {
 	Message      core.Message
 	Purpose      Purpose
-	Carry        []byte        // Delivery.Carry of the original, for a copy or dead letter
+	Carry        []byte        // Delivery.Carry of the original, for a copy or dead letter; see also Publishing.ForwardsCarry
 	DeliverAfter time.Duration // delivery delay, applied by the transport
 	DedupID      string        // deduplication id; empty if none
 	Options      Options

@@ -4,6 +4,7 @@ package rabbitmq
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"reflect"
@@ -22,8 +23,8 @@ const maxCarry = 256 << 10
 
 // carry holds the parts of a delivery that string headers cannot represent: its original name, some
 // AMQP properties, and the types of its headers. They are restored when the message is republished
-// as a copy or dead letter. Journals store a carry as JSON, so changes to its fields must be
-// backward compatible.
+// as a copy, dead letter or forward. Journals store a carry as JSON, so changes to its fields must
+// be backward compatible.
 type carry struct {
 	Name       string  `json:"name,omitempty"`
 	Priority   uint8   `json:"priority,omitempty"`
@@ -45,13 +46,13 @@ func (c carry) marshal() []byte {
 	return data
 }
 
-// restore gives a copy or dead letter the original's properties and header types.
+// restore gives a republished message the original's properties and header types.
 func (c carry) restore(p *amqp.Publishing, out *pluginapi.Outgoing) {
-	p.Priority = c.Priority
+	p.Priority = cmp.Or(p.Priority, c.Priority) // the publish option wins
 	if c.Timestamp != 0 {
 		p.Timestamp = time.Unix(c.Timestamp, 0)
 	}
-	if out.Purpose == pluginapi.PurposeRetry { // a dead letter must not expire
+	if out.Purpose == pluginapi.PurposeRetry { // a dead letter or forward must not expire
 		p.Expiration = c.Expiration
 		if c.Name != "" {
 			setEntry(p, nameHeader, c.Name)

@@ -162,7 +162,7 @@ func encode(out *pluginapi.Outgoing, options settings.PublishOptions, frameSize 
 		}
 	}
 	var kept carry
-	if isCopy && len(out.Carry) > 0 && json.Unmarshal(out.Carry, &kept) == nil {
+	if out.Purpose != pluginapi.PurposeReply && len(out.Carry) > 0 && json.Unmarshal(out.Carry, &kept) == nil {
 		kept.restore(&p, out)
 	}
 	if size, limit := encodedSize(p.Headers), frameSize-min(headerReserve, frameSize/2); size > limit {

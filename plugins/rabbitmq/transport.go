@@ -33,6 +33,7 @@ func New() pluginapi.Transport {
 		},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, MaxHeaders: maxHeaders,
+			ForwardsCarry: true,
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),

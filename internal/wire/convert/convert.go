@@ -135,6 +135,8 @@ func FromPublishing(p core.Publishing) *transportpb.Publishing {
 		HeaderOrder: p.HeaderOrder,
 		Drops:       p.Drops,
 		Compresses:  p.Compresses,
+
+		ForwardsCarry: p.ForwardsCarry,
 	}
 }
 
@@ -152,6 +154,8 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 		HeaderOrder: p.GetHeaderOrder(),
 		Drops:       p.GetDrops(),
 		Compresses:  p.GetCompresses(),
+
+		ForwardsCarry: p.GetForwardsCarry(),
 	}
 }
 

@@ -1311,7 +1311,9 @@ type Publishing struct {
 	Drops bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
 	// The broker limits a message's size after compression. The host then also
 	// sends messages above max_bytes, which the plugin confirms or refuses.
-	Compresses    bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
+	Compresses bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
+	// A forward gets the carry of its delivery, if that came from the same transport.
+	ForwardsCarry bool `protobuf:"varint,12,opt,name=forwards_carry,json=forwardsCarry,proto3" json:"forwards_carry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1419,6 +1421,13 @@ func (x *Publishing) GetDrops() bool {
 func (x *Publishing) GetCompresses() bool {
 	if x != nil {
 		return x.Compresses
+	}
+	return false
+}
+
+func (x *Publishing) GetForwardsCarry() bool {
+	if x != nil {
+		return x.ForwardsCarry
 	}
 	return false
 }
@@ -4122,7 +4131,8 @@ type Outgoing struct {
 	Payload []byte `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
 	// Why the message is published.
 	Purpose Purpose `protobuf:"varint,5,opt,name=purpose,proto3,enum=longshore.transport.v1.Purpose" json:"purpose,omitempty"`
-	// The original delivery's carry, for a copy or dead letter.
+	// The original delivery's carry, for a copy or dead letter; see also
+	// Publishing.forwards_carry.
 	Carry []byte `protobuf:"bytes,6,opt,name=carry,proto3" json:"carry,omitempty"`
 	// Delivery delay applied by the transport, nanoseconds.
 	DeliverAfter int64 `protobuf:"varint,7,opt,name=deliver_after,json=deliverAfter,proto3" json:"deliver_after,omitempty"`
@@ -5086,7 +5096,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
 	"\bfans_out\x18\x10 \x01(\bR\afansOut\x12\x1c\n" +
 	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
-	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xaa\x03\n" +
+	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xd1\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -5103,7 +5113,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	" \x01(\bR\x05drops\x12\x1e\n" +
 	"\n" +
 	"compresses\x18\v \x01(\bR\n" +
-	"compresses\"L\n" +
+	"compresses\x12%\n" +
+	"\x0eforwards_carry\x18\f \x01(\bR\rforwardsCarry\"L\n" +
 	"\n" +
 	"Diagnostic\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
