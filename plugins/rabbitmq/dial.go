@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -98,12 +99,19 @@ type connection struct {
 	*amqp.Connection
 	socket net.Conn
 	closed chan *amqp.Error
+
+	stopRenewing context.CancelFunc
+	renewing     sync.WaitGroup
 }
 
 // connect opens a connection to s and logs in. name identifies the connection in the broker's
 // management UI.
 func connect(ctx context.Context, set *settings.Settings, s server, name string) (*connection, error) {
-	config, err := clientConfig(set, s)
+	password, err := readPassword(set)
+	if err != nil {
+		return nil, err
+	}
+	config, err := clientConfig(set, s, password)
 	if err != nil {
 		return nil, err
 	}
@@ -125,28 +133,30 @@ func connect(ctx context.Context, set *settings.Settings, s server, name string)
 		_ = socket.Close() // the client leaves it open after a refused login
 		return nil, loginError("connect to "+address, s.Vhost, err)
 	}
-	return &connection{conn, socket, conn.NotifyClose(make(chan *amqp.Error, 1))}, nil
+	c := &connection{Connection: conn, socket: socket, closed: conn.NotifyClose(make(chan *amqp.Error, 1))}
+	lifetime, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
+	c.stopRenewing = stopRenewing
+	if set.PasswordFile != "" {
+		c.renewing.Go(func() { c.renewSecret(lifetime, set, password) })
+	}
+	return c, nil
 }
 
-// clientConfig returns the client configuration for s, reading the credential files. It leaves the
+// clientConfig returns the client configuration for s, reading the TLS files. It leaves the
 // client's automatic recovery disabled, because the driver must know about a reconnect in order to
 // void unacked deliveries.
-func clientConfig(set *settings.Settings, s server) (config amqp.Config, err error) {
+func clientConfig(set *settings.Settings, s server, password string) (config amqp.Config, err error) {
 	config.Properties = amqp.NewConnectionProperties()
 	if config.TLSClientConfig, err = set.Load(); err != nil {
 		return config, err
 	}
-	password := []byte(set.Password.Reveal())
-	if set.PasswordFile != "" {
-		password, err = credential.ReadFile("password_file", set.PasswordFile)
-	}
 	switch {
 	case set.Username != "":
-		config.SASL = []amqp.Authentication{&amqp.PlainAuth{Username: set.Username, Password: string(password)}}
+		config.SASL = []amqp.Authentication{&amqp.PlainAuth{Username: set.Username, Password: password}}
 	case set.Cert != "" && !s.hasLogin:
 		config.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
 	}
-	return config, err
+	return config, nil
 }
 
 // loginError returns a fault for configuration errors, which retrying would not fix. It returns
@@ -194,7 +204,9 @@ func (c *connection) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = c.socket.Close() })
+	c.stopRenewing()
 	_ = c.Close() // the broker requeues unacked messages either way
+	c.renewing.Wait()
 }
 
 // withChannel calls f with a temporary channel. Use it for requests that the broker may refuse,
