@@ -15,9 +15,11 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/rabbitmq"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
@@ -125,4 +127,39 @@ func TestADirectReplyReachesItsClient(t *testing.T) {
 	request := f.receive(f.subscribe(queue, settings.SubscribeOptions{}), 1)[0]
 	servicetest.Expect(t, "receipt", f.publish(f.connect(), servicetest.Message(request.Message.Headers.Value("reply-to"), "pong")), "confirmed")
 	servicetest.Expect(t, "reply", []string{string(waittest.Receive(t, replies).Body)}, "pong")
+}
+
+func TestAllowUnroutableAppliesOnlyToEvents(t *testing.T) {
+	f := newFixture(t)
+	f.set.AllowUnroutable = true
+	event := servicetest.Message(f.exchange("events", "topic")+"/unbound", "")
+	event.Purpose = pluginapi.PurposeApplication
+	letter, toQueue, toMissing := event, event, event
+	letter.Purpose = pluginapi.PurposeDeadLetter
+	toQueue.Message.Name, toMissing.Message.Name = "missing", "missing/key"
+	servicetest.Expect(t, "receipts", f.publish(f.connect(), event, event, letter, event, toQueue, toMissing),
+		"confirmed", "confirmed", "refused not-found", "confirmed", "refused not-found", "refused not-found")
+}
+
+func TestForwardKeepsPropertiesAndHeaderTypes(t *testing.T) {
+	f := newFixture(t)
+	in, out := f.queue("in", "classic"), f.queue("out", "classic")
+	sent := amqp.Publishing{
+		Priority: 4, Timestamp: time.Unix(1_700_000_000, 0), Expiration: "3600000",
+		Headers: amqp.Table{"count": int32(7), "flags": []any{true}, "text": "a"},
+	}
+	f.inject("", in, sent)
+	s, source := f.service()
+	s.Endpoint("other", host.Plugin{InProcess: rabbitmq.New()}, f.set)
+	s.Handle(source.Subscription(in, host.Options(settings.SubscribeOptions{QueueType: "classic"})),
+		servicetest.Always(nil), host.Forward(core.Destination{Endpoint: "other", Name: out}))
+	s.Start()
+	s.AwaitRuns(1)
+	d := f.get(out)
+	s.Stop()
+	got := amqp.Publishing{Priority: d.Priority, Timestamp: d.Timestamp, Expiration: d.Expiration, Headers: d.Headers}
+	sent.Expiration = ""
+	if diff := cmp.Diff(got, sent); diff != "" {
+		t.Errorf("forward (-got +want):\n%s", diff)
+	}
 }

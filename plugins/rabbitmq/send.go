@@ -15,7 +15,7 @@ import (
 )
 
 // maxIdleSenders limits the number of open publishing channels. When there are more senders than
-// this, a sender closes its channel and exits as soon as it is idle.
+// this, a sender closes its channel as soon as it is idle.
 const maxIdleSenders = 128
 
 // publication is a message on its way to the broker.
@@ -23,6 +23,7 @@ type publication struct {
 	route
 	message   amqp.Publishing
 	isReply   bool
+	optional  bool // the broker may discard it if no queue takes it
 	index     int
 	done      func(int, pluginapi.Receipt)
 	confirm   *amqp.DeferredConfirmation
@@ -39,8 +40,16 @@ func (p *publication) isDirectReply() bool {
 	return p.exchange == "" && strings.HasPrefix(p.key, directReplyTo)
 }
 
-// Send queues each message with the sender for its destination. The host's publish window limits
-// the number of queued messages.
+// target returns the route that identifies p's sender. An exchange has one sender, to preserve order
+// across routing keys.
+func (p *publication) target() route {
+	if p.exchange != "" {
+		return route{exchange: p.exchange}
+	}
+	return p.route
+}
+
+// Send queues each message for the sender of its destination.
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	var (
 		batch      = make([]publication, len(msgs))
@@ -50,6 +59,7 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	for i := range msgs {
 		m, p := &msgs[i], &batch[i]
 		*p = publication{route: parseName(m.Message.Name), isReply: m.Purpose == pluginapi.PurposeReply, index: i, done: done}
+		p.optional = s.settings.AllowUnroutable && p.exchange != "" && m.Purpose == pluginapi.PurposeApplication
 		if i == 0 && !m.Options.IsEmpty() || i > 0 && !m.Options.Equal(msgs[i-1].Options) {
 			options = settings.PublishOptions{}
 			badOptions = m.Options.Bind(&options)
@@ -65,43 +75,48 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 			p.finish(fmt.Errorf("%s: %w", p.action(), err))
 			continue
 		}
-		s.enqueue(p)
+		s.sends.Add(p.target(), p)
 	}
 }
 
-func (s *session) enqueue(p *publication) {
-	target := p.route
-	if target.exchange != "" {
-		target.key = "" // use one channel per exchange, to preserve order across routing keys
+// sendBatch is the function of the session's send queue. It returns once the broker has answered
+// all messages, or when more are waiting.
+func (s *session) sendBatch(target route, batch []*publication, more <-chan struct{}) {
+	to := s.senderFor(target)
+	for _, p := range batch {
+		to.send(p)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-s.closing:
-		return // the driver package supplies the missing receipt
-	default:
+	for len(to.inFlight) > 0 {
+		select {
+		case <-to.inFlight[0].confirm.Done():
+			to.awaitOldest()
+		case <-more:
+			return
+		case <-s.closing:
+			return
+		}
 	}
-	to := s.senders[target]
-	if to == nil {
-		to = &sender{session: s, target: target, queued: make(chan struct{}, 1), acceptedKeys: make(map[string]bool)}
-		s.senders[target] = to
-		s.tasks.Go(to.run)
-	}
-	to.queue = append(to.queue, p)
-	if len(to.queue) == 1 {
-		signal(to.queued)
+	if s.retire(to) && to.ch != nil {
+		_ = to.ch.Close() // nothing is in flight
 	}
 }
 
-// dequeue removes and returns a sender's queued messages. If the sender is idle and there are more
-// than maxIdleSenders, it unregisters the sender and returns false. The sender must then exit.
-func (s *session) dequeue(from *sender) (batch []*publication, ok bool) {
+func (s *session) senderFor(target route) *sender {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(from.queue)+len(from.inFlight) == 0 && len(s.senders) > maxIdleSenders {
-		delete(s.senders, from.target)
-		return nil, false
+	if s.senders[target] == nil {
+		s.senders[target] = &sender{session: s, target: target, acceptedKeys: make(map[string]bool)}
 	}
-	batch, from.queue = from.queue, nil
-	return batch, true
+	return s.senders[target]
+}
+
+// retire forgets an idle sender if there are more than maxIdleSenders, and reports whether it did.
+func (s *session) retire(idle *sender) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.senders) <= maxIdleSenders {
+		return false
+	}
+	delete(s.senders, idle.target)
+	return true
 }

@@ -34,8 +34,6 @@ const (
 type sender struct {
 	session *session
 	target  route
-	queue   []*publication // guarded by session.mu
-	queued  chan struct{}
 
 	ch       *amqp.Channel
 	closed   chan *amqp.Error
@@ -47,34 +45,6 @@ type sender struct {
 	acceptedSize int
 	wasDenied    bool
 	byHeaders    *bool // the exchange routes by headers; nil until the broker has returned a message
-}
-
-func (s *sender) run() {
-	for {
-		batch, ok := s.session.dequeue(s)
-		if !ok {
-			if s.ch != nil {
-				_ = s.ch.Close() // nothing is in flight
-			}
-			return
-		}
-		for _, p := range batch {
-			s.send(p)
-		}
-		var confirmed <-chan struct{}
-		if len(s.inFlight) > 0 {
-			confirmed = s.inFlight[0].confirm.Done()
-		} else if len(batch) > 0 {
-			continue // the sender is idle, so let dequeue decide whether it should exit
-		}
-		select {
-		case <-s.queued:
-		case <-confirmed:
-			s.awaitOldest()
-		case <-s.session.closing:
-			return
-		}
-	}
 }
 
 func (s *sender) send(p *publication) {
@@ -96,9 +66,10 @@ func (s *sender) send(p *publication) {
 		p.finish(err)
 		return
 	}
-	// Set the mandatory flag, except on direct replies. Some versions of RabbitMQ return a
-	// mandatory direct reply as unroutable even though they deliver it.
-	confirm, err := s.ch.PublishWithDeferredConfirm(p.exchange, p.key, !p.isDirectReply(), false, p.message)
+	// Some versions of RabbitMQ return a mandatory direct reply as unroutable even though they
+	// deliver it.
+	mandatory := !p.optional && !p.isDirectReply()
+	confirm, err := s.ch.PublishWithDeferredConfirm(p.exchange, p.key, mandatory, false, p.message)
 	switch {
 	case errors.Is(err, amqp.ErrClosed) && !s.session.publishing.IsClosed():
 		p.finish(transientf(core.FaultUnavailable, "%s: the broker closed the channel because of an earlier message", p.action()))
@@ -161,7 +132,7 @@ func (s *sender) awaitOldest() {
 	case p.returned && s.routesByHeaders():
 		err = faultf(core.FaultInvalid, "%s: no binding of the exchange matches the message's headers; bind a queue, or change the headers", p.action())
 	case p.returned:
-		err = faultf(core.FaultNotFound, "%s: no queue is bound to this routing key; start the subscriber first, or bind a queue", p.action())
+		err = faultf(core.FaultNotFound, "%s: no queue is bound to this routing key; start the subscriber first, bind a queue, or set allow_unroutable: true", p.action())
 	case p.ambiguous:
 		err = transientf(core.FaultTimeout, "%s: the broker found no queue for this message or a similar one", p.action())
 	case acked:
@@ -228,7 +199,7 @@ func (s *sender) matchReturn(r amqp.Return) {
 	}
 	var similar []*publication
 	for _, p := range s.inFlight {
-		if p.returned || p.key != r.RoutingKey || !bytes.Equal(p.message.Body, r.Body) {
+		if p.returned || p.optional || p.key != r.RoutingKey || !bytes.Equal(p.message.Body, r.Body) {
 			continue
 		}
 		content.Body = p.message.Body

@@ -27,6 +27,7 @@ type session struct {
 	blocked    atomic.Pointer[core.Fault] // set while the broker blocks publishing
 	tasks      sync.WaitGroup             // goroutines that end once the connections are closed
 	closing    chan struct{}
+	sends      *driver.SendQueue[route, *publication]
 
 	majority     majority
 	stopWatching context.CancelFunc // ends watchCluster
@@ -59,6 +60,7 @@ func (d *dialer) dial(ctx context.Context, e driver.Endpoint[settings.Settings])
 		settings: e.Settings, log: e.Logger, closing: make(chan struct{}), inspecting: make(chan struct{}, 1),
 		senders: make(map[route]*sender), readers: make(map[*driver.Subscription]string),
 	}
+	s.sends = driver.NewSendQueue(s.sendBatch)
 	lost, _ := d.lostMajority.LoadOrStore(e.Settings, new(atomic.Pointer[core.Fault]))
 	s.majority.lost = lost.(*atomic.Pointer[core.Fault])
 	var failures error
@@ -118,15 +120,14 @@ func (s *session) Ping(context.Context) error {
 }
 
 func (s *session) Close(ctx context.Context) error {
-	s.mu.Lock()
 	close(s.closing)
-	s.mu.Unlock()
 	s.stopWatching()
 	if s.blocked.Load() != nil {
 		_ = s.publishing.socket.Close() // the broker would not read the request to close
 	}
 	s.tasks.Go(func() { s.consuming.close(ctx) })
 	s.publishing.close(ctx)
+	s.sends.Close()
 	s.tasks.Wait()
 	return nil
 }

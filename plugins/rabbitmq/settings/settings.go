@@ -19,11 +19,14 @@ type Settings struct {
 	Username string `json:"username,omitempty" doc:"The user to log in as. Without one, the client certificate logs in, or else guest."`
 	// Password is the user's password.
 	Password core.Secret `json:"password,omitempty" doc:"The user's password."`
-	// PasswordFile is a file with the password, reread for each connection.
-	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password, reread for each connection."`
+	// PasswordFile is a file with the password or an OAuth 2 token. It can be replaced at any time.
+	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password or an OAuth 2 token. It can be replaced at any time."`
 	credential.TLS
 	// AutoCreate creates missing queues, and missing exchanges as topic exchanges.
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing queues, and missing exchanges as topic exchanges."`
+	// AllowUnroutable lets the broker discard a message that is published to an exchange with no
+	// matching binding. Dead letters and replies are still refused.
+	AllowUnroutable bool `json:"allow_unroutable,omitempty" doc:"Lets an exchange discard a message that no queue is bound to receive. Dead letters and replies are still refused."`
 	// QueueType is the type of the queues to read and create: quorum or classic.
 	QueueType string `json:"queue_type,omitempty" default:"quorum" enum:"quorum,classic" doc:"The type of the queues to read and create."`
 	// MaxMessageSize is the maximum size in bytes of a published message, including its headers.
