@@ -126,29 +126,35 @@ func TestMessagesThatTheServerGivesUpOnAreLogged(t *testing.T) {
 	f.awaitLog("ERROR", "sequence=2", "max_deliver")
 }
 
+// awaitRenewals waits until leases of the fixture's messages have been extended n more times.
+func (f *fixture) awaitRenewals(n int) {
+	f.Helper()
+	acks, err := f.js.Conn().SubscribeSync("$JS.ACK.>")
+	check(f.T, err)
+	for n > 0 {
+		m, err := acks.NextMsg(waittest.Timeout)
+		check(f.T, err)
+		if strings.Contains(m.Subject, f.name) && string(m.Data) == "+WPI" {
+			n--
+		}
+	}
+}
+
 func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	f := newFixture(t)
 	f.createStream(jetstream.StreamConfig{})
-	acks, err := f.js.Conn().SubscribeSync("$JS.ACK.>")
-	check(t, err)
 	sub := f.subscribe(f.name, options{Group: "g"})
 	// The second message fits in the pull, but arrives when the host has stopped asking.
 	f.produce("first")
-	_, err = sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
+	_, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
 	check(t, err)
 	f.produce("prefetched")
-	for {
-		m, err := acks.NextMsg(waittest.Timeout)
-		check(t, err)
-		if strings.Contains(m.Subject, f.name) && string(m.Data) == "+WPI" {
-			break
-		}
-	}
+	f.awaitRenewals(1)
 	sub.expect("prefetched")
 }
 
 // pauseWithALateArrival pauses a subscription whose pull is open, and has received a message that
-// the host has not asked for.
+// the host has not asked for. The pull has room for one more.
 func (f *fixture) pauseWithALateArrival(config jetstream.ConsumerConfig) subscription {
 	f.Helper()
 	f.createStream(jetstream.StreamConfig{})
@@ -156,18 +162,18 @@ func (f *fixture) pauseWithALateArrival(config jetstream.ConsumerConfig) subscri
 	f.createConsumer(config)
 	sub := f.subscribe(f.name, options{Group: "g", AckWait: core.Duration(time.Hour)})
 	f.produce("first")
-	_, err := sub.Receive(f.Context(), pluginapi.Room{Messages: 10, Bytes: 1 << 20})
+	_, err := sub.Receive(f.Context(), pluginapi.Room{Messages: 3, Bytes: 1 << 20})
 	check(f.T, err)
 	f.produce("late")
 	waittest.Until(f, "both are delivered", func() bool { return f.consumerInfo().NumAckPending == 2 })
 	sub.Subscription.(pluginapi.Pauser).SetPaused(true)
-	waittest.Until(f, "the pull is closed", func() bool { return f.consumerInfo().NumWaiting == 0 })
 	return sub
 }
 
 func TestPauseGivesLateArrivalsToAnotherReplica(t *testing.T) {
 	f := newFixture(t)
 	paused := f.pauseWithALateArrival(jetstream.ConsumerConfig{})
+	waittest.Until(t, "the pull is closed", func() bool { return f.consumerInfo().NumWaiting == 0 })
 	other := f.subscribe(f.name, options{Group: "g"})
 	other.expect("late")
 	check(t, other.Close(t.Context()))
@@ -177,12 +183,23 @@ func TestPauseGivesLateArrivalsToAnotherReplica(t *testing.T) {
 	paused.expect("next")
 }
 
+func TestPauseGivesBackMessagesThatHaveDeliveriesToSpare(t *testing.T) {
+	f := newFixture(t)
+	f.pauseWithALateArrival(jetstream.ConsumerConfig{MaxDeliver: 3})
+	f.produce("fills the pull")
+	f.subscribe(f.name, options{Group: "g"}).take(2)
+}
+
 func TestPauseDoesNotUseUpMaxDeliver(t *testing.T) {
 	f := newFixture(t)
 	sub := f.pauseWithALateArrival(jetstream.ConsumerConfig{MaxDeliver: 2})
+	f.produce("fills the pull")
+	f.awaitRenewals(2)
 	sub.Subscription.(pluginapi.Pauser).SetPaused(false)
-	if d := sub.expect("late")[0]; d.Attempt != 1 {
-		t.Errorf("got delivery %d, want 1", d.Attempt)
+	for _, d := range sub.expect("late", "fills the pull") {
+		if d.Attempt != 1 {
+			t.Errorf("%s arrived as delivery %d, want 1", d.Message.Payload, d.Attempt)
+		}
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 	// transit arrive. Any that arrive after the pull has closed are not redelivered until the ack
 	// wait expires.
 	pullGrace = 250 * time.Millisecond
-	// renewalsPerLease is how many times per ack wait the reader renews the leases of buffered
+	// renewalsPerLease is at least how many times per ack wait the reader renews the leases of buffered
 	// messages. A lease is then at most a twentieth used when the host gets the message, which is
 	// the safety margin that the host allows.
 	renewalsPerLease = 20
@@ -58,6 +58,8 @@ type reader struct {
 	pull        jetstream.MessageBatch // nil if no pull is open
 	arrivals    <-chan jetstream.Msg   // the open pull's messages
 	cancelPull  context.CancelFunc
+	closeTimer  *time.Timer     // cancels the pull after an interrupted fetch, as at shutdown
+	paused      bool            // the host has paused the subscription
 	pulledNone  bool            // the latest pull has received no message
 	owed        int             // how many more messages the latest pull may deliver
 	owedBytes   int             // how many more bytes the latest pull may deliver
@@ -108,7 +110,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		return err
 	}
 	defer unsubscribe(r.placeholder)
-	renewer.Go(func() { r.renew(max(sub.Capabilities.MaxHold/renewalsPerLease, time.Millisecond)) })
+	renewer.Go(r.renew)
 	sub.OnBacklog(r.backlog)
 	sub.OnDemand(r.setDemand)
 	return sub.Poll(r.fetch)
@@ -151,6 +153,7 @@ func (r *reader) deleted() error {
 func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.keepPull()
 	for r.collect(); len(r.waiting) == 0; r.collect() {
 		if r.arrivals == nil {
 			if reported, err := r.endPull(); reported || err != nil {
@@ -164,9 +167,12 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 		case m, ok := <-r.arrivals:
 			r.receive(m, ok)
 		case <-ctx.Done():
-			time.AfterFunc(pullGrace, r.cancelPull)
+			r.closeTimer = time.AfterFunc(pullGrace, r.cancelPull)
 			return nil
 		}
+	}
+	if ctx.Err() != nil {
+		return nil // the host would not take the messages now, and only r.waiting has its leases renewed
 	}
 	return r.put(room)
 }

@@ -15,9 +15,11 @@ import (
 // reader keeps them while the host's window is full, and gives them back when the host pauses.
 
 // renew periodically extends the leases of the waiting messages. This is necessary because the host
-// assumes that a lease starts when it receives the message.
-func (r *reader) renew(interval time.Duration) {
-	ticker := time.NewTicker(interval)
+// assumes that a lease starts when it receives the message. During a pause, it first gives back
+// those that it can.
+func (r *reader) renew() {
+	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // a long ack wait must not delay giveBack
+	ticker := time.NewTicker(max(lease/renewalsPerLease, time.Millisecond))
 	defer ticker.Stop()
 	for {
 		select {
@@ -27,6 +29,9 @@ func (r *reader) renew(interval time.Duration) {
 		}
 		r.mu.Lock()
 		r.collect()
+		if r.paused && r.arrivals == nil {
+			r.giveBack()
+		}
 		for _, m := range r.waiting {
 			_ = m.InProgress() // fails only if the connection is lost, which ends Read
 		}
@@ -34,37 +39,46 @@ func (r *reader) renew(interval time.Duration) {
 	}
 }
 
-// setDemand closes the pull when the host pauses, and naks the waiting messages so that other
-// replicas can handle them. The pull must close first, or the server would deliver them to it again.
+// setDemand closes the pull when the host pauses, and gives back the waiting messages.
+//
+// Closing a pull can drop a message that the server is just sending. With max_deliver, that could
+// be the message's last delivery. Such a pull is left to fill or expire, and renew does the rest.
 func (r *reader) setDemand(wanted bool) error {
-	if wanted {
-		return nil
-	}
-	if err := r.awaitTransit(); err != nil {
-		return err
-	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.closePull()
-	r.waiting = slices.DeleteFunc(r.waiting, func(m jetstream.Msg) bool { return r.hasSpareDelivery(m) && m.Nak() == nil })
-	return nil
-}
-
-// awaitTransit waits for the messages that the server has already sent to an open pull. It does not
-// hold r.mu meanwhile, so that renew continues.
-func (r *reader) awaitTransit() error {
-	r.mu.Lock()
+	r.paused = !wanted
+	r.keepPull()
 	r.collect()
 	open := r.arrivals != nil
 	r.mu.Unlock()
-	if !open {
+	if wanted || open && r.sub.Capabilities.MaxDeliveries > 0 {
 		return nil
 	}
-	if err := r.session.flush(r.ctx); err != nil {
-		return err
+	if open {
+		// Wait for the messages in transit. Do not hold r.mu meanwhile, so that renew continues.
+		if err := r.session.flush(r.ctx); err != nil {
+			return err
+		}
+		backoff.Sleep(r.ctx, pullGrace)
 	}
-	backoff.Sleep(r.ctx, pullGrace)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.giveBack()
 	return nil
+}
+
+// keepPull cancels the delayed close that an interrupted fetch has scheduled. The caller holds r.mu.
+func (r *reader) keepPull() {
+	if r.closeTimer != nil {
+		r.closeTimer.Stop()
+		r.closeTimer = nil
+	}
+}
+
+// giveBack naks the waiting messages, so that other replicas can handle them. It closes the pull
+// first, or the server would deliver them to it again. The caller holds r.mu.
+func (r *reader) giveBack() {
+	r.closePull()
+	r.waiting = slices.DeleteFunc(r.waiting, func(m jetstream.Msg) bool { return r.hasSpareDelivery(m) && m.Nak() == nil })
 }
 
 // closePull closes the pull, and moves its messages to r.waiting. The caller holds r.mu.
