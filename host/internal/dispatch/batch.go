@@ -194,7 +194,7 @@ func (w *worker) settleBatch() {
 		if w.interrupted(r) {
 			d.putBack(m.job, m.s, 0)
 			d.executor.Put(m.s)
-		} else if r.Snooze && d.snooze(m.job, m.s, *r) || m.s.Settle(r) {
+		} else if d.settle(m.job, m.s, r) {
 			d.executor.Put(m.s)
 		}
 	}

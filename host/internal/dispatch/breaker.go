@@ -107,6 +107,15 @@ func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
 	}
 }
 
+// markOutage treats a failed probe as an outage, so that a message near the broker's delivery limit
+// is republished. Otherwise the ack timeouts of a long outage would make the broker discard it.
+func markOutage(s *settlement.Settlement, r *settlement.HandlerResult) {
+	if failed, _ := isFailure(r); failed {
+		s.Report(r) // Settle would report the republishing as a success
+		r.Outage = true
+	}
+}
+
 func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

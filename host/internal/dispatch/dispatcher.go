@@ -63,8 +63,9 @@ type Dispatcher struct {
 	gathering *batch // only one batch gathers at a time, so that batches fill up
 	workers   pool
 
-	retrying   int // local retries in snoozed
-	fullLogged time.Time
+	retrying       int  // local retries in snoozed
+	retriesInPlace bool // there has been such a retry, so no journal takes them
+	fullLogged     time.Time
 
 	paused  bool
 	halted  bool
@@ -185,6 +186,7 @@ func (d *Dispatcher) discard(j job) bool {
 }
 
 func (d *Dispatcher) updateCredit() {
+	d.resize()
 	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen)
 	d.Sweep(nil)
 	d.Wake()
@@ -242,6 +244,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 	if !j.diverted {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
 		d.breaker.startProbe(s)
+		j.outwaits = s.Probe != 0 && d.retriesInPlace
 	}
 	return j, true
 }

@@ -34,6 +34,7 @@ func (d *Dispatcher) Redeliver(s *settlement.Settlement, item *stream.Item, dela
 	} else {
 		j.key = keyFor(&d.queue, s.Key)
 	}
+	d.retriesInPlace = d.retriesInPlace || delay > 0
 	d.postpone(j, delay, true)
 	if time.Since(d.fullLogged) >= time.Minute && d.windowFull() {
 		d.fullLogged = time.Now()

@@ -72,11 +72,15 @@ func (d *Dispatcher) resize() {
 	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
 		d.pace.ahead = 0 // the handlers are fast, but what follows them is not
 	}
-	extra := d.pace.ahead + min(max(waiting, 0), d.auto.MaxWaiting)
-	if d.queue.newFirst && fromJournal > 0 {
-		extra += d.c.Concurrency() // a new message can go first only if it is here when a worker is free
+	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
+	if d.breaker.state != CircuitClosed { // probes run one by one, and other messages would only age
+		concurrency, ahead = max(d.pace.running-d.breaker.probing, 0)+1, 0
 	}
-	source.Resize(d.c.Concurrency(), extra)
+	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)
+	if d.queue.newFirst && fromJournal > 0 {
+		extra += concurrency // a new message can go first only if it is here when a worker is free
+	}
+	source.Resize(concurrency, extra)
 }
 
 // startCall notes that the worker is about to handle n deliveries.

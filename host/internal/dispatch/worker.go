@@ -174,12 +174,21 @@ func (w *worker) finishCall(r *settlement.HandlerResult) {
 
 func (w *worker) settle(r *settlement.HandlerResult) {
 	w.endIsolation()
-	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
-		return
-	}
-	if !w.s.Settle(r) {
+	if !w.d.settle(w.job, w.s, r) {
 		w.s = w.d.executor.Get()
 	}
+}
+
+// settle snoozes a delivery or settles it, and reports whether s is unused again. The caller does
+// not hold the lock.
+func (d *Dispatcher) settle(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
+	if r.Snooze && d.snooze(j, s, *r) {
+		return true
+	}
+	if j.outwaits {
+		markOutage(s, r)
+	}
+	return s.Settle(r)
 }
 
 // recoverExit continues, on a new goroutine, after user code ended the worker's.

@@ -90,6 +90,24 @@ func TestCircuitOpensProbesAndCloses(t *testing.T) {
 	})
 }
 
+func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newStage(t, kindA, func(s *setup) { s.o.Workers = 4 })
+		x.down.Store(true)
+		deliverAll(x.p, "1", "2", "3", "4")
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if got := creditOf(x.p).Messages; got != 1 {
+			t.Errorf("got credit for %d messages while half open, want 1", got)
+		}
+		x.down.Store(false)
+		x.flood(2, time.Millisecond, "ack")
+		if got := creditOf(x.p).Messages; got < 4 {
+			t.Errorf("got credit for %d messages once closed, want at least 4", got)
+		}
+	})
+}
+
 // What is no failure opens nothing: drops, and errors that no retry cures.
 func TestCircuitCountsFailuresAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

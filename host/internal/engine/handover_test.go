@@ -185,6 +185,20 @@ func TestHandoverCancelsHandlersBeforeItsTimeoutOrTheDrainLimit(t *testing.T) {
 	}
 }
 
+func TestHandoverForAPauseLetsAHandlerOutlastTheDrainLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, func(s *setup) {
+			s.o.DrainLimit = 20 * time.Second
+			s.caps = []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}}
+		})
+		g.send("", "a1 10m", "a2 1s")
+		synctest.Wait()
+		g.consumer.Pause()
+		g.handOver("", time.Hour)
+		g.expectAfter(time.Hour, "a1@10m0s", "a1 ack, a2 release")
+	})
+}
+
 func TestShutdownFinishesUpToTheHighestStartedMessageForHalfTheDrainLimit(t *testing.T) {
 	for name, tt := range map[string]struct{ first, handlers, verdicts string }{
 		"in time":  {"a1 3s", "a1@3s, a2@4s", "a1 ack, a2 ack, a3 release"},

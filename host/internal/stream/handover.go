@@ -52,7 +52,11 @@ func (i *Item) LeaveToNextOwner() {
 
 func (c *conn) onHandover(m *transportpb.Handover) {
 	timeout := time.Duration(m.GetTimeout())
-	if limit := c.source.o.DrainLimit; limit > 0 {
+	// A plugin that hands over because of a pause keeps nobody waiting, so running handlers continue.
+	forPause := c.source.withheld && !slices.ContainsFunc(c.Profiles, func(c core.Capabilities) bool {
+		return c.Unsettled != core.UnsettledOnDisconnect
+	})
+	if limit := c.source.o.DrainLimit; limit > 0 && !forPause {
 		timeout = min(timeout, limit)
 	}
 	deadline := time.Now().Add(timeout)
