@@ -156,7 +156,7 @@ func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {
 		queue := f.queue(f.set.QueueType, f.set.QueueType)
 		sub := f.subscribeAndAsk(queue)
 		f.inject("", queue, numbered(n)...)
-		f.awaitReady(queue, n-18) // only the initial prefetch is taken; the rest stay available to other replicas
+		f.awaitReady(queue, n-f.initialPrefetch()) // only the initial prefetch is taken; the rest stay available to other replicas
 		var acks []pluginapi.Verdict
 		for i := range n {
 			d := f.receive(sub, 1)[0]

@@ -25,36 +25,46 @@ type consumer struct {
 	session *session
 	sub     *driver.Subscription
 	source  *source
-	bound   *boundQueue
 	ch      *amqp.Channel
 	closed  chan *amqp.Error
 	arrived chan struct{} // wakes fetch
 	pumps   sync.WaitGroup
-	sharing sharing // used only by Read's goroutine
-	unseen  int     // consecutive backlog queries that showed no consumer; used only by backlog
+
+	misfit         chan struct{} // wakes regulate
+	regulating     sync.WaitGroup
+	stopRegulating context.CancelFunc
+	sharing        sharing // used only by regulate, once the first AMQP consumer has started
 
 	consuming atomic.Bool // the first AMQP consumer has started
 
-	// settling prevents acks from being sent while grow raises the prefetch. Lock it before mu.
+	// settling prevents acks from being sent while resize changes the prefetch. Lock it before mu.
 	settling sync.Mutex
 	// calling is held during requests on ch, because the client cannot match concurrent requests to
 	// their answers. It is a channel, so that waiting can be canceled. Take it after settling.
 	calling chan struct{}
 
-	mu         sync.Mutex
-	generation int    // the number of the current AMQP consumer; see grow
-	prefetch   int    // of the current AMQP consumer
-	firstTag   uint64 // the lowest delivery tag that the current AMQP consumer can have
-	lastTag    uint64
-	unacked    []arrival // in ascending order of tags
-	size       int       // moving average of the message size in bytes
-	buffer     []pluginapi.Delivery
+	mu          sync.Mutex
+	generation  int    // the number of the current AMQP consumer; see resize
+	prefetch    int    // of the current AMQP consumer
+	minPrefetch int    // how many messages the workers handle at once
+	fixed       bool   // the prefetch must not change
+	ordered     bool   // the host keeps key order
+	firstTag    uint64 // the lowest delivery tag that the current AMQP consumer can have
+	probeTag    uint64 // of the message that probe got, if any
+	lastTag     uint64
+	lastAttempt uint32    // of the message with lastTag
+	unacked     []arrival // in ascending order of tags
+	size        int       // moving average of the message size in bytes
+	buffer      []pluginapi.Delivery
+	demand      demand
+	pace        pace
 }
 
 // arrival records when a delivery arrived.
 type arrival struct {
-	tag     uint64
-	arrived time.Time
+	tag         uint64
+	arrived     time.Time
+	redelivered bool
 }
 
 func compareTag(a arrival, tag uint64) int { return cmp.Compare(a.tag, tag) }
@@ -65,13 +75,24 @@ type handle struct {
 	tag      uint64
 }
 
-func newConsumer(s *session, sub *driver.Subscription, src *source, ch *amqp.Channel) *consumer {
-	c := &consumer{
-		session: s, sub: sub, source: src, bound: &boundQueue{source: src}, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)),
-		arrived: make(chan struct{}, 1), calling: make(chan struct{}, 1),
+// newConsumer opens a channel. The consumer takes no message until its first fetch.
+func (r *reader) newConsumer() (*consumer, error) {
+	ch, err := r.session.consuming.Channel()
+	if err != nil {
+		return nil, classify(fmt.Sprintf("subscribe to %q", r.sub.Name), err)
 	}
-	c.prefetch = cmp.Or(src.Prefetch, min(2*sub.Workers+sparePrefetch, c.prefetchLimit()))
-	return c
+	return &consumer{
+		session: r.session, sub: r.sub, source: r.source, ch: ch, closed: ch.NotifyClose(make(chan *amqp.Error, 1)),
+		arrived: make(chan struct{}, 1), misfit: make(chan struct{}, 1), calling: make(chan struct{}, 1),
+		stopRegulating: func() {}, fixed: r.source.Prefetch > 0,
+	}, nil
+}
+
+// update calls change with c.mu held.
+func (c *consumer) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
 }
 
 // consume starts an AMQP consumer, and then cancels the previous one. If it canceled first, the
@@ -80,6 +101,8 @@ func (c *consumer) consume() error {
 	c.mu.Lock()
 	c.generation++
 	c.firstTag = c.lastTag + 1
+	c.pace.fit = 0
+	c.pace.restartRound()
 	generation, prefetch := c.generation, c.prefetch
 	c.mu.Unlock()
 	priority := 0
@@ -153,12 +176,18 @@ func (c *consumer) add(d *amqp.Delivery) {
 	// them.
 	for c.lastTag < d.DeliveryTag {
 		c.lastTag++
-		c.unacked = append(c.unacked, arrival{c.lastTag, time.Now()})
+		c.unacked = append(c.unacked, arrival{c.lastTag, time.Now(), d.Redelivered})
 	}
-	c.size += (delivery.Message.Size() - c.size) / 8
+	c.lastAttempt = delivery.Attempt
+	size := delivery.Message.Size()
+	c.size = cmp.Or(c.size, size)
+	c.size += (size - c.size) / 8
 	c.buffer = append(c.buffer, delivery)
 	if len(c.buffer) == 1 {
 		signal(c.arrived)
+	}
+	if c.mustTakeReturned() {
+		c.reviewPrefetch()
 	}
 }
 
@@ -186,41 +215,35 @@ func (c *consumer) closedBy(err error) error {
 }
 
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
-	if err := c.startOnDemand(room); err != nil {
+	if err := c.startOnDemand(ctx, room); err != nil {
 		return c.closedBy(err)
 	}
 	for !c.put(room) {
-		postponed, err := c.grow(room)
-		if err != nil {
-			return c.closedBy(err)
-		}
-		var again <-chan time.Time
-		if postponed {
-			again = time.NewTimer(probeInterval).C
-		}
 		select {
 		case <-c.arrived:
-		case <-again:
 		case <-ctx.Done():
+			c.update(func() { c.demand = demand{} })
 			return nil
 		}
 	}
 	return nil
 }
 
-// startOnDemand starts the first AMQP consumer, unless it has been started.
-func (c *consumer) startOnDemand(room pluginapi.Room) error {
+// startOnDemand starts the first AMQP consumer, unless it has been started. Waiting for the host's
+// demand keeps a failed startup or a pause from costing deliveries.
+func (c *consumer) startOnDemand(ctx context.Context, room pluginapi.Room) error {
 	if c.consuming.Load() {
 		return nil
 	}
 	c.calling <- struct{}{}
 	defer func() { <-c.calling }()
-	if _, overfetched := c.session.overfetched.LoadAndDelete(c.sub.ID); overfetched && c.source.Prefetch == 0 {
-		c.mu.Lock()
-		c.prefetch = min(c.prefetch, room.Messages)
-		c.mu.Unlock()
+	c.setFirstPrefetch(room.Messages)
+	if err := c.consume(); err != nil {
+		return err
 	}
-	return c.consume()
+	ctx, c.stopRegulating = context.WithCancel(context.WithoutCancel(ctx))
+	c.regulating.Go(func() { c.regulate(ctx) })
+	return nil
 }
 
 // put passes buffered deliveries to the host, and reports whether there were any.
@@ -229,6 +252,11 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	n := min(len(c.buffer), room.Messages)
 	batch := c.buffer[:n]
 	c.buffer = c.buffer[n:]
+	c.demand = demand{}
+	if n == 0 {
+		c.demand = demand{room.Messages, time.Now()}
+	}
+	c.reviewPrefetch()
 	c.mu.Unlock()
 	c.sub.Put(batch...)
 	clear(batch)
@@ -238,6 +266,8 @@ func (c *consumer) put(room pluginapi.Room) bool {
 // close closes the channel, so that the broker requeues the unacked messages. It does not cancel the
 // consumer first, because a standby consumer would then get later messages ahead of those.
 func (c *consumer) close() {
+	c.stopRegulating()
+	c.regulating.Wait()
 	c.calling <- struct{}{}
 	defer func() { <-c.calling }()
 	c.mu.Lock()

@@ -188,6 +188,14 @@ func (f *fixture) subscribeAndAsk(queue string) pluginapi.Subscription {
 	return sub
 }
 
+// initialPrefetch returns the prefetch with which one worker starts on the fixture's type of queue.
+func (f *fixture) initialPrefetch() int {
+	if version, _ := f.client.Properties["version"].(string); strings.HasPrefix(version, "3.") && f.set.QueueType != "classic" {
+		return 18
+	}
+	return 1
+}
+
 func (f *fixture) inspect(queue string) amqp.Queue {
 	f.t.Helper()
 	q, err := f.ch.QueueDeclarePassive(queue, false, false, false, false, nil)

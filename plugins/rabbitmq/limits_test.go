@@ -7,6 +7,8 @@ package rabbitmq_test
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +34,7 @@ func TestBrokerLimits(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"the consumer timeout voids deliveries":        testConsumerTimeout,
 		"a pause costs one delivery at most":           testPause,
+		"a probing circuit breaker loses no message":   testProbingBreaker,
 		"a missing dead-letter queue loses no message": testMissingDeadLetterQueue,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,6 +115,36 @@ func testPause(f *fixture) {
 	sub.Resume()
 	s.AwaitRuns(1)
 	s.Stop()
+}
+
+// The queue has RabbitMQ's default delivery limit, and no journal takes the failed messages.
+func testProbingBreaker(f *fixture) {
+	const n, defaultDeliveries = 5, 21
+	queue := f.queue("q", "quorum")
+	f.inject("", queue, numbered(n)...)
+	s, in := f.service()
+	var healed atomic.Bool
+	var handled sync.Map
+	s.Handle(in.Subscription(queue), func(m *host.Message[[]byte]) error {
+		if !healed.Load() {
+			return errFailed
+		}
+		handled.Store(string(m.Value), nil)
+		return nil
+	}, host.Backoff(host.Constant(time.Millisecond)), host.CircuitBreaker(host.Circuit{Of: 2, Pause: 50 * time.Millisecond, Longest: 50 * time.Millisecond}))
+	s.Start()
+	for timeouts := range defaultDeliveries + 2 {
+		s.Eventually("the consumer timeout has passed again", func() bool { return len(s.Log.Lines("the broker closed the channel")) > timeouts })
+	}
+	healed.Store(true)
+	for i := range n {
+		s.Eventually(fmt.Sprint("message ", i, " is handled"), func() bool {
+			_, ok := handled.Load(fmt.Sprint(i))
+			return ok
+		})
+	}
+	s.Cancel()
+	s.ExpectCleanExit()
 }
 
 // The queue has RabbitMQ's default delivery limit.

@@ -18,6 +18,10 @@ const minOwnership = time.Second
 // them for a silent consumer. The broker requeues them by closing the channel, so any answer on the
 // channel shows that it has not.
 func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
+	c.update(func() {
+		c.ordered = true // no other host asks
+		c.reviewPrefetch()
+	})
 	select {
 	case c.calling <- struct{}{}:
 	case <-ctx.Done():

@@ -6,14 +6,15 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
+// This file decides how large the prefetch should be, and resize.go changes it. A prefetched message
+// is kept from other replicas, ages toward the consumer timeout, and loses a delivery at a restart.
+// The prefetch therefore starts at what the workers hold, and grows only while the host has to wait.
+
 const (
-	// sparePrefetch is part of the initial prefetch, which is two messages per worker plus
-	// sparePrefetch. It is small so that a slow replica leaves the backlog to other replicas. Also,
-	// a restart increments the delivery count of every prefetched message.
+	// sparePrefetch is how far a quick handler's prefetch may exceed two of the host's windows. It
+	// covers the round trip of an ack when the window is small.
 	sparePrefetch = 16
 	// prefetchBytes limits the growth of the prefetch when messages are large. RabbitMQ itself can
 	// limit the prefetch only by message count.
@@ -21,114 +22,149 @@ const (
 	maxPrefetch   = 1<<16 - 1 // AMQP's limit
 	usualWindow   = 1024      // assumed if the host does not report its window
 
-	// probeTimeout is how long probe waits for a message. It allows for a quorum queue's replica
-	// that lags behind its leader.
-	probeTimeout = 500 * time.Millisecond
-	// probeInterval is the time between probes while the queue has no ready message.
-	probeInterval = 250 * time.Millisecond
-	// successorPriority makes the broker activate our new consumer instead of another replica's.
-	// Only a queue with a single active consumer gets it. On other queues, it would take messages
-	// away from the other replicas.
-	successorPriority = 1
+	// maxReadAhead is how much work the prefetch holds at most, unless a tenth of the consumer timeout
+	// is less. The prefetch shrinks once a message has waited staleReadAheads times as long.
+	maxReadAhead    = time.Second
+	staleReadAheads = 4
+	// minSamples keeps one quick job among long ones from raising the prefetch.
+	minSamples = 4
 )
 
-// sharing is how a queue divides its messages among its consumers.
-type sharing int
+// pace measures the time from the arrival of messages to their acks.
+type pace struct {
+	last    time.Duration // of the latest ack
+	slowest time.Duration // of all acks
+	fit     int           // the prefetch that holds readAhead of work; 0 if unknown
 
-const (
-	unknownSharing sharing = iota
-	competing              // every consumer gets messages
-	singleActive           // one consumer gets all messages until it is canceled
-)
+	// The current round, which lasts for one prefetch of acks.
+	acks    int
+	longest time.Duration
+}
+
+// demand describes the fetch that is waiting for a message. It is zero if there is none.
+type demand struct {
+	room  int
+	since time.Time
+}
+
+// setFirstPrefetch chooses the prefetch of the first AMQP consumer.
+func (c *consumer) setFirstPrefetch(room int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.minPrefetch = max(c.sub.Workers, 1)
+	if c.sub.Batch { // only the room shows the size of the batches
+		c.minPrefetch = room
+	}
+	size := min(c.minPrefetch, room)
+	// RabbitMQ 3 may not allow the prefetch to grow; see resize.
+	_, overfetched := c.session.overfetched.LoadAndDelete(c.sub.ID)
+	if c.source.QueueType == quorum && c.session.consuming.isVersion3() && !overfetched {
+		size = 2*c.minPrefetch + sparePrefetch
+	}
+	c.prefetch = cmp.Or(c.source.Prefetch, min(size, c.prefetchLimit()))
+}
+
+// The caller of the following methods must hold c.mu.
 
 // prefetchLimit returns the maximum prefetch. It is twice the host's largest window, so that one
 // window of messages can be in transit while the host processes another.
 func (c *consumer) prefetchLimit() int {
-	return min(2*cmp.Or(c.sub.MaxWindow, usualWindow), maxPrefetch)
+	return min(2*cmp.Or(c.sub.MaxWindow, usualWindow), maxPrefetch, prefetchBytes/(c.size+1)+1)
+}
+
+func (c *consumer) readAhead() time.Duration {
+	return min(maxReadAhead, time.Duration(c.source.ConsumerTimeout)/10)
 }
 
 // prefetchUsedUp reports whether the current AMQP consumer has reached its prefetch limit, so that
-// the broker sends nothing until it gets an ack. The caller must hold c.mu.
+// the broker sends nothing until it gets an ack.
 func (c *consumer) prefetchUsedUp() bool {
 	older, _ := slices.BinarySearchFunc(c.unacked, c.firstTag, compareTag)
-	return len(c.unacked)-older >= c.prefetch
+	current := c.unacked[older:]
+	if _, probed := slices.BinarySearchFunc(current, c.probeTag, compareTag); probed {
+		return len(current) > c.prefetch
+	}
+	return len(current) >= c.prefetch
 }
 
-// grow raises the prefetch if it is exhausted while the host still has room. That happens when the
-// handler is fast, or when many messages are waiting for a delayed requeue. If grow reports that it
-// has postponed the change, call it again after probeInterval.
-//
-// The broker ignores prefetch changes for an existing consumer, so grow replaces the AMQP consumer.
-// Messages stay in order, because the old consumer has reached its prefetch limit and receives no
-// more.
-func (c *consumer) grow(room pluginapi.Room) (postponed bool, err error) {
-	if c.source.Prefetch > 0 {
-		return false, nil
+// timeAcks records n acks, of which the one with the given tag has taken longest.
+func (c *consumer) timeAcks(tag uint64, n int) {
+	i, found := slices.BinarySearchFunc(c.unacked, tag, compareTag)
+	if !found {
+		return
 	}
-	c.settling.Lock()
-	defer c.settling.Unlock()
-	c.mu.Lock()
-	usedUp := len(c.buffer) == 0 && c.prefetchUsedUp()
-	c.mu.Unlock()
-	if !usedUp {
-		return false, nil
+	p := &c.pace
+	p.last = max(time.Since(c.unacked[i].arrived), time.Microsecond)
+	p.slowest = max(p.slowest, p.last)
+	if tag < c.firstTag { // it says nothing about the current prefetch
+		return
 	}
-	c.calling <- struct{}{}
-	defer func() { <-c.calling }()
-	if c.sharing == unknownSharing {
-		c.sharing, err = c.probe()
-		if err != nil || c.sharing == unknownSharing {
-			return true, err
-		}
+	p.acks += n
+	p.longest = max(p.longest, p.last)
+	if p.acks >= max(c.prefetch, minSamples) {
+		p.fit = int(min(time.Duration(c.prefetch)*c.readAhead()/p.longest, maxPrefetch))
+		p.restartRound()
 	}
-	if c.sharing == singleActive && c.source.QueueType == quorum && c.session.consuming.isVersion3() {
-		return false, nil // it would ignore successorPriority
-	}
-	c.mu.Lock()
-	c.prefetch = min(2*max(c.prefetch, room.Messages), c.prefetchLimit(), prefetchBytes/(c.size+1)+1)
-	c.mu.Unlock()
-	return false, c.consume()
 }
 
-// probe finds out whether the queue has a single active consumer, which AMQP has no request for. It
-// adds a second consumer for a moment. If that gets nothing although messages are ready, it is a
-// standby. The result is unknownSharing if no message is ready.
-//
-// The prefetch must be used up, and the caller must hold c.settling and c.calling.
-func (c *consumer) probe() (sharing, error) {
-	const tag = "longshore-probe"
-	if q, err := c.inspect(); q.Messages == 0 {
-		return unknownSharing, err
+func (p *pace) restartRound() { p.acks, p.longest = 0, 0 }
+
+// nextPrefetch returns the prefetch of the AMQP consumer that should replace the current one, or 0
+// if none should. If it reports that it is too early to tell, ask again after probeInterval.
+func (c *consumer) nextPrefetch() (size int, early bool) {
+	if c.fixed || c.generation == 0 {
+		return 0, false
 	}
-	deliveries, err := c.start(tag, 1, 0)
-	if err != nil {
-		return unknownSharing, err
-	}
-	found := unknownSharing
-	timeout := time.NewTimer(probeTimeout)
-	defer timeout.Stop()
-	select {
-	case d, open := <-deliveries:
-		if open {
-			c.add(&d)
-			found = competing
+	limit, usedUp := c.prefetchLimit(), c.prefetchUsedUp()
+	switch {
+	case usedUp && c.mustTakeReturned() && len(c.unacked) < limit:
+		size = len(c.unacked)
+	case len(c.buffer) > 0:
+		first := c.unacked[max(len(c.unacked)-len(c.buffer), 0)]
+		if c.prefetch > c.minPrefetch && time.Since(first.arrived) > staleReadAheads*c.readAhead() {
+			size = c.minPrefetch
 		}
-	case <-timeout.C:
-		// Ask again, because another consumer may have emptied the queue.
-		q, err := c.inspect()
-		if err != nil {
-			return unknownSharing, err
-		}
-		if q.Messages > 0 {
-			found = singleActive
-		}
+	case c.demand.room == 0:
+	case usedUp:
+		size, early = c.prefetchForRoom()
+	default:
+		size = c.prefetchForPace(limit)
 	}
-	if err := c.ch.Cancel(tag, false); err != nil {
-		return unknownSharing, err
-	}
-	for d := range deliveries { // a message that arrived after the timeout
-		c.add(&d)
-		found = competing
-	}
-	return found, nil
+	return min(size, limit), early
 }
+
+// mustTakeReturned reports whether key order needs the rest of the messages that an earlier consumer
+// left unacked. A quorum queue puts returned messages behind those, so a consumer that ends with only
+// the first few would change their order. Near the delivery limit, keeping them matters more.
+func (c *consumer) mustTakeReturned() bool {
+	if !c.ordered || c.source.QueueType != quorum || c.lastAttempt <= 1 {
+		return false
+	}
+	limit := c.source.maxDeliveries()
+	return limit == 0 || c.lastAttempt <= limit/2
+}
+
+// prefetchForRoom is nextPrefetch for a host that has the whole prefetch and wants more. That
+// happens when the handler is fast, or when messages wait for a retry, their key or a forward.
+func (c *consumer) prefetchForRoom() (size int, early bool) {
+	longJobs := time.Since(c.unacked[len(c.unacked)-1].arrived) > c.readAhead()
+	if (longJobs || c.pace.last > c.readAhead()) && time.Since(c.demand.since) < probeInterval {
+		return 0, true // an ack usually follows a long job soon, and the next job follows that
+	}
+	if longJobs { // the new AMQP consumer takes its whole prefetch in addition
+		return max(c.minPrefetch, c.demand.room), false
+	}
+	return max(c.window(), c.prefetchForPace(maxPrefetch)), false
+}
+
+// prefetchForPace is nextPrefetch for a host that waits for messages in transit.
+func (c *consumer) prefetchForPace(limit int) int {
+	size := min(c.pace.fit, 2*c.window()+sparePrefetch, limit)
+	if size <= c.prefetch+c.prefetch/4 { // too little to be worth a new AMQP consumer
+		return 0
+	}
+	return size
+}
+
+// window returns how many messages the host wants to have at once. The buffer must be empty.
+func (c *consumer) window() int { return len(c.unacked) + c.demand.room }

@@ -5,16 +5,33 @@ package rabbitmq
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
+// reader is one call of Read.
+type reader struct {
+	session  *session
+	sub      *driver.Subscription
+	source   *source
+	bound    *boundQueue
+	consumer atomic.Pointer[consumer] // replaced by a long pause
+	unseen   int                      // consecutive backlog queries that showed no consumer
+
+	pausing     sync.WaitGroup
+	cancelPause context.CancelFunc // nil before the first pause
+}
+
 // Read consumes a queue on a dedicated channel. When it closes the channel, the broker requeues the
 // unacked messages.
-func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
+func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	src, err := parseSource(s.settings, sub.Registration)
 	if err != nil {
 		return err
@@ -25,24 +42,35 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	}
 	defer release()
 	defer s.deleteTemporaryQueue(src)
-	action := fmt.Sprintf("subscribe to %q", sub.Name)
 	if err := s.prepare(src); err != nil {
-		return classify(action, err)
+		return classify(fmt.Sprintf("subscribe to %q", sub.Name), err)
 	}
-	ch, err := s.consuming.Channel()
-	if err != nil {
-		return classify(action, err)
-	}
-	c := newConsumer(s, sub, src, ch)
-	defer c.close()
+	r := &reader{session: s, sub: sub, source: src, bound: &boundQueue{source: src}}
 	if len(src.bindings) > 0 {
-		s.bound.Store(c.bound, nil)
-		defer s.bound.Delete(c.bound)
+		s.bound.Store(r.bound, nil)
+		defer s.bound.Delete(r.bound)
 	}
-	sub.Capabilities.MaxDeliveries = src.maxDeliveries()
-	sub.OnConfirm(c.confirm)
-	sub.OnBacklog(c.backlog)
-	return sub.Poll(c.fetch)
+	return r.poll(ctx)
+}
+
+func (r *reader) poll(ctx context.Context) error {
+	first, err := r.newConsumer()
+	if err != nil {
+		return err
+	}
+	r.consumer.Store(first)
+	defer func() {
+		r.endPause()
+		r.consumer.Load().close()
+	}()
+	r.sub.Capabilities.MaxDeliveries = r.source.maxDeliveries()
+	r.sub.OnConfirm(func(ctx context.Context) (time.Duration, error) { return r.consumer.Load().confirm(ctx) })
+	r.sub.OnBacklog(r.backlog)
+	r.sub.OnDemand(func(wanted bool) error {
+		r.setDemand(ctx, wanted)
+		return nil
+	})
+	return r.sub.Poll(func(ctx context.Context, room pluginapi.Room) error { return r.consumer.Load().fetch(ctx, room) })
 }
 
 // claim records that sub reads queue. It fails if a subscription with a different name already
@@ -66,14 +94,14 @@ func (s *session) claim(sub *driver.Subscription, queue string) (release func(),
 
 // backlog returns the number of ready messages in the queue. AMQP does not report the number of
 // unacked messages. It also reports a queue that is deleted or has no leader.
-func (c *consumer) backlog(ctx context.Context) (int, error) {
-	queue, consuming := c.source.queue, c.consuming.Load()
-	q, err := c.session.inspect(ctx, queue)
+func (r *reader) backlog(ctx context.Context) (int, error) {
+	queue, consuming := r.source.queue, r.consumer.Load().consuming.Load()
+	q, err := r.session.inspect(ctx, queue)
 	// While the broker is starting, it does not cancel the consumers of a deleted queue, so
 	// pump would not detect the deletion.
 	if isMissing(err) {
-		c.sub.SourceLost()
-		c.sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", queue))
+		r.sub.SourceLost()
+		r.sub.Fail(transientf(core.FaultUnavailable, "queue %q was deleted", queue))
 	}
 	if err != nil {
 		return 0, err
@@ -81,19 +109,19 @@ func (c *consumer) backlog(ctx context.Context) (int, error) {
 	// A node that cannot reach a quorum queue's leader answers with no messages and no consumers.
 	if q.Consumers == 0 && consuming {
 		err := transientf(core.FaultUnavailable, "the broker reports no consumers for queue %q, although this one is open; the queue may have no leader", queue)
-		c.unseen++
-		if c.unseen > 1 { // a busy leader can miss one query
-			c.sub.SetProblem(err)
+		r.unseen++
+		if r.unseen > 1 { // a busy leader can miss one query
+			r.sub.SetProblem(err)
 		}
 		return 0, err
 	}
-	c.unseen = 0
-	if missing := c.bound.missing.Load(); missing != nil {
-		c.sub.SetProblem(missing)
+	r.unseen = 0
+	if missing := r.bound.missing.Load(); missing != nil {
+		r.sub.SetProblem(missing)
 	} else {
-		c.sub.SetProblem(nil)
+		r.sub.SetProblem(nil)
 	}
-	if lost := c.session.majority.lost.Load(); lost != nil {
+	if lost := r.session.majority.lost.Load(); lost != nil {
 		return 0, lost
 	}
 	return q.Messages, nil

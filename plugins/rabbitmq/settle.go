@@ -45,7 +45,11 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail f
 // ack acks the given delivery tags. It uses a single multiple ack for the tags that precede every
 // remaining unacked delivery, and acks the others individually.
 func (c *consumer) ack(tags []uint64) error {
+	if len(tags) == 0 {
+		return nil
+	}
 	slices.Sort(tags)
+	c.update(func() { c.timeAcks(tags[0], len(tags)) })
 	oldest := c.forget(tags)
 	for i := max(oldest-1, 0); i < len(tags); i++ {
 		if err := c.ch.Ack(tags[i], i < oldest); err != nil {

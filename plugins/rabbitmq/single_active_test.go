@@ -64,9 +64,8 @@ func TestAStandbyStartsWithTheMessagesThatTheActiveConsumerLeftUnacked(t *testin
 }
 
 func TestThePrefetchGrowsForAMessageThatArrivesAfterItIsUsedUp(t *testing.T) {
-	const initialPrefetch = 18
-	singleActive(t, initialPrefetch, func(f *fixture, active, _ pluginapi.Subscription) {
-		f.receiveNumbered(active, 0, initialPrefetch)
+	singleActive(t, 1, func(f *fixture, active, _ pluginapi.Subscription) {
+		f.receiveNumbered(active, 0, 1)
 		idle, cancel := context.WithTimeout(f.t.Context(), 100*time.Millisecond)
 		defer cancel()
 		_, _ = active.Receive(idle, pluginapi.Room{Messages: 1, Bytes: 1 << 30}) // starts a fetch on the empty queue

@@ -24,6 +24,6 @@ type SubscribeOptions struct {
 	DeadLetterExchange bool `json:"dead_letter_exchange,omitempty" doc:"States that the queue has a dead-letter exchange."`
 	// ConsumerTimeout declares the value of the broker's consumer_timeout. It does not change it.
 	ConsumerTimeout core.Duration `json:"consumer_timeout,omitempty" default:"30m" min:"1s" doc:"States the broker's consumer_timeout."`
-	// Prefetch sets a fixed limit on unacked messages. By default the limit grows on demand.
-	Prefetch int `json:"prefetch,omitempty" min:"1" max:"65535" doc:"Fixes the limit on unacked messages. By default the limit grows on demand."`
+	// Prefetch sets a fixed limit on unacked messages. By default the limit follows the handler's pace.
+	Prefetch int `json:"prefetch,omitempty" min:"1" max:"65535" doc:"Fixes the limit on unacked messages. By default the limit follows the handler's pace."`
 }

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rabbitmq
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
+)
+
+const (
+	// maxPauseGrace is how long a pause keeps the prefetch, unless half the consumer timeout is less.
+	// Returning a message costs it a delivery, so this exceeds a circuit breaker's usual pauses.
+	maxPauseGrace = 90 * time.Second
+	// pauseCheckInterval is how often a long pause looks whether the prefetch can be returned.
+	pauseCheckInterval = time.Second
+)
+
+// setDemand begins or ends a pause. A long pause returns the prefetch to the queue.
+//
+// A classic queue keeps its consumer, because the broker deletes an auto-delete queue without one. It
+// has no delivery limit that waiting could use up.
+func (r *reader) setDemand(ctx context.Context, wanted bool) {
+	r.endPause()
+	if wanted || r.source.QueueType != quorum {
+		return
+	}
+	paused, cancel := context.WithCancel(ctx)
+	r.cancelPause = cancel
+	r.pausing.Go(func() {
+		if r.awaitIdle(paused) {
+			r.returnPrefetch(ctx) // it must finish even if the pause ends
+		}
+	})
+}
+
+func (r *reader) endPause() {
+	if r.cancelPause != nil {
+		r.cancelPause()
+	}
+	r.pausing.Wait()
+}
+
+// awaitIdle waits until the prefetch may be returned. It reports false if ctx ends first.
+func (r *reader) awaitIdle(ctx context.Context) bool {
+	began := time.Now()
+	delay := min(maxPauseGrace, time.Duration(r.source.ConsumerTimeout)/2)
+	for backoff.Sleep(ctx, delay) {
+		if r.consumer.Load().mayReturn(time.Since(began)) {
+			return true
+		}
+		delay = pauseCheckInterval
+	}
+	return false
+}
+
+// mayReturn reports whether a pause of the given length may return the unacked messages.
+func (c *consumer) mayReturn(pause time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Repeated pauses must not use up a message's deliveries, or change its place among other returned
+	// messages. A redelivered one therefore stays until the consumer timeout.
+	if slices.ContainsFunc(c.unacked, func(a arrival) bool { return a.redelivered }) {
+		return false
+	}
+	// A handover waits for running handlers, and keeps the other workers from resuming meanwhile.
+	hostIsEmpty := len(c.unacked) == len(c.buffer)
+	return hostIsEmpty || c.pace.slowest > 0 && pause > 2*c.pace.slowest
+}
+
+// returnPrefetch takes the unstarted messages back from the host, and returns them to the queue in
+// order. The new consumer takes nothing until the next fetch.
+func (r *reader) returnPrefetch(ctx context.Context) {
+	handover, cancel := context.WithTimeout(ctx, time.Duration(r.source.ConsumerTimeout))
+	defer cancel()
+	_ = r.sub.HandOver(handover, "") // after that timeout the broker takes the messages anyway
+	if ctx.Err() != nil {
+		return
+	}
+	next, err := r.newConsumer()
+	if err != nil {
+		r.sub.Fail(err)
+		return
+	}
+	r.consumer.Swap(next).close()
+	r.session.log.Debug("returned the prefetch of a paused subscription", "queue", r.source.queue)
+}
