@@ -111,7 +111,8 @@ func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
 // is republished. Otherwise the ack timeouts of a long outage would make the broker discard it.
 func markOutage(s *settlement.Settlement, r *settlement.HandlerResult) {
 	if failed, _ := isFailure(r); failed {
-		s.Report(r) // Settle would report the republishing as a success
+		reported := *r      // keeps r from escaping to the heap
+		s.Report(&reported) // Settle would report the republishing as a success
 		r.Outage = true
 	}
 }
