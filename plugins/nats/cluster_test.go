@@ -88,9 +88,14 @@ func TestServiceWaitsWhileTheServerOfItsStreamIsUpgraded(t *testing.T) {
 	waittest.Receive(t, servers[2].Process.Exited())
 	s.AwaitDown(f.name, "offline")
 	check(t, servers[2].Start())
-	s.Eventually("the service is ready", s.Ready)
-	f.produce("1")
+	s.Eventually("the stream takes messages again", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := f.js.Publish(ctx, f.name, []byte("1"), jetstream.WithMsgID("1"))
+		return err == nil
+	})
 	s.AwaitRuns(1)
+	s.Eventually("the service is ready", s.Ready)
 	s.Stop()
 }
 
