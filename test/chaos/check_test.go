@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// tolerance is how much longer than the bare client the service may pause.
+	// tolerance is how much longer than the bare client the service may take.
 	tolerance = 15 * time.Second
 	// reportLimit is the minute that makes a stall, and the time between the host's checks.
 	reportLimit = time.Minute + 5*time.Second
@@ -36,6 +36,18 @@ func (tr *trial) checkPauses(r *result, from, to time.Time) {
 		inTime := pause{p.from, p.from.Add(reportLimit)}
 		if p.length() > reportLimit && tr.timeline.reportedAfter(inTime, func(h health) bool { return h.isUnready() || h.isStalled() }) == 0 {
 			tr.Errorf("the service paused for %v from %s, and did not report it within %v", p.length(), p.from.Format(time.TimeOnly), reportLimit)
+		}
+	}
+}
+
+// checkRecovery finds a replica that is slow to return. The pauses do not show that while the
+// other replica does its work.
+func (tr *trial) checkRecovery(r *result) {
+	for _, took := range tr.recoveries {
+		r.recovery = max(r.recovery, took[serviceTeam])
+		r.bareRecovery = max(r.bareRecovery, took[bareTeam])
+		if *timed && took[serviceTeam] > took[bareTeam]+tolerance {
+			tr.Errorf("the service's replicas recovered after %v, and the bare client's after only %v", took[serviceTeam], took[bareTeam])
 		}
 	}
 }

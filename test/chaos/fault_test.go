@@ -55,7 +55,6 @@ func restartNodes(tr *trial) {
 		tr.note("shutting down node %d", i)
 		check(tr.T, node.Process.Stop())
 		tr.restore()
-		tr.hold()
 	}
 }
 

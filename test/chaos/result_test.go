@@ -15,6 +15,7 @@ type result struct {
 	cluster, fault                        string
 	messages, lost, dead, repeated, exits int
 	pause, barePause                      time.Duration // the longest of each team
+	recovery, bareRecovery                time.Duration // likewise
 	unreadyAfter, stalledAfter            time.Duration // within the service's longest pause; 0 if never
 	failed                                bool
 }
@@ -24,7 +25,7 @@ func printResults(w io.Writer, results []result) {
 	if len(results) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "\n| Cluster | Fault | Messages | Lost | Dead letters | Duplicates | Exits | Pause | Bare client's pause | Unready after | Stall after | Result |")
+	fmt.Fprintln(w, "\n| Cluster | Fault | Messages | Lost | Dead letters | Duplicates | Exits | Pause (bare) | Recovery (bare) | Unready after | Stall after | Result |")
 	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|")
 	for _, r := range results {
 		verdict := "pass"
@@ -33,14 +34,18 @@ func printResults(w io.Writer, results []result) {
 		}
 		fmt.Fprintf(w, "| %s | %s | %d | %d | %d | %d | %d | %s | %s | %s | %s | %s |\n",
 			r.cluster, r.fault, r.messages, r.lost, r.dead, r.repeated, r.exits,
-			seconds(r.pause), seconds(r.barePause), seconds(r.unreadyAfter), seconds(r.stalledAfter), verdict)
+			compared(r.pause, r.barePause), compared(r.recovery, r.bareRecovery), seconds(r.unreadyAfter), seconds(r.stalledAfter), verdict)
 	}
 	fmt.Fprintln(w)
+}
+
+func compared(service, bare time.Duration) string {
+	return fmt.Sprintf("%.0f s (%.0f s)", service.Seconds(), bare.Seconds())
 }
 
 func seconds(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%.1f s", d.Seconds())
+	return fmt.Sprintf("%.0f s", d.Seconds())
 }

@@ -33,7 +33,12 @@ type trial struct {
 	load     *load
 	ledger   *ledger
 	timeline timeline
+
+	recoveries []recovery // one for each call of restore
 }
+
+// recovery is how long each team took until all its replicas worked.
+type recovery map[team]time.Duration
 
 func runTrial(t *testing.T, c *cluster, f fault) {
 	r := result{cluster: c.String(), fault: f.title}
@@ -53,9 +58,8 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 	tr.note("the fault begins")
 	f.inject(tr)
 	tr.restore()
-	tr.awaitAllReplicas()
-	tr.note("all replicas work")
 	tr.checkPauses(&r, began, time.Now())
+	tr.checkRecovery(&r)
 
 	stopLoad()
 	tr.drain(stopListening)
@@ -146,13 +150,15 @@ func (tr *trial) running() []*replica {
 
 func (tr *trial) oldestPair() []*replica { return tr.running()[:len(teams)] }
 
-// restore ends the faults of the cluster, and waits until its nodes have caught up.
+// restore ends the faults of the cluster, and waits until its nodes and the replicas have recovered.
 func (tr *trial) restore() {
 	tr.Helper()
 	tr.note("restoring the cluster")
 	check(tr.T, tr.cluster.restore())
 	tr.awaitAllNodes()
 	tr.note("all nodes have caught up")
+	tr.recoveries = append(tr.recoveries, tr.awaitAllReplicas())
+	tr.note("all replicas work")
 }
 
 func (tr *trial) awaitAllNodes() {
@@ -162,25 +168,39 @@ func (tr *trial) awaitAllNodes() {
 	})
 }
 
-// awaitAllReplicas waits until new messages of every key are forwarded, every running replica takes
-// part in that, and the service is ready. After a timeout the trial goes on, to check the messages.
-func (tr *trial) awaitAllReplicas() {
+// awaitAllReplicas waits until both teams work fully. After a timeout the trial goes on, to check
+// the messages.
+func (tr *trial) awaitAllReplicas() recovery {
 	tr.Helper()
-	first := tr.load.nextID()
-	var idle []string
+	began, first := time.Now(), tr.load.nextID()
+	took := recovery{}
 	waittest.Within(waittest.Timeout, func() bool {
-		idle = nil
-		for _, r := range tr.running() {
-			ready := r.Team == bareTeam || tr.timeline.health(r.Name).Ready
-			if !ready || !tr.timeline.replicaWorks(r.Name, first) || !tr.timeline.teamWorks(r.Team, first) {
-				idle = append(idle, r.Name)
+		for _, of := range teams {
+			if _, done := took[of]; !done && tr.worksFully(of, first) {
+				took[of] = time.Since(began)
 			}
 		}
-		return len(idle) == 0
+		return len(took) == len(teams)
 	})
-	if len(idle) > 0 {
-		tr.Errorf("%v did not work or were unready for %v", idle, waittest.Timeout)
+	for _, of := range teams {
+		if _, done := took[of]; !done {
+			took[of] = waittest.Timeout
+			tr.Errorf("a %s replica was idle or unready for %v", of, waittest.Timeout)
+		}
 	}
+	return took
+}
+
+// worksFully reports whether a team has forwarded messages of every key from the ID first on, and
+// each of its replicas has taken part in that and is ready.
+func (tr *trial) worksFully(of team, first int) bool {
+	for _, r := range tr.running() {
+		ready := r.Team == bareTeam || tr.timeline.health(r.Name).Ready
+		if r.Team == of && (!ready || !tr.timeline.replicaWorks(r.Name, first)) {
+			return false
+		}
+	}
+	return tr.timeline.teamWorks(of, first)
 }
 
 // drain reads the destination until all messages have arrived, and shuts the replicas down.
