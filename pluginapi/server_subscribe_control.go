@@ -31,14 +31,16 @@ func (sub *subscription) setPaused(paused bool) {
 }
 
 // room returns the unused part of the window. The caller holds sub.mu.
-func (sub *subscription) room() Room {
+func (sub *subscription) room() Room { return sub.roomIn(sub.window) }
+
+func (sub *subscription) roomIn(window frame.Credit) Room {
 	messages, bytes := sub.ledger.Outstanding()
-	if uint64(messages) >= sub.window.Messages || uint64(bytes) >= sub.window.Bytes {
+	if uint64(messages) >= window.Messages || uint64(bytes) >= window.Bytes {
 		return Room{}
 	}
 	return Room{
-		Messages: int(min(sub.window.Messages-uint64(messages), maxRoom)),
-		Bytes:    int64(min(sub.window.Bytes-uint64(bytes), maxRoomBytes)),
+		Messages: int(min(window.Messages-uint64(messages), maxRoom)),
+		Bytes:    int64(min(window.Bytes-uint64(bytes), maxRoomBytes)),
 	}
 }
 

@@ -167,7 +167,7 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	for i := range ds {
-		if sub.hasEnded || sub.room().Messages == 0 {
+		if sub.hasEnded || !r.fits(&ds[i]) {
 			return i, false
 		}
 		d := &ds[i]
@@ -188,6 +188,14 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 		sub.frameBuilder.retain(ref)
 	}
 	return len(ds), sub.frameBuilder.full()
+}
+
+// fits reports whether d may be sent now. A delivery on a lease may also use the window that it was
+// received in, as if the smaller window had arrived later. The host then extends its lease, which
+// would otherwise run out during a pause. The caller holds sub.mu.
+func (r *receiver) fits(d *Delivery) bool {
+	sub := r.sub
+	return sub.room().Messages > 0 || sub.profiles[d.Profile].Extend && sub.roomIn(r.receiveWindow).Messages > 0
 }
 
 // applyVoid removes voided deliveries from the window and sends their ids to the host.

@@ -3,6 +3,7 @@
 package pluginapi
 
 import (
+	"context"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -28,5 +29,24 @@ func TestPauserIsToldOnlyWhenTheWindowClosesAndReopens(t *testing.T) {
 			t.Fatalf("got SetPaused(%v), want %v", got, want)
 		}
 	}
+	st.finish()
+}
+
+func TestLeasedDeliveryThatRacesAPauseStillReachesTheHost(t *testing.T) {
+	tr, receiving := newQueueTransport(fullCapabilities()), make(chan struct{}, 1)
+	tr.receive = func(ctx context.Context, _ *queue, room Room) (Batch, error) {
+		if room.Messages == 0 {
+			<-ctx.Done()
+			return Batch{}, ctx.Err()
+		}
+		receiving <- struct{}{}
+		<-ctx.Done()
+		return Batch{Deliveries: []Delivery{{Handle: 1, Attempt: 1}}}, nil
+	}
+	st := serve(t, tr).connect().start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "a"}})
+	st.credit(4, 1<<20)
+	waittest.Receive(t, receiving)
+	st.credit(0, 0)
+	st.got(1)
 	st.finish()
 }

@@ -41,6 +41,9 @@ type receiver struct {
 	ctx    context.Context //nolint:containedctx // for Receive; recreated after it is canceled
 	cancel context.CancelFunc
 
+	// receiveWindow is the window in which the running Receive began; see fits.
+	receiveWindow frame.Credit
+
 	pending               []Delivery  // received, but waiting for room in the window
 	caughtUp              bool        // once pending is empty, tell the host that the backlog is empty
 	ending                bool        // end the subscription once pending is empty
@@ -189,6 +192,7 @@ func (r *receiver) receive(room Room) {
 	}
 	interrupted := r.ctx.Err() != nil
 	progressed := r.forwardBatch(&batch, room)
+	r.receiveWindow = frame.Credit{}
 	switch {
 	case r.ending: // keep the fault that forwardBatch set for an invalid batch
 	case panicFault != nil:
@@ -222,6 +226,7 @@ func (r *receiver) beginReceive(room Room) bool {
 		r.ctx, r.cancel = context.WithCancel(sub.ctx)
 	}
 	sub.cancelReceive, sub.receiveRoom = r.cancel, room
+	r.receiveWindow = sub.window
 	return true
 }
 

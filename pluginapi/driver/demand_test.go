@@ -81,3 +81,16 @@ func TestRetriesReadsStillEndsOnNarrowedCapabilities(t *testing.T) {
 		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold); restart the service")
 	})
 }
+
+func TestBufferedDeliveryKeepsItsLeaseUntilTheHostHasRoom(t *testing.T) {
+	run(t, leased, func(_ *testing.T, b *broker) {
+		b.fetches <- put("a1", "a2")
+		b.wantReceive(pluginapi.Room{Messages: 1, Bytes: 100}, "a1")
+		b.settle(ack, "a1", done)
+		time.Sleep(10 * leased.MaxHold)
+		b.wantReceive(wide, "a2")
+		b.forget("ack a1", "extend a2")
+		time.Sleep(leased.MaxHold / 2)
+		b.wantCalls() // now the host extends it
+	})
+}

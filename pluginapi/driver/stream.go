@@ -62,6 +62,11 @@ func (s *stream) Release(handles []any) { s.buffer.release(handles) }
 func (s *stream) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.buffer.settling.Lock()
 	defer s.buffer.settling.Unlock()
+	return s.settle(ctx, vs)
+}
+
+// settle is Settle for a caller that holds s.buffer.settling.
+func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.results, s.verdicts, s.indexes = s.results[:0], s.verdicts[:0], s.indexes[:0]
 	s.buffer.mu.Lock()
 	for i, v := range vs {

@@ -81,6 +81,9 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		watcher.Go(s.watchBacklog)
 	}
 	buf := r.buffer
+	if r.leased() && buf.caps.Extend {
+		watcher.Go(func() { r.extendBuffered(s.ctx) })
+	}
 	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
 	defer recovered.Stop()
 	for {
@@ -135,7 +138,8 @@ func (s *Subscription) setDemand(wanted bool) error {
 //
 // Handle is any value that Settle needs. Set Scope for cumulative acks and for Revoke. With
 // [core.UnsettledOnTimeout], a lease of MaxHold starts now. Set Identity there, so that
-// a redelivery voids the earlier delivery.
+// a redelivery voids the earlier delivery. With Extend, the lease is extended while the delivery
+// waits for room in the host.
 func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.buffer.put(deliveries) }
 
 // Revoke voids the deliveries of a scope that the broker is taking away, as in a rebalance.

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// extensionsPerLease is how often in a lease a buffered delivery is extended. The host assumes that
+// a lease starts when it receives the delivery, and first extends it when half has passed.
+const extensionsPerLease = 10
+
+// extendBuffered extends the leases of the deliveries that the host has had no room for, until ctx
+// ends. A pause would otherwise cost each a delivery, which may be its last.
+func (r *reader) extendBuffered(ctx context.Context) {
+	buf, s := r.buffer, &stream{reader: r}
+	interval := max(buf.caps.MaxHold/extensionsPerLease, time.Millisecond)
+	for backoff.Sleep(ctx, interval) {
+		// Lock first, so that no extension follows the host's verdict for the same delivery.
+		buf.settling.Lock()
+		s.settle(ctx, buf.extensions(buf.caps.MaxHold-interval)) // MaxHold is an exclusive limit
+		buf.settling.Unlock()
+	}
+}
+
+// extensions returns a verdict that extends the lease for each buffered delivery.
+func (buf *receiveBuffer) extensions(hold time.Duration) []pluginapi.Verdict {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	verdicts := make([]pluginapi.Verdict, len(buf.next.Deliveries))
+	for i, d := range buf.next.Deliveries {
+		verdicts[i] = pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictExtend, Hold: hold}
+	}
+	return verdicts
+}
