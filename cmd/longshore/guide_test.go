@@ -17,6 +17,9 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			page, guide := transportPage(transport), readTransportPage(t, transport)
+			if transport == "kafka" {
+				guide += readTransportPage(t, "kafka-logins")
+			}
 			r := finish(t, command(t, "plugin", "describe", transport, "-o", "json"))
 			var told struct {
 				Schemas struct{ Settings, Subscription property }
