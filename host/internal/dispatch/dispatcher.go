@@ -62,6 +62,7 @@ type Dispatcher struct {
 	snoozed   map[*snooze]struct{}
 	gathering *batch // only one batch gathers at a time, so that batches fill up
 	workers   pool
+	sweeping  bool // Sweep is removing jobs, so their counts are out of date
 
 	retrying       int  // local retries in snoozed
 	retriesInPlace bool // there has been such a retry, so no journal takes them
@@ -149,11 +150,14 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 	for z := range d.snoozed { // a handover does not wait for a delay
 		z.job.item.LeaveToNextOwner()
 	}
+	d.sweeping = true
 	d.sweepSnoozed(discard)
 	d.queue.removeFunc(discard)
 	if d.gathering != nil && d.gathering.removeFunc(discard) || d.c.KeepOrder {
 		d.Wake()
 	}
+	d.sweeping = false
+	d.narrow()
 	d.executor.StopReassigned()
 }
 

@@ -32,7 +32,8 @@ type AutoWindow struct {
 // pace estimates how many deliveries the handlers finish in the time that the window reads ahead.
 type pace struct {
 	ahead   int
-	running int // deliveries that are in a handler
+	running int  // deliveries that are in a handler
+	widened bool // the window was last sized with room for waiting deliveries only
 
 	// Since ahead last changed.
 	handled int
@@ -56,6 +57,7 @@ func (c *Config) Concurrency() int {
 // SizeWindow makes the dispatcher size the window of the stream that was just attached.
 func (d *Dispatcher) SizeWindow(a AutoWindow) {
 	d.auto, d.pace.ahead = a, 0
+	d.executor.Source.OnRecycle(d.narrow)
 	d.resize()
 }
 
@@ -80,7 +82,16 @@ func (d *Dispatcher) resize() {
 	if d.queue.newFirst && fromJournal > 0 {
 		extra += concurrency // a new message can go first only if it is here when a worker is free
 	}
+	d.pace.widened = ahead == 0 && waiting > 0
 	source.Resize(concurrency, extra)
+}
+
+// narrow takes back the room of a delivery that no longer waits, because a message that filled it
+// would wait for a whole slow handler.
+func (d *Dispatcher) narrow() {
+	if d.pace.widened && !d.sweeping {
+		d.resize()
+	}
 }
 
 // startCall notes that the worker is about to handle n deliveries.

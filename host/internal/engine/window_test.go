@@ -176,6 +176,22 @@ func TestWindowMakesRoomBesideWaitingMessages(t *testing.T) {
 	}
 }
 
+func TestWindowOfASlowHandlerNarrowsWhenAMessageStopsWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
+			result := sleeps(d)
+			result.Publishes = []settlement.Publish{{To: core.Destination{Endpoint: "in", Name: "out"}, Message: d.Message}}
+			return result
+		})
+		b.flood(2, time.Minute, "10m")
+		time.Sleep(5 * time.Minute)
+		if got := creditOf(b.p).Messages; got != 1 {
+			t.Errorf("got a window of %d after the forward, want 1", got)
+		}
+		time.Sleep(time.Hour)
+	})
+}
+
 func TestAcksLingerOnlyBehindABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, sleeps)

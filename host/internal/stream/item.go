@@ -199,6 +199,7 @@ func (i *Item) Recycle() {
 		c.source.injected--
 	}
 	c.window.remove(i)
+	c.source.onRecycle()
 	if i.awaited || i.extensions > 0 {
 		c.answers.forget(i)
 	}

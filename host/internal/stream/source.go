@@ -128,6 +128,8 @@ type Source struct {
 	free     []*Item
 	leases   leases
 
+	onRecycle func()
+
 	fullLogged time.Time // see DelaysFull
 }
 
@@ -138,6 +140,7 @@ func NewSource(o Options) *Source {
 		reports:  lograte.NewLimiter(o.Log, o.Clock, core.LogStream, ReportBurst),
 		failures: lograte.NewLimiter(o.Log, o.Clock, core.LogUnsettled, 1),
 	}
+	s.onRecycle = func() {}
 	s.leases.alarm.Fire = s.extendLeases
 	return s
 }

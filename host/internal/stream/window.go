@@ -20,18 +20,21 @@ type window struct {
 }
 
 // Resize grants credit for the messages that run at a time and some extra, up to the stream's
-// limit. It ignores a slight reduction, which would interrupt the plugin's read.
+// limit. It ignores a slight reduction of the extra, which would interrupt the plugin's read.
 func (s *Source) Resize(concurrency, extra int) {
 	if s.conn == nil {
 		return
 	}
 	w := &s.conn.window
 	w.workers = uint64(concurrency)
-	if n := min(uint64(concurrency+extra), w.limit.Messages); n > w.size || n*8 < w.size*7 {
+	if n := min(uint64(concurrency+extra), w.limit.Messages); n > w.size || n*8 < w.size*7 || n < w.size && extra == 0 {
 		w.size = n
 		s.sendCredit()
 	}
 }
+
+// OnRecycle sets the function that is called whenever an item has left the window.
+func (s *Source) OnRecycle(f func()) { s.onRecycle = f }
 
 // Unsettled returns the number of deliveries that use credit or were injected.
 func (s *Source) Unsettled() int {
