@@ -58,6 +58,8 @@ type Endpoint[S any] struct {
 	// InstanceID is random, and stays the same through reconnects and plugin restarts while
 	// the host runs. With it, a restarted plugin can take its predecessor's place in a group.
 	InstanceID string
+	// Lost counts messages that the broker is known to have lost, for the host's metrics.
+	Lost *pluginapi.LossCounter
 }
 
 // Source describes what one subscription reads.

@@ -58,7 +58,7 @@ type endpoint[S any] struct {
 func (e *endpoint[S]) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
 	id := cmp.Or(string(resume), rand.Text())
 	link, err := connect(ctx, e.log, func(ctx context.Context) (Session, error) {
-		return e.driver.Dial(ctx, Endpoint[S]{Settings: &e.settings, Logger: e.log, InstanceID: id})
+		return e.driver.Dial(ctx, Endpoint[S]{Settings: &e.settings, Logger: e.log, InstanceID: id, Lost: e.lost})
 	})
 	if err != nil {
 		return nil, err

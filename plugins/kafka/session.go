@@ -64,7 +64,7 @@ type session struct {
 
 func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.IAMSource) (driver.Session, error) {
 	s := &session{
-		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID,
+		settings: e.Settings, log: e.Logger, instanceID: e.InstanceID, lost: e.Lost,
 		destinations: make(map[string]*destination), firstIDs: make(map[uint32][16]byte),
 	}
 	s.queue = driver.NewSendQueue(s.sendRound)

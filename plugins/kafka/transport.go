@@ -47,7 +47,7 @@ func New() pluginapi.Transport { return transport{newTransport(nil)} }
 func (transport) WithIAM(iam login.IAMSource) pluginapi.Transport { return newTransport(iam) }
 
 func newTransport(iam login.IAMSource) pluginapi.Transport {
-	return countLosses(driver.Driver[settings.Settings]{
+	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		Capabilities: core.Capabilities{
 			Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
@@ -69,7 +69,7 @@ func newTransport(iam login.IAMSource) pluginapi.Transport {
 			p.Compresses = s.Compression != "none"
 			return checkTopicName(name)
 		},
-	})
+	}.Transport()
 }
 
 func invalid(path, message, fix string) error {
