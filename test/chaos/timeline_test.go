@@ -109,5 +109,17 @@ func (l *timeline) reportedAfter(p pause, matches func(health) bool) time.Durati
 	return 0
 }
 
+// rates lists how many messages a replica has forwarded in each second since a time.
+func (l *timeline) rates(name string, since time.Time) []int {
+	all := l.all()
+	rates := make([]int, time.Since(since)/time.Second+1)
+	for _, e := range all {
+		if e.Replica == name && e.Forwarded != nil && e.at.After(since) {
+			rates[e.at.Sub(since)/time.Second]++
+		}
+	}
+	return rates
+}
+
 func (h health) isUnready() bool { return !h.Ready && h.HasReason }
 func (h health) isStalled() bool { return h.Stalled }

@@ -47,7 +47,7 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 		results = append(results, r)
 		check(t, c.restore()) // for the next trial, if this one has ended early
 	}()
-	tr := newTrial(t, c, topics(f.name))
+	tr := newTrial(t, c, topics(fmt.Sprint(f.name, len(results))))
 	stopListening := tr.listen()
 	stopLoad := tr.background(tr.load.run)
 	tr.startPair()
@@ -65,6 +65,11 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 	tr.drain(stopListening)
 	tr.checkExits(&r)
 	tr.checkMessages(&r, !f.graceful)
+	if t.Failed() {
+		for _, replica := range tr.replicas {
+			t.Logf("%s forwarded in each second from the fault on: %v", replica.Name, tr.timeline.rates(replica.Name, began))
+		}
+	}
 }
 
 func newTrial(t *testing.T, c *cluster, names topics) *trial {
