@@ -43,6 +43,11 @@ func (f *fixture) startBlocked(queue string, rules ...host.Rule) *servicetest.Se
 	return s
 }
 
+func stopBlocked(s *servicetest.Service) {
+	s.Cancel()
+	_ = s.Wait() // it reports the canceled handlers
+}
+
 // keepOrder makes all messages keep their order.
 func keepOrder() []host.Rule {
 	return []host.Rule{host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder()}
@@ -77,9 +82,10 @@ func TestReplicasShareLongJobs(t *testing.T) {
 	f := newFixture(t)
 	queue := f.queue("q", "quorum")
 	f.inject("", queue, numbered(10)...)
-	f.startBlocked(queue)
-	f.startBlocked(queue, host.Workers(2))
+	first, second := f.startBlocked(queue), f.startBlocked(queue, host.Workers(2))
 	f.awaitReady(queue, 7)
+	stopBlocked(first)
+	stopBlocked(second)
 }
 
 func TestThePrefetchFollowsThePaceOfAcks(t *testing.T) {
@@ -117,8 +123,7 @@ func TestKeyOrderSurvivesAConsumerThatEndsAmongReturnedMessages(t *testing.T) {
 
 	s := f.startBlocked(queue, keepOrder()...)
 	s.Eventually("it has taken the returned messages", func() bool { return f.inspect(queue).Messages < n-returned })
-	s.Cancel()
-	_ = s.Wait() // it reports the canceled handler
+	stopBlocked(s)
 	f.awaitReady(queue, n)
 	for i := range returned {
 		servicetest.Expect(t, "message", []string{string(f.get(queue).Body)}, fmt.Sprint(i))
