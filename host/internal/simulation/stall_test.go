@@ -26,6 +26,7 @@ const (
 type watcher struct {
 	w       *world
 	remains []history.Event // at the latest look
+	outputs int             // the result of countOutputs at the latest look
 	movedAt time.Duration   // when something last moved, or had a reason not to
 	failed  bool
 }
@@ -40,9 +41,9 @@ func (w *world) watch() {
 
 func (v *watcher) look() {
 	w := v.w
-	remains := w.remains()
-	if !slices.Equal(remains, v.remains) {
-		v.remains, v.movedAt = remains, w.now()
+	remains, outputs := w.remains(), w.countOutputs()
+	if !slices.Equal(remains, v.remains) || outputs != v.outputs {
+		v.remains, v.outputs, v.movedAt = remains, outputs, w.now()
 	}
 	if w.now() > w.lastFaultEnd() && w.hasDelayedCopy() { // a parked copy's backoff can outlast its fault
 		v.movedAt = w.now()
@@ -77,6 +78,19 @@ func (v *watcher) look() {
 	if still > intakeSlack {
 		v.checkIntake()
 	}
+}
+
+// countOutputs returns how many messages have been dead-lettered or forwarded. Under cumulative acks,
+// such progress does not show in the source while an earlier message waits. Duplicates do not count.
+func (w *world) countOutputs() (n int) {
+	for _, queue := range []string{deadQueue, outputQueue} {
+		distinct := make(map[string]bool)
+		for _, m := range w.broker.Published(queue) {
+			distinct[string(m.Payload)] = true
+		}
+		n += len(distinct)
+	}
+	return n
 }
 
 func (w *world) hasDelayedCopy() bool {
