@@ -91,6 +91,8 @@ type Publishing struct {
 	MaxHeaders  int             `json:"max_headers,omitempty"`
 	Drops       bool            `json:"drops,omitempty"`      // a confirmed message can be discarded when a consumer falls behind
 	Compresses  bool            `json:"compresses,omitempty"` // a message above MaxBytes may fit once it is compressed
+
+	ForwardsCarry bool `json:"forwards_carry,omitempty"` // forwards get the carry of their delivery
 }
 
 // Run holds the timing and totals of a run.
@@ -159,7 +161,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 	return &Publishing{
 		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
 		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders, Drops: p.Drops,
-		Compresses: p.Compresses,
+		Compresses: p.Compresses, ForwardsCarry: p.ForwardsCarry,
 	}
 }
 
