@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -89,4 +90,27 @@ func TestAQueueWithoutALeaderIsDownAndHasNoBacklog(t *testing.T) {
 	end()
 	s.Eventually("the service is ready, with a backlog", func() bool { return s.Ready() && hasBacklog(s) })
 	s.Stop()
+}
+
+// A quorum queue can lose the start or the cancellation of a consumer when its leader changes.
+func TestWorkResumesWhenAChangeOfThePrefetchGetsNoAnswer(t *testing.T) {
+	const messages, header = 200, 7
+	basicCancel := []byte{0, 60, 0, 30}
+	f := newFixture(t)
+	var muted atomic.Bool
+	s, queue, _ := f.startThrough(func(chunk []byte) {
+		if len(chunk) > header && bytes.HasPrefix(chunk[header:], basicCancel) && !muted.Swap(true) {
+			frameEnd := header + int(chunk[6])
+			chunk[frameEnd-1] = 1 // no-wait
+		}
+	})
+	s.Eventually("the prefetch changes", func() bool {
+		f.inject("", queue, numbered(messages)...)
+		return muted.Load()
+	})
+	before := len(s.Runs())
+	f.inject("", queue, numbered(messages)...)
+	s.Eventually("further messages are handled", func() bool { return len(s.Runs()) >= before+messages })
+	s.Cancel()
+	s.ExpectCleanExit()
 }

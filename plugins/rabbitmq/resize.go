@@ -18,6 +18,9 @@ const (
 	// probeInterval is the time between tries to change the prefetch while the queue has no ready
 	// message.
 	probeInterval = 250 * time.Millisecond
+	// resizeTimeout is how long resize waits for the broker. It exceeds the time that the majority
+	// check takes, so that the reconnect avoids a node in a minority.
+	resizeTimeout = 25 * time.Second
 	// successorPriority makes the broker activate our new consumer instead of another replica's.
 	// Only a queue with a single active consumer gets it. On other queues, it would take messages
 	// away from the other replicas.
@@ -75,6 +78,8 @@ func (c *consumer) regulate(ctx context.Context) {
 // Messages stay in order, because it holds back acks until the old consumer has reached its prefetch
 // limit and receives no more.
 func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
+	overdue := time.AfterFunc(resizeTimeout, c.abandonConnection)
+	defer overdue.Stop()
 	if !usedUp || c.sharing == unknownSharing {
 		if ready, err := c.countReady(); ready == 0 {
 			return true, err
@@ -97,6 +102,14 @@ func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
 	}
 	c.update(func() { c.prefetch = size })
 	return false, c.consume()
+}
+
+// abandonConnection ends a request that the broker does not answer, and causes a reconnect. A quorum
+// queue can lose a request when its leader changes. The channel then neither delivers nor acks for
+// over a minute, and cannot be closed.
+func (c *consumer) abandonConnection() {
+	c.session.log.Warn("RabbitMQ did not answer a change of the prefetch; reconnecting", "queue", c.source.queue, "timeout", resizeTimeout)
+	_ = c.session.consuming.socket.Close() // the only way to interrupt the client
 }
 
 func (c *consumer) countReady() (int, error) {
