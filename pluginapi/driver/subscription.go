@@ -113,7 +113,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	}
 }
 
-// OnDemand sets the function that is told when the host starts and stops wanting messages. Set it
+// OnDemand sets the function that is called when the host starts and stops wanting messages. Set it
 // if the client receives messages outside fetch, as with a prefetch. Call OnDemand before Poll.
 //
 // change(true) precedes the first fetch of a Read, and the first one after a pause. change(false)

@@ -25,7 +25,7 @@ func New() pluginapi.Transport {
 	return kafka.New().(login.Transport).WithIAM(credentials)
 }
 
-// credentials loads the chain anew for each renewal, because the SDK reads its files only once.
+// credentials reloads the chain for each renewal, because the SDK reads its files only once.
 func credentials(ctx context.Context) (auth aws.Auth, expiry time.Time, err error) {
 	chain, err := config.LoadDefaultConfig(ctx)
 	if err != nil {
