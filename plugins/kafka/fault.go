@@ -20,7 +20,7 @@ var remedies = []struct {
 	code core.FaultCode
 	fix  string
 }{
-	{kerr.SaslAuthenticationFailed, core.FaultDenied, "check sasl and its credentials"},
+	{kerr.SaslAuthenticationFailed, core.FaultDenied, "check username, password and sasl, or the token or IAM role"},
 	{kerr.UnsupportedSaslMechanism, core.FaultDenied, "set sasl to a mechanism that the broker enables"},
 	{kerr.IllegalSaslState, core.FaultDenied, "use the broker's SASL port, or remove the login"},
 	{kerr.TopicAuthorizationFailed, core.FaultDenied, "grant this user Read on the topic to subscribe, Write to publish, and Create for auto_create"},
