@@ -195,10 +195,10 @@ func TestTracerWithoutSpans(t *testing.T) {
 		host.HandleBatch(in.Subscription("batches"), 1, time.Second,
 			func(ctx context.Context, _ []*host.Message[[]byte]) []error { return []error{ctx.Err()} }, host.MaxAttempts(1))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
-		b.Deliver("orders", hosttest.Text("x"))
 		b.Deliver("batches", hosttest.Text("x"))
+		b.Deliver("orders", hosttest.Text("x")) // last, because its handler's publish takes an ID too
 		s.Wait()
-		if got := fmt.Sprint(b.Verdicts("orders"), b.Verdicts("batches"), len(b.Published("out"))); got != "[1 ack] [2 ack] 1" {
+		if got := fmt.Sprint(b.Verdicts("batches"), b.Verdicts("orders"), len(b.Published("out"))); got != "[1 ack] [2 ack] 1" {
 			t.Errorf("got %s", got)
 		}
 	}, host.WithTracer(spanless{}))
