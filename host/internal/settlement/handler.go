@@ -29,6 +29,9 @@ type Delivery struct {
 	Value       any    // the decoded message, in a batch
 	Trace       *Trace // nil unless a tracer links attempts
 	MessageID   string // empty until ID is called
+	// Type is the type of the message, if the subscription routes by type or reads CloudEvents. It
+	// may be any text from the message, and shares no memory with the frame.
+	Type string
 	// These are set only under Options.Inbox, and only until the handler has returned.
 	FirstIdentity []byte // like Identity, but the same in a replay
 	Carry         []byte
