@@ -3,10 +3,13 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 	"strings"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
 	"github.com/longshore-go/longshore/internal/guard"
 )
 
@@ -54,7 +57,10 @@ func WithCodec(c Codec) Option {
 }
 
 // codecs holds the codecs registered with WithCodec. A nil *codecs is empty.
-type codecs struct{ byType map[string]registeredCodec }
+type codecs struct {
+	byType  map[string]registeredCodec
+	schemas schemacodec.Codec // the one among them that uses a schema registry, if any
+}
 
 type registeredCodec struct {
 	codec    Codec
@@ -74,6 +80,9 @@ func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []dupl
 	}
 	if len(types) == 0 {
 		return &problem{"names no content type", "return at least one from ContentTypes"}, nil
+	}
+	if schemas, ok := c.(schemacodec.Codec); ok {
+		cs.schemas = schemas
 	}
 	if cs.byType == nil {
 		cs.byType = make(map[string]registeredCodec)
@@ -101,6 +110,16 @@ func (cs *codecs) find(contentType string) Codec {
 	return cs.byType[baseType(contentType)].codec
 }
 
+// findFor is like find, but also selects a registry's codec by the message itself.
+func (cs *codecs) findFor(m *core.Message, contentType string) Codec {
+	c := cs.find(contentType)
+	// A codec for plain JSON or protobuf cannot read a frame, but any other format may begin like one.
+	if cs != nil && cs.schemas != nil && (c == nil || formatOf(contentType) != formatUnknown) && cs.schemas.Recognizes(*m) {
+		return cs.schemas.(Codec)
+	}
+	return c
+}
+
 func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
 
 // baseType returns a content type in lower case, without its parameters.
@@ -109,16 +128,20 @@ func baseType(contentType string) string {
 	return strings.ToLower(strings.TrimSpace(t))
 }
 
-// unmarshal decodes payload with c. If T is a pointer, it allocates the target.
-func unmarshal[T any](c Codec, contentType string, payload []byte, into *T) error {
+// unmarshal decodes m with c. If T is a pointer, it allocates the target.
+func unmarshal[T any](ctx context.Context, c Codec, contentType string, m *core.Message, into *T) error {
 	var v any = into
 	fresh, pointer := reflect.Value{}, reflect.TypeFor[T]().Kind() == reflect.Pointer
 	if pointer {
 		fresh = reflect.New(reflect.TypeFor[T]().Elem())
 		v = fresh.Interface()
 	}
-	if err := c.Unmarshal(payload, v); err != nil {
-		return fmt.Errorf("decode payload of %d bytes as %q: %w", len(payload), contentType, err)
+	if schemas, ok := c.(schemacodec.Codec); ok {
+		if err := schemas.Decode(ctx, *m, v); err != nil {
+			return err
+		}
+	} else if err := c.Unmarshal(m.Payload, v); err != nil {
+		return fmt.Errorf("decode payload of %d bytes as %q: %w", len(m.Payload), contentType, err)
 	}
 	if pointer {
 		*into = fresh.Interface().(T)
@@ -126,8 +149,12 @@ func unmarshal[T any](c Codec, contentType string, payload []byte, into *T) erro
 	return nil
 }
 
-func marshal(c Codec, contentType string, v any) ([]byte, error) {
-	payload, err := c.Marshal(v)
+func marshal(ctx context.Context, c Codec, topic, contentType string, v any) (payload []byte, err error) {
+	if schemas, ok := c.(schemacodec.Codec); ok {
+		payload, err = schemas.Encode(ctx, topic, baseType(contentType), v)
+	} else {
+		payload, err = c.Marshal(v)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("encode %T as %q: %w", v, contentType, err)
 	}

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func isRaw[T any]() bool {
 // a custom codec takes precedence over the built-in ones. defaultType applies if m has
 // no content-type header. If both are empty, protobuf messages are decoded as protobuf
 // and other types as JSON.
-func decode[T any](cs *codecs, defaultType string, m *core.Message, into *T) error {
+func decode[T any](ctx context.Context, cs *codecs, defaultType string, m *core.Message, into *T) error {
 	switch p := any(into).(type) {
 	case *[]byte:
 		*p = m.Payload
@@ -73,8 +74,8 @@ func decode[T any](cs *codecs, defaultType string, m *core.Message, into *T) err
 	if contentType == "" {
 		contentType = defaultType
 	}
-	if c := cs.find(contentType); c != nil {
-		return unmarshal(c, contentType, m.Payload, into)
+	if c := cs.findFor(m, contentType); c != nil {
+		return unmarshal(ctx, c, contentType, m, into)
 	}
 	f := formatOf(contentType)
 	if pm, ok := asProtobuf(into); ok {
@@ -144,7 +145,7 @@ func unknownContentType(contentType string) error {
 // takes precedence over the built-in ones. An empty contentType selects protobuf for
 // protobuf messages and JSON for other types. headerValue is the content-type header to
 // send, or "" for none.
-func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers core.Headers, headerValue string, err error) {
+func encode[T any](ctx context.Context, cs *codecs, topic string, v T, contentType string) (payload []byte, headers core.Headers, headerValue string, err error) {
 	switch p := any(v).(type) {
 	case []byte:
 		return p, nil, contentType, nil
@@ -152,7 +153,7 @@ func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers
 		return p.Payload, p.Headers, contentType, nil
 	}
 	if c := cs.find(contentType); c != nil {
-		payload, err = marshal(c, contentType, v)
+		payload, err = marshal(ctx, c, topic, contentType, v)
 		return payload, nil, contentType, err
 	}
 	if p, ok := any(v).(proto.Message); ok {

@@ -59,6 +59,7 @@ type Endpoint struct {
 	host     *Host
 	name     string
 	plugin   Plugin
+	replaced string // the name of the plugin that WithPlugins has replaced, if any
 	settings any
 	location location
 	subs     []*Subscription
@@ -92,6 +93,7 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	}
 	if replace := h.options.plugins; replace != nil {
 		e.plugin, e.settings = replace(name, p, settings)
+		e.replaced = p.Name
 	}
 	h.byName[name] = e
 	h.endpoints = append(h.endpoints, e)
@@ -196,7 +198,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 		if former.name == name {
 			e.host.addFinding(Finding{
 				Endpoint: e.name, Subscription: name, Option: "Subscription", Message: "declared twice on its endpoint",
-				Fix: "keep one, or attach a second endpoint", Places: locationStrings(former.location, s.location),
+				Fix: routeByTypeHint, Places: locationStrings(former.location, s.location),
 			})
 			return s
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
@@ -60,6 +61,8 @@ type servedSubscription struct {
 	forwardOptions []byte
 	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
 	disconnects    disconnectCounts
+	duplicates     atomic.Uint64 // skipped by the inbox
+	registry       registryWatch
 
 	consumer            *engine.Consumer
 	stream              *endpoint.Subscription // keeps consumer attached to the plugin
@@ -87,6 +90,14 @@ func (a *attachedEndpoint) plugin() string {
 		return name
 	}
 	return a.config.plugin.Name
+}
+
+// declaredTransport is like plugin, but sees through a test's in-memory broker.
+func (a *attachedEndpoint) declaredTransport() string {
+	if _, fake := a.config.plugin.InProcess.(kit.Repeatable); fake && a.config.replaced != "" {
+		return a.config.replaced
+	}
+	return a.plugin()
 }
 
 func (a *attachedEndpoint) onStateChanged(st endpoint.Status) {

@@ -29,8 +29,8 @@ import (
 type Handler[T any] func(ctx context.Context, m *Message[T]) error
 
 // Handle registers a subscription's handler and rules. Call exactly one of Handle,
-// [HandleReply] and [HandleBatch] for each subscription. f may be nil if the rules
-// include [Forward]. Handle panics if s is nil or Run has been called.
+// [HandleTypes], [HandleReply] and [HandleBatch] for each subscription. f may be nil if
+// the rules include [Forward]. Handle panics if s is nil or Run has been called.
 func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	reg := register(s, "Handle", caller(), rules)
 	if reg == nil {
@@ -42,10 +42,12 @@ func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	reg.runner = &runner[T]{outcomeMapper: reg.outcomeMapper(s), handler: f}
 }
 
+const routeByTypeHint = "keep one of them; to give each type of message its own handler, use HandleTypes"
+
 // registration is a handler with its rules.
 type registration struct {
 	location   location
-	funcName   string // Handle, HandleReply or HandleBatch
+	funcName   string // Handle, HandleTypes, HandleReply or HandleBatch
 	ownRules   []Rule // the handler's rules, without defaults
 	rules      ruleSet
 	nilHandler bool // the handler is nil, which is valid only with the Forward rule
@@ -84,7 +86,7 @@ func register(s *Subscription, funcName string, at location, rules []Rule) *regi
 	if s.handler != nil {
 		s.endpoint.host.addFinding(Finding{
 			Endpoint: s.endpoint.name, Subscription: s.name, Option: funcName,
-			Message: "has two handlers", Fix: "keep one of them", Places: locationStrings(s.handler.location, at),
+			Message: "has two handlers", Fix: routeByTypeHint, Places: locationStrings(s.handler.location, at),
 		})
 		return nil
 	}
@@ -115,6 +117,11 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 		return c == nil
 	}, defaults...)
 	reg.prepared = false
+	usesRegistry := reg.decoded && s.endpoint.host.options.codecs.schemas != nil
+	reg.rules.strictDecoding = reg.funcName == "HandleTypes" || reg.rules.cloudEvents || usesRegistry
+	if _, chosen := reg.rules.given["OnUndecodable"]; !chosen && reg.rules.strictDecoding {
+		reg.rules.onUndecodable = AsDeadLetter
+	}
 	if _, forwards := reg.rules.given["Forward"]; reg.nilHandler && !forwards {
 		add(Finding{Option: reg.funcName, Message: "has no handler", Fix: "pass a function, or add the Forward rule", Places: locationStrings(reg.location)})
 	}
@@ -136,6 +143,8 @@ func (reg *registration) checkApplies(rule string) *problem {
 	switch {
 	case (rule == "ReplyTo" || rule == "ReplyOn") && reg.funcName != "HandleReply":
 		return &problem{"cannot be used with " + reg.funcName + ", which does not reply", "use HandleReply, or omit the rule"}
+	case slices.Contains(routerRules, rule) && reg.funcName != "HandleTypes":
+		return &problem{"cannot be used with " + reg.funcName + ", which has one handler for all types", "use HandleTypes, or omit the rule"}
 	case rule == "Inbox" && reg.funcName == "HandleBatch":
 		return &problem{"gives each message its own transaction and cannot be used with HandleBatch", "use Handle"}
 	case rule == "Middleware" && reg.funcName == "HandleBatch":

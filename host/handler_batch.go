@@ -79,14 +79,18 @@ func (b *batcher[T]) decodeOne(ctx context.Context, d *settlement.Delivery) (res
 	if failedEarly(d) {
 		return b.earlyFailure(ctx, d), false
 	}
-	m := b.newMessage(d)
+	c, err := b.readEvent(d)
+	if err != nil {
+		return b.undecodable(d, err), false
+	}
+	m := b.newMessage(d, c)
 	defer func() {
 		if v := recover(); v != nil { // the codec panicked
 			result, ok = b.panicked(ctx, d, newPanicError(v)), false
 		}
 	}()
-	if err := decode(b.codecs, b.rules.contentType, &d.Message, &m.Value); err != nil {
-		return b.undecodable(d, err), false
+	if err := b.decodeValue(ctx, m); err != nil {
+		return b.decodeFailed(ctx, d, err), false
 	}
 	d.Value = m
 	return settlement.HandlerResult{}, true

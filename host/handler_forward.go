@@ -21,18 +21,22 @@ const (
 // forward appends the messages that the Forward rule publishes for e. Its errors are
 // permanent, so the delivery must not be retried.
 func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]settlement.Publish, error) {
-	payloads := [][]byte{e.payload()}
+	received := e.message
+	if e.rewritesEvent() {
+		received = e.content.unwrap(&received)
+	}
+	payloads := [][]byte{received.Payload}
 	if e.hasReplaced {
 		payloads = e.replaced
 	}
-	headers, optional := e.headers(), core.Headers(nil)
+	headers, optional := received.Headers, core.Headers(nil)
 	if e.newHeaders != nil {
 		headers, optional = replaceHeaders(headers, *e.newHeaders)
 	}
 	to := om.served.resolve(om.rules.forward)
 	if t := om.rules.forwardTemplate; t != nil && len(payloads) > 0 {
 		var err error
-		if to.Name, err = t.Expand(e.name(), append(slices.Clip(headers), optional...)); err != nil {
+		if to.Name, err = t.Expand(e.name(), slices.Concat(e.templateAttributes(), headers, optional)); err != nil {
 			return nil, fmt.Errorf("forward: %w", err)
 		}
 		if to == om.served.ownAddress() {
@@ -43,9 +47,15 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 	for i, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
 		if len(payloads) > 1 {
-			m.Headers = withNumberedID(headers, i+1)
+			m.Headers = withNumberedEventID(withNumberedID(headers, i+1), i+1)
 		}
 		addOptional(&m, om.served.declared.Forward.Caps, optional)
+		if e.rewritesEvent() {
+			var err error
+			if m, err = om.forwardedEvent(e, m, to); err != nil {
+				return nil, err
+			}
+		}
 		if e.delivery.Trace != nil {
 			addTrace(&m, om.served.declared.Forward.Caps, e.traceHeaders()...)
 		}

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -28,12 +30,12 @@ var errGaveUpBefore = errors.New("the message was redelivered after it had been 
 
 // runInInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
 func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
-	mark := om.inboxMark(e)
-	if mark == nil {
+	marks := om.inboxMarks(e)
+	if len(marks) == 0 {
 		*result = om.classify(ctx, e.delivery, errNoInboxID)
 		return
 	}
-	tx, err := om.beginInbox(ctx, mark, om.gaveUpMark(e.delivery))
+	tx, err := om.beginInbox(ctx, marks, om.gaveUpMark(e.delivery))
 	if errors.Is(err, shared.ErrExcluded) {
 		*result = NeverRetry.handlerResult(core.CauseError, errGaveUpBefore)
 		return
@@ -43,8 +45,9 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 		err = om.callAndCommit(ctx, tx, e, result, handler)
 	} else if err == nil {
 		result.Outcome.Kind = core.OutcomeAck
+		om.served.duplicates.Add(1)
 	}
-	err = om.blameDisconnects(ctx, e.delivery, mark, err)
+	err = om.blameDisconnects(ctx, e.delivery, marks[0], err)
 	if errors.Is(err, shared.ErrUnavailable) {
 		*result = om.outageResult(ctx, e.delivery, err)
 	} else if err != nil {
@@ -54,12 +57,12 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 
 // beginInbox starts the inbox transaction for a message. It returns nil, nil if the
 // message is a duplicate.
-func (om *outcomeMapper) beginInbox(ctx context.Context, mark, unless []byte) (shared.InboxTx, error) {
+func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, unless []byte) (shared.InboxTx, error) {
 	r := om.served.endpoint.run
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	for {
-		tx, err := r.opts.journal.BeginInbox(ctx, mark, unless, om.rules.inbox.retention)
+		tx, err := r.opts.journal.BeginInbox(ctx, marks, unless, om.rules.inbox.retention)
 		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
 			return tx, err
 		}
@@ -67,23 +70,37 @@ func (om *outcomeMapper) beginInbox(ctx context.Context, mark, unless []byte) (s
 	}
 }
 
-// inboxMark returns the deduplication key of a message, or nil if it has no ID. The
+// inboxMarks returns the deduplication keys of a message, or nil if it has no ID. Their
 // format is stored in the database and must not change.
-func (om *outcomeMapper) inboxMark(e *envelope) []byte {
-	id, mark := e.headers().Value(core.IDHeader), fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name)
-	f := om.rules.inbox.id
-	if f != nil {
-		id = f(e.message)
+func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
+	prefix := slices.Clip(fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name))
+	if f := om.rules.inbox.id; f != nil {
+		if id := f(e.message); id != "" {
+			return [][]byte{fmt.Appendf(prefix, "id %s", id)}
+		}
 	}
-	switch identity := e.delivery.FirstIdentity; {
+	// An event gets the usual mark too, which is the only one that earlier releases know.
+	if event, ok := e.anyEvent(); ok {
+		marks = append(marks, fmt.Appendf(prefix, "event %q %q", event.Source, event.ID))
+	}
+	switch id, identity := e.headers().Value(core.IDHeader), e.delivery.FirstIdentity; {
 	case id != "":
-		return append(append(mark, "id "...), id...)
+		marks = append(marks, fmt.Appendf(prefix, "id %s", id))
 	// Without an ID header, use the transport's identity. Include the payload, because
 	// a recreated stream can reuse identities.
-	case f == nil && len(identity) > 0:
-		return append(fmt.Appendf(mark, "transport %x ", identity), e.payload()...)
+	case len(identity) > 0:
+		marks = append(marks, append(fmt.Appendf(prefix, "transport %x ", identity), e.payload()...))
 	}
-	return nil
+	return marks
+}
+
+// anyEvent returns the message's CloudEvent, even without the CloudEvents rule.
+func (e *envelope) anyEvent() (event cloudevent.Event, ok bool) {
+	if e.content.isEvent() {
+		return *e.content.event, true
+	}
+	event, _, err := cloudevent.Decode(e.message)
+	return event, err == nil
 }
 
 // gaveUpMark returns the mark of a message that was dead-lettered or dropped, or nil if it needs
@@ -107,7 +124,7 @@ func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delive
 	if mark == nil {
 		return
 	}
-	tx, err := om.beginInbox(ctx, mark, nil)
+	tx, err := om.beginInbox(ctx, [][]byte{mark}, nil)
 	if tx != nil {
 		defer tx.Rollback()
 		ctx, cancel := context.WithTimeout(ctx, inboxTimeout)

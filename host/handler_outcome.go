@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -65,7 +66,7 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
 	result.Err = guard.Printable(result.Err)
-	if explicit == nil && om.isPublishOutage(err) {
+	if explicit == nil && (om.isPublishOutage(err) || errors.Is(err, schemacodec.ErrUnavailable)) {
 		result.Snooze, result.Outage = true, true
 	}
 	return om.applyBackoff(d, result)
@@ -161,6 +162,9 @@ func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) 
 			return
 		}
 	}
+	if len(result.Publishes) > 1 {
+		numberInheritedEventIDs(result.Publishes, e.headers())
+	}
 	if om.replies != nil && e.hasReply {
 		reply, ok, err := om.replies.publish(om, e)
 		if err != nil {
@@ -192,6 +196,9 @@ func (om *outcomeMapper) publishFailureFunc(undo []func(error)) func(d *settleme
 // publishFailed returns the outcome of a failed publish before an ack.
 func (om *outcomeMapper) publishFailed(d *settlement.Delivery, err error) settlement.HandlerResult {
 	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
+	if errors.Is(err, schemacodec.ErrUnavailable) {
+		result.Snooze, result.Outage = true, true
+	}
 	var failed *settlement.PublishError
 	if errors.As(err, &failed) {
 		result.Err = &PublishError{To: failed.To, MaybeSent: failed.MaybeSent, Err: failed}

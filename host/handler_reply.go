@@ -4,11 +4,13 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/guard"
 )
@@ -84,17 +86,17 @@ func ReplyOn(e *Endpoint) Rule {
 
 // replier builds the replies of one subscription.
 type replier struct {
-	encoder  func(cs *codecs, v any, contentType string) (core.Message, error)
+	encoder  func(cs *codecs, topic string, v any, contentType string) (core.Message, error)
 	typeName string // the reply's Go type, for errors
 	routes   *routeResolver
 }
 
-func encodeReply[T any](cs *codecs, v any, contentType string) (core.Message, error) {
+func encodeReply[T any](cs *codecs, topic string, v any, contentType string) (core.Message, error) {
 	reply, _ := v.(T) // a nil interface gives the zero T
 	if isRaw[T]() {
 		contentType = ""
 	}
-	payload, headers, headerValue, err := encode(cs, reply, contentType)
+	payload, headers, headerValue, err := encode(context.Background(), cs, topic, reply, contentType) // a registry has its own timeout
 	if err != nil {
 		return core.Message{}, err
 	}
@@ -123,7 +125,7 @@ func (r *replier) destination(om *outcomeMapper, e *envelope) (to core.Destinati
 }
 
 // publish builds the publish for a reply. ok is false if the reply has no destination.
-// The error is a *settlement.PublishError.
+// The error is a *settlement.PublishError, unless a schema registry is unavailable.
 func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish, ok bool, err error) {
 	to, named := r.destination(om, e)
 	if to.IsZero() {
@@ -136,7 +138,10 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 			To: to, Purpose: purposeReply, Type: r.typeName, Fault: &core.Fault{Code: code, Message: err.Error()},
 		}
 	}
-	m, err := r.encode(om, e.reply)
+	m, err := r.encode(om, to.Name, e.reply)
+	if errors.Is(err, schemacodec.ErrUnavailable) {
+		return p, false, err
+	}
 	if err != nil {
 		return fail(core.FaultInvalid, err)
 	}
@@ -159,8 +164,8 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 }
 
 // encode encodes a reply, and turns a codec panic into an error.
-func (r *replier) encode(om *outcomeMapper, v any) (m core.Message, err error) {
-	if p := guard.Call(func() { m, err = r.encoder(om.codecs, v, om.rules.contentType) }); p != nil {
+func (r *replier) encode(om *outcomeMapper, topic string, v any) (m core.Message, err error) {
+	if p := guard.Call(func() { m, err = r.encoder(om.codecs, topic, v, om.rules.contentType) }); p != nil {
 		return core.Message{}, fmt.Errorf("encode reply: %w", (*PanicError)(p))
 	}
 	return m, err

@@ -36,15 +36,19 @@ type runner[T any] struct {
 func (r *runner[T]) batch() *dispatch.Batch { return nil }
 
 func (r *runner[T]) prepare() []Finding {
-	r.next = nil
-	found := r.checkContentType(append(r.formatChecks, supportsFormat[T])...)
-	if len(r.rules.middleware) > 0 {
-		next, findings := buildChain(r.rules.middleware, r.chainEnd)
-		found = append(found, findings...)
-		r.next = next
+	next, found := r.newChain(r.chainEnd)
+	r.setChain(next)
+	return append(r.checkContentType(append(r.formatChecks, supportsFormat[T])...), found...)
+}
+
+func (r *runner[T]) setChain(next Next) { r.next = next }
+
+// newChain wraps end in the middleware and the tracer. It returns nil if there are none.
+func (om *outcomeMapper) newChain(end Next) (next Next, found []Finding) {
+	if len(om.rules.middleware) > 0 {
+		next, found = buildChain(om.rules.middleware, end)
 	}
-	r.next = traced(r.tracer, r.next, r.chainEnd)
-	return found
+	return traced(om.tracer, next, end), found
 }
 
 // chainEnd is the innermost step of the middleware chain. It calls the handler.
@@ -100,7 +104,7 @@ func (r *runner[T]) callHandler(ctx context.Context, m *Message[T]) error {
 }
 
 // newMessage returns a Message for d, from the pool under ReuseBuffers.
-func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
+func (r *runner[T]) newMessage(d *settlement.Delivery, c *content) *Message[T] {
 	var m *Message[T]
 	if r.rules.reuseBuffers {
 		m, _ = r.pool.Get().(*Message[T])
@@ -112,7 +116,7 @@ func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
 	if len(r.rules.middleware) > 0 {
 		m.e.guard = &nextGuard{exclusive: true}
 	}
-	m.e.delivery = d
+	m.e.delivery, m.e.content = d, c
 	m.e.borrowFrom(d)
 	if !r.rules.reuseBuffers {
 		m.e.copyBytes()
@@ -122,11 +126,20 @@ func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
 }
 
 // handle implements dispatch.Handler.
-func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult) {
+func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	if failedEarly(d) {
 		return r.earlyFailure(ctx, d)
 	}
-	m := r.newMessage(d)
+	c, err := r.readEvent(d)
+	if err != nil {
+		return r.undecodable(d, err)
+	}
+	return r.handleContent(ctx, d, c)
+}
+
+// handleContent decodes a delivery and calls the handler.
+func (r *runner[T]) handleContent(ctx context.Context, d *settlement.Delivery, c *content) (result settlement.HandlerResult) {
+	m := r.newMessage(d, c)
 	r.call(ctx, m, &result)
 	if r.rules.inbox != nil {
 		r.markIfGivenUp(ctx, d, &result)
@@ -169,8 +182,8 @@ func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.
 }
 
 func (r *runner[T]) decodeAndRun(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
-	if err := decode(r.codecs, r.rules.contentType, &m.e.delivery.Message, &m.Value); err != nil {
-		*result = r.undecodable(m.e.delivery, err)
+	if err := r.decodeValue(ctx, m); err != nil {
+		*result = r.decodeFailed(ctx, m.e.delivery, err)
 		return
 	}
 	if r.rules.inbox != nil {

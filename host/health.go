@@ -56,7 +56,8 @@ type Health struct {
 // breaker, a rate limit, a backoff or a long handler is not a stall. The host looks for stalls
 // every 5 s while it is serving.
 type Stall struct {
-	// WaitsFor is "broker", "destination", "journal" or "pool", the journal's connection pool.
+	// WaitsFor is "broker", "destination", "journal", "pool" (the journal's connection pool) or
+	// "registry" (a schema registry).
 	WaitsFor string `json:"waits_for"`
 	// Endpoint, Subscription and Destination say where the work waits. Each is empty if the
 	// stall is not limited to one.
@@ -181,6 +182,8 @@ type SubscriptionHealth struct {
 	// DeadLetters and OldestDeadLetter are the subscription's part of those in [Health].
 	DeadLetters      int       `json:"dead_letters,omitempty"`
 	OldestDeadLetter time.Time `json:"oldest_dead_letter,omitzero"`
+	// Duplicates counts the messages that [Inbox] has skipped. They also count as acked.
+	Duplicates uint64 `json:"duplicates,omitempty"`
 	// Uncommitted counts the messages read beyond the last cumulative commit, if the transport
 	// reports it. A crash or a rebalance repeats them, even if they were acked.
 	Uncommitted int `json:"uncommitted,omitempty"`

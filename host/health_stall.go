@@ -124,10 +124,12 @@ func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Count
 // sample returns the subscription's waiting work. up is the state of its endpoint.
 func (s *servedSubscription) sample(up bool) (waits []stall.Wait) {
 	a, state := s.endpoint, s.consumer.State()
+	place := stall.Place{Endpoint: a.config.name, Subscription: s.config.name}
+	waits = s.registry.sample(place)
 	_, problem := s.problem(&state)
 	if up && problem != "" && s.wantsMessages() {
 		waits = append(waits, stall.Wait{
-			Place: stall.Place{Endpoint: a.config.name, Subscription: s.config.name}, Check: "outage",
+			Place: place, Check: "outage",
 			Progress: s.consumer.Delivered(), For: stall.Broker,
 			Reason: fmt.Sprintf("subscription %s on %s is %s: %s", s.config.name, a.config.name, SubscriptionDown, problem),
 		})

@@ -28,6 +28,10 @@ func (m *Message[T]) Header(name string) string {
 	return v
 }
 
+// Key returns the message's key, which is its partition-key header, or "" if it has none. Pass it
+// to [WithKey] to publish under the same key. [ByKeyFunc] does not affect it.
+func (m *Message[T]) Key() string { return m.Header(headerPartitionKey) }
+
 // Headers returns all headers in the order received, repeats included.
 func (m *Message[T]) Headers() core.Headers { return m.e.headers() }
 
@@ -79,7 +83,8 @@ func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 
 // ReplaceAll is like [Message.Replace], but [Forward] publishes one message per payload, in
 // order. Without payloads the message is only acked. If one publish fails, the retry
-// duplicates the others. With several payloads, a [core.IDHeader] gets the suffixes "/1", "/2" and so on.
+// duplicates the others. With several payloads, a [core.IDHeader] and a CloudEvent's id get the
+// suffixes "/1", "/2" and so on.
 func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.hasReplaced = payloads, true }
 
 // ReplaceHeaders sets headers of the messages that [Forward] publishes, in place of the

@@ -25,6 +25,7 @@ func ReuseBuffers() Rule {
 // returned. Keep it small, because one is allocated for each message.
 type receivedMessage struct {
 	message   core.Message
+	content   *content
 	position  []byte
 	published int64 // Unix nanoseconds; 0 if unknown
 	attempt   uint64

@@ -59,6 +59,9 @@ type HandledEvent struct {
 	// Age is the time from the publish to the start of handling. It is 0 if the transport
 	// reports no publish time, and may be negative if clocks differ.
 	Age time.Duration
+	// Type is the name that was passed to [On], or "_OTHER" if the message's type is missing or
+	// has no handler. It is empty without [HandleTypes].
+	Type string
 }
 
 // SettledEvent describes a finished settlement.

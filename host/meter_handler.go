@@ -18,6 +18,7 @@ type handlerMeter struct {
 	guard                  *guardedMeter
 	endpoint, subscription string
 	handled                func(HandledEvent)
+	router                 *router // nil without HandleTypes
 }
 
 func (s *servedSubscription) attachMeter(o *engine.Options) {
@@ -25,7 +26,8 @@ func (s *servedSubscription) attachMeter(o *engine.Options) {
 	if g == nil {
 		return
 	}
-	m := &handlerMeter{g, o.Endpoint, o.Subscription, g.meter.Handled}
+	m := &handlerMeter{guard: g, endpoint: o.Endpoint, subscription: o.Subscription, handled: g.meter.Handled}
+	m.router, _ = s.config.handler.runner.(*router)
 	if polling, ok := g.meter.(PollingMeter); ok {
 		m.handled = polling.HandledFunc(o.Endpoint, o.Subscription)
 	} else {
@@ -94,7 +96,7 @@ func (m *handlerMeter) report(d *settlement.Delivery, r *settlement.HandlerResul
 		age = time.Duration(d.Received.UnixNano()-d.Published.UnixNano()) + waited
 	}
 	m.guard.handled(m.handled, &HandledEvent{
-		Endpoint: m.endpoint, Subscription: m.subscription, Attempt: d.Number,
+		Endpoint: m.endpoint, Subscription: m.subscription, Attempt: d.Number, Type: m.router.metricType(d.Type),
 		Outcome: r.Outcome, Err: r.Err, Waited: waited, Took: took, Age: age,
 	})
 }

@@ -53,7 +53,7 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {
 	c := p.untyped().newCall()
-	dest, err := preparePublish(p.p, c, &v, opts)
+	dest, err := preparePublish(ctx, p.p, c, &v, opts)
 	if err != nil {
 		p.p.free(c)
 		return Receipt{}, err
@@ -88,7 +88,7 @@ func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Re
 func (p *Publisher[T]) PublishAsync(ctx context.Context, v T, opts ...SendOption) (*Pending, error) {
 	c := p.untyped().newCall()
 	defer p.p.free(c)
-	dest, err := preparePublish(p.p, c, &v, opts)
+	dest, err := preparePublish(ctx, p.p, c, &v, opts)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -90,7 +91,7 @@ func (p *publisher) free(c *publishCall) {
 }
 
 // preparePublish applies the options and encodes v. Its error is a *PublishError.
-func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption) (*boundDestination, error) {
+func preparePublish[T any](ctx context.Context, p *publisher, c *publishCall, v *T, opts []SendOption) (*boundDestination, error) {
 	c.timeout, c.contentType = p.timeout, ""
 	for _, opt := range opts {
 		if opt != nil {
@@ -106,7 +107,7 @@ func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption
 	case c.named:
 		dest = dest.renamed(c.name)
 	}
-	if err := buildOutgoing(&c.out, &c.send, dest, &p.host.options.codecs, p.contentType, v); err != nil {
+	if err := buildOutgoing(ctx, &c.out, &c.send, dest, &p.host.options.codecs, p.contentType, v); err != nil {
 		return nil, notSentError(dest.to, err)
 	}
 	return dest, nil
@@ -114,13 +115,14 @@ func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption
 
 // buildOutgoing encodes v and applies the send options to out. defaultType is the
 // content type if the options set none.
-func buildOutgoing[T any](out *frame.Outgoing, s *send, dest *boundDestination, cs *codecs, defaultType string, v *T) error {
+func buildOutgoing[T any](ctx context.Context, out *frame.Outgoing, s *send, dest *boundDestination, cs *codecs, defaultType string, v *T) error {
 	requested := s.contentType
 	if requested == "" {
 		requested = defaultType
 	}
 	var payload []byte
 	var headers core.Headers
+	var encodedAs string // the content type, even if no header names it
 	headerValue := requested
 	switch raw := any(v).(type) { // switching on the pointer avoids an allocation
 	case *[]byte:
@@ -132,9 +134,10 @@ func buildOutgoing[T any](out *frame.Outgoing, s *send, dest *boundDestination, 
 		}
 	default:
 		var err error
-		if payload, headers, headerValue, err = encode(cs, *v, requested); err != nil {
+		if payload, headers, headerValue, err = encode(ctx, cs, dest.to.Name, *v, requested); err != nil {
 			return err
 		}
+		encodedAs = cmp.Or(headerValue, typeJSON)
 		if requested == "" && dest.caps.Headers == core.HeadersNone {
 			headerValue = ""
 		}
@@ -142,8 +145,18 @@ func buildOutgoing[T any](out *frame.Outgoing, s *send, dest *boundDestination, 
 	if len(s.headers) > 0 || headerValue != "" {
 		headers = withHeaders(headers, s.headers, headerValue)
 	}
+	if s.key != "" {
+		headers = append(slices.Clip(headers.Without(headerPartitionKey)), core.Header{Name: headerPartitionKey, Value: []byte(s.key)})
+	}
+	m := core.Message{Name: dest.to.Name, Payload: payload, Headers: headers}
+	if s.event != nil {
+		var err error
+		if m, err = dest.newEvent(s.event, m, encodedAs); err != nil {
+			return err
+		}
+	}
 	*out = frame.Outgoing{
-		Message:      core.Message{Name: dest.to.Name, Payload: payload, Headers: headers},
+		Message:      m,
 		Purpose:      purposeApplication,
 		DeliverAfter: s.delay,
 		DedupID:      s.dedupID,

@@ -19,6 +19,8 @@ type send struct {
 	name        string
 	named       bool
 	headers     core.Headers
+	key         string
+	event       *CloudEvent
 	contentType string
 	dedupID     string
 	delay       time.Duration
@@ -53,6 +55,11 @@ func (s *send) destination(d core.Destination) core.Destination {
 func WithHeader(name, value string) SendOption {
 	return func(s *send) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
 }
+
+// WithKey sets the message's key, by which Kafka and Pulsar choose a partition and [ByKey] orders
+// messages. Other transports carry it in the partition-key header. An empty key has no effect, so
+// WithKey(m.Key()) keeps the key of any incoming message.
+func WithKey(key string) SendOption { return func(s *send) { s.key = key } }
 
 // WithContentType sets the content-type header and selects the codec. A content
 // type without a codec works only with []byte and core.Message. By default the

@@ -34,7 +34,7 @@ type Tx interface {
 func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {
 	c := p.untyped().newCall()
 	defer p.p.free(c)
-	dest, err := preparePublish(p.p, c, &v, opts)
+	dest, err := preparePublish(ctx, p.p, c, &v, opts)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts
 		return notSentError(to, negativeDelay(s.delay))
 	}
 	var out frame.Outgoing
-	if err := buildOutgoing(&out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
+	if err := buildOutgoing(ctx, &out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
 		return notSentError(to, err)
 	}
 	ensureID(&out.Message, "")

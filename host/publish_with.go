@@ -77,14 +77,16 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 	c := p.untyped().newCall()
 	defer p.p.free(c)
-	dest, err := preparePublish(p.p, c, &v, opts)
+	e := envelopeOf(m)
+	ctx := e.handlerContext()
+	dest, err := preparePublish(ctx, p.p, c, &v, opts)
 	if err != nil {
 		return err
 	}
 	if c.timeout != p.p.timeout {
 		return notSentError(dest.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
 	}
-	buf, ctx, err := bufferOf(m, p.p.to)
+	buf, err := bufferOf(e, p.p.to)
 	if err != nil {
 		return notSentError(dest.to, err)
 	}
@@ -120,22 +122,25 @@ var errBufferFull = newFault(core.FaultExhausted, "one delivery can buffer at mo
 
 var errNotHandled = errors.New("the message passed to PublishWith is not being handled; pass the handler's own message, before the handler returns")
 
-// bufferOf returns m's publish buffer and the handler's context.
-func bufferOf(m Incoming, to core.Destination) (*publishBuffer, context.Context, error) {
-	e := envelopeOf(m)
+// handlerContext returns the context of the message's handler. e may be nil.
+func (e *envelope) handlerContext() context.Context {
+	if e == nil || e.ctx == nil { // middleware can publish before the handler has run
+		return context.Background()
+	}
+	return e.ctx
+}
+
+// bufferOf returns the publish buffer of e, which may be nil.
+func bufferOf(e *envelope, to core.Destination) (*publishBuffer, error) {
 	if e == nil || e.delivery == nil || e.cloned {
-		return nil, nil, errNotHandled
+		return nil, errNotHandled
 	}
 	if !e.subscription.handler.rules.declaresPublish(e.subscription.endpoint.name, to) {
-		return nil, nil, fmt.Errorf("the subscription does not declare this destination; add the Publishes rule with this publisher to %s", e.subscription.name)
-	}
-	ctx := e.ctx
-	if ctx == nil { // called from middleware, before the handler has run
-		ctx = context.Background()
+		return nil, fmt.Errorf("the subscription does not declare this destination; add the Publishes rule with this publisher to %s", e.subscription.name)
 	}
 	for {
 		if buf := e.buffer.Load(); buf != nil {
-			return buf, ctx, nil
+			return buf, nil
 		}
 		e.buffer.CompareAndSwap(nil, new(publishBuffer))
 	}

@@ -87,12 +87,12 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 		return out, req.wrapError(err, false)
 	}
 	var m frame.Outgoing
-	if err := buildOutgoing(&m, &s, req.bound, &h.options.codecs, "", &v); err != nil {
+	if err := buildOutgoing(ctx, &m, &s, req.bound, &h.options.codecs, "", &v); err != nil {
 		return out, req.wrapError(err, false)
 	}
 	reply, maybeSent, err := req.roundTrip(ctx, req.bound.outgoing(&m))
 	if err == nil {
-		err = decode(&h.options.codecs, "", &reply, &out)
+		err = decode(ctx, &h.options.codecs, "", &reply, &out)
 	}
 	if err != nil {
 		return out, req.wrapError(err, maybeSent)

@@ -49,10 +49,11 @@ type ruleSet struct {
 	forwardRules
 	dispatchRules
 	localRules
+	decodeRules
+	typeRules
 	inbox          *inboxRules // nil without Inbox
 	afterSettle    func(context.Context, Settled)
 	onFinalFailure func(context.Context, Failure)
-	contentType    string // from DefaultContentType
 	middleware     []middlewareEntry
 
 	given     map[string]location // the source location of each rule that is set, by rule name
@@ -162,7 +163,8 @@ func OnPanic(r Reaction) Rule {
 }
 
 // OnUndecodable sets the outcome for a message that cannot be decoded. The default
-// is [AsDrop]. The failure is always logged, and the handler is not called.
+// is [AsDrop], or [AsDeadLetter] with [HandleTypes], [CloudEvents] or a schema registry.
+// The failure is always logged, and the handler is not called.
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.onUndecodable = r

@@ -8,6 +8,27 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+type decodeRules struct {
+	contentType string // from DefaultContentType
+	cloudEvents bool
+	allowNull   bool
+	// strictDecoding is set with HandleTypes, CloudEvents or a schema registry. Undecodable
+	// messages are then dead-lettered by default, and no tombstone reaches a codec.
+	strictDecoding bool
+}
+
+// AllowNull delivers messages without a value to typed handlers: tombstones, and CloudEvents
+// without data. Their [Message.Value] is the zero value, and [Message.IsNull] is true. Without
+// the rule they are undecodable, unless the codec accepts an empty payload.
+//
+// [HandleTypes] gives a tombstone the type "null", unless it has one of its own.
+func AllowNull() Rule {
+	return Rule{"AllowNull", caller(), func(s *ruleSet) *problem {
+		s.allowNull = true
+		return nil
+	}}
+}
+
 // DefaultContentType sets the content type assumed for messages without a
 // content-type header. [HandleReply] also encodes and labels replies with it. The
 // default is protobuf for protobuf messages and JSON otherwise. It has no effect on

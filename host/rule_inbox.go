@@ -27,7 +27,8 @@ type InboxOption func(*inboxRules) *problem
 // [HandleReply] go to the outbox in the same transaction.
 //
 // A message is identified by its [core.IDHeader], or else by the transport's own ID. A
-// message with neither fails without reaching the handler; see [InboxID]. While the
+// CloudEvent is also identified by its source and id, with or without [CloudEvents]. A
+// message with no ID fails without reaching the handler; see [InboxID]. While the
 // database is unavailable or all connections are in use, messages wait and use up no
 // attempts. A handler fails if it exceeds one of the database's transaction timeouts, or
 // if it loses its connection three times in a row while the database is working.
@@ -48,8 +49,9 @@ func Inbox(opts ...InboxOption) Rule {
 	}}
 }
 
-// InboxID makes f identify messages. f must return the same non-empty ID for every duplicate, and
-// different IDs for different messages of the subscription. It must not retain the message.
+// InboxID makes f identify messages. f must return the same ID for every duplicate, and
+// different IDs for different messages of the subscription. If it returns "", the message is
+// identified as without this option. f must not retain the message.
 func InboxID(f func(m core.Message) string) InboxOption {
 	return func(r *inboxRules) *problem {
 		r.id = f

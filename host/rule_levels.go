@@ -11,6 +11,9 @@ var contradictions = [...]struct{ a, b, fix string }{
 	{"KeepOrder", "RetryToFunc", "keep one of them: order is kept with local retries, which publish nothing"},
 	{"DeadLetterTo", "StoreDeadLetters", "keep one of them"},
 	{"ByKey", "ByKeyFunc", "keep one of them"},
+	{"TypeHeader", "TypeField", "keep one of them"},
+	{"TypeHeader", "TypeFunc", "keep one of them"},
+	{"TypeField", "TypeFunc", "keep one of them"},
 }
 
 // accumulates reports whether a rule is appended to the defaults of the same name

@@ -111,6 +111,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	if s.hooks != nil {
 		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
 	}
+	s.watchRegistry(&o)
 	s.attachMeter(&o)
 	if rules.retryFunc != nil {
 		o.RetryFunc = newRetryFuncRoutes(s).route

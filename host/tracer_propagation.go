@@ -31,6 +31,7 @@ type TraceInfo struct {
 	MessageID  string // see [Message.ID]
 	Transport  string // the name of the endpoint's transport
 	FailedSpan string // the traceparent of the previous attempt, if known; not validated
+	Type       string // see [Message.Type]
 }
 
 // TraceInfoOf describes the message that was passed to [Tracer.StartHandling].
@@ -39,7 +40,7 @@ func TraceInfoOf(m Incoming) TraceInfo {
 	if e == nil || e.delivery == nil {
 		return TraceInfo{}
 	}
-	info := TraceInfo{MessageID: e.delivery.ID(), FailedSpan: e.headers().Value(core.FailedSpanHeader)}
+	info := TraceInfo{MessageID: e.delivery.ID(), Type: e.delivery.Type, FailedSpan: e.headers().Value(core.FailedSpanHeader)}
 	if t := e.delivery.Trace; t != nil && t.Failed != "" {
 		info.FailedSpan = t.Failed
 	}

@@ -49,8 +49,8 @@ func (s sharedStore) InboxLimit() int {
 }
 
 // BeginInbox implements shared.Store.
-func (s sharedStore) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
-	tx, err := s.beginInbox(ctx, mark, unless, retention)
+func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+	tx, err := s.beginInbox(ctx, marks, unless, retention)
 	if err == nil || errors.Is(err, shared.ErrExcluded) {
 		return tx, err
 	}
@@ -58,7 +58,7 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark, unless []byte, retent
 	return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
 }
 
-func (s sharedStore) beginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
 		return nil, errLeaseExpired
@@ -73,21 +73,26 @@ func (s sharedStore) beginInbox(ctx context.Context, mark, unless []byte, retent
 		return nil, err
 	}
 	t := inboxTx{d, s.j.replica, conn, conn.Conn().PgConn(), tx}
-	query, args := insertMark+" RETURNING false", []any{lockReplica, int32(lease.Owner), d.inboxMark(mark), d.service, retention.Microseconds()}
-	if unless != nil {
-		query, args = insertMark+" RETURNING EXISTS (SELECT FROM longshore.inbox other WHERE other.mark = $6)", append(args, d.inboxMark(unless))
+	hashes := make([][]byte, len(marks))
+	for i, mark := range marks {
+		hashes[i] = d.inboxMark(mark)
 	}
+	if unless != nil {
+		unless = d.inboxMark(unless)
+	}
+	var inserted int
 	var excluded bool
-	err = tx.QueryRow(ctx, query, args...).Scan(&excluded)
-	if err == nil && !excluded {
+	err = tx.QueryRow(ctx, insertMarks, lockReplica, int32(lease.Owner), hashes, d.service, retention.Microseconds(), unless).Scan(&inserted, &excluded)
+	duplicate := inserted < len(marks)
+	if err == nil && !duplicate && !excluded {
 		return t, nil
 	}
 	defer t.Rollback()
-	if err == nil {
+	if err == nil && !duplicate {
 		return nil, shared.ErrExcluded
 	}
-	if errors.Is(err, pgx.ErrNoRows) {
-		err = tx.Commit(ctx) // a duplicate
+	if err == nil {
+		err = tx.Commit(ctx)
 	}
 	return nil, d.inbox.check(conn.Conn(), err)
 }
@@ -106,12 +111,13 @@ func (s sharedStore) acquireForInbox(ctx context.Context) (*pgxpool.Conn, error)
 	return nil, err
 }
 
-// insertMark inserts an inbox mark, or locks the existing one. The lock is written to the WAL, so
+// insertMarks inserts inbox marks, or locks the existing ones. A lock is written to the WAL, so
 // a duplicate's commit waits until a synchronous standby has the mark.
-const insertMark = `INSERT INTO longshore.inbox (mark, service, expires)
-	SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond'
+const insertMarks = `WITH inserted AS (INSERT INTO longshore.inbox (mark, service, expires)
+	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
 	FROM pg_advisory_xact_lock_shared($1::int, $2::int), ` + detectLostClient + ", " + showWarnings + ` warnings
-	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false`
+	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING 1)
+	SELECT count(*), EXISTS (SELECT FROM longshore.inbox WHERE mark = $6::bytea) FROM inserted`
 
 // detectLostClient sets TCP keepalives, so that the server ends the transaction about
 // 30 s after its connection is lost. By default the inbox mark would stay locked for

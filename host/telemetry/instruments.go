@@ -49,6 +49,7 @@ var (
 	handlerAge        = instrument{"longshore.handler.oldest_age", unitSecond, "How long the oldest running handler has run, or 0."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
+	duplicates        = instrument{"longshore.inbox.duplicates", unitMessage, "Duplicates that the inbox skipped."}
 	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
 	receiveErrors     = instrument{"longshore.receive.errors", "{error}", "Transport errors that belong to no delivery, such as damaged records."}
 
@@ -95,7 +96,7 @@ func collectStalls(c *collection, stalls []host.Stall) {
 		c.maxGauge(stallAge, c.secondsSince(s.Since), attribute.String("waits_for", s.WaitsFor),
 			attribute.String("endpoint", s.Endpoint), attribute.String("subscription", s.Subscription))
 	}
-	for _, kind := range []string{stall.Broker, stall.Destination, stall.Journal, stall.Pool} {
+	for _, kind := range []string{stall.Broker, stall.Destination, stall.Journal, stall.Pool, stall.Registry} {
 		add(host.Stall{WaitsFor: kind})
 	}
 	for _, s := range stalls {
@@ -146,6 +147,7 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
 	c.gauge(heldMessages, s.Held, endpoint, subscription)
 	c.counter(lost, n.Lost, endpoint, subscription)
+	c.counter(duplicates, s.Duplicates, endpoint, subscription)
 	c.counter(settleFailures, n.Failed, endpoint, subscription)
 	c.counter(receiveErrors, n.Reports, endpoint, subscription)
 
@@ -153,12 +155,19 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	c.counter(consumed, n.Received, operationAttributes(operationProcess, e.Transport, endpoint, subscription, destination)...)
 	stats := m.handlers.get(subscriptionKey{e.Name, s.Name})
 	c.histogram(queueTime, &stats.age, endpoint, subscription)
+	stats.untyped.collect(c, e.Transport, endpoint, subscription, destination)
+	for name, d := range stats.byType.all {
+		d.collect(c, e.Transport, endpoint, subscription, destination, attribute.String("message_type", name))
+	}
+}
+
+func (d *durations) collect(c *collection, transport string, labels ...attribute.KeyValue) {
 	for cause, errorType := range errorTypes {
-		attrs := operationAttributes(operationProcess, e.Transport, endpoint, subscription, destination)
+		attrs := operationAttributes(operationProcess, transport, labels...)
 		if errorType != "" {
 			attrs = append(attrs, semconv.ErrorTypeKey.String(errorType))
 		}
-		c.histogram(processDuration, &stats.duration[cause], attrs...)
+		c.histogram(processDuration, &d[cause], attrs...)
 	}
 }
 

@@ -45,13 +45,21 @@ var errorTypes = [...]string{
 	core.CauseReplyFailed: "reply_failed",
 }
 
+// durations holds the durations of handler calls by the cause of their outcome.
+type durations [len(errorTypes)]histogram
+
 type handlerStats struct {
-	duration [len(errorTypes)]histogram
-	age      histogram
+	untyped durations
+	byType  registry[string, durations] // the host bounds the types
+	age     histogram
 }
 
 func (s *handlerStats) record(e host.HandledEvent) {
-	s.duration[e.Outcome.Cause].record(e.Took)
+	d := &s.untyped
+	if e.Type != "" {
+		d = s.byType.get(e.Type)
+	}
+	d[e.Outcome.Cause].record(e.Took)
 	if e.Age != 0 {
 		s.age.record(e.Age)
 	}
@@ -119,4 +127,9 @@ func (r *registry[K, V]) get(key K) *V {
 		v, _ = r.values.LoadOrStore(key, new(V))
 	}
 	return v.(*V)
+}
+
+// all yields the keys and their values.
+func (r *registry[K, V]) all(yield func(K, *V) bool) {
+	r.values.Range(func(key, value any) bool { return yield(key.(K), value.(*V)) })
 }

@@ -24,6 +24,7 @@ import (
 const (
 	keyEndpoint = attribute.Key("longshore.endpoint")
 	keyAttempt  = attribute.Key("longshore.attempt")
+	keyType     = attribute.Key("longshore.message.type")
 	keyLink     = attribute.Key("longshore.link")
 )
 
@@ -81,6 +82,9 @@ func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Co
 		semconv.MessagingMessageID(info.MessageID))
 	if n := m.Attempt(); n > 0 {
 		attrs = append(attrs, keyAttempt.Int64(int64(min(n, math.MaxInt64))))
+	}
+	if info.Type != "" {
+		attrs = append(attrs, keyType.String(sanitize(info.Type)))
 	}
 	if id := m.Header("correlation-id"); id != "" {
 		attrs = append(attrs, semconv.MessagingMessageConversationID(sanitize(id)))

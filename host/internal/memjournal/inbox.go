@@ -5,6 +5,7 @@ package memjournal
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
@@ -14,11 +15,11 @@ var errTerminated = errors.New("the transaction was terminated")
 
 type inboxKey struct{}
 
-// inboxTx is an open transaction. It locks its mark until it ends.
+// inboxTx is an open transaction. It locks its marks until it ends.
 type inboxTx struct {
 	j       *Journal
 	owner   int64
-	mark    string
+	marks   []string
 	expires time.Time
 	ended   chan struct{}
 
@@ -37,20 +38,20 @@ func OnCommit(ctx context.Context, work func()) {
 }
 
 // BeginInbox implements [shared.Store].
-func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (shared.InboxTx, error) {
+func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := j.db, j.View().Lease
 	if !lease.Valid() {
 		return nil, unavailable(CallBeginInbox, errLeaseExpired)
 	}
-	t := &inboxTx{j: j, owner: lease.Owner, mark: string(mark), expires: time.Now().Add(retention), ended: make(chan struct{})}
+	t := &inboxTx{j: j, owner: lease.Owner, expires: time.Now().Add(retention), ended: make(chan struct{})}
+	for _, mark := range marks {
+		t.marks = append(t.marks, string(mark))
+	}
 	for {
 		var excluded bool
 		holder, err := query(ctx, j, CallBeginInbox, func() *inboxTx {
-			if d.open[t.mark] == nil && !time.Now().Before(d.inbox[t.mark]) {
-				d.open[t.mark] = t
-			}
-			excluded = unless != nil && time.Now().Before(d.inbox[string(unless)])
-			return d.open[t.mark]
+			excluded = unless != nil && d.hasMark(string(unless))
+			return t.lockMarks()
 		})
 		switch {
 		case err != nil:
@@ -71,6 +72,35 @@ func (j *Journal) BeginInbox(ctx context.Context, mark, unless []byte, retention
 		}
 	}
 }
+
+// lockMarks returns the transaction that holds the marks, which is t if they were free. For a
+// duplicate, it stores the missing marks and returns nil.
+func (t *inboxTx) lockMarks() *inboxTx {
+	d := t.j.db
+	for _, mark := range t.marks {
+		if holder := d.open[mark]; holder != nil {
+			return holder
+		}
+	}
+	if slices.ContainsFunc(t.marks, d.hasMark) {
+		t.storeMarks()
+		return nil
+	}
+	for _, mark := range t.marks {
+		d.open[mark] = t
+	}
+	return t
+}
+
+func (t *inboxTx) storeMarks() {
+	for _, mark := range t.marks {
+		if !t.j.db.hasMark(mark) {
+			t.j.db.inbox[mark] = t.expires
+		}
+	}
+}
+
+func (d *Database) hasMark(mark string) bool { return time.Now().Before(d.inbox[mark]) }
 
 // InboxLimit implements [shared.Store]. There is no limit.
 func (*Journal) InboxLimit() int { return 0 }
@@ -98,7 +128,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 		if !t.end() {
 			return false
 		}
-		d.inbox[t.mark] = t.expires
+		t.storeMarks()
 		for i := range messages {
 			d.addOutgoing(&messages[i])
 		}
@@ -126,12 +156,14 @@ func (t *inboxTx) Abort() error {
 
 func (t *inboxTx) Rollback() { _ = t.Abort() } // the caller has no use for the reason
 
-// end unlocks the mark, and reports whether the transaction was still open.
+// end unlocks the marks, and reports whether the transaction was still open.
 func (t *inboxTx) end() bool {
-	if t.j.db.open[t.mark] != t {
+	if t.j.db.open[t.marks[0]] != t {
 		return false
 	}
-	delete(t.j.db.open, t.mark)
+	for _, mark := range t.marks {
+		delete(t.j.db.open, mark)
+	}
 	close(t.ended)
 	return true
 }

@@ -36,11 +36,12 @@ type Store interface {
 	Outbox
 	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
-	// BeginInbox starts a transaction and inserts a mark. It waits for any other transaction with
-	// the same mark, and returns nil if the mark is already committed. Otherwise it fails with
+	// BeginInbox starts a transaction and inserts distinct marks, in order. It waits for any other
+	// transaction with one of them. If one is already committed, the message is a duplicate:
+	// BeginInbox then commits the others and returns nil. Otherwise it fails with
 	// ErrExcluded if the mark unless is committed. unless may be nil. All other errors match
 	// ErrUnavailable.
-	BeginInbox(ctx context.Context, mark, unless []byte, retention time.Duration) (InboxTx, error)
+	BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (InboxTx, error)
 	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
 	InboxLimit() int
 }

@@ -36,6 +36,7 @@ const (
 	Destination = "destination"
 	Journal     = "journal"
 	Pool        = "pool"
+	Registry    = "registry"
 )
 
 // Place is where work waits. It is zero for the whole host.

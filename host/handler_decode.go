@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+var errNull = errors.New("the message has no value: it is a tombstone or an event without data; add the AllowNull rule to handle it")
+
+// readEvent returns the delivery's event under the CloudEvents rule. It returns nil without that
+// rule, and for a tombstone that the rules allow.
+func (om *outcomeMapper) readEvent(d *settlement.Delivery) (*content, error) {
+	if !om.rules.cloudEvents {
+		return nil, nil
+	}
+	event, data, err := cloudevent.Decode(d.Message)
+	if err != nil && d.Message.IsNull() {
+		return nil, om.checkNull()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &content{typeName: event.Type, event: &event}
+	if event.Structured {
+		c.data = data
+	}
+	d.Type = event.Type
+	return c, nil
+}
+
+func (om *outcomeMapper) checkNull() error {
+	if om.rules.allowNull {
+		return nil
+	}
+	return errNull
+}
+
+// decodeValue fills in m.Value.
+func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
+	encoded, c := &m.e.delivery.Message, m.e.content
+	null := c.isNull(encoded) && !isRaw[T]()
+	if null && (r.rules.allowNull || r.rules.strictDecoding && encoded.IsNull()) {
+		return r.checkNull()
+	}
+	if c.isEvent() {
+		encoded = new(c.unwrap(encoded))
+	}
+	// An empty payload is valid in some formats, such as protobuf.
+	err := decode(ctx, r.codecs, r.rules.contentType, encoded, &m.Value)
+	if err != nil && null {
+		return errNull
+	}
+	return err
+}
+
+// decodeFailed returns the outcome of an error from finding a message's type or decoding it.
+func (om *outcomeMapper) decodeFailed(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
+	if errors.Is(err, schemacodec.ErrUnavailable) || ctx.Err() != nil {
+		return om.outageResult(ctx, d, err)
+	}
+	return om.undecodable(d, err)
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cloudevent
+
+import (
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// prefixes are read on every transport, because a bridge usually keeps a message's header names.
+var prefixes = [...]string{"ce_", "ce-", "cloudEvents:", "cloudEvents_"}
+
+// headerStyle says how a message's headers name attributes.
+type headerStyle uint8
+
+const (
+	noAttributes headerStyle = iota
+	prefixed
+	bare // as on MQTT
+)
+
+// Binary is like [Event.Encode], but always uses binary mode.
+func (e *Event) Binary(m core.Message, transport string) core.Message {
+	m.Headers = withoutAttributes(m.Headers)
+	prefix := prefixOf(transport)
+	for name, value := range e.attributes() {
+		header := prefix + name
+		if name == "datacontenttype" {
+			header = headerContentType
+		}
+		m.Headers = append(m.Headers, core.Header{Name: header, Value: []byte(value)})
+	}
+	return m
+}
+
+// IDHeader returns the index of the header with a binary event's id, or -1.
+func IDHeader(hs core.Headers) int {
+	style := styleOf(hs)
+	for i := len(hs) - 1; i >= 0 && style != noAttributes; i-- {
+		if style.attribute(hs[i].Name) == "id" {
+			return i
+		}
+	}
+	return -1
+}
+
+// prefixOf returns the prefix that a transport's protocol binding prescribes. A transport without
+// a binding gets that of NATS and HTTP.
+func prefixOf(transport string) string {
+	switch transport {
+	case "kafka":
+		return "ce_"
+	case "rabbitmq":
+		return "cloudEvents:"
+	case "mqtt":
+		return ""
+	default:
+		return "ce-"
+	}
+}
+
+func styleOf(hs core.Headers) headerStyle {
+	for _, h := range hs {
+		if prefixed.attribute(h.Name) == "specversion" {
+			return prefixed
+		}
+	}
+	if hs.Has("specversion") {
+		return bare
+	}
+	return noAttributes
+}
+
+// attribute returns the name of the attribute in a header, or "" for any other header.
+func (s headerStyle) attribute(header string) string {
+	name := ""
+	switch s {
+	case bare:
+		if header != "traceparent" && header != "tracestate" && header != "baggage" { // tracers look for these as headers
+			name = header
+		}
+	case prefixed:
+		for _, p := range prefixes {
+			if len(header) > len(p) && strings.EqualFold(header[:len(p)], p) {
+				name = strings.ToLower(header[len(p):])
+			}
+		}
+	}
+	if !isName(name) {
+		return ""
+	}
+	return name
+}
+
+func (e *Event) readHeaders(hs core.Headers, style headerStyle) error {
+	for _, h := range hs {
+		name := style.attribute(h.Name)
+		if name == "" {
+			continue
+		}
+		if err := e.set(name, string(h.Value)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutAttributes returns a new list without an event's attributes and content type.
+func withoutAttributes(hs core.Headers) core.Headers {
+	var kept core.Headers
+	style := styleOf(hs)
+	for _, h := range hs {
+		if style.attribute(h.Name) == "" && !strings.EqualFold(h.Name, headerContentType) {
+			kept = append(kept, h)
+		}
+	}
+	return kept
+}

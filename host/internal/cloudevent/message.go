@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cloudevent
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const headerContentType = "content-type"
+
+// ErrNotEvent is the error of [Decode] for a message that does not claim to be an event.
+var ErrNotEvent = errors.New("the message is not a CloudEvent: it has no specversion header or JSON field; correct its producer")
+
+// Decode reads the event in m. In binary mode, data is m's payload. Nothing else shares memory
+// with m. It is cheap for a message that is not an event.
+func Decode(m core.Message) (e Event, data []byte, err error) {
+	contentType := m.Headers.Value(headerContentType)
+	switch style := styleOf(m.Headers); {
+	case mediaType(contentType) == structuredType:
+		data, err = e.readStructured(m.Payload)
+	case strings.HasPrefix(mediaType(contentType), "application/cloudevents"):
+		err = fmt.Errorf("its format %.80q is not supported; the producer must send single events, in binary mode or as JSON", contentType)
+	case style != noAttributes:
+		e.DataContentType = contentType
+		data, err = m.Payload, e.readHeaders(m.Headers, style)
+	case bytes.Contains(m.Payload, []byte(`"specversion"`)): // NATS and headerless transports omit the content type
+		data, err = e.readStructured(m.Payload)
+	default:
+		return Event{}, nil, ErrNotEvent
+	}
+	if err == nil {
+		err = e.checkRequired()
+	}
+	if err != nil {
+		return Event{}, nil, fmt.Errorf("malformed CloudEvent: %w", err)
+	}
+	return e, data, nil
+}
+
+// Encode returns m as the event e, for a transport with the given kind of headers. m's payload is
+// the event's data. Any attributes and content type in m's headers are replaced.
+func (e *Event) Encode(m core.Message, transport string, headers core.HeaderMode) (core.Message, error) {
+	if !e.Structured && headers != core.HeadersNone {
+		return e.Binary(m, transport), nil
+	}
+	m.Headers = withoutAttributes(m.Headers)
+	// A header would make a file or pipe wrap the event in an envelope, which other programs cannot read.
+	if headers == core.HeadersNativeText || headers == core.HeadersNativeBytes {
+		m.Headers = append(m.Headers, core.Header{Name: headerContentType, Value: []byte(structuredType)})
+	}
+	var err error
+	m.Payload, err = e.structured(m.Payload)
+	return m, err
+}
+
+// mediaType returns a content type in lower case, without its parameters.
+func mediaType(contentType string) string {
+	t, _, _ := strings.Cut(contentType, ";")
+	return strings.ToLower(strings.TrimSpace(t))
+}

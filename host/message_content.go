@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
+)
+
+// content is what the host learns about a message before it decodes the value. It is nil unless the
+// subscription routes by type or reads CloudEvents. It shares no memory with the delivery.
+type content struct {
+	typeName string
+	event    *cloudevent.Event // nil without the CloudEvents rule
+	data     []byte            // of a structured event
+}
+
+// Type returns the type under which [HandleTypes] routed the message. For other handlers, it
+// returns the event's type under [CloudEvents], and otherwise "".
+func (m *Message[T]) Type() string {
+	if m.e.content == nil {
+		return ""
+	}
+	return m.e.content.typeName
+}
+
+// IsNull reports whether the message has no value, because it is a tombstone or a CloudEvent
+// without data. See [AllowNull].
+func (m *Message[T]) IsNull() bool { return m.e.content.isNull(&m.e.message) }
+
+func (c *content) isEvent() bool { return c != nil && c.event != nil }
+
+func (c *content) isNull(received *core.Message) bool {
+	if c.isEvent() {
+		return len(c.eventData(received)) == 0
+	}
+	return received.IsNull()
+}
+
+// unwrap returns the message to decode. An event is put into binary mode with the ce- prefix, so
+// that its readers need not know its mode and transport.
+func (c *content) unwrap(received *core.Message) core.Message {
+	m := *received
+	if !c.isEvent() {
+		return m
+	}
+	m.Payload = c.eventData(received)
+	return c.event.Binary(m, "")
+}
+
+func (c *content) eventData(received *core.Message) []byte {
+	if c.event.Structured {
+		return c.data
+	}
+	return received.Payload
+}

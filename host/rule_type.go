@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/guard"
+)
+
+// routerRules are the rules that only HandleTypes takes.
+var routerRules = []string{"TypeHeader", "TypeField", "TypeFunc", "IgnoreUnknownTypes"}
+
+type typeRules struct {
+	// typeOf returns either a type or an error. It is nil unless a rule says where the type is.
+	typeOf        func(ctx context.Context, m *core.Message, c *content) (string, error)
+	ignoreUnknown bool
+}
+
+// TypeHeader makes [HandleTypes] take a message's type from the last value of a header. The
+// header's name is case-insensitive.
+func TypeHeader(name string) Rule {
+	missing := fmt.Errorf("the message has no type; have its producer set the header %q", name)
+	return Rule{"TypeHeader", caller(), func(s *ruleSet) *problem {
+		s.typeOf = func(_ context.Context, m *core.Message, _ *content) (string, error) {
+			if t := m.Headers.Value(name); t != "" {
+				return t, nil
+			}
+			return "", missing
+		}
+		return require(name != "", "names no header", `pass a name such as "event-type"`)
+	}}
+}
+
+// TypeField makes [HandleTypes] take a message's type from a field of its JSON payload, or of its
+// data under [CloudEvents]. Dots select a nested field, as in "meta.type". A number or boolean is
+// taken as it is written. The payload is parsed twice, so a header is faster.
+func TypeField(path string) Rule {
+	return Rule{"TypeField", caller(), func(s *ruleSet) *problem {
+		s.typeOf = func(_ context.Context, m *core.Message, c *content) (string, error) {
+			payload := c.unwrap(m).Payload
+			if t := scalarAt(payload, path); t != "" {
+				return t, nil
+			}
+			if !json.Valid(payload) {
+				return "", fmt.Errorf("the message has no type, because it is not JSON; have its producer send an object with the field %q", path)
+			}
+			return "", fmt.Errorf("the message has no type; have its producer set the JSON field %q to a string", path)
+		}
+		return require(path != "", "names no field", `pass a name such as "type"`)
+	}}
+}
+
+// TypeFunc makes [HandleTypes] call f for a message's type. f runs on the subscription's workers,
+// and must not retain the message. Under [CloudEvents], the message's payload is the event's data.
+//
+// An error or an empty type makes the message undecodable, unless the error selects an outcome, as
+// [Retry] does. A panic is treated as a handler panic.
+func TypeFunc(f func(ctx context.Context, m core.Message) (string, error)) Rule {
+	return Rule{"TypeFunc", caller(), func(s *ruleSet) *problem {
+		s.typeOf = func(ctx context.Context, m *core.Message, c *content) (name string, err error) {
+			panicked := guard.Call(func() { name, err = f(ctx, c.unwrap(m)) })
+			switch {
+			case panicked != nil:
+				return "", (*PanicError)(panicked)
+			case err != nil:
+				return "", fmt.Errorf("find the message's type: %w", err)
+			case name == "":
+				return "", errors.New("the message has no type; correct its producer, or the function passed to TypeFunc")
+			}
+			return name, nil
+		}
+		return require(f != nil, "has no function", "pass one, or use TypeHeader or TypeField")
+	}}
+}
+
+// IgnoreUnknownTypes makes [HandleTypes] ack messages whose type has no handler. They are not
+// logged or forwarded, and no middleware runs. A message without a type is still undecodable.
+func IgnoreUnknownTypes() Rule {
+	return Rule{"IgnoreUnknownTypes", caller(), func(s *ruleSet) *problem {
+		s.ignoreUnknown = true
+		return nil
+	}}
+}
+
+// scalarAt returns the string, number or boolean at a dotted path in a JSON object, or "".
+func scalarAt(object []byte, path string) string {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(object, &fields) != nil {
+		return ""
+	}
+	value, found := fields[path] // a name may contain dots, as @odata.type does
+	if first, rest, nested := strings.Cut(path, "."); nested && !found {
+		return scalarAt(fields[first], rest)
+	}
+	if !found || value[0] == '{' || value[0] == '[' {
+		return ""
+	}
+	var text string
+	if json.Unmarshal(value, &text) != nil {
+		return string(value)
+	}
+	return text
+}
