@@ -106,6 +106,7 @@ lint: lint-web lint-python ## run golangci-lint (on integration tests too), head
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
 	$(PYTHON)/ruff check --no-cache examples/python-worker
 	$(PYTHON)/mypy --strict --cache-dir .cache/mypy examples/python-worker
+	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata
 
 .PHONY: lint-web
 lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)

@@ -83,6 +83,20 @@ func TestWhatAServiceLinks(t *testing.T) {
 	}
 }
 
+func TestOnlyItsUsersLinkTheSchemaRegistry(t *testing.T) {
+	const registry = module + "host/schemaregistry"
+	all, err := imports()
+	if err != nil {
+		t.Fatal(err)
+	}
+	private := regexp.MustCompile(`^` + registry + `|twmb/avro|franz-go/pkg/sr|bufbuild/protocompile`)
+	for pkg, imported := range all {
+		if i := slices.IndexFunc(imported, private.MatchString); i >= 0 && !private.MatchString(pkg) {
+			t.Errorf("%s imports %s", pkg, imported[i])
+		}
+	}
+}
+
 // TestOnlyTheDemoLinksABroker proves that the broker of longshore demo is in no
 // plugin and no library.
 func TestOnlyTheDemoLinksABroker(t *testing.T) {

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that the integration tests need, builds the
-# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka and RabbitMQ. Without
-# apt-get it lists the missing packages and fails.
+# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ and Confluent's
+# serializers. Without apt-get it lists the missing packages and fails.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
@@ -18,7 +18,7 @@ command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/
 PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null || missing+=(pgbouncer)
 command -v promtool >/dev/null || missing+=(prometheus)
 command -v python3 >/dev/null || missing+=(python3)
-python3 -m pip --version >/dev/null 2>&1 || python3 -c 'import ensurepip' >/dev/null 2>&1 || missing+=(python3-venv)
+python3 -c 'import ensurepip' >/dev/null 2>&1 || missing+=(python3-venv)
 command -v cc >/dev/null || missing+=(gcc)
 /usr/bin/python3 -c 'import zmq' >/dev/null 2>&1 || missing+=(python3-zmq)
 has=$(cargo --version 2>/dev/null | cut -d' ' -f2) || has=0
@@ -80,4 +80,5 @@ fi
 "$(dirname "$0")/jars.sh" hivemq >/dev/null
 "$(dirname "$0")/jars.sh" kafkabroker >/dev/null
 "$(dirname "$0")/rabbitmq.sh" >/dev/null
+"$(dirname "$0")/serializers.sh" >/dev/null
 "$(dirname "$0")/web.sh" >/dev/null

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/guard"
+)
+
+const (
+	// maxEntries limits a cache's values, and separately its running and failed loads, so that
+	// messages with invalid IDs cannot evict schemas.
+	maxEntries = 1000
+	// maxCacheBytes limits the schema text behind a cache's values.
+	maxCacheBytes = 32 << 20
+	// retryDelay is how long a failed load is remembered.
+	retryDelay = time.Second
+	// maxWait is how long after its start callers wait for a load, which may need many requests.
+	maxWait = 10 * time.Second
+)
+
+// cache loads each value once, and evicts the oldest when it is full. A load outlives its
+// callers, so that a slow registry fills the cache even if their timeouts are short. The client's
+// timeout ends it.
+type cache[K comparable, V any] struct {
+	fetch func(context.Context, K) (v V, size int, err error)
+
+	mu     sync.RWMutex
+	values map[K]*load[V]
+	order  []K // the keys of values, oldest first
+	size   int
+	loads  map[K]*load[V] // running or failed
+}
+
+type load[V any] struct {
+	started, failed time.Time
+
+	done  chan struct{} // closed once the fields below are set
+	value V
+	size  int
+	err   error
+}
+
+func newCache[K comparable, V any](fetch func(context.Context, K) (V, int, error)) *cache[K, V] {
+	return &cache[K, V]{fetch: fetch, values: make(map[K]*load[V]), loads: make(map[K]*load[V])}
+}
+
+func (c *cache[K, V]) get(ctx context.Context, key K) (none V, err error) {
+	c.mu.RLock()
+	l := c.values[key]
+	c.mu.RUnlock()
+	if l != nil {
+		return l.value, nil
+	}
+	l, err = c.join(key)
+	if err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, l.started.Add(maxWait))
+	defer cancel()
+	select {
+	case <-l.done:
+	case <-ctx.Done():
+	}
+	select { // a result takes precedence over the deadline
+	case <-l.done:
+		return l.value, l.err
+	default:
+		return none, unavailable(fmt.Errorf("no answer yet: %w", ctx.Err()))
+	}
+}
+
+// join returns the current load of key, or starts one.
+func (c *cache[K, V]) join(key K) (*load[V], error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := c.values[key]; l != nil {
+		return l, nil
+	}
+	if l := c.loads[key]; l != nil && !l.expired() {
+		return l, nil
+	}
+	maps.DeleteFunc(c.loads, func(_ K, l *load[V]) bool { return l.expired() })
+	if len(c.loads) >= maxEntries {
+		return nil, unavailable(fmt.Errorf("%d lookups are running or have just failed", maxEntries))
+	}
+	l := &load[V]{started: time.Now(), done: make(chan struct{})}
+	c.loads[key] = l
+	go c.run(key, l)
+	return l, nil
+}
+
+func (c *cache[K, V]) run(key K, l *load[V]) {
+	if p := guard.Call(func() { l.value, l.size, l.err = c.fetch(context.Background(), key) }); p != nil {
+		l.err = fmt.Errorf("loading the schema panicked: %v", p.Value)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer close(l.done)
+	if l.err != nil {
+		l.failed = time.Now()
+		return
+	}
+	delete(c.loads, key)
+	c.values[key] = l
+	c.order = append(c.order, key)
+	c.size += l.size
+	for len(c.order) > maxEntries || c.size > maxCacheBytes {
+		oldest := c.order[0]
+		c.order = c.order[1:]
+		c.size -= c.values[oldest].size
+		delete(c.values, oldest)
+	}
+}
+
+func (l *load[V]) expired() bool { return !l.failed.IsZero() && time.Since(l.failed) >= retryDelay }

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
+)
+
+// client calls the registry. Each method names the error codes that answer its question. Every
+// other failure is an outage, because a wrong URL or an expired login says nothing about a message.
+type client struct{ api *sr.Client }
+
+// refusalError is the registry's own negative answer.
+type refusalError struct {
+	status  int
+	message string
+}
+
+func newClient(address string, hc http.Client, login sr.ClientOpt) (*client, error) {
+	// These errors omit the URL, which may contain a password.
+	if strings.ContainsAny(address, "@?#") {
+		return nil, errors.New("the URL has a login, query or fragment; remove it, and log in with WithBasicAuth or WithBearerToken")
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(address, ",") {
+		return nil, errors.New("invalid URL; give one address, such as http://localhost:8081")
+	}
+	hc.Transport = &transport{next: cmp.Or(hc.Transport, http.DefaultTransport), timeout: cmp.Or(hc.Timeout, defaultTimeout)}
+	hc.Timeout = 0
+	opts := []sr.ClientOpt{sr.URLs(u.String()), sr.HTTPClient(&hc), sr.UserAgent("longshore")}
+	if login != nil {
+		opts = append(opts, login)
+	}
+	api, err := sr.NewClient(opts...)
+	return &client{api}, err
+}
+
+func (c *client) byID(ctx context.Context, id int) (sr.Schema, error) {
+	s, err := c.api.SchemaByID(ctx, id)
+	if err != nil {
+		return s, classify(err, sr.ErrSchemaNotFound)
+	}
+	return s, checkText(s)
+}
+
+func (c *client) byVersion(ctx context.Context, subject string, version int) (sr.SubjectSchema, error) {
+	s, err := c.api.SchemaByVersion(ctx, subject, version)
+	if err != nil {
+		return s, classify(err, sr.ErrSubjectNotFound, sr.ErrVersionNotFound)
+	}
+	return s, checkText(s.Schema)
+}
+
+// versions returns a subject's versions, newest first.
+func (c *client) versions(ctx context.Context, subject string) ([]int, error) {
+	versions, err := c.api.SubjectVersions(ctx, subject)
+	if err != nil {
+		return nil, classify(err, sr.ErrSubjectNotFound)
+	}
+	slices.Sort(versions)
+	slices.Reverse(versions)
+	return versions, nil
+}
+
+func (c *client) lookup(ctx context.Context, subject string, s sr.Schema) (sr.SubjectSchema, error) {
+	found, err := c.api.LookupSchema(ctx, subject, s)
+	if err != nil {
+		return found, classify(err, sr.ErrSubjectNotFound, sr.ErrSchemaNotFound, sr.ErrInvalidSchema)
+	}
+	return found, checkText(found.Schema)
+}
+
+// register adds s to the subject if it is new, and returns it as the registry stores it.
+func (c *client) register(ctx context.Context, subject string, s sr.Schema) (sr.SubjectSchema, error) {
+	const assigned = -1 // the registry chooses the ID and the version
+	if _, err := c.api.RegisterSchema(ctx, subject, s, assigned, assigned); err != nil {
+		return sr.SubjectSchema{}, classify(err, sr.ErrIncompatibleSchema, sr.ErrInvalidSchema, sr.ErrInvalidSubject,
+			sr.ErrSchemaTooLarge, sr.ErrOperationNotPermitted)
+	}
+	found, err := c.lookup(ctx, subject, s)
+	if notFound(err) {
+		return found, unavailable(errors.New("the new schema has not reached all of its replicas"))
+	}
+	return found, err
+}
+
+func checkText(s sr.Schema) error {
+	switch {
+	case s.Schema == "":
+		return unavailable(errors.New("the response has no schema; check the URL"))
+	case len(s.Schema) > maxSchemaBytes:
+		return errTooLarge
+	}
+	return nil
+}
+
+func classify(err error, answers ...*sr.Error) error {
+	if errors.Is(err, errTooLarge) {
+		return errTooLarge
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		return unavailable(request) // the outer error repeats the URL
+	}
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	if !ok {
+		return unavailable(err)
+	}
+	status := response.StatusCode
+	if status < http.StatusInternalServerError && slices.Contains(answers, response.SchemaError()) {
+		return &refusalError{status, errtext.OneLine(response.Message, errtext.Long)}
+	}
+	fix := "check the URL and the registry"
+	if status == http.StatusUnauthorized || status == http.StatusForbidden {
+		fix = "check the login and its permissions"
+	}
+	// Omit the body, because a proxy's error page may repeat the request's credentials.
+	return unavailable(fmt.Errorf("%s answered %d %s; %s", response.URL, status, http.StatusText(status), fix))
+}
+
+func (e *refusalError) Error() string { return "the registry answered: " + e.message }
+
+func notFound(err error) bool {
+	refusal, ok := errors.AsType[*refusalError](err)
+	return ok && refusal.status == http.StatusNotFound
+}
+
+func unavailable(cause error) error { return fmt.Errorf("%w: %w", schemacodec.ErrUnavailable, cause) }

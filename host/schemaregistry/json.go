@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/longshore-go/longshore/host/internal/errtext"
+)
+
+// jsonSchema is a JSON schema and its only record.
+type jsonSchema struct {
+	text, title string
+	local       map[reflect.Type]*jsonSchema
+}
+
+// jsonReferences serves a schema's references by name, so that no $ref opens a file or a URL.
+type jsonReferences []reference
+
+func parseJSON(text string, local map[reflect.Type]*jsonSchema) (*jsonSchema, error) {
+	var document any
+	if err := json.Unmarshal([]byte(text), &document); err != nil {
+		return nil, fmt.Errorf("parse the JSON schema: %w", err)
+	}
+	keywords, _ := document.(map[string]any) // true is a schema too
+	title, _ := keywords["title"].(string)
+	return &jsonSchema{text: text, title: title, local: local}, nil
+}
+
+func (s *jsonSchema) record(body []byte) (record, []byte, error) { return s, body, nil }
+
+func (s *jsonSchema) name() string { return s.title }
+
+func (s *jsonSchema) decode(data []byte, v any) error {
+	own := s.local[indirect(reflect.TypeOf(v))]
+	if own != nil && own.title != "" && s.title != "" && own.title != s.title {
+		return wrongRecord(s.title, own.title)
+	}
+	if m, ok := v.(proto.Message); ok {
+		return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, m)
+	}
+	return json.Unmarshal(data, v)
+}
+
+// jsonEncoder validates each value, because consumers trust the schema ID.
+func jsonEncoder(id int, src source) (encoder, error) {
+	validator, err := compileJSON(src)
+	if err != nil {
+		return nil, err
+	}
+	return func(v any) ([]byte, error) {
+		data, err := marshalJSON(v)
+		if err != nil {
+			return nil, err
+		}
+		document, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
+		if err != nil {
+			return nil, err
+		}
+		if err := validator.Validate(document); err != nil {
+			return nil, fmt.Errorf("the value does not match schema ID %d: %s", id, errtext.OneLine(err.Error(), errtext.Long))
+		}
+		return append(frame(id, nil), data...), nil
+	}, nil
+}
+
+func marshalJSON(v any) ([]byte, error) {
+	if m, ok := v.(proto.Message); ok {
+		return protojson.Marshal(m)
+	}
+	return json.Marshal(v)
+}
+
+func compileJSON(src source) (*jsonschema.Schema, error) {
+	const root = "registry:///root-schema"
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.UseLoader(append(jsonReferences{{root, src.text}}, src.references...))
+	c.UseRegexpEngine(func(pattern string) (jsonschema.Regexp, error) {
+		if re, err := regexp.Compile(pattern); err == nil {
+			return re, nil
+		}
+		return regexp.Compile("") // Go has no lookahead, which must not stop all publishing
+	})
+	compiled, err := c.Compile(root)
+	if err != nil {
+		return nil, fmt.Errorf("compile the JSON schema: %w", err)
+	}
+	return compiled, nil
+}
+
+// Load returns the reference with the longest name that ends the location. A relative $ref has
+// already been resolved against the $id of its schema.
+func (refs jsonReferences) Load(location string) (any, error) {
+	if unescaped, err := url.PathUnescape(location); err == nil {
+		location = unescaped
+	}
+	var best reference
+	for _, ref := range refs {
+		if strings.HasSuffix("/"+location, "/"+strings.TrimLeft(ref.name, "./")) && len(ref.name) > len(best.name) {
+			best = ref
+		}
+	}
+	if best.name == "" {
+		return nil, fmt.Errorf("%.200q is not among the schema's references; register it as one, or inline it", location)
+	}
+	return jsonschema.UnmarshalJSON(strings.NewReader(best.text))
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package schemaregistry reads and writes Avro, protobuf and JSON messages in the wire format of
+// Confluent Schema Registry: a zero byte, a four-byte schema ID, and the encoded value.
+//
+// Pass [Registry.Codec] to [host.WithCodec] to decode such messages. To publish them, also pass
+// [Avro], [Protobuf] or [JSON] to [host.PublishContentType].
+//
+// Schemas are fetched on first use and cached. While the registry is unavailable, messages that
+// need another schema wait and use no attempts. See docs/schema-registry.md for the limits.
+package schemaregistry
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// The content types that select a format for publishing. Incoming messages need none.
+const (
+	Avro     = "application/x-confluent-avro"
+	Protobuf = "application/x-confluent-protobuf"
+	JSON     = "application/x-confluent-json"
+)
+
+// Registry is a caching client of a schema registry. It is safe for concurrent use, and need not
+// be closed.
+type Registry struct {
+	schemas  *cache[int, schema]
+	encoders *cache[publication, encoder]
+}
+
+// New returns a client of the registry at an http or https URL. It does not connect.
+func New(url string, opts ...Option) (*Registry, error) {
+	o := options{subject: "{topic}-value", local: localSchemas{
+		avro: make(map[reflect.Type]*avroRecord),
+		json: make(map[reflect.Type]*jsonSchema),
+	}}
+	for _, opt := range opts {
+		if opt == nil {
+			continue
+		}
+		if err := opt(&o); err != nil {
+			return nil, fmt.Errorf("configure the schema registry: %w", err)
+		}
+	}
+	c, err := newClient(url, o.http, o.login)
+	if err != nil {
+		return nil, fmt.Errorf("configure the schema registry: %w", err)
+	}
+	l := loader{client: c, local: o.local}
+	s := subjects{loader: l, template: o.subject, autoRegister: o.autoRegister}
+	return &Registry{schemas: newCache(l.byID), encoders: newCache(s.encoder)}, nil
+}
+
+// Codec returns the codec to pass to [host.WithCodec]. Pass it unwrapped: it needs a context and
+// a topic, so the host does not use its Marshal and Unmarshal methods.
+func (r *Registry) Codec() host.Codec { return codec{r} }
+
+// RecordName returns the full name of m's Avro record or protobuf message, or the title of its
+// JSON schema. Pass it to [host.TypeFunc] to route by that name. It returns "" for a null message
+// and for a schema without a name.
+func (r *Registry) RecordName(ctx context.Context, m core.Message) (string, error) {
+	if m.IsNull() {
+		return "", nil
+	}
+	f, err := r.unframe(ctx, m.Payload)
+	if err != nil {
+		return "", err
+	}
+	return f.record.name(), nil
+}
+
+// Encode returns the message that a host would publish for v. It is for programs that run no
+// host, which pass the message to [host.PublishTx]. contentType is [Avro], [Protobuf] or [JSON].
+func (r *Registry) Encode(ctx context.Context, topic, contentType string, v any) (core.Message, error) {
+	payload, err := codec{r}.Encode(ctx, topic, contentType, v)
+	if err != nil {
+		return core.Message{}, fmt.Errorf("encode %T: %w", v, err)
+	}
+	return core.Message{Payload: payload, Headers: core.Headers{{Name: "content-type", Value: []byte(contentType)}}}, nil
+}

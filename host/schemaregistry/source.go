@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+const (
+	// maxSchemaBytes limits the text of a schema and its references.
+	maxSchemaBytes = 1 << 20
+	// maxReferences limits the requests for one schema. It counts indirect references too.
+	maxReferences = 100
+)
+
+var errTooLarge = fmt.Errorf("the schema is larger than the limit of %d bytes; split it, or handle []byte", maxSchemaBytes)
+
+// source is the text of a schema and of all that it refers to.
+type source struct {
+	text       string
+	references []reference // each follows those that it refers to
+	size       int
+}
+
+type reference struct{ name, text string }
+
+func fetchSource(ctx context.Context, c *client, raw sr.Schema) (source, error) {
+	src := source{text: raw.Schema, size: len(raw.Schema)}
+	err := src.follow(ctx, c, raw.References, make(map[sr.SchemaReference]bool))
+	return src, err
+}
+
+func (s *source) follow(ctx context.Context, c *client, refs []sr.SchemaReference, seen map[sr.SchemaReference]bool) error {
+	for _, ref := range refs {
+		if seen[ref] {
+			continue
+		}
+		seen[ref] = true
+		if len(seen) > maxReferences {
+			return fmt.Errorf("the schema has more than %d references; merge some of them", maxReferences)
+		}
+		// Old messages still need a version that was soft-deleted.
+		target, err := c.byVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+		if err != nil {
+			return fmt.Errorf("follow the reference to version %d of subject %.200q: %w", ref.Version, ref.Subject, err)
+		}
+		s.size += len(target.Schema.Schema)
+		if s.size > maxSchemaBytes {
+			return errTooLarge
+		}
+		if err := s.follow(ctx, c, target.References, seen); err != nil {
+			return err
+		}
+		s.references = append(s.references, reference{ref.Name, target.Schema.Schema})
+	}
+	return nil
+}
