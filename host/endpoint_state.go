@@ -52,6 +52,7 @@ type servedSubscription struct {
 	options         []byte
 	hasStartupError bool // if set, profiles may be empty
 	profiles        []core.Capabilities
+	queues          []string // the transport's IDs of the queues that it reads
 	policy          core.Policy
 	declared        core.Declared
 	retryRoute      core.Route

@@ -31,7 +31,7 @@ func (h *Host) Check(ctx context.Context) (found []Finding, err error) {
 			reported[f.String()] = true
 			return repeated
 		}
-		risks = slices.DeleteFunc(risks, repeats)
+		risks = slices.DeleteFunc(append(risks, r.sharedQueueRisks()...), repeats)
 		// The risks restate some startup warnings more completely.
 		found = append(slices.DeleteFunc(warnings, func(f Finding) bool { return f.Risk || repeats(f) }), risks...)
 		return nil
@@ -94,4 +94,28 @@ func (s *servedSubscription) planRisks(sourceExplained bool) (found []Finding) {
 		}
 	}
 	return found
+}
+
+// sharedQueueRisks reports each subscription that competes with an earlier one for messages.
+func (top *topology) sharedQueueRisks() (found []Finding) {
+	for i, s := range top.subs {
+		k := slices.IndexFunc(top.subs[:i], s.sharesQueueWith)
+		if k < 0 {
+			continue
+		}
+		earlier := top.subs[k]
+		f := s.newFinding()
+		f.Warning, f.Risk = true, true
+		f.Message = fmt.Sprintf("shares its group or queue with subscription %q of endpoint %q, so each message reaches only one of their handlers",
+			earlier.config.name, earlier.endpoint.config.name)
+		f.Fix = "keep one subscription and route by type with HandleTypes, or give each its own group or queue"
+		f.Places = locationStrings(earlier.config.location, s.config.location)
+		found = append(found, f)
+	}
+	return found
+}
+
+func (s *servedSubscription) sharesQueueWith(other *servedSubscription) bool {
+	return s.endpoint.spec.GetName() == other.endpoint.spec.GetName() &&
+		slices.ContainsFunc(s.queues, func(id string) bool { return slices.Contains(other.queues, id) })
 }

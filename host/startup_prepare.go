@@ -280,6 +280,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 	for i, r := range report.GetRegistrations() {
 		s := a.subs[i]
 		s.profiles = convert.ToProfiles(r.GetProfiles())
+		s.queues = r.GetQueues()
 		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
 		}

@@ -163,6 +163,9 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 			Findings: findingsToProto(r.Findings),
 			Risks:    risksToProto(r.Findings),
 		}
+		for _, id := range r.Queues {
+			m.Registrations[i].Queues = append(m.Registrations[i].Queues, convert.ValidUTF8(id))
+		}
 		next++
 	}
 	for k, t := range inspection.Destinations {

@@ -213,6 +213,11 @@ type RegistrationReport struct {
 	Profiles []core.Capabilities
 	Shares   []uint32 // ids of registrations that compete for the same messages
 	Findings []Finding
+	// Queues optionally identifies the queues that the registration takes messages from, such
+	// as a topic in a consumer group. Give one ID for each broker address, in any format.
+	// "longshore doctor" reports subscriptions that have an ID in common, even on different
+	// endpoints of the transport, because each gets only some of the messages.
+	Queues []string
 }
 
 // TargetReport gives the capabilities of one destination.

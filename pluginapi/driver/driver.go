@@ -75,6 +75,9 @@ type Source struct {
 	// Risks are the ways in which the options lose messages. Each is reported as if its Risk
 	// field were set; see [pluginapi.Finding].
 	Risks []pluginapi.Finding
+	// Queues lets the host find subscriptions on other endpoints that compete with this one; see
+	// [pluginapi.RegistrationReport].
+	Queues []string
 }
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The

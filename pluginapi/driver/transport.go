@@ -79,6 +79,7 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
+		report.Queues = sources[i].Queues
 		for _, f := range sources[i].Risks {
 			f.Risk = true
 			report.Findings = append(report.Findings, f)

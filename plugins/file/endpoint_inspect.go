@@ -3,8 +3,10 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -19,7 +21,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
 	usedPositions := make(map[string]bool)
 	for i := range u.Registrations {
-		in.Registrations = append(in.Registrations, inspectRegistration(&u.Registrations[i], usedPositions))
+		in.Registrations = append(in.Registrations, e.inspectRegistration(&u.Registrations[i], usedPositions))
 	}
 	for i := range u.Destinations {
 		in.Destinations = append(in.Destinations, e.inspectTarget(&u.Destinations[i], u.Registrations))
@@ -48,7 +50,7 @@ func (e *endpoint) risks() (found []pluginapi.Finding) {
 // inspectRegistration checks one subscription and reports its capabilities.
 // usedPositions has a "group/name" key for each earlier subscription with a consumer
 // group, because two subscriptions cannot share one saved position.
-func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]bool) pluginapi.RegistrationReport {
+func (e *endpoint) inspectRegistration(r *pluginapi.Registration, usedPositions map[string]bool) pluginapi.RegistrationReport {
 	var report pluginapi.RegistrationReport
 	add := func(option, message, fix string) {
 		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
@@ -82,6 +84,9 @@ func inspectRegistration(r *pluginapi.Registration, usedPositions map[string]boo
 			"give one of them another group, or handle its messages in one subscription")
 	default:
 		usedPositions[position] = true
+		if dir, err := filepath.Abs(cmp.Or(e.settings.Groups, e.settings.Path+groupsSuffix)); err == nil {
+			report.Queues = []string{dir + "/" + position}
+		}
 	}
 	if opts.Replay && opts.Group == "" && opts.Start.Kind() == settings.StartEnd {
 		report.Findings = append(report.Findings, pluginapi.Finding{

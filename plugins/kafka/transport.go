@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/internal/queueid"
 	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -89,18 +90,27 @@ func checkSettings(s *settings.Settings, iam login.IAMSource) error {
 	return cmp.Or(login.Check(s, iam), brokers.checkProtocol(s))
 }
 
-func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
+func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
 	o, _, err := parseOptions(r)
-	source.Group = o.Group
+	source.Group, source.Queues = o.Group, queueIDs(s, o.Group, r.Name)
 	if o.Temporary {
 		// Use a unique group, because the subscription competes with no other for messages.
-		source.Group = fmt.Sprint("temporary ", r.ID)
+		source.Group, source.Queues = fmt.Sprint("temporary ", r.ID), nil
 		source.Capabilities = core.Capabilities{Order: core.OrderPerScope, FansOut: true}
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}
 	}
 	return cmp.Or(checkTopicName(r.Name), err)
+}
+
+// queueIDs identifies a topic in a consumer group.
+func queueIDs(s *settings.Settings, group, topic string) (ids []string) {
+	brokers, _ := parseBrokers(s.Brokers) // checkSettings has accepted them
+	for _, address := range brokers.addresses {
+		ids = append(ids, queueid.New(address, group, topic))
+	}
+	return ids
 }
 
 // parseOptions returns a subscription's options and its start position.

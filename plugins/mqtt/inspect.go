@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/queueid"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
@@ -37,7 +38,20 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 		return pluginapi.RegistrationReport{Findings: found}
 	}
 	e.readers = append(e.readers, r)
-	return pluginapi.RegistrationReport{Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), Findings: e.risks(&r)}
+	return pluginapi.RegistrationReport{
+		Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), Findings: e.risks(&r), Queues: e.queueIDs(&r),
+	}
+}
+
+// queueIDs identifies r's shared subscription, if it has a group.
+func (e *endpoint) queueIDs(r *reader) (ids []string) {
+	if r.options.Group == "" {
+		return nil
+	}
+	for _, a := range e.addresses {
+		ids = append(ids, queueid.New(fmt.Sprint(a.Host, ":", a.Port), a.Path, r.wire))
+	}
+	return ids
 }
 
 // readRegistration parses and validates one subscription.

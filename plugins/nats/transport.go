@@ -15,12 +15,14 @@ package nats
 
 import (
 	"cmp"
+	"net"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/internal/queueid"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
@@ -28,6 +30,7 @@ import (
 const Name = "nats"
 
 const (
+	defaultPort    = "4222"
 	defaultAckWait = 30 * time.Second // the server's default
 	maxAckWait     = 24 * time.Hour   // the maximum of the ack_wait option
 )
@@ -64,7 +67,7 @@ func checkSettings(s *settings.Settings) error {
 	return cmp.Or(checkLogin(s, servers), checkPrefixes(s))
 }
 
-func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
+func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
 	var o settings.SubscribeOptions
 	if err := r.Options.Bind(&o); err != nil {
 		return err
@@ -89,6 +92,8 @@ func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}
+	} else {
+		source.Queues = queueIDs(s, source.Group, r.Name)
 	}
 	source.Capabilities.MaxHold = cmp.Or(time.Duration(o.AckWait), defaultAckWait)
 	if hasWildcard(r.Name) {
@@ -96,6 +101,21 @@ func checkSource(_ *settings.Settings, r pluginapi.Registration, source *driver.
 	}
 	_, _, err := startPosition(&o)
 	return err
+}
+
+// queueIDs identifies a durable consumer of a subject. The IDs include the user, because another
+// user may be in another account, which has its own streams.
+func queueIDs(s *settings.Settings, consumer, subject string) (ids []string) {
+	servers, _ := parseServers(s.URL) // checkSettings has accepted them
+	for _, server := range servers {
+		user := cmp.Or(s.Username, s.CredentialsFile, s.NKeyFile, s.Cert)
+		if _, hasPassword := server.User.Password(); hasPassword { // otherwise the name is a secret token
+			user = server.User.Username()
+		}
+		address := net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), defaultPort))
+		ids = append(ids, queueid.New(address, user, apiPrefix(s), consumer, subject))
+	}
+	return ids
 }
 
 func checkDestination(s *settings.Settings, name string, p *core.Publishing) error {

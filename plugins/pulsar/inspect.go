@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/queueid"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -45,7 +46,20 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	if !r.nonPersistent() {
 		profile = pluginapi.HeldCapabilities(profile)
 	}
-	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}, Findings: r.risks()}
+	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}, Findings: r.risks(), Queues: e.queueIDs(&r)}
+}
+
+// queueIDs identifies r's subscription on each of its topics, or on its pattern.
+func (e *endpoint) queueIDs(r *reader) (ids []string) {
+	for _, address := range e.address.Hosts {
+		if r.pattern != nil {
+			ids = append(ids, queueid.New(address, r.subscription, r.pattern.String()))
+		}
+		for _, name := range r.topics {
+			ids = append(ids, queueid.New(address, r.subscription, name.String()))
+		}
+	}
+	return ids
 }
 
 // risks returns the ways in which the subscription's name and options lose messages.

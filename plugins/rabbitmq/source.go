@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/internal/queueid"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
@@ -99,7 +100,7 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 		return err
 	}
 	own := route{key: s.queue}
-	out.Group = s.queue
+	out.Group, out.Queues = s.queue, queueIDs(set, s.queue)
 	out.Matches = func(name string) bool {
 		to := parseName(name)
 		return to == own || slices.ContainsFunc(s.bindings, func(b route) bool { return b.matches(to) })
@@ -122,12 +123,21 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	if s.Temporary {
 		c.Unsettled, c.Durable = core.UnsettledLost, false
 		// Use a unique group, because the subscription competes with no other for messages.
-		out.Group = fmt.Sprint("temporary ", r.ID)
+		out.Group, out.Queues = fmt.Sprint("temporary ", r.ID), nil
 		out.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}
 	}
 	return nil
+}
+
+// queueIDs identifies a queue.
+func queueIDs(set *settings.Settings, queue string) (ids []string) {
+	servers, _ := parseServers(set.URL) // checkSettings has accepted them
+	for _, s := range servers {
+		ids = append(ids, queueid.New(fmt.Sprint(s.Host, ":", s.Port), s.Vhost, queue))
+	}
+	return ids
 }
 
 // maxDeliveries returns the maximum number of times that the queue delivers a message, or 0 if

@@ -4,6 +4,7 @@ package inprocess
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -86,6 +87,56 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 			}
 			if logged := tt.settings["dead_letter_subscription"] != nil; (len(tables[0].Findings) > 0) != logged {
 				t.Errorf("got the startup warnings %v", tables[0].Findings)
+			}
+		})
+	}
+}
+
+func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
+	type subscription struct {
+		address, name string
+		options       values
+	}
+	g, other, temporary := values{"group": "g"}, values{"group": "other"}, values{"temporary": true}
+	s := values{"subscription": "s"}
+	for _, tt := range []struct {
+		transport   pluginapi.Transport
+		setting     string
+		competing   [2]subscription
+		independent []subscription
+	}{
+		{kafka.New(), "brokers", [2]subscription{{"localhost:1,localhost:2", "a", g}, {"PLAINTEXT://LOCALHOST:2", "a", g}}, []subscription{
+			{"localhost:3", "a", g}, {"localhost:1", "b", g}, {"localhost:1", "a", other}, {"localhost:1", "a", temporary}, {"localhost:1", "a", temporary},
+		}},
+		{nats.New(), "url", [2]subscription{{"localhost:1", "a", g}, {"nats://localhost:2,nats://localhost:1", "a", g}}, []subscription{
+			{"localhost:3", "a", g}, {"localhost:1", "b", g}, {"localhost:1", "a", other}, {"localhost:1", "a", temporary}, {"localhost:1", "a", temporary},
+			{"nats://tenant:pw@localhost:1", "a", g}, {"localhost:1", "a", values{"group": "g", "stream": "mirror"}},
+		}},
+		{rabbitmq.New(), "url", [2]subscription{{"amqp://localhost:1", "g", nil}, {"amqp://u:pw@localhost:1", "x/a", g}}, []subscription{
+			{"amqp://localhost:3", "g", nil}, {"amqp://localhost:1/vhost", "g", nil}, {"amqp://localhost:1", "x/a", other},
+			{"amqp://localhost:1", "x/a", temporary}, {"amqp://localhost:1", "x/a", temporary},
+		}},
+		{pulsar.New(), "url", [2]subscription{{"pulsar://localhost:1", "a", s}, {"pulsar://localhost:1", "public/default/a", s}}, []subscription{
+			{"pulsar://localhost:3", "a", s}, {"pulsar://localhost:1", "b", s}, {"pulsar://localhost:1", "a", values{"subscription": "other"}},
+		}},
+		{mqtt.New(), "url", [2]subscription{{"mqtt://localhost:1", "a", g}, {"mqtt://localhost:1", "a", g}}, []subscription{
+			{"mqtt://localhost:3", "a", g}, {"mqtt://localhost:1", "b", g}, {"mqtt://localhost:1", "a", other},
+			{"mqtt://localhost:1", "a", nil}, {"mqtt://localhost:1", "a", nil},
+		}},
+		{file.New(), "path", [2]subscription{{"a.ss", "a", g}, {"./a.ss", "a", g}}, []subscription{
+			{"b.ss", "a", g}, {"a.ss", "b", g}, {"a.ss", "a", other}, {"a.ss", "a", nil}, {"a.ss", "a", nil},
+		}},
+	} {
+		t.Run(tt.transport.Describe().Name, func(t *testing.T) {
+			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithServiceDefaults())
+			for i, sub := range append(tt.competing[:], tt.independent...) {
+				e := h.Endpoint(fmt.Sprint("e", i), host.Plugin{InProcess: tt.transport}, values{tt.setting: sub.address})
+				host.Handle(e.Subscription(sub.name, host.Options(sub.options)), func(context.Context, *host.Message[[]byte]) error { return nil })
+			}
+			found, err := h.Check(t.Context())
+			found = slices.DeleteFunc(found, func(f host.Finding) bool { return !strings.Contains(f.Fix, "route by type") })
+			if err != nil || len(found) != 1 || !found[0].Risk || found[0].Endpoint != "e1" || !strings.Contains(found[0].Message, `"e0"`) {
+				t.Errorf("got %v, %v, want one risk about e1 and e0", found, err)
 			}
 		})
 	}

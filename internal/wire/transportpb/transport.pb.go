@@ -2246,7 +2246,11 @@ type RegistrationReport struct {
 	// Ways in which the options lose messages or multiply retries. Only "longshore doctor"
 	// reports them. If there is one, the host does not add that the profiles lose
 	// unacked messages, so name that cause too.
-	Risks         []*Finding `protobuf:"bytes,4,rep,name=risks,proto3" json:"risks,omitempty"`
+	Risks []*Finding `protobuf:"bytes,4,rep,name=risks,proto3" json:"risks,omitempty"`
+	// Opaque IDs of the queues that it takes messages from, such as a topic in a
+	// consumer group, once for each broker address. Registrations with an ID in
+	// common compete for messages, even on different endpoints of the transport.
+	Queues        []string `protobuf:"bytes,5,rep,name=queues,proto3" json:"queues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2305,6 +2309,13 @@ func (x *RegistrationReport) GetFindings() []*Finding {
 func (x *RegistrationReport) GetRisks() []*Finding {
 	if x != nil {
 		return x.Risks
+	}
+	return nil
+}
+
+func (x *RegistrationReport) GetQueues() []string {
+	if x != nil {
+		return x.Queues
 	}
 	return nil
 }
@@ -5184,12 +5195,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xe2\x01\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xfa\x01\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
-	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"\xff\x01\n" +
+	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\x12\x16\n" +
+	"\x06queues\x18\x05 \x03(\tR\x06queues\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
