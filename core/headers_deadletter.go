@@ -15,6 +15,7 @@ import (
 const (
 	EndpointHeader     = "x-longshore-endpoint"     // the source endpoint
 	SubscriptionHeader = "x-longshore-subscription" // the source subscription
+	TypeHeader         = "x-longshore-type"         // the message's type, if the subscription reads one
 	AttemptsHeader     = "x-longshore-attempts"     // attempts made, decimal
 	TimeHeader         = "x-longshore-time"         // when it was dead-lettered, RFC 3339 in UTC
 	ErrorHeader        = "x-longshore-error"        // the error's type
@@ -29,7 +30,7 @@ const (
 // Size limits of dead-letter headers, in bytes. Longer values are truncated and
 // end with an ellipsis.
 const (
-	MaxNameBytes   = 256  // limit for the endpoint, the subscription and the error's type
+	MaxNameBytes   = 256  // limit for the endpoint, the subscription, and the types of the message and the error
 	MaxReasonBytes = 1024 // limit for the error's message
 	MaxStackBytes  = 4096 // limit for the stack of a panic
 )
@@ -38,7 +39,7 @@ const (
 // message is dead-lettered again, all of them are removed first, so that no old value
 // remains.
 var causeHeaders = [...]string{
-	EndpointHeader, SubscriptionHeader, AttemptsHeader, TimeHeader,
+	EndpointHeader, SubscriptionHeader, TypeHeader, AttemptsHeader, TimeHeader,
 	ErrorHeader, ReasonHeader, StackHeader, FirstFailureHeader,
 }
 
@@ -53,6 +54,7 @@ type DeadLetter struct {
 	Reason       string // the error's message
 	Stack        string // stack trace of a panic
 	FirstFailure time.Time
+	Type         string // the message's type
 }
 
 func (d *DeadLetter) appendHeaders(dst Headers) Headers {
@@ -69,6 +71,7 @@ func (d *DeadLetter) appendHeaders(dst Headers) Headers {
 	}
 	addText(EndpointHeader, d.Endpoint, MaxNameBytes)
 	addText(SubscriptionHeader, d.Subscription, MaxNameBytes)
+	addText(TypeHeader, d.Type, MaxNameBytes)
 	if d.Attempts > 0 {
 		addText(AttemptsHeader, strconv.FormatUint(d.Attempts, 10), MaxNameBytes)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -37,6 +38,9 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 	if path, problem := invalidPublishingField(spec.Publishing); path != "" {
 		return nil, contractFault(subject, "publishing."+path, problem, "use 0 for no limit")
 	}
+	if err := origin.Check(spec.OriginFormat); err != nil {
+		return nil, contractFault(subject, "origin_format", "has an "+err.Error(), "use {varint}, {text}, or {uint:N} or {skip:N} with N from 1 to 8")
+	}
 	return &description{spec: spec}, nil
 }
 
@@ -53,6 +57,7 @@ func (d *description) toProto() *transportpb.DescribeResponse {
 		Requests:           d.spec.Requests,
 		Seeks:              d.spec.Seeks,
 		LinkStates:         d.spec.LinkStates,
+		OriginFormat:       d.spec.OriginFormat,
 	}
 	if d.spec.NeverRestart {
 		m.Restart = transportpb.RestartMode_RESTART_MODE_NEVER

@@ -115,6 +115,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 			t.caps = []core.Capabilities{{Ack: core.AckSingle, Address: strings.Repeat("a", maxAddressBytes+1)}}
 		}, "registrations[0].profiles[0].address"},
 		{"publishing", func(t *queueTransport) { t.spec.Publishing.MaxDelay = -1 }, "publishing.max_delay"},
+		{"origin", func(t *queueTransport) { t.spec.OriginFormat = "{uint:64}" }, "origin_format"},
 		{"no endpoint", func(t *queueTransport) { t.configure = func(Settings) (Endpoint, error) { return nil, nil } }, "endpoint"},
 		{"profile", func(t *queueTransport) { t.caps = []core.Capabilities{strong, bad} }, "registrations[0].profiles[1].requeue"},
 		{"no profile", func(t *queueTransport) { t.caps = nil }, "registrations[0].profiles"},

@@ -167,6 +167,16 @@ type Spec struct {
 	Requests   bool // Conn is a Requester
 	Seeks      bool // Subscription is a Seeker
 	LinkStates bool // Conn is a LinkReporter
+
+	// OriginFormat, if set, lets stored dead letters show where their message was, as in
+	// "partition {uint:4}, offset {uint:8}". Each placeholder reads the next bytes of the
+	// delivery's Position, or of its Identity if it has no position:
+	//
+	//	{uint:N}  a big-endian number of N bytes, from 1 to 8
+	//	{skip:N}  N bytes, from 1 to 8, which are not shown
+	//	{varint}  a number written by binary.AppendVarint
+	//	{text}    all remaining bytes, as text
+	OriginFormat string
 }
 
 // Usage lists the subscriptions and destinations that a host uses on one endpoint.

@@ -44,6 +44,12 @@ type Details struct {
 	// out of the JSON, because its headers may hold credentials.
 	Original *core.Message `json:"-"`
 	Edited   time.Time     `json:"edited,omitzero"` // the time of the latest edit
+	// Type is the message's type, if the subscription routes by type or reads CloudEvents. It is
+	// text from the message, which the host shortens to [core.MaxNameBytes].
+	Type string `json:"type,omitempty"`
+	// Origin tells people where the broker had the message, such as "partition 3, offset 42".
+	// It is empty if that is unknown.
+	Origin string `json:"origin,omitempty"`
 }
 
 // Attempt is one failed handler call.

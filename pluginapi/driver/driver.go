@@ -32,6 +32,9 @@ type Driver[S any] struct {
 	Seeks    bool // set it if Read calls Subscription.OnSeek
 	Requests bool // set it if the Session implements pluginapi.Requester
 
+	// OriginFormat lets stored dead letters show where their message was; see [pluginapi.Spec].
+	OriginFormat string
+
 	// RetriesReads makes every fault from Read temporary once the subscription has opened. The
 	// subscription then waits for a deleted topic or queue to return, instead of ending the service.
 	RetriesReads bool

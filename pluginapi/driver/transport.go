@@ -27,7 +27,7 @@ func (t transport[S]) Describe() pluginapi.Spec {
 		Name: d.Name, Version: d.Version,
 		Settings: pluginapi.SchemaOf[S](), Subscription: d.SubscriptionOptions, Publish: d.PublishOptions,
 		Ceilings: ceilings, Publishing: d.Publishing,
-		Requests: d.Requests, Seeks: d.Seeks, LinkStates: true,
+		Requests: d.Requests, Seeks: d.Seeks, LinkStates: true, OriginFormat: d.OriginFormat,
 	}
 }
 

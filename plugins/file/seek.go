@@ -18,6 +18,7 @@ import (
 const (
 	positionVersion = 1
 	positionLen     = 1 + 3*8
+	originFormat    = "{skip:1}{skip:8}offset {uint:8}, sequence {uint:8}"
 )
 
 // recordPosition is a decoded delivery position.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
@@ -51,4 +52,11 @@ func FuzzResume(f *testing.F) {
 			t.Error("nothing is handed over")
 		}
 	})
+}
+
+func TestOriginShowsOffsetAndSequence(t *testing.T) {
+	position := appendPosition(nil, &reader.Record{Sequence: 7, At: reader.Place{Created: 1, Offset: 128}})
+	if got, want := origin.Describe(originFormat, position), "offset 128, sequence 7"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

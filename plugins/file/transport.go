@@ -84,8 +84,9 @@ func (t *Transport) Describe() pluginapi.Spec {
 			capabilities(anyKey, false),
 			pluginapi.HeldCapabilities(capabilities(anyKey, true)),
 		},
-		Publishing: publishCapabilities(settings.FsyncEach),
-		Seeks:      true,
+		Publishing:   publishCapabilities(settings.FsyncEach),
+		Seeks:        true,
+		OriginFormat: originFormat,
 	}
 }
 

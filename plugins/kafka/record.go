@@ -72,6 +72,7 @@ func appendHeaders(headers core.Headers, r *kgo.Record) core.Headers {
 const (
 	positionSize = 4 + 4 + 8
 	identitySize = positionSize + 4
+	originFormat = "{skip:4}partition {uint:4}, offset {uint:8}"
 )
 
 func appendIdentity(b []byte, topicSum uint32, r *kgo.Record) []byte {

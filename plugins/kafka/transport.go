@@ -59,6 +59,7 @@ func newTransport(iam login.IAMSource) pluginapi.Transport {
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Seeks:               true,
+		OriginFormat:        originFormat,
 		RetriesReads:        true,
 		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
 			return dial(ctx, e, iam)

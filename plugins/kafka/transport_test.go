@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -119,4 +120,11 @@ func FuzzParseBrokers(f *testing.F) {
 			t.Errorf("accepted %q, whose login would be logged", list)
 		}
 	})
+}
+
+func TestOriginShowsPartitionAndOffset(t *testing.T) {
+	position := appendIdentity(nil, 9, &kgo.Record{Partition: 3, Offset: 42})[:positionSize]
+	if got, want := origin.Describe(Transport().Describe().OriginFormat, position), "partition 3, offset 42"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

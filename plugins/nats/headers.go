@@ -51,7 +51,7 @@ func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 		// The headers that the host adds to a dead letter can push it over the size limit. Remove
 		// them in this order until it fits, rather than fail to publish the dead letter.
 		for _, name := range []string{
-			core.StackHeader, core.ReasonHeader, core.FailedSpanHeader, core.ErrorHeader, core.FirstFailureHeader, core.TimeHeader,
+			core.StackHeader, core.ReasonHeader, core.FailedSpanHeader, core.ErrorHeader, core.TypeHeader, core.FirstFailureHeader, core.TimeHeader,
 			core.EndpointHeader, core.SubscriptionHeader, core.AttemptsHeader, jetstream.MsgIDHeader, core.CountHeader,
 		} {
 			if headerBytes(m) > limit {

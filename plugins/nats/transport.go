@@ -39,6 +39,7 @@ const (
 func New() pluginapi.Transport {
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
+		OriginFormat: "stream sequence {uint:8}", // the start of a delivery's identity
 		// Order is unset, because the server distributes messages among a group's replicas without
 		// regard to keys.
 		Capabilities: core.Capabilities{

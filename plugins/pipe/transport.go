@@ -81,6 +81,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Version:      version,
 		NeverRestart: true,
 		WantsStdio:   true,
+		OriginFormat: "line {text}",
 		Settings:     pluginapi.SchemaOf[settings.Settings](),
 		Ceilings:     []core.Capabilities{{Address: "the key, with loopback", Order: core.OrderTotal}},
 		Publishing: core.Publishing{

@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -60,6 +61,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Publish:      pluginapi.SchemaOf[settings.PublishOptions](),
 		Publishing:   publishing(MaxMessage + message.Overhead),
 		Seeks:        true,
+		OriginFormat: topic.OriginFormat,
 		LinkStates:   true,
 	}
 	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // these cover the other types

@@ -261,6 +261,7 @@ func (j *job) apply(m *message) {
 	verdict, failure := m.local.Verdict, m.local.Letter
 	if failure != nil {
 		m.Error, m.ErrorType, m.Stack = failure.Error, failure.ErrorType, failure.Stack
+		m.Type = cmp.Or(failure.Type, m.Type) // the replay's subscription may read no types
 		m.History = settlement.AppendAttempt(m.History, dlq.Attempt{Number: uint64(m.attempt), Time: failure.Time, Error: m.Error, Replay: j.ID})
 	}
 	if verdict.Kind == core.VerdictRequeue {

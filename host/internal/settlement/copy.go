@@ -76,7 +76,7 @@ func journalKey(s *Settlement, to core.Destination, payload []byte) string {
 
 func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {
 	d := &core.DeadLetter{
-		Endpoint: s.e.Sender.Endpoint, Subscription: s.e.Sender.Subscription,
+		Endpoint: s.e.Sender.Endpoint, Subscription: s.e.Sender.Subscription, Type: s.Delivery.Type,
 		Attempts: s.Delivery.Number, Time: time.Now(), Stack: s.run.result.Stack, FirstFailure: firstFailure,
 	}
 	if err := s.run.result.Err; err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -49,6 +50,7 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 		return nil
 	}
 	l := &dlq.Letter{Time: time.Now().UTC(), Error: "the handler's result was " + d.Outcome.Kind.String()}
+	l.Type = in.shortType()
 	if r := &s.run.result; r.Err != nil {
 		l.Error, l.ErrorType = strings.Clone(errtext.Truncate(r.Err.Error(), core.MaxReasonBytes)), errtext.TypeName(r.Err)
 		l.Stack = errtext.Truncate(r.Stack, core.MaxStackBytes)
@@ -96,11 +98,23 @@ func newLetterRecord(s *Settlement, l *dlq.Letter) *copies.Record {
 	}
 	if from := s.e.o.Collect; from != nil {
 		readCause(l, *from)
+	} else {
+		l.Origin = s.origin()
 	}
 	l.Message.Headers = l.Message.Headers.Without(core.CountHeader, core.FirstFailureHeader)
 	r := &copies.Record{Sender: s.e.Sender, Out: frame.Outgoing{Message: l.Message}, Letter: l}
 	l.Key = journalKey(s, r.Destination(), l.Message.Payload)
 	return r
+}
+
+// origin describes where the broker had the message. A stored retry keeps the position and the
+// identity of its first delivery.
+func (s *Settlement) origin() string {
+	place := s.Delivery.Position
+	if len(place) == 0 {
+		place = s.Delivery.Identity
+	}
+	return strings.Clone(errtext.OneLine(origin.Describe(s.e.o.OriginFormat, place), errtext.Short))
 }
 
 // letterOf returns the dead letter of a record from newLetterRecord.
@@ -129,6 +143,7 @@ func readCause(l *dlq.Letter, from core.Destination) {
 		l.Error = cmp.Or(take(core.ReasonHeader, core.MaxReasonBytes), "unknown: the message has no "+core.ReasonHeader+" header")
 	}
 	l.ErrorType, l.Stack = take(core.ErrorHeader, core.MaxNameBytes), take(core.StackHeader, core.MaxStackBytes)
+	l.Type = errtext.OneLine(take(core.TypeHeader, core.MaxNameBytes), core.MaxNameBytes)
 	l.Attempts, _ = h.Count()
 	if at, err := time.Parse(time.RFC3339, take(core.TimeHeader, core.MaxNameBytes)); err == nil && at.Unix() > 0 && at.Before(l.Time.AddDate(1, 0, 0)) {
 		l.History = AppendAttempt(nil, dlq.Attempt{Number: l.Attempts, Time: at.UTC(), Error: l.Error})

@@ -39,6 +39,8 @@ type Options struct {
 	// Collect, if set, means that the deliveries are the dead letters of that subscription,
 	// or of the one in their headers if it is zero.
 	Collect *core.Destination
+	// OriginFormat is the transport's format for the origin of a stored dead letter.
+	OriginFormat string
 
 	// MaxElapsed, if set, ends the retries this long after a message's first failure.
 	// MaxElapsedAt is where the user declared it.

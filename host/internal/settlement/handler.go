@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 )
 
 // Delivery is a message as a handler sees it. It and everything it points to are valid
@@ -44,6 +45,11 @@ func (d *Delivery) ID() string {
 		d.MessageID = d.Message.ID()
 	}
 	return d.MessageID
+}
+
+// shortType returns Type as it is logged and stored. It is a copy, so that a huge type is not retained.
+func (d *Delivery) shortType() string {
+	return strings.Clone(errtext.OneLine(d.Type, core.MaxNameBytes))
 }
 
 // dropData clears the fields that point into the frame.

@@ -92,6 +92,9 @@ func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decis
 	if d.MessageID != "" {
 		ids = append(ids, "message_id", d.MessageID)
 	}
+	if d.Type != "" {
+		ids = append(ids, "type", d.shortType())
+	}
 	if parts := strings.Split(d.Span(), "-"); len(parts) == 4 { // version, trace, span, flags
 		ids = append(ids, "trace_id", parts[1], "span_id", parts[2])
 	}

@@ -42,6 +42,7 @@ func sample() dlq.Letter {
 		Message: core.Message{Name: "café", Payload: []byte("old"), Headers: core.Headers{{Name: "k", Value: []byte{0xff, 0}}, {Name: "k"}}},
 		Details: dlq.Details{
 			Attempts: 2, Replays: 1, ErrorType: "E", Stack: "s\n", Identity: []byte{9}, Unreadable: true, Edited: at.Add(time.Hour),
+			Type: "order.placed", Origin: "partition 3, offset 42",
 			History:  []dlq.Attempt{{Number: 1, Time: at, Error: "busy", Replay: "3"}},
 			Original: &core.Message{Name: "café", Payload: []byte{0xfe}},
 		},

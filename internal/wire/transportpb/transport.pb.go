@@ -1650,7 +1650,13 @@ type DescribeResponse struct {
 	// Seek is supported.
 	Seeks bool `protobuf:"varint,11,opt,name=seeks,proto3" json:"seeks,omitempty"`
 	// Link states are reported.
-	LinkStates    bool `protobuf:"varint,12,opt,name=link_states,json=linkStates,proto3" json:"link_states,omitempty"`
+	LinkStates bool `protobuf:"varint,12,opt,name=link_states,json=linkStates,proto3" json:"link_states,omitempty"`
+	// How a stored dead letter shows its delivery's position, or its identity if
+	// it has no position; optional. Each placeholder reads the next bytes:
+	// {uint:N} is a big-endian number of 1 to 8 bytes, {skip:N} omits as many,
+	// {varint} is a zigzag varint, and {text} is the rest. For example:
+	// "partition {uint:4}, offset {uint:8}".
+	OriginFormat  string `protobuf:"bytes,13,opt,name=origin_format,json=originFormat,proto3" json:"origin_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1767,6 +1773,13 @@ func (x *DescribeResponse) GetLinkStates() bool {
 		return x.LinkStates
 	}
 	return false
+}
+
+func (x *DescribeResponse) GetOriginFormat() string {
+	if x != nil {
+		return x.OriginFormat
+	}
+	return ""
 }
 
 // ConfigureRequest carries settings.
@@ -5139,7 +5152,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"retryAfter\x12D\n" +
 	"\vdiagnostics\x18\x05 \x03(\v2\".longshore.transport.v1.DiagnosticR\vdiagnostics\"%\n" +
 	"\x0fDescribeRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"\xfa\x03\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\x9f\x04\n" +
 	"\x10DescribeResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12=\n" +
@@ -5157,7 +5170,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	" \x01(\bR\brequests\x12\x14\n" +
 	"\x05seeks\x18\v \x01(\bR\x05seeks\x12\x1f\n" +
 	"\vlink_states\x18\f \x01(\bR\n" +
-	"linkStates\"\x80\x01\n" +
+	"linkStates\x12#\n" +
+	"\rorigin_format\x18\r \x01(\tR\foriginFormat\"\x80\x01\n" +
 	"\x10ConfigureRequest\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1e\n" +
 	"\n" +

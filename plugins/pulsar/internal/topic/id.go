@@ -74,6 +74,9 @@ func noID(s string) *core.Fault {
 // positionVersion begins a position; another layout has another number.
 const positionVersion = 1
 
+// OriginFormat shows a position as ledger:entry:partition:index.
+const OriginFormat = "{skip:1}message ID {varint}:{varint}:{varint}:{varint}"
+
 // MaxPosition is the maximum size of a position without its topic name.
 const MaxPosition = 1 + 4*binary.MaxVarintLen64
 

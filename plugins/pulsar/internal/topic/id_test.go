@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
@@ -66,5 +67,12 @@ func TestPosition(t *testing.T) {
 		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultInvalid || !strings.Contains(f.Message, "invalid Pulsar position") {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestOriginShowsTheMessageID(t *testing.T) {
+	position := topic.AppendPosition(nil, "orders", topic.ID{Ledger: 900, Entry: 1, Partition: 2, Batch: topic.NoBatch})
+	if got, want := origin.Describe(topic.OriginFormat, position), "message ID 900:1:2:-1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
