@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 )
 
 // deadLetterAPI serves the dead-letter store and its replays.
@@ -37,6 +38,9 @@ type deadLetter struct {
 	Error        string    `json:"error"`
 	Replay       string    `json:"replay,omitempty"`
 	Original     *content  `json:"original,omitempty"`
+	Key          excerpt   `json:"key,omitzero"`
+	HeldKey      excerpt   `json:"held_key,omitzero"`
+	Held         int       `json:"held,omitempty"` // the messages that wait for HeldKey
 	dlq.Details
 	content
 }
@@ -49,6 +53,12 @@ func summarize(l journal.DeadLetter) deadLetter {
 		Name: l.Message.Name, Time: l.Time.UTC(), Error: l.Error, Replay: l.Replay, Details: l.Details, content: preview(l.Message),
 	}
 	d.History, d.Stack = nil, ""
+	if key, ok := l.Message.Headers.Get(letterfile.KeyHeader); ok {
+		d.Key = newExcerpt(key, headerBytes)
+	}
+	if l.HeldKey != "" {
+		d.HeldKey, d.Held = newExcerpt([]byte(l.HeldKey), headerBytes), l.Held
+	}
 	if l.Err != nil {
 		d.Error = l.Err.Error()
 	}

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/framed"
 	"github.com/longshore-go/longshore/internal/redact"
 )
 
@@ -33,24 +34,39 @@ type header struct {
 	Value excerpt `json:"value"`
 }
 
+// frame describes a payload in a schema registry's format.
+type frame struct {
+	SchemaID int32         `json:"schema_id"`
+	Format   framed.Format `json:"format"`
+	Body     excerpt       `json:"body"` // exact only if Format is text
+}
+
 // content is a message as the API shows it.
 type content struct {
-	Payload        excerpt  `json:"payload"`
+	Payload        excerpt  `json:"payload"` // includes the frame, if there is one
+	Frame          *frame   `json:"frame,omitempty"`
+	Null           bool     `json:"null,omitempty"`
 	Headers        []header `json:"headers,omitempty"`
 	OmittedHeaders int      `json:"omitted_headers,omitempty"`
 }
 
 // preview is the content of a message in a list.
-func preview(m core.Message) content {
-	return content{Payload: newExcerpt(m.Payload, previewBytes)}
-}
+func preview(m core.Message) content { return withoutHeaders(m, previewBytes) }
 
 func newContent(m core.Message) content {
 	shown := min(len(m.Headers), maxHeaders)
-	return content{
-		Payload: newExcerpt(m.Payload, payloadBytes),
-		Headers: mapSlice(m.Headers[:shown], newHeader), OmittedHeaders: len(m.Headers) - shown,
+	c := withoutHeaders(m, payloadBytes)
+	c.Headers, c.OmittedHeaders = mapSlice(m.Headers[:shown], newHeader), len(m.Headers)-shown
+	return c
+}
+
+func withoutHeaders(m core.Message, limit int) content {
+	c := content{Payload: newExcerpt(m.Payload, limit), Null: m.IsNull()}
+	if p, ok := framed.Parse(m.Payload); ok {
+		format, body := p.Readable()
+		c.Frame = &frame{SchemaID: p.SchemaID, Format: format, Body: newExcerpt(body, limit)}
 	}
+	return c
 }
 
 func newHeader(h core.Header) header {

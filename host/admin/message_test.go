@@ -28,3 +28,10 @@ func TestHeadersAreRedactedAndBounded(t *testing.T) {
 	c := newContent(core.Message{Headers: slices.Repeat(core.Headers{{Name: "a"}}, 103)})
 	equal(t, []int{len(c.Headers), c.OmittedHeaders}, []int{100, 3})
 }
+
+func TestFrameIsShownBesideTheWholePayload(t *testing.T) {
+	equal(t, preview(core.Message{Payload: []byte("\x00\x00\x00\x00\x07{}")}), content{
+		Payload: excerpt{"hex", "00000000077b7d", 7, false},
+		Frame:   &frame{SchemaID: 7, Format: "text", Body: excerpt{"text", "{}", 2, false}},
+	})
+}

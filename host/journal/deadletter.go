@@ -15,12 +15,19 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
 
+// heldLineSQL ends a subquery for the line k that the letter with the alias l holds.
+const heldLineSQL = " FROM local_lines k WHERE k.id = (SELECT min(line) FROM local_holds WHERE letter = l.id)"
+
 // DeadLetter is a stored dead letter, as [Admin] reports it.
 type DeadLetter struct {
 	dlq.Letter
 	Group  string // the ID of its [DeadLetterGroup]
 	Replay string // the ID of the running replay that it is in, if any
 	Err    error  // set if the stored message is damaged
+	// HeldKey is the ordering key that the letter holds under host.HoldOnDeadLetter, if any.
+	// Held is the number of later messages that wait for that key.
+	HeldKey string
+	Held    int
 }
 
 // ExpireDeadLetters implements [dlq.Store].
@@ -96,10 +103,17 @@ func (d *database) readLetters(query string, args []any, order string, size int)
 	if err != nil {
 		return nil, err
 	}
+	hold := "'', 0"
+	if version >= localVersion {
+		hold = "coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.held" + heldLineSQL + "), 0)"
+	}
 	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, `+letterTime(version)+`,
-		coalesce(key, ''), message_id, error, details, message, `+editColumns(version, "original", "NULL")+`
+		coalesce(key, ''), message_id, error, details, message, `+editColumns(version, "original", "NULL")+`, `+hold+`
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
-		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &original},
+		[]any{
+			&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error,
+			&details, &message, &original, &row.HeldKey, &row.Held,
+		},
 		func() bool {
 			l := row
 			l.Time, l.Err = time.Unix(0, saved), stored.DecodeLetter(&l.Letter, details, message, original)

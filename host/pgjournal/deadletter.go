@@ -19,6 +19,10 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
 
+// heldLineSQL ends a subquery for the line k that the letter with the alias l holds. Adding 0 keeps
+// the planner from scanning the index on line.
+const heldLineSQL = " FROM longshore.lines k WHERE k.id = (SELECT min(line + 0) FROM longshore.holds WHERE letter = l.id)"
+
 // groupIDSQL is a SQL expression that finds or creates a dead-letter group from the
 // columns "queue" and "pattern".
 var groupIDSQL = fmt.Sprintf("longshore.group_of(queue, pattern, %d, '%s')", stored.MaxGroups, stored.OtherErrors)
@@ -80,11 +84,12 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 func (d *database) readLetters(ctx context.Context, where *condition, order string, n, size int) (page []journal.DeadLetter, err error) {
 	var row journal.DeadLetter
 	var details, message, original []byte
-	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", " + letterTime + ", key, message_id, error, details, message, original FROM " +
+	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", " + letterTime + ", key, message_id, error, details, message, original, " +
+		"coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.entries" + heldLineSQL + "), 0) FROM " +
 		limitByBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
 	err = d.eachRow(ctx, query, where.args, []any{
 		&row.ID, &row.Group, &row.Replay, scanText(&row.Endpoint), scanText(&row.Subscription), d.scanTime(&row.Time),
-		scanText(&row.Key), scanText(&row.MessageID), scanText(&row.Error), &details, &message, &original,
+		scanText(&row.Key), scanText(&row.MessageID), scanText(&row.Error), &details, &message, &original, scanText(&row.HeldKey), &row.Held,
 	}, func() {
 		l := row
 		l.Err = stored.DecodeLetter(&l.Letter, details, message, original)

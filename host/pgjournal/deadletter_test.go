@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 func TestSearchByMessageIDUsesItsIndex(t *testing.T) {
@@ -55,4 +56,17 @@ func TestVersion1MigratesWithItsLettersAndReplays(t *testing.T) {
 	r := must(j.RunningReplays(ctx))[0]
 	l := must(j.ReadReplay(ctx, r.ID, "", 9, 99))[0]
 	equal(t, []string{g.Pattern, r.Subscription, string(l.Message.Payload)}, []string{`no "ann"`, "orders", "hi"})
+}
+
+func TestDeadLetterReportsTheKeyThatItHolds(t *testing.T) {
+	j, _ := twoReplicas(t)
+	join(t, j)
+	letter := dlq.Letter{Endpoint: "bus", Subscription: "orders", Time: epoch}
+	later := localretry.Entry{Endpoint: "bus", Subscription: "orders", OrderKey: "\xff\x00", Due: epoch}
+	succeed(t, j.WriteLocal(t.Context(), localretry.Batch{
+		DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: later.OrderKey}, {Letter: letter}},
+		Add:         []localretry.Entry{later, later},
+	}))
+	got := must(j.Admin().DeadLetters(t.Context(), anyLetter, journal.Page{Limit: 2}))
+	equal(t, []any{got[0].HeldKey, got[0].Held, got[1].HeldKey, got[1].Held}, []any{later.OrderKey, 2, "", 0})
 }

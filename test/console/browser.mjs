@@ -169,6 +169,7 @@ test("shows held keys as text, and releases them", async () => {
 
   await follow("Show all retries");
   await follow("dead letter #10001");
+  await see(/Later messages of this key wait .*: 1 so far/);
   await click("Delete");
   await click("Delete", dialog);
   await see("This dead letter is no longer stored");
@@ -208,16 +209,26 @@ test("shows the start of a large binary payload, and JSON without rounding", asy
   await see('{"id":9007199254740993}');
 });
 
-test("sends only what was edited, with its line endings, and keeps the input after an error", async () => {
+test("shows an event's type, origin, key and framed JSON, and a tombstone", async () => {
+  await open("dead-letters/group?group=1");
+  for (const text of ['(schema 100001) {"name":"Zoë"}', `Type: ${markup}`, "Key: customer-7", "(tombstone)"])
+    await see(text);
+  await open("dead-letters/show?id=21");
+  for (const text of [markup, "partition 3, offset 42", /Schema ID 100001/, /"name": "Zoë"/]) await see(text);
+  assert.equal(await page.locator("main img").count(), 0);
+});
+
+test("sends only what was edited, with its line endings and frame, and keeps the input after an error", async () => {
   await page.route(/\/edit$/, (route) => route.fulfill({ status: 400, json: { error: markup } }));
   /** @param {number} id @param {string} label @param {(old: string) => string} change */
-  const edit = async (id, label, change) => {
+  const edit = async (id, label, change, dropFrame = false) => {
     await open(`dead-letters/show?id=${id}`);
     await see(`Dead letter #${id}`);
     await click("Edit");
     await click("Add header", dialog);
     const field = dialog.getByLabel(label);
     await field.fill(change(await field.inputValue()));
+    if (dropFrame) await dialog.getByLabel("Keep the frame").uncheck();
     const sent = page.waitForRequest(/\/edit$/);
     await click("Save and replay", dialog);
     await dialog.getByRole("alert").getByText(markup).waitFor();
@@ -233,6 +244,8 @@ test("sends only what was edited, with its line endings, and keeps the input aft
     payload: value("610d0a620aff", "hex"),
     headers: {},
   });
+  assert.deepEqual((await edit(21, "Payload", () => '"ë"')).payload, value("00000186a122c3ab22", "hex"));
+  assert.equal((await edit(21, "Payload", (old) => old, true)).payload.data, '{"name":"Zoë"}');
   await page.unrouteAll({ behavior: "wait" });
 });
 

@@ -113,6 +113,10 @@ func seed(t *testing.T, path string) (released []string) {
 	letters[10].Message.Payload = []byte("a\r\nb")
 	letters[11].Message.Payload = []byte("a\r\nb\n")
 	letters[2].Message.Payload = []byte(`{"id":9007199254740993}`)
+	letters[20].Message.Payload = []byte("\x00\x00\x01\x86\xa1" + `{"name":"Zoë"}`)
+	letters[20].Message.Headers = core.Headers{{Name: "partition-key", Value: []byte("customer-7")}}
+	letters[20].Type, letters[20].Origin = markup, "partition 3, offset 42"
+	letters[21].Message = core.Message{Headers: core.Headers{{Name: core.NullHeader, Value: []byte("true")}}}
 
 	const waiting = `{"waiting":true}`
 	retry := host.JournalEntry{Due: time.Now().Add(time.Hour), Copy: host.Copy{

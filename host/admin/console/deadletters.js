@@ -5,9 +5,10 @@ import { ask, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { editButton } from "./edit.js";
-import { attempt, number, plural } from "./format.js";
+import { attempt, inline, number, plural } from "./format.js";
 import { historyCard, messageCard } from "./message.js";
 import { exportButton, letterButtons, replaysCard } from "./replays.js";
+import { keyLink } from "./retries.js";
 import { lettersCard } from "./selection.js";
 import { badge, card, codeBlock, empty, facts, heading, link, pager, source, table, time } from "./widgets.js";
 
@@ -63,7 +64,18 @@ export async function letterView(_, { id }) {
   const summary = facts({
     Error: h("code.bad", {}, l.error),
     "Message ID": l.message_id && h("code", {}, l.message_id),
-    "Topic or key": l.name,
+    Type: l.type,
+    [l.key ? "Topic" : "Topic or key"]: l.name,
+    Origin: l.origin,
+    Key: l.key && h("code", {}, inline(l.key)),
+    "Holds key": l.held_key && [
+      keyLink({ ...l, key: l.held_key }),
+      h(
+        "p.warn",
+        {},
+        `Later messages of this key wait until this one is replayed or deleted: ${number(l.held ?? 0)} so far.`,
+      ),
+    ],
     Stored: new Date(l.time).toLocaleString(),
     Edited: l.edited && new Date(l.edited).toLocaleString(),
     Attempts: attempt(l.attempts),

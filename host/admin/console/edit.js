@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Excerpt, Header, Letter } from "./types.js" */
+/** @import { Excerpt, Frame, Header, Letter } from "./types.js" */
 import { ask, button } from "./actions.js";
 import { post } from "./api.js";
 import { h } from "./dom.js";
@@ -10,7 +10,10 @@ import { targetField } from "./replays.js";
 /** @param {Letter} letter */
 export function editButton(letter) {
   return button("Edit", async () => {
-    const payload = payloadField(letter.payload);
+    const payload =
+      letter.frame?.format === "text" && !letter.frame.body.truncated
+        ? framedField(letter.frame)
+        : payloadField(letter.payload);
     const headers = headerFields(letter.headers ?? []);
     const target = await targetField([letter]);
     const note = h("p.muted", {}, "The dead letter keeps its original message.");
@@ -42,9 +45,8 @@ function payloadField({ encoding, data, truncated }) {
   const endings = new Set(data.match(/\r\n?|\n/g));
   const [ending = "\n"] = endings;
   const isHex = encoding === "hex" || endings.size > 1;
-  const toHex = () => Array.from(new TextEncoder().encode(data), (b) => b.toString(16).padStart(2, "0")).join("");
   const area = /** @type {HTMLTextAreaElement} */ (h("textarea", { rows: 9, spellcheck: "false" }));
-  area.value = isHex ? (encoding === "hex" ? data : toHex()).replace(/../g, "$& ") : data;
+  area.value = isHex ? toHex({ encoding, data }).replace(/../g, "$& ") : data;
   const initial = area.value;
   const value = () =>
     isHex
@@ -54,6 +56,25 @@ function payloadField({ encoding, data, truncated }) {
     element: h("label.field", {}, isHex ? "Payload (hex)" : "Payload", area),
     change: () => (area.value === initial ? undefined : value()),
   };
+}
+
+/** Edits the text in a schema registry's frame. The API takes whole payloads. @param {Frame} frame */
+function framedField({ schema_id, body }) {
+  const field = payloadField(body);
+  const keep = /** @type {HTMLInputElement} */ (h("input", { type: "checkbox", checked: "" }));
+  const frameHex = `00${schema_id.toString(16).padStart(8, "0")}`;
+  const change = () => {
+    const edited = field.change();
+    if (!keep.checked) return edited ?? body;
+    return edited && { encoding: "hex", data: frameHex + toHex(edited) };
+  };
+  return { element: [field.element, h("label", {}, keep, ` Keep the frame with schema ID ${schema_id}`)], change };
+}
+
+/** @param {{encoding: string, data: string}} value */
+function toHex({ encoding, data }) {
+  if (encoding === "hex") return data;
+  return Array.from(new TextEncoder().encode(data), (b) => b.toString(16).padStart(2, "0")).join("");
 }
 
 /** @param {Header[]} headers */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Excerpt } from "./types.js" */
+/** @import { Content, Excerpt } from "./types.js" */
 
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const relative = new Intl.RelativeTimeFormat("en", { style: "narrow" });
@@ -42,6 +42,12 @@ export function inline({ encoding, data, size, truncated }) {
   if (encoding === "redacted") return "(redacted)";
   if (size === 0) return "(empty)";
   return `${encoding === "hex" ? "(hex) " : ""}${data}${truncated ? "…" : ""}`;
+}
+
+/** Formats a message's payload for one table cell. @param {Content} content */
+export function preview({ payload, frame, null: isNull }) {
+  if (isNull) return "(tombstone)";
+  return frame ? `(schema ${frame.schema_id}) ${inline(frame.body)}` : inline(payload);
 }
 
 /** Formats hexadecimal digits as offsets, bytes and ASCII. @param {string} hex */

@@ -3,12 +3,16 @@
 /** @import { Attempt, Content } from "./types.js" */
 import { h } from "./dom.js";
 import { attempt, hexDump, indentJSON, inline, number, plural } from "./format.js";
-import { card, codeBlock, table } from "./widgets.js";
+import { card, codeBlock, empty, facts, table } from "./widgets.js";
 
 /** @param {Content} content @param {string} title */
-export function messageCard({ payload, headers, omitted_headers = 0 }, title = "Message") {
-  const { encoding, data, size, truncated } = payload;
-  const note = [plural(size, "byte"), truncated && ". Only the start is shown."];
+export function messageCard({ payload, frame, null: isNull, headers, omitted_headers = 0 }, title = "Message") {
+  const { encoding, data, truncated } = frame?.format === "text" ? frame.body : payload;
+  const note = [
+    frame && `Schema ID ${frame.schema_id}, `,
+    plural(payload.size, "byte"),
+    truncated && ". Only the start is shown.",
+  ];
   const list = table(headers ?? [], [
     ["Header", (header) => h("code", {}, header.name)],
     ["Value", (header) => h("code", {}, inline(header.value)), "wide"],
@@ -16,7 +20,11 @@ export function messageCard({ payload, headers, omitted_headers = 0 }, title = "
   return card(
     title,
     h("span.muted", {}, note, omitted_headers > 0 && ` (${number(omitted_headers)} headers not shown)`),
-    codeBlock(encoding === "hex" ? hexDump(data) : indentJSON(data)),
+    frame?.format === "protobuf" && facts({ "As protobuf": codeBlock(inline(frame.body)) }),
+    frame?.format === "binary" && facts({ "As text": codeBlock(inline(frame.body)) }),
+    isNull
+      ? empty("Tombstone", "The payload is null.")
+      : codeBlock(encoding === "hex" ? hexDump(data) : indentJSON(data)),
     headers && list,
   );
 }

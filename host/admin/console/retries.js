@@ -5,7 +5,7 @@
 import { ask, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
-import { inline, number } from "./format.js";
+import { inline, number, preview } from "./format.js";
 import { historyCard, messageCard } from "./message.js";
 import { subscriptionsOf } from "./rates.js";
 import { badge, card, empty, facts, heading, link, pager, source, table, time } from "./widgets.js";
@@ -123,8 +123,8 @@ function heldKeysCard({ items, next_after }) {
   return rows.length > 0 && card("Held keys", more, list);
 }
 
-/** Only a whole text key can be a filter. @param {HeldKey} held */
-function keyLink({ endpoint, subscription, key }) {
+/** Only a whole text key can be a filter. @param {Pick<HeldKey, "endpoint" | "subscription" | "key">} held */
+export function keyLink({ endpoint, subscription, key }) {
   const text = h("code", {}, inline(key));
   return key.encoding === "text" && !key.truncated
     ? link(text, "retries", { endpoint, subscription, key: key.data })
@@ -138,9 +138,9 @@ function holder({ due = "", dead_letter: id }) {
 }
 
 /** @param {Retry} retry */
-function payload({ payload, key, error }) {
+function payload({ key, error, ...content }) {
   return [
-    h("code", {}, inline(payload)),
+    h("code", {}, preview(content)),
     key && h("p.muted", {}, `Key: ${inline(key)}`),
     error && h("p.bad", {}, error),
   ];

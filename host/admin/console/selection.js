@@ -3,7 +3,7 @@
 /** @import { Child, Letter } from "./types.js" */
 import { refreshNow } from "./actions.js";
 import { h } from "./dom.js";
-import { attempt, inline } from "./format.js";
+import { attempt, inline, preview } from "./format.js";
 import { letterButtons } from "./replays.js";
 import { badge, card, link, source, table, time } from "./widgets.js";
 
@@ -29,9 +29,19 @@ export function lettersCard(title, pages, letters) {
     ["Stored", (l) => time(l.time)],
     ["Attempts", (l) => attempt(l.attempts), "right"],
     ["Error", (l) => l.error, "clip"],
-    ["Payload", (l) => h("code", {}, inline(l.payload)), "clip"],
+    ["Payload", payload, "clip"],
   ]);
   return card(title, pages, toolbar, list);
+}
+
+/** @param {Letter} letter */
+function payload(letter) {
+  const key = letter.held_key ?? letter.key;
+  return [
+    h("code", {}, preview(letter)),
+    letter.type && h("p.muted", {}, `Type: ${letter.type}`),
+    key && h("p.muted", {}, `Key: ${inline(key)} `, letter.held_key && badge("held")),
+  ];
 }
 
 /** @param {Letter[]} letters @param {string} label */

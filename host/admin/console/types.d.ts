@@ -93,8 +93,16 @@ export interface Header {
   value: Excerpt;
 }
 
+export interface Frame {
+  schema_id: number;
+  format: "text" | "protobuf" | "binary";
+  body: Excerpt;
+}
+
 export interface Content {
   payload: Excerpt;
+  frame?: Frame;
+  null?: boolean;
   headers?: Header[];
   omitted_headers?: number;
 }
@@ -155,6 +163,11 @@ export interface Letter extends Sourced, Content {
   name: string;
   time: string;
   error: string;
+  type?: string;
+  origin?: string;
+  key?: Excerpt;
+  held_key?: Excerpt;
+  held?: number;
   stack?: string;
   attempts: number;
   replays: number;

@@ -16,6 +16,9 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
+// KeyHeader holds a message's key.
+const KeyHeader = "partition-key"
+
 // Summary describes a dead letter without its message.
 type Summary struct {
 	ID           string    `json:"id"`

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/internal/app/letterfile"
 )
 
 func (a *App) dlqCommand() *cobra.Command {
@@ -73,7 +72,7 @@ func (a *App) dlqShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			letter := retries.Letter{Letter: letterfile.New(stored)}
+			letter := retries.NewLetter(stored)
 			return a.print(output, letter, letter.Text())
 		}),
 	}

@@ -11,13 +11,14 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/framed"
 )
 
 // editFlags are the changes that dlq edit makes.
 type editFlags struct {
 	payload, file string
 	set, remove   []string
+	raw           bool
 }
 
 func (a *App) dlqEditCommand() *cobra.Command {
@@ -30,7 +31,10 @@ func (a *App) dlqEditCommand() *cobra.Command {
 		Use:   "edit JOURNAL ID",
 		Short: "Change the payload or headers of a dead letter",
 		Long: `Change the payload or headers of a dead letter. The message as it first failed is
-kept, and dlq show prints it. A letter in a running replay cannot be edited.`,
+kept, and dlq show prints it. A letter in a running replay cannot be edited.
+
+If the payload is JSON in a schema registry's frame, give only the new JSON. The
+frame is kept, unless the new payload has its own or you add --raw.`,
 		Example: `  longshore dlq edit retries.db 17 --payload '{"id":1}' --set-header tenant:north --replay`,
 		Args: cobra.MatchAll(fileAndID(&id), func(cmd *cobra.Command, _ []string) error {
 			switch changed := cmd.Flags().Changed; {
@@ -62,11 +66,12 @@ kept, and dlq show prints it. A letter in a running replay cannot be edited.`,
 			if l, err = s.DeadLetter(cmd.Context(), id); err != nil {
 				return err
 			}
-			return a.print(output, letterfile.New(l), done)
+			return a.print(output, retries.NewLetter(l), done)
 		}),
 	}
 	cmd.Flags().StringVar(&e.payload, "payload", "", "replace the payload with `TEXT`")
 	cmd.Flags().StringVar(&e.file, "payload-file", "", "read the payload from `FILE`, or from standard input if it is -")
+	cmd.Flags().BoolVar(&e.raw, "raw", false, "store the new payload as it is, without the old one's schema registry frame")
 	cmd.Flags().StringArrayVar(&e.set, "set-header", nil, "add or replace a header, as `key:value` (repeatable)")
 	cmd.Flags().StringArrayVar(&e.remove, "remove-header", nil, "remove the header `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&replay, "replay", false, "then replay it, as dlq replay does")
@@ -88,6 +93,7 @@ func (a *App) applyEdit(cmd *cobra.Command, e editFlags, m *core.Message) error 
 		e.remove = append(e.remove, h.Name)
 	}
 	m.Headers = slices.Concat(m.Headers.Without(e.remove...), set)
+	old := m.Payload
 	if cmd.Flags().Changed("payload") {
 		m.Payload = []byte(e.payload)
 	} else if e.file != "" {
@@ -96,5 +102,22 @@ func (a *App) applyEdit(cmd *cobra.Command, e editFlags, m *core.Message) error 
 			err = &usageError{cmd.CommandPath(), errors.New(`--payload-file is empty: for an empty payload, use --payload ""`)}
 		}
 	}
+	if err == nil && !e.raw {
+		m.Payload = a.keepFrame(old, m.Payload)
+	}
 	return err
+}
+
+// keepFrame returns payload in the frame of old, if that is framed JSON.
+func (a *App) keepFrame(old, payload []byte) []byte {
+	p, wasFramed := framed.Parse(old)
+	switch {
+	case !wasFramed, len(payload) == 0, payload[0] == 0: // a frame starts with a zero, and JSON never does
+		return payload
+	case !p.HoldsJSON():
+		a.note(fmt.Sprintf("The new payload lacks the frame of schema %d. For Avro or protobuf, include the frame in --payload-file.\n", p.SchemaID))
+		return payload
+	}
+	a.note(fmt.Sprintf("Keeping the frame of schema %d. To remove it, add --raw.\n", p.SchemaID))
+	return slices.Concat(old[:framed.Size], payload)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/framed"
 )
 
 // LetterPage is the output of dlq list.
@@ -29,17 +29,46 @@ type Matches struct {
 // LetterSummary describes a dead letter without its message.
 type LetterSummary struct {
 	letterfile.Summary
+	letterFacts
 
 	preview string
 }
 
 // Letter is the output of dlq show.
-type Letter struct{ letterfile.Letter }
+type Letter struct {
+	letterfile.Letter
+	letterFacts
+}
+
+// letterFacts are derived from the message and the journal. An export leaves them out, because an
+// import would ignore changes to them.
+type letterFacts struct {
+	Key      *letterfile.Bytes `json:"key,omitempty"`
+	HeldKey  *letterfile.Bytes `json:"held_key,omitempty"`
+	Held     int               `json:"held,omitempty"` // the messages that wait for HeldKey
+	SchemaID int32             `json:"schema_id,omitempty"`
+}
 
 // Replays is the output of dlq replay, dlq replays and dlq cancel.
 type Replays struct {
 	Replays []dlq.Replay `json:"replays"`
 	Running bool         `json:"service_running"`
+}
+
+// NewLetter converts l.
+func NewLetter(l journal.DeadLetter) Letter { return Letter{letterfile.New(l), newLetterFacts(l)} }
+
+func newLetterFacts(l journal.DeadLetter) (f letterFacts) {
+	if key, ok := l.Message.Headers.Get(letterfile.KeyHeader); ok {
+		f.Key = new(letterfile.NewBytes(slices.Clone(key))) // a list must not retain the messages
+	}
+	if l.HeldKey != "" {
+		f.HeldKey, f.Held = new(letterfile.NewBytes([]byte(l.HeldKey))), l.Held
+	}
+	if p, ok := framed.Parse(l.Message.Payload); ok {
+		f.SchemaID = p.SchemaID
+	}
+	return f
 }
 
 // Letters yields the matching dead letters, oldest first.
@@ -66,7 +95,7 @@ func (s *Store) LetterPage(ctx context.Context, f journal.DeadLetterFilter, afte
 			break
 		}
 		ids = append(ids, l.ID)
-		p.Letters = append(p.Letters, LetterSummary{letterfile.NewSummary(l), term.Escape(string(l.Message.Payload), cellLimit)})
+		p.Letters = append(p.Letters, LetterSummary{letterfile.NewSummary(l), newLetterFacts(l), payloadCell(l.Message)})
 	}
 	// If the page has all the matches, count them without another search.
 	if afterID == "" && p.NextAfter == "" {

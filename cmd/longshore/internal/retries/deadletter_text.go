@@ -5,6 +5,7 @@ package retries
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,10 +25,13 @@ func (p LetterPage) Text() string {
 		return "No dead letters found.\n"
 	}
 	var b strings.Builder
-	b.WriteString("ID\tSTORED\tSUBSCRIPTION\tATTEMPTS\tERROR\tPAYLOAD\n")
+	hasTypes := slices.ContainsFunc(p.Letters, func(l LetterSummary) bool { return l.Type != "" })
+	hasKeys := slices.ContainsFunc(p.Letters, func(l LetterSummary) bool { return l.keyCell() != "" })
+	b.WriteString("ID\tSTORED\tSUBSCRIPTION\t" + cellIf(hasTypes, "TYPE") + cellIf(hasKeys, "KEY") + "ATTEMPTS\tERROR\tPAYLOAD\n")
 	for _, l := range p.Letters {
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\t%s\n",
-			l.ID, l.Time.Format(time.RFC3339), sourceCell(l.Endpoint, l.Subscription), l.Attempts, term.Escape(l.Error, cellLimit), l.preview)
+		fmt.Fprintf(&b, "%s\t%s\t%s\t", l.ID, l.Time.Format(time.RFC3339), sourceCell(l.Endpoint, l.Subscription))
+		b.WriteString(cellIf(hasTypes, term.Escape(l.Type, patternLimit)) + cellIf(hasKeys, l.keyCell()))
+		fmt.Fprintf(&b, "%d\t%s\t%s\n", l.Attempts, term.Escape(l.Error, cellLimit), l.preview)
 	}
 	if p.NextAfter != "" {
 		fmt.Fprintf(&b, "%s match. Continue with --after %s.\n", CountLetters(p.Total), p.NextAfter)
@@ -59,6 +63,19 @@ func (l Letter) Text() string {
 	b.add("Stored", l.Time.Format(time.RFC3339))
 	b.add("Subscription", core.Destination{Endpoint: l.Endpoint, Name: l.Subscription})
 	b.add("Name", l.Name)
+	if l.Origin != "" {
+		b.add("Origin", l.Origin)
+	}
+	if l.Type != "" {
+		b.add("Type", l.Type)
+	}
+	if l.Key != nil {
+		b.add("Key", string(l.Key.Raw))
+	}
+	if l.HeldKey != nil {
+		b.add("Holds key", string(l.HeldKey.Raw))
+		b.add("Held messages", fmt.Sprintf("%d (later messages of the key wait until this one is replayed or deleted)", l.Held))
+	}
 	b.add("Error", l.Error)
 	b.add("Group", l.Group)
 	b.add("Attempts", l.Attempts)
@@ -104,6 +121,24 @@ func CountLetters(n int) string {
 		return "1 dead letter"
 	}
 	return fmt.Sprintf("%d dead letters", n)
+}
+
+func (f letterFacts) keyCell() string {
+	switch {
+	case f.HeldKey != nil:
+		return term.Escape(string(f.HeldKey.Raw), cellLimit) + " (held)"
+	case f.Key != nil:
+		return term.Escape(string(f.Key.Raw), cellLimit)
+	}
+	return ""
+}
+
+// cellIf returns a cell of an optional column.
+func cellIf(shown bool, text string) string {
+	if !shown {
+		return ""
+	}
+	return cmp.Or(text, "-") + "\t"
 }
 
 func sourceCell(endpoint, subscription string) string {

@@ -8,7 +8,6 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/term"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -74,7 +73,7 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 	s := Summary{
 		ID: e.ID, State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
 		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: e.Reason,
-		Size: len(c.Message.Payload), Orphaned: orphaned, preview: term.Escape(string(c.Message.Payload), cellLimit), local: e.Local,
+		Size: len(c.Message.Payload), Orphaned: orphaned, preview: payloadCell(c.Message), local: e.Local,
 	}
 	if e.Err == nil {
 		s.MessageID = c.Message.ID()

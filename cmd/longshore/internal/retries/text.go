@@ -14,7 +14,6 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/redact"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -145,22 +144,6 @@ func (b *detailBuilder) addHistory(history []dlq.Attempt) {
 			name += " of replay " + a.Replay
 		}
 		b.add(name, a.Time.Format(time.RFC3339)+" "+a.Error)
-	}
-}
-
-// addContent adds a message, with the given labels for its headers and its payload.
-func (b *detailBuilder) addContent(c letterfile.Content, header, payload string) {
-	for _, h := range c.Headers {
-		value := string(h.Value.Raw)
-		if redact.Header(h.Name) {
-			value = "(redacted; use --output json)"
-		}
-		b.add(header, h.Name+": "+value)
-	}
-	b.add(payload+" bytes", len(c.Payload.Raw))
-	b.add(payload, string(c.Payload.Raw))
-	if len(c.Payload.Raw) > valueLimit {
-		b.WriteString("Use --output json for the whole payload.\n")
 	}
 }
 
