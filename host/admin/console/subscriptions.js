@@ -71,9 +71,11 @@ function state({ stalls }, s) {
 
 /** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number, oldest_handler?: string}} [only] */
 function traffic(status, only) {
+  const duplicates = subscriptionsOf(status, only).reduce((sum, s) => sum + (s.duplicates ?? 0), 0);
   const totals = {
     Received: number(total(status, "received", only)),
     Acked: number(total(status, "acked", only)),
+    "Duplicates skipped": duplicates > 0 && number(duplicates),
     Retried: number(total(status, "retried", only)),
     "Dead-lettered": number(total(status, "dead_lettered", only)),
     "Stored dead letters": status.journal && number((only ?? status).dead_letters ?? 0),

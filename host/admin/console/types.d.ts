@@ -48,6 +48,7 @@ export interface Subscription {
   backlog?: number;
   oldest_handler?: string;
   dead_letters?: number;
+  duplicates?: number;
   counters: Counters;
 }
 

@@ -194,6 +194,7 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 			}
 		}
 	}
+	writeDuplicates(text, s)
 	writeBacklogs(text, s)
 	writeStalls(text, s.Stalls)
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
@@ -205,6 +206,19 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 	}
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
+	}
+}
+
+// writeDuplicates lists the subscriptions whose inbox has skipped a message.
+func writeDuplicates(text *strings.Builder, s admin.Status) {
+	title := "\nSUBSCRIPTION\tENDPOINT\tDUPLICATES SKIPPED\n"
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			if sub.Duplicates > 0 {
+				fmt.Fprintf(text, "%s%s\t%s\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), sub.Duplicates)
+				title = ""
+			}
+		}
 	}
 }
 

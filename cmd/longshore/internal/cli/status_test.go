@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+)
+
+func TestStatusListsSkippedDuplicates(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true,
+			"endpoints": [{"name": "in", "subscriptions": [{"name": "mail"}, {"name": "orders", "duplicates": 3}]}]}`)
+	}))
+	defer server.Close()
+	runSteps(t, step{"status " + server.URL + "#token=t", 0, "DUPLICATES SKIPPED\norders in 3\n"})
+}
