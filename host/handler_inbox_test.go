@@ -4,6 +4,7 @@ package host_test
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -54,4 +55,17 @@ func TestInboxMessageUsesNoAttemptHoweverLongItWaitsForTheDatabase(t *testing.T)
 			})
 		})
 	}
+}
+
+func TestInboxMessageWithoutAnyIDFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := newQueues(), newService(host.WithJournal(memjournal.New().Open("a", new(blocker).failing("", nil))))
+		host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks, host.Inbox(), host.DeadLetterTo(dest("in", "dead"), host.WithCauses()))
+		s.serve(t)
+		q.put("orders", "") // this transport identifies a message by its payload
+		synctest.Wait()
+		if dead := q.took("dead"); len(dead) != 1 || !strings.Contains(dead[0].Headers.Value(core.ReasonHeader), "cannot identify the message") {
+			t.Errorf("got the dead letters %v", dead)
+		}
+	})
 }

@@ -100,17 +100,34 @@ func TestInboxTellsIdenticalMessagesFromDuplicates(t *testing.T) {
 	pool := newLedger(t)
 	n := newNode(t, pool)
 	n.broker.Source("by-payload", hosttest.Session())
-	host.Handle(n.bus.Subscription("by-payload"), book, host.Inbox(host.InboxID(func(m core.Message) string { return string(m.Payload) })), host.StoreDeadLetters())
+	byPayload := func(m core.Message) string { return strings.TrimPrefix(string(m.Payload), "default") }
+	host.Handle(n.bus.Subscription("by-payload"), book, host.Inbox(host.InboxID(byPayload)), host.StoreDeadLetters())
 	n.start(book, host.Inbox())
 	n.broker.Double("orders", 1)
 	n.broker.Deliver("orders", hosttest.Text("transport"), hosttest.Text("transport"))
 	n.broker.Deliver("orders", identified("1", "producer"), identified("2", "producer"), identified("1", "changed"))
-	n.broker.Deliver("by-payload", identified("3", "1"), identified("4", "1"), identified("5", ""))
+	n.broker.Deliver("by-payload", identified("3", "1"), identified("4", "1"), identified("5", "default"), identified("5", "default"), identified("6", "default"))
 	n.service.Wait()
-	wantLedger(t, pool, "1 producer producer transport transport")
-	letters, err := n.journal.Admin().DeadLetters(t.Context(), journal.DeadLetterFilter{}, journal.Page{Limit: 9})
-	if err != nil || len(letters) != 1 || !strings.Contains(letters[0].Error, "cannot identify the message") {
-		t.Errorf("got %v, %v, want a dead letter for the message without an ID", letters, err)
+	wantLedger(t, pool, "1 default default producer producer transport transport")
+}
+
+func TestInboxKnowsAnEventBySourceAndIDAndSharesMarksWithEarlierReleases(t *testing.T) {
+	t.Parallel()
+	event := func(messageID, source, id, payload string) hosttest.Message {
+		return identified(messageID, payload).With("ce_specversion", "1.0").With("ce_type", "t").With("ce_source", source).With("ce_id", id)
+	}
+	pool := newLedger(t)
+	n := newNode(t, pool).start(book, host.Inbox())
+	// A plain message has only the mark that earlier releases give an event.
+	n.broker.Deliver("orders",
+		event("1", "/a", "x", "first"), event("2", "/a", "x", "resent"), event("3", "/b", "x", "other-source"),
+		hosttest.Text(`{"specversion":"1.0","type":"t","source":"/a","id":"x"}`),
+		identified("1", "first-at-old-replica"), identified("2", "resent-at-old-replica"),
+		identified("4", "old"), event("4", "/a", "y", "old-at-new-replica"))
+	n.service.Wait()
+	wantLedger(t, pool, "first old other-source")
+	if got := n.Health().Endpoints[0].Subscriptions[0].Duplicates; got != 5 {
+		t.Errorf("counted %d duplicates, want 5", got)
 	}
 }
 

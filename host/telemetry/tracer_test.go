@@ -205,3 +205,12 @@ func TestContinueTracesAppliesToTheFirstAttemptOnly(t *testing.T) {
 		equal(t, "links", links(spans[1]), []string{producer, traceparent(spans[0].SpanContext())})
 	})
 }
+
+func TestSpanHasTheMessagesType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture()
+		host.On(host.HandleTypes(f.shop.Subscription("orders"), host.TypeHeader("type")), "placed", ack)
+		span := f.deliver(t, hosttest.Text("bread").With("type", "placed"), 1)[0]
+		equal(t, "type", attr(span, "longshore.message.type"), "placed")
+	})
+}

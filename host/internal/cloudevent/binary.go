@@ -26,7 +26,8 @@ func (e *Event) Binary(m core.Message, transport string) core.Message {
 	prefix := prefixOf(transport)
 	for name, value := range e.attributes() {
 		header := prefix + name
-		if name == "datacontenttype" {
+		// Data that is itself an event must not make the message look structured.
+		if name == "datacontenttype" && !isEventFormat(value) {
 			header = headerContentType
 		}
 		m.Headers = append(m.Headers, core.Header{Name: header, Value: []byte(value)})
@@ -111,7 +112,7 @@ func withoutAttributes(hs core.Headers) core.Headers {
 	var kept core.Headers
 	style := styleOf(hs)
 	for _, h := range hs {
-		if style.attribute(h.Name) == "" && !strings.EqualFold(h.Name, headerContentType) {
+		if style.attribute(h.Name) == "" && prefixed.attribute(h.Name) == "" && !strings.EqualFold(h.Name, headerContentType) {
 			kept = append(kept, h)
 		}
 	}

@@ -23,7 +23,7 @@ func Decode(m core.Message) (e Event, data []byte, err error) {
 	switch style := styleOf(m.Headers); {
 	case mediaType(contentType) == structuredType:
 		data, err = e.readStructured(m.Payload)
-	case strings.HasPrefix(mediaType(contentType), "application/cloudevents"):
+	case isEventFormat(contentType):
 		err = fmt.Errorf("its format %.80q is not supported; the producer must send single events, in binary mode or as JSON", contentType)
 	case style != noAttributes:
 		e.DataContentType = contentType
@@ -56,6 +56,10 @@ func (e *Event) Encode(m core.Message, transport string, headers core.HeaderMode
 	var err error
 	m.Payload, err = e.structured(m.Payload)
 	return m, err
+}
+
+func isEventFormat(contentType string) bool {
+	return strings.HasPrefix(mediaType(contentType), "application/cloudevents")
 }
 
 // mediaType returns a content type in lower case, without its parameters.

@@ -264,3 +264,24 @@ func TestStoredDeadLettersAndOverdueRetriesAreExported(t *testing.T) {
 		})
 	})
 }
+
+func TestOnlyRegisteredTypesBecomeLabels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
+		h := host.New(b.Replace(), hosttest.Logger(t), host.WithMeter(metrics))
+		sub := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders")
+		orders := host.HandleTypes(sub, host.TypeHeader("type"), host.IgnoreUnknownTypes())
+		host.On(orders, "placed", func(context.Context, *host.Message[int]) error { return nil })
+		s := hosttest.Start(t, h, b)
+		for _, name := range []string{"placed", "unbounded-1", "unbounded-2", ""} {
+			b.Deliver("orders", hosttest.JSON(1).With("type", name))
+		}
+		s.Wait()
+		expect(t, scrape(t, metrics), map[string]float64{
+			`messaging_process_duration_seconds_count{`:                          4,
+			`messaging_process_duration_seconds_count{.*message_type="placed"`:   1,
+			`messaging_process_duration_seconds_count{.*message_type="_OTHER"`:   3,
+			`messaging_process_duration_seconds_count{.*"undecodable".*"_OTHER"`: 1,
+		})
+	})
+}

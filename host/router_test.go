@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+func typeFrom(f func(core.Message) (string, error)) host.Rule {
+	return host.TypeFunc(func(_ context.Context, m core.Message) (string, error) { return f(m) })
+}
+
+func TestEachTypeReachesItsOwnHandler(t *testing.T) {
+	const placed, cancelled = `{"meta":{"type":"placed"},"item":"rope"}`, `{"meta":{"type":"cancelled"},"reason":"late"}`
+	byHeader := typeFrom(func(m core.Message) (string, error) { return m.Headers.Value("type"), nil })
+	for name, tt := range map[string]struct {
+		rules         []host.Rule
+		first, second hosttest.Message
+	}{
+		"header":     {[]host.Rule{host.TypeHeader("Type"), host.ReuseBuffers()}, ofType("placed", placed), ofType("cancelled", cancelled)},
+		"function":   {[]host.Rule{byHeader}, ofType("placed", placed), ofType("cancelled", cancelled)},
+		"JSON field": {[]host.Rule{host.TypeField("meta.type")}, hosttest.Text(placed), hosttest.Text(cancelled)},
+		"CloudEvent": {[]host.Rule{host.CloudEvents()}, binaryEvent("1", "placed", placed), structuredEvent("2", "cancelled", cancelled)},
+		"field of an event's data": {
+			[]host.Rule{host.CloudEvents(), host.TypeField("meta.type")}, binaryEvent("1", "x", placed), structuredEvent("2", "x", cancelled),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *localRig) {
+				r.routeOrders(tt.rules...)
+				r.expect("[placed{Item:rope} cancelled{Reason:late}] 2", r.handleAll(tt.first, tt.second), r.acked())
+			})
+		})
+	}
+}
+
+func TestKeyOrderHoldsAcrossTypesThroughARetry(t *testing.T) {
+	withJournal(t, func(r *localRig) {
+		orders := r.routeOrders(host.TypeHeader("type"), host.Workers(4), host.ByKey(), host.KeepOrder(), every(time.Second))
+		host.On(orders, "paid", func(ctx context.Context, m *host.Message[int]) error {
+			if m.Attempt() == 1 {
+				return errBroken
+			}
+			return recorded[int](r)(ctx, m)
+		})
+		r.expect("[placed{Item:} paid7 cancelled{Reason:}]", r.handleAll(
+			ofType("paid", "7").With("partition-key", "a"),
+			ofType("cancelled", "{}").With("partition-key", "a"),
+			ofType("placed", "{}").With("partition-key", "b")))
+	})
+}
+
+func TestMessageThatCannotBeRoutedIsDeadLetteredWithItsCause(t *testing.T) {
+	plain := hosttest.Text("{}")
+	for cause, tt := range map[string]struct {
+		rule host.Rule
+		m    hosttest.Message
+	}{
+		`no handler for type "\x1b[2J"`: {host.TypeHeader("type"), ofType("\x1b[2J", "{}")},
+		`set the header "type"`:         {host.TypeHeader("type"), plain},
+		"decode JSON":                   {host.TypeHeader("type"), ofType("placed", "7")},
+		`set the JSON field "type"`:     {host.TypeField("type"), plain},
+		"it is not JSON":                {host.TypeField("type"), hosttest.Text("<order/>")},
+		"not a CloudEvent":              {host.CloudEvents(), plain},
+		"it has no id":                  {host.CloudEvents(), binaryEvent("", "placed", "{}")},
+		"has no type":                   {typeFrom(func(core.Message) (string, error) { return "", nil }), plain},
+		"unreadable":                    {typeFrom(func(core.Message) (string, error) { return "", errors.New("unreadable") }), plain},
+		"a bug":                         {typeFrom(func(core.Message) (string, error) { panic("a bug") }), plain},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			withJournal(t, func(r *localRig) {
+				r.routeOrders(tt.rule)
+				r.expect("[]", r.handleAll(tt.m))
+				r.expectLetter(cause)
+			})
+		})
+	}
+}
+
+func TestTypeFuncCanAskForARetry(t *testing.T) {
+	withJournal(t, func(r *localRig) {
+		r.routeOrders(typeFrom(func(core.Message) (string, error) {
+			if time.Since(r.began) < 10*time.Second {
+				return "", host.RetryAfter(10*time.Second, errBroken)
+			}
+			return "placed", nil
+		}))
+		r.expect("[placed{Item:}]", r.handleAll(hosttest.Text("{}")))
+	})
+}
+
+func TestIgnoredTypeIsAckedButAMissingOneIsNotIgnored(t *testing.T) {
+	withJournal(t, func(r *localRig) {
+		orders := r.routeOrders(host.TypeHeader("type"), host.IgnoreUnknownTypes(), host.Forward(dest("in", "out")))
+		host.On[[]byte](orders, "paid", nil)
+		r.handleAll(ofType("shipped", "ignored"), ofType("paid", "forwarded"), hosttest.Text("untyped"))
+		forwarded := r.broker.Published("out")
+		r.expect("3 [untyped] 1 forwarded", r.acked(), r.deadLetters(), len(forwarded), forwarded[0].Text())
+	})
+}
+
+func TestTypesShareOneMiddlewareChain(t *testing.T) {
+	withJournal(t, func(r *localRig) {
+		var chains, calls int
+		r.routeOrders(host.TypeHeader("type"), host.Middleware(func(next host.Next) host.Next {
+			chains++
+			return func(ctx context.Context, m host.Incoming) error {
+				calls++
+				return next(ctx, struct{ host.Incoming }{m})
+			}
+		}))
+		runs := r.handleAll(ofType("placed", "{}"), ofType("cancelled", "{}"))
+		r.expect("[placed{Item:} cancelled{Reason:}] 1 2", runs, chains, calls)
+	})
+}
+
+func TestRoutingMistakesFailStartup(t *testing.T) {
+	header := host.TypeHeader("type")
+	for want, declare := range map[string]func(*host.Endpoint){
+		"no rule says where the type is": func(e *host.Endpoint) { host.On(host.HandleTypes(e.Subscription("a")), "x", acks) },
+		"call On for each type":          func(e *host.Endpoint) { host.HandleTypes(e.Subscription("a"), header) },
+		"contradicts TypeField":          func(e *host.Endpoint) { host.HandleTypes(e.Subscription("a"), header, host.TypeField("type")) },
+		"one handler for all types":      func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, header) },
+		"invalid type name":              func(e *host.Endpoint) { host.On(host.HandleTypes(e.Subscription("a"), header), "", acks) },
+		`type "x" has no handler`:        func(e *host.Endpoint) { host.On[int](host.HandleTypes(e.Subscription("a"), header), "x", nil) },
+		"cannot be represented as JSON":  func(e *host.Endpoint) { host.On[func()](host.HandleTypes(e.Subscription("a"), header), "x", nil) },
+		`type "x" has two handlers`: func(e *host.Endpoint) {
+			r := host.HandleTypes(e.Subscription("a"), header)
+			host.On(r, "x", acks)
+			host.On(r, "x", acks)
+		},
+		"its own handler, use HandleTypes": func(e *host.Endpoint) {
+			host.Handle(e.Subscription("a"), acks)
+			host.Handle(e.Subscription("a"), acks)
+		},
+	} {
+		s := newService()
+		declare(attach(s.Host, "in", newQueues()))
+		if got := startError(t, s).Error(); !strings.Contains(got, want) || !strings.Contains(got, "router_test.go") {
+			t.Errorf("got %q, want %q and its source line", got, want)
+		}
+	}
+}
+
+func TestTombstoneNeedsAllowNull(t *testing.T) {
+	null := hosttest.Text("").With(core.NullHeader, "true")
+	single := func(r *localRig, rules ...host.Rule) {
+		host.Handle(r.declare(), recorded[*orderPlaced](r), append(rules, host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))...)
+	}
+	routed := func(r *localRig, rules ...host.Rule) {
+		orders := r.routeOrders(rules...)
+		host.On(orders, "null", recorded[struct{}](r))
+		host.On(orders, "proto", recorded[*wrapperspb.StringValue](r))
+	}
+	for name, tt := range map[string]struct {
+		declare func(*localRig, ...host.Rule)
+		rule    host.Rule
+		m       hosttest.Message
+		want    string
+	}{
+		"one handler":        {single, host.Rule{}, null, "[<nil>(null)]"},
+		"without a type":     {routed, host.TypeField("op"), null, "[null{}(null)]"},
+		"with a type":        {routed, host.TypeHeader("type"), null.With("type", "proto"), "[proto<nil>(null)]"},
+		"among events":       {routed, host.CloudEvents(), null, "[null{}(null)]"},
+		"event without data": {single, host.CloudEvents(), structuredEvent("1", "ping", "null"), "[ping<nil>(null)]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *localRig) {
+				tt.declare(r, tt.rule)
+				r.expect("[]", r.handleAll(tt.m))
+				r.expectLetter("AllowNull")
+			})
+			withJournal(t, func(r *localRig) {
+				tt.declare(r, tt.rule, host.AllowNull())
+				r.expect(tt.want, r.handleAll(tt.m))
+			})
+		})
+	}
+}

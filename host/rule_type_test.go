@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+func FuzzTypeField(f *testing.F) {
+	for _, tt := range []struct{ object, path, want string }{
+		{`{"a": {"b": "x\u0079"}}`, "a.b", "xy"},
+		{`{"@odata.type": "x"}`, "@odata.type", "x"},
+		{`{"a": 12}`, "a", "12"},
+		{`{"a": true}`, "a", "true"},
+		{`{"a": null}`, "a", ""},
+		{`{"a": ["x"]}`, "a", ""},
+		{`{"A": "x"}`, "a", ""},
+		{`{"a": "x"}`, "a.b", ""},
+		{`{"a": "x"`, "a", ""},
+	} {
+		if got := scalarAt([]byte(tt.object), tt.path); got != tt.want {
+			f.Errorf("%s in %s: got %q, want %q", tt.path, tt.object, got, tt.want)
+		}
+		f.Add([]byte(tt.object), tt.path)
+	}
+	f.Fuzz(func(t *testing.T, object []byte, path string) {
+		if got := scalarAt(object, path); got != "" && !json.Valid(object) {
+			t.Errorf("found %q in invalid JSON", got)
+		}
+	})
+}
