@@ -22,6 +22,7 @@
 //     [Plugin] selects.
 //   - Receive: [Endpoint.Subscription] names a topic or queue. [Handle] registers
 //     its handler, which gets a decoded [Message]. [HandleBatch] takes several at once.
+//     [HandleTypes] and [On] give each type of message its own handler.
 //   - Choose an outcome: return nil to ack, or an error to retry. Return
 //     [RetryAfter], [Drop] or [DeadLetter] for other outcomes.
 //   - Limit retries: pass [MaxAttempts], [Backoff] with an [Exponential] schedule,
@@ -47,8 +48,8 @@
 // # Lifecycle
 //
 //  1. Registration. [Host.Endpoint], [Endpoint.Subscription], [Handle],
-//     [HandleReply], [HandleBatch] and [To] describe the service. They return no
-//     errors; mistakes are reported at startup.
+//     [HandleTypes], [HandleReply], [HandleBatch] and [To] describe the service. They
+//     return no errors; mistakes are reported at startup.
 //  2. Startup. [Host.Run] starts the plugins and validates the configuration
 //     before connecting. It reports all problems in one [*StartError]. Deliveries
 //     begin once every subscription is open.
@@ -64,10 +65,11 @@
 //   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
 //     [LocalRetries], [RetryTo], [KeepOrder], [StoreDeadLetters].
 //   - Flow control: [Window], [RateLimit], [CircuitBreaker], [Subscription.Pause].
-//   - Publishing: [Publisher.PublishAsync], [Publisher.PublishWith], [Forward], and
+//   - Publishing: [WithKey], [Publisher.PublishAsync], [Publisher.PublishWith], [Forward], and
 //     with PostgreSQL [Publisher.PublishTx] and [Inbox].
-//   - Customizing: [WithDefaults], [Middleware], [AfterSettle], [OnFinalFailure],
-//     [WithCodec].
+//   - Customizing: [WithDefaults], [Middleware], [AfterSettle], [OnFinalFailure].
+//   - Formats: [CloudEvents], [WithCloudEvent], [AllowNull], [WithCodec], and package
+//     schemaregistry.
 //   - Monitoring: [Host.WaitReady], [WithLogger], [WithMeter], [WithTracer].
 //
 // # Names for tools, journals and transports

@@ -67,6 +67,7 @@ func TestMessageThatCannotBeRoutedIsDeadLetteredWithItsCause(t *testing.T) {
 		m    hosttest.Message
 	}{
 		`no handler for type "\x1b[2J"`: {host.TypeHeader("type"), ofType("\x1b[2J", "{}")},
+		`no handler for type "framed"`:  {host.TypeField("type"), hosttest.Text("\x00\x00\x00\x00\x07" + `{"type":"framed"}`)},
 		`set the header "type"`:         {host.TypeHeader("type"), plain},
 		"decode JSON":                   {host.TypeHeader("type"), ofType("placed", "7")},
 		`set the JSON field "type"`:     {host.TypeField("type"), plain},

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/framed"
 	"github.com/longshore-go/longshore/internal/guard"
 )
 
@@ -44,6 +45,9 @@ func TypeField(path string) Rule {
 	return Rule{"TypeField", caller(), func(s *ruleSet) *problem {
 		s.typeOf = func(_ context.Context, m *core.Message, c *content) (string, error) {
 			payload := c.unwrap(m).Payload
+			if f, ok := framed.Parse(payload); ok { // JSON cannot start like a schema registry's frame
+				payload = f.Body
+			}
 			if t := scalarAt(payload, path); t != "" {
 				return t, nil
 			}

@@ -2,7 +2,7 @@
 
 // Package framed makes payloads in Confluent's schema registry format readable without a registry.
 // Such a payload starts with a frame: a zero byte and a big-endian schema ID of four bytes. Other
-// binary data can look the same, so use the results only for display and for edits by people.
+// binary data can look the same, so do not rely on a frame unless its body confirms it.
 package framed
 
 import (
