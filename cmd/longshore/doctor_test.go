@@ -73,6 +73,12 @@ subscriptions:
 		t.Errorf("the report shows the URL's path:\n%s", out)
 	}
 
+	expect(t, 0, `correct types["b"].http.url`, "doctor", service(t, `
+endpoints: {f: {transport: file, settings: {path: f.ss}}}
+subscriptions:
+  - {from: f, name: a, options: {group: g}, type_header: t, types: {a: {exec: cat}, b: {http: {url: "http://`+address+`"}}}}
+`))
+
 	// Go uses no proxy for loopback addresses, but does for 0.0.0.0, which is also this machine.
 	proxied := command(t, "doctor", handledBy(strings.Replace(address, "127.0.0.1", "0.0.0.0", 1)))
 	proxied.Env = append(proxied.Environ(), "HTTP_PROXY=http://"+address, "NO_PROXY=", "no_proxy=")

@@ -235,7 +235,7 @@ func TestRefusedStart(t *testing.T) {
 			"subscription twice",
 			"endpoints:\n  in: {transport: pipe, stdio: true, settings: {loopback: true}}\nsubscriptions:\n" +
 				"  - {from: in, name: orders, forward: {to: in, name: x}}\n  - {from: in, name: orders, forward: {to: in, name: y}}\n",
-			"service.yaml:5:16: subscription orders of endpoint in: name: declared twice on its endpoint; keep one, or attach a second endpoint",
+			"service.yaml:5:16: subscription orders of endpoint in: name: declared twice on its endpoint; keep one of them; to give each type of message its own handler, use the types field",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

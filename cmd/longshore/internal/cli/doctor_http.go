@@ -18,12 +18,16 @@ import (
 // checkHTTPHandlers checks that each HTTP handler's port is open. It sends no request, because
 // a request could have an effect.
 func checkHTTPHandlers(ctx context.Context, report *doctor.Report, f *config.File, timeout time.Duration) {
-	checked := map[string]bool{}
+	var routes []config.Route
 	for _, s := range f.Subscriptions {
-		if s.HTTP == nil {
+		routes = append(routes, s.Routes()...)
+	}
+	checked := map[string]bool{}
+	for _, r := range routes {
+		if r.HTTP == nil {
 			continue
 		}
-		u, err := url.Parse(s.HTTP.URL)
+		u, err := url.Parse(r.HTTP.URL)
 		if err != nil || u.Hostname() == "" {
 			continue // the configuration check has reported it
 		}
@@ -32,14 +36,14 @@ func checkHTTPHandlers(ctx context.Context, report *doctor.Report, f *config.Fil
 			continue
 		}
 		checked[address] = true
-		name := "handler " + s.Name
+		name := "handler " + r.Subscription.Name
 		if proxy, err := http.ProxyFromEnvironment(&http.Request{URL: u}); proxy != nil || err != nil {
 			report.Skip(name, address+" is reached through a proxy")
 			continue
 		}
 		conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
 		if err != nil {
-			report.Warn(name, fmt.Sprintf("%v; start the server, or correct http.url", err))
+			report.Warn(name, fmt.Sprintf("%v; start the server, or correct %s", err, r.Field("http.url")))
 			continue
 		}
 		report.Add(name, address+" accepts connections", conn.Close())

@@ -37,6 +37,8 @@ to a handler, forwards them, or both. There are three kinds of handler:
            running. It reads and writes one line of JSON per message.
   HTTP     http: {url: URL} posts each message. A 2xx response acks it.
 
+With types, each type of message has its own handler; see docs/service-file.md.
+
 A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
 LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, 65 to drop or 70 to

@@ -63,6 +63,7 @@ type Command struct {
 type Input struct {
 	Endpoint, Subscription string
 	Message                core.Message
+	Type                   string // empty unless the subscription routes by type or reads CloudEvents
 	Attempt                uint64
 	Trace                  core.Headers // the traceparent, tracestate and baggage headers that are available
 }

@@ -15,6 +15,7 @@ import (
 const (
 	envHeader       = "LONGSHORE_HEADER_"
 	envName         = "LONGSHORE_NAME"
+	envType         = "LONGSHORE_TYPE"
 	envAttempt      = "LONGSHORE_ATTEMPT"
 	envEndpoint     = "LONGSHORE_ENDPOINT"
 	envSubscription = "LONGSHORE_SUBSCRIPTION"
@@ -34,7 +35,7 @@ const (
 func subscriptionEnvironment(inherited []string, in Input) (env []string) {
 	for _, e := range inherited {
 		name, _, _ := strings.Cut(e, "=")
-		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut || name == envOutputHeaders
+		stale := slices.Contains([]string{envName, envType, envAttempt, envEndpoint, envSubscription, envLeftOut, envOutputHeaders}, name)
 		if !stale && !strings.HasPrefix(name, envHeader) {
 			env = append(env, e)
 		}
@@ -50,6 +51,10 @@ func environment(inherited []string, in Input) (env, omitted []string) {
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)
+	// An event's producer chooses its type, and must not be able to keep the command from starting.
+	if in.Type != "" && len(in.Type) <= maxHeaderBytes && !strings.Contains(in.Type, "\x00") {
+		env = append(env, envType+"="+in.Type)
+	}
 	env = withTrace(env, in.Trace)
 	headers, total := map[string]string{}, 0
 	for _, h := range slices.Backward(in.Message.Headers) {

@@ -22,6 +22,7 @@ import (
 type request struct {
 	ID            string            `json:"id"`
 	Name          string            `json:"name"`
+	Type          string            `json:"type,omitempty"`
 	Attempt       uint64            `json:"attempt"`
 	Headers       map[string]string `json:"headers"`
 	HeadersBase64 map[string][]byte `json:"headers_base64,omitempty"`
@@ -32,7 +33,7 @@ type request struct {
 
 func encodeRequest(id string, in Input) []byte {
 	r := request{
-		ID: id, Name: in.Message.Name, Attempt: in.Attempt,
+		ID: id, Name: in.Message.Name, Type: in.Type, Attempt: in.Attempt,
 		Headers: map[string]string{}, HeadersBase64: map[string][]byte{}, Trace: map[string]string{},
 	}
 	for _, h := range in.Trace {

@@ -78,7 +78,7 @@ func (c *checker) checkSubscription(path string, s *Subscription) {
 	if s.Collect != nil {
 		c.checkCollect(path, s)
 	} else {
-		c.checkHandler(path, s)
+		c.checkRouting(path, s)
 	}
 }
 

@@ -74,8 +74,8 @@ var backoffFieldDocs = map[string]string{
 }
 
 // checkSnoozeDelay checks that a snooze delay is set if on_exit maps a status to snooze.
-func (c *checker) checkSnoozeDelay(path string, s *Subscription) {
-	if c.file.SnoozeOf(s) != nil || c.has(path+".snooze") {
+func (c *checker) checkSnoozeDelay(path string, r Route) {
+	if c.file.SnoozeOf(r.Subscription) != nil || c.has(path+".snooze") {
 		return
 	}
 	checkExits := func(path string, exits map[string]string) {
@@ -86,8 +86,8 @@ func (c *checker) checkSnoozeDelay(path string, s *Subscription) {
 			}
 		}
 	}
-	checkExits(path, s.Exec.OnExit)
-	c.file.eachDefaults(s, func(path string, d *Defaults) {
+	checkExits(r.path(path), r.Exec.OnExit)
+	c.file.eachDefaults(r.Subscription, func(path string, d *Defaults) {
 		if d.Exec != nil {
 			checkExits(path, d.Exec.OnExit)
 		}

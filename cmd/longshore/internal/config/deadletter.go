@@ -4,6 +4,7 @@ package config
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -53,7 +54,7 @@ func (c *checker) checkCollect(path string, s *Subscription) {
 	c.requireJournal(at)
 	policy := s.Policy
 	policy.Window = nil
-	if policy != (Policy{}) || s.Forward != nil || s.Exec != nil || s.HTTP != nil || s.RetryTo != nil {
+	if policy != (Policy{}) || s.Forward != nil || s.Handler != (Handler{}) || !reflect.ValueOf(s.Routing).IsZero() || s.RetryTo != nil {
 		c.fail(at, "keep only from, name, options, window and paused beside it", "cannot be combined with a handler or a policy")
 	}
 	// Skip the comparison if a name still contains a reference, as it can after

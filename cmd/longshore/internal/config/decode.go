@@ -169,7 +169,7 @@ func (d *decoder) eachEntry(n *yaml.Node, path string, yield func(key, value *ya
 	for i := 0; i+1 < len(entries) && !d.tooLarge; i += 2 {
 		key, value := entries[i], entries[i+1]
 		switch {
-		case key.Kind != yaml.ScalarNode || isNull(key):
+		case key.Kind != yaml.ScalarNode || isNull(key) && !isNullType(path, key):
 			d.visit(key)
 			d.fail(key, path, "use a string key", "a key is %s", kindOf(key))
 		case lines[key.Value] != 0:
@@ -215,8 +215,10 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			return
 		}
 		fix := "remove it"
-		if v.Type() == reflect.TypeFor[Defaults]() && slices.Contains(names(fieldsOf(reflect.TypeFor[Subscription]())), key.Value) {
+		if v.Type() == reflect.TypeFor[Defaults]() && isSubscriptionField(key.Value) {
 			fix = "move it to a subscription, because it cannot be a default"
+		} else if v.Type() == reflect.TypeFor[Handler]() && isSubscriptionField(key.Value) {
+			fix = "move it to the subscription, because all types share it"
 		} else if len(d.problems) < maxSuggestions {
 			fix = didYouMean(key.Value, names(fields))
 		}
@@ -235,6 +237,10 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
+func isSubscriptionField(name string) bool {
+	return slices.Contains(names(fieldsOf(reflect.TypeFor[Subscription]())), name)
+}
+
 func didYouMean(name string, valid []string) string {
 	if s := suggest.Nearest(name, valid); s != "" {
 		return "did you mean " + s + "?"
@@ -248,6 +254,9 @@ func didYouMean(name string, valid []string) string {
 // decodeMap decodes a mapping from user-chosen names to structs or strings.
 func (d *decoder) decodeMap(n *yaml.Node, path string, v reflect.Value, f field) {
 	v.Set(reflect.MakeMap(f.typ))
+	if typesPath.MatchString(path) && n.Kind == yaml.MappingNode && len(n.Content) == 0 {
+		d.fail(n, path, "add a type, such as order.placed: {exec: ./reserve}", "is empty")
+	}
 	fix := "use a mapping of name: {...}"
 	if f.typ.Elem().Kind() == reflect.String {
 		fix = "use a mapping of name: value"
@@ -284,6 +293,9 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value, f field
 func join(path, step string) string {
 	if path == "" {
 		return step
+	}
+	if typesPath.MatchString(path) {
+		return path + typeStep(step)
 	}
 	return path + "." + step
 }

@@ -32,10 +32,10 @@ func (f *File) eachDefaults(s *Subscription, each func(path string, d *Defaults)
 	}
 }
 
-// TimeoutOf returns how long the command of s may run.
-func (f *File) TimeoutOf(s *Subscription) time.Duration {
-	t := s.Exec.Timeout
-	f.eachDefaults(s, func(_ string, d *Defaults) {
+// TimeoutOf returns how long the command of r may run.
+func (f *File) TimeoutOf(r Route) time.Duration {
+	t := r.Exec.Timeout
+	f.eachDefaults(r.Subscription, func(_ string, d *Defaults) {
 		if t == 0 && d.Exec != nil {
 			t = d.Exec.Timeout
 		}
@@ -46,8 +46,8 @@ func (f *File) TimeoutOf(s *Subscription) time.Duration {
 	return time.Duration(t)
 }
 
-// OnExitOf returns the on_exit outcomes of s by exit status, merged with its defaults.
-func (f *File) OnExitOf(s *Subscription) map[int]string {
+// OnExitOf returns the on_exit outcomes of r by exit status, merged with its defaults.
+func (f *File) OnExitOf(r Route) map[int]string {
 	out := map[int]string{}
 	add := func(exits map[string]string) {
 		for status, outcome := range exits {
@@ -57,8 +57,8 @@ func (f *File) OnExitOf(s *Subscription) map[int]string {
 			}
 		}
 	}
-	add(s.Exec.OnExit)
-	f.eachDefaults(s, func(_ string, d *Defaults) {
+	add(r.Exec.OnExit)
+	f.eachDefaults(r.Subscription, func(_ string, d *Defaults) {
 		if d.Exec != nil {
 			add(d.Exec.OnExit)
 		}

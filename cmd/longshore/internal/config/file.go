@@ -48,8 +48,8 @@ type Subscription struct {
 	Options map[string]any `json:"options" env:"true" doc:"Transport-specific subscription options."`
 
 	Forward *Forward `json:"forward" doc:"Publish each message here. With exec or http, publish the handler's output instead."`
-	Exec    *Exec    `json:"exec" doc:"Pass messages to a command, started for each message or persistent."`
-	HTTP    *HTTP    `json:"http" doc:"POST each message to a URL."`
+	Handler
+	Routing
 	Collect *Collect `json:"collect_dead_letters" doc:"Move every message into the dead-letter store. Use it on an existing dead-letter topic."`
 
 	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. If the transport can neither requeue nor publish to the subscription, set this, retry: local or a journal."`

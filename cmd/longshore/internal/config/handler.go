@@ -16,6 +16,13 @@ import (
 // DefaultExecTimeout is how long a command or an HTTP request may take by default.
 const DefaultExecTimeout = 30 * time.Second
 
+// Handler handles the messages of a subscription, or those of one type. It is empty if they are
+// only forwarded.
+type Handler struct {
+	Exec *Exec `json:"exec" doc:"Pass messages to a command, started for each message or persistent."`
+	HTTP *HTTP `json:"http" doc:"POST each message to a URL."`
+}
+
 // Exec is a command that handles messages.
 type Exec struct {
 	Command     []string `json:"command" format:"command" required:"true" doc:"The program and its arguments, run without a shell."`
@@ -39,64 +46,68 @@ type HTTP struct {
 	credential.TLS `env:"true"`
 }
 
-func (c *checker) checkHandler(path string, s *Subscription) {
-	switch exec, http := c.has(path+".exec"), c.has(path+".http"); {
+// checkHandler checks one route of the subscription at path.
+func (c *checker) checkHandler(path string, r Route) {
+	switch exec, http := c.has(r.path(path)+".exec"), c.has(r.path(path)+".http"); {
 	case exec && http:
-		c.fail(path+".http", "remove one of them", "cannot be combined with exec")
-	case s.Exec != nil:
-		c.checkExec(path, s)
-	case s.HTTP != nil:
-		c.checkHTTP(path, s)
-	case !exec && !http && !c.has(path+".forward") && (s.From != "" || s.Name != ""):
+		c.fail(r.path(path)+".http", "remove one of them", "cannot be combined with exec")
+	case r.Exec != nil:
+		c.checkExec(path, r)
+	case r.HTTP != nil:
+		c.checkHTTP(path, r)
+	case exec || http || c.has(path+".forward"):
+	case r.Type != "":
+		c.fail(r.path(path), "add exec or http, or add forward to the subscription", "has no handler")
+	case r.Subscription.From != "" || r.Subscription.Name != "":
 		c.fail(path, "add exec, http or forward", "has no handler")
 	}
 }
 
-func (c *checker) checkExec(path string, s *Subscription) {
-	for name, set := range map[string]bool{"trim_newline": s.Exec.TrimNewline, "split_lines": s.Exec.SplitLines} {
+func (c *checker) checkExec(path string, r Route) {
+	for name, set := range map[string]bool{"trim_newline": r.Exec.TrimNewline, "split_lines": r.Exec.SplitLines} {
 		if set && !c.has(path+".forward") {
-			c.fail(path+".exec."+name, "add forward, or remove it", "has no effect without forward")
+			c.fail(r.path(path)+".exec."+name, "add forward, or remove it", "has no effect without forward")
 		}
 	}
-	if !s.Exec.Persistent {
-		c.checkSnoozeDelay(path, s)
-	} else if len(s.Exec.OnExit) > 0 {
-		c.fail(path+".exec.on_exit", "remove it and set outcome in the reply", "has no effect on a persistent command")
+	if !r.Exec.Persistent {
+		c.checkSnoozeDelay(path, r)
+	} else if len(r.Exec.OnExit) > 0 {
+		c.fail(r.path(path)+".exec.on_exit", "remove it and set outcome in the reply", "has no effect on a persistent command")
 	}
 }
 
-func (c *checker) checkHTTP(path string, s *Subscription) {
-	for name, value := range s.HTTP.Headers {
-		at := path + ".http.headers." + name
+func (c *checker) checkHTTP(path string, r Route) {
+	for name, value := range r.HTTP.Headers {
+		at := r.path(path) + ".http.headers." + name
 		switch {
 		case strings.ContainsFunc(value, unicode.IsControl):
 			c.fail(at, "remove it from the value", "contains a line break or another control character")
 		case strings.EqualFold(name, "Content-Length"), strings.EqualFold(name, "Transfer-Encoding"):
 			c.fail(at, "remove it", "is set automatically")
-		case strings.EqualFold(name, "Authorization") && s.HTTP.TokenFile != "":
+		case strings.EqualFold(name, "Authorization") && r.HTTP.TokenFile != "":
 			c.fail(at, "remove one of them", "cannot be combined with token_file")
 		}
 	}
-	if u, err := url.Parse(s.HTTP.URL); err == nil {
-		if u.User != nil && s.HTTP.TokenFile != "" {
-			c.fail(path+".http.token_file", "remove one of them", "cannot be combined with a user name in url")
+	if u, err := url.Parse(r.HTTP.URL); err == nil {
+		if u.User != nil && r.HTTP.TokenFile != "" {
+			c.fail(r.path(path)+".http.token_file", "remove one of them", "cannot be combined with a user name in url")
 		}
-		if u.Scheme == "http" && s.HTTP.TLS != (credential.TLS{}) {
-			c.fail(path+".http.url", "use https://, or remove the tls_ fields", "does not use TLS")
-		}
-	}
-	for status, outcome := range s.HTTP.OnStatus {
-		if outcome == OutcomeSnooze && c.file.SnoozeOf(s) == nil && !c.has(path+".snooze") {
-			c.fail(path+".http.on_status."+status, "add snooze: {delay: 30s}", "snooze has no delay")
+		if u.Scheme == "http" && r.HTTP.TLS != (credential.TLS{}) {
+			c.fail(r.path(path)+".http.url", "use https://, or remove the tls_ fields", "does not use TLS")
 		}
 	}
-	c.warnIfClassOmitsStatuses(path+".http.on_status.4xx", s)
+	for status, outcome := range r.HTTP.OnStatus {
+		if outcome == OutcomeSnooze && c.file.SnoozeOf(r.Subscription) == nil && !c.has(path+".snooze") {
+			c.fail(r.path(path)+".http.on_status."+status, "add snooze: {delay: 30s}", "snooze has no delay")
+		}
+	}
+	c.warnIfClassOmitsStatuses(r.path(path)+".http.on_status.4xx", r)
 }
 
 // warnIfClassOmitsStatuses names the statuses that are retried although on_status gives 4xx
 // another outcome.
-func (c *checker) warnIfClassOmitsStatuses(path string, s *Subscription) {
-	class, omitted := s.HTTP.OnStatus["4xx"], c.file.RetriedClientErrors(s)
+func (c *checker) warnIfClassOmitsStatuses(path string, r Route) {
+	class, omitted := r.HTTP.OnStatus["4xx"], c.file.RetriedClientErrors(r)
 	if class == "" || class == OutcomeRetry || len(omitted) == 0 {
 		return
 	}
@@ -104,19 +115,19 @@ func (c *checker) warnIfClassOmitsStatuses(path string, s *Subscription) {
 		fmt.Sprintf("does not apply to %s, so such a response is retried", oneOf(omitted)))
 }
 
-// RetriedClientErrors returns the sorted 4xx statuses that the HTTP handler of s retries by
+// RetriedClientErrors returns the sorted 4xx statuses that the HTTP handler of r retries by
 // default. Only an on_status entry for the status itself changes that.
-func (f *File) RetriedClientErrors(s *Subscription) []string {
+func (f *File) RetriedClientErrors(r Route) []string {
 	statuses := []string{"408", "429"}
 	// Authentication and routing errors are not the message's fault. An entry for 4xx covers
 	// them only if it is snooze or fail_fast, which do not discard the message.
-	if class := s.HTTP.OnStatus["4xx"]; class != OutcomeSnooze && class != OutcomeFailFast {
+	if class := r.HTTP.OnStatus["4xx"]; class != OutcomeSnooze && class != OutcomeFailFast {
 		statuses = append(statuses, "401", "403", "407")
 		// A 404 may be permanent for this message, so retry it only if retries are limited.
-		if f.HasRetryLimit(s) {
+		if f.HasRetryLimit(r.Subscription) {
 			statuses = append(statuses, "404")
 		}
 	}
 	slices.Sort(statuses)
-	return slices.DeleteFunc(statuses, func(status string) bool { return s.HTTP.OnStatus[status] != "" })
+	return slices.DeleteFunc(statuses, func(status string) bool { return r.HTTP.OnStatus[status] != "" })
 }

@@ -117,7 +117,7 @@ func TestEverything(t *testing.T) {
 			{
 				From: "in", Name: "orders",
 				Options: map[string]any{"from_start": true},
-				Exec:    &Exec{Command: []string{"jq", "-c", "."}, Timeout: Duration(90 * time.Second), TrimNewline: true, OnExit: map[string]string{"1": "drop", "69": "snooze", "255": "give_up"}},
+				Handler: Handler{Exec: &Exec{Command: []string{"jq", "-c", "."}, Timeout: Duration(90 * time.Second), TrimNewline: true, OnExit: map[string]string{"1": "drop", "69": "snooze", "255": "give_up"}}},
 				Forward: &Forward{To: "in", Name: "checked"},
 				RetryTo: &RetryTo{To: "in", Name: "orders"},
 				Policy: Policy{

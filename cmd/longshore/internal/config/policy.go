@@ -20,7 +20,7 @@ type Policy struct {
 	RateLimit      *RateLimit      `json:"rate_limit" doc:"Limit on handler calls per second."`
 	CircuitBreaker *CircuitBreaker `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. Use {} for the defaults."`
 
-	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that the transport cannot decode. Default: drop." enum:"drop,retry,dead_letter,ack,fail_fast"`
+	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: drop, or dead_letter with types or cloudevents." enum:"drop,retry,dead_letter,ack,fail_fast"`
 }
 
 // Defaults holds the values for fields that a subscription does not set.

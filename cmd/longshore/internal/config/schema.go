@@ -77,6 +77,7 @@ func structSchema(t reflect.Type) map[string]any {
 			map[string]any{"required": []string{"forward"}},
 			map[string]any{"required": []string{"exec"}},
 			map[string]any{"required": []string{"http"}},
+			map[string]any{"required": []string{"types"}},
 			map[string]any{"required": []string{"collect_dead_letters"}},
 		}
 	}

@@ -34,14 +34,14 @@ type execHandler struct {
 	tracer       host.PropagatingTracer
 }
 
-func newExecHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
-	path, err := command.Find(s.Exec.Command[0])
+func newExecHandler(f *config.File, r config.Route, o Options, failures failurePolicy) (host.Handler[core.Message], error) {
+	path, err := command.Find(r.Exec.Command[0])
 	if err != nil {
 		return nil, err
 	}
 	c := &command.Command{
-		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), ReturnOutput: s.Forward != nil,
-		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
+		Path: path, Args: r.Exec.Command[1:], Timeout: f.TimeoutOf(r), ReturnOutput: r.Subscription.Forward != nil,
+		Env: o.Environ, Logger: routeLogger(o.Logger, r),
 	}
 	// Resources is nil for longshore explain, which may run in a directory without the
 	// script.
@@ -51,8 +51,8 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 	if err := c.CheckLineEndings(); err != nil {
 		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
 	}
-	e := &execHandler{run: c.Run, config: s.Exec, exitOutcomes: exitOutcomes(f, s), failures: failures, tracer: o.Tracer}
-	if s.Exec.Persistent {
+	e := &execHandler{run: c.Run, config: r.Exec, exitOutcomes: exitOutcomes(f, r), failures: failures, tracer: o.Tracer}
+	if r.Exec.Persistent {
 		pool := &command.Pool{Command: c}
 		o.Resources.add(pool.Close)
 		e.run = pool.Run
@@ -60,10 +60,10 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 	return e.handle, nil
 }
 
-func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error {
+func (e *execHandler) handle(ctx context.Context, m *host.Message[core.Message]) error {
 	began := time.Now()
 	out, err := e.run(ctx, command.Input{
-		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: message(m),
+		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: m.Value, Type: m.Type(),
 		Trace: traceContext(ctx, e.tracer, m),
 	})
 	m.ReplaceHeaders(out.Headers...)
@@ -83,7 +83,7 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error
 }
 
 // handleFailure maps a command's failure to the handler's result.
-func (e *execHandler) handleFailure(m *host.Message[[]byte], began time.Time, err error) error {
+func (e *execHandler) handleFailure(m *host.Message[core.Message], began time.Time, err error) error {
 	switch {
 	case errors.Is(err, command.ErrStart):
 		return err
@@ -109,15 +109,15 @@ func (e *execHandler) handleFailure(m *host.Message[[]byte], began time.Time, er
 }
 
 // exitOutcomes returns the outcomes of exit statuses. For a persistent command, any exit is a crash.
-func exitOutcomes(f *config.File, s *config.Subscription) map[int]string {
-	if s.Exec.Persistent {
+func exitOutcomes(f *config.File, r config.Route) map[int]string {
+	if r.Exec.Persistent {
 		return nil
 	}
 	out := map[int]string{command.StatusDrop: config.OutcomeDrop, command.StatusDeadLetter: config.OutcomeDeadLetter}
-	if f.SnoozeOf(s) != nil {
+	if f.SnoozeOf(r.Subscription) != nil {
 		out[command.StatusSnooze] = config.OutcomeSnooze
 	}
-	maps.Copy(out, f.OnExitOf(s))
+	maps.Copy(out, f.OnExitOf(r))
 	return out
 }
 
@@ -128,17 +128,17 @@ var exitReactions = map[string]host.Reaction{
 	config.OutcomeFailFast:   host.FailFast,
 }
 
-func execRules(exits map[int]string) []host.Rule {
-	var rs []host.Rule
+func execRules(exits map[int]string) []errorRule {
+	var rs []errorRule
 	for _, status := range slices.Sorted(maps.Keys(exits)) {
 		if r, ok := exitReactions[exits[status]]; ok {
-			rs = append(rs, host.OnError(host.Is(command.Status(status)), r))
+			rs = append(rs, errorRule{command.Status(status), r})
 		}
 	}
 	return rs
 }
 
-func forwardLines(m *host.Message[[]byte], out []byte) error {
+func forwardLines(m *host.Message[core.Message], out []byte) error {
 	var lines [][]byte
 	for line := range bytes.Lines(out) {
 		line = trimNewline(line)

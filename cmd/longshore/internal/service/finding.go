@@ -24,15 +24,18 @@ const (
 	optionsPrefix  = "options."
 )
 
+// quotedString is the pattern of a string that strconv.Quote returns.
+const quotedString = `"(\\.|[^"\\])*"`
+
 // errorRuleName matches the names that the host gives to the rules from handlerRules,
 // such as "error Is(exit status 65)".
-var errorRuleName = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
+var errorRuleName = regexp.MustCompile(`error Is\(((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)( (for|and) ` + quotedString + `)*)\)`)
 
 // fieldForOption maps a Finding.Option from the Go API to a field of the service file.
 // Paths such as settings.loopback are returned unchanged.
 func fieldForOption(option string) string {
 	switch option {
-	case "Endpoint", "Handle":
+	case "Endpoint", "Handle", "HandleTypes":
 		return ""
 	case "Subscription":
 		return "name"
@@ -89,6 +92,7 @@ var yamlNames = map[string]string{
 	"OnError":         "exec.on_exit",
 	"Plugin.Stdio":    "stdio",
 
+	"HandleTypes":      "the types field",
 	"LocalRetries":     "retry: local",
 	"KeepOrder":        "keep_order",
 	"HoldOnDeadLetter": "hold_on_dead_letter",
@@ -117,7 +121,7 @@ var yamlNames = map[string]string{
 
 // yamlTokens matches a quoted string, a word or a key of yamlNames, whichever is longest.
 var yamlTokens = func() *regexp.Regexp {
-	tokens := []string{`"(\\.|[^"\\])*"`, `[\pL\pN_/-]+`}
+	tokens := []string{quotedString, `[\pL\pN_/-]+`}
 	for name := range yamlNames {
 		tokens = append(tokens, regexp.QuoteMeta(name))
 	}

@@ -6,10 +6,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/tracecontext"
 	"github.com/longshore-go/longshore/core"
@@ -34,63 +34,65 @@ func (r *Resources) add(closer func()) {
 	}
 }
 
-// newHandler returns a subscription's handler, which is nil if it only forwards.
-func newHandler(h *host.Host, f *config.File, s *config.Subscription, o Options) (host.Handler[[]byte], []host.Finding) {
+// registerHandlers gives sub the handlers and rules of s.
+func registerHandlers(h *host.Host, sub *host.Subscription, f *config.File, s *config.Subscription, o Options) (found []host.Finding) {
+	rules := append(subscriptionRules(f, s), handlerRules(f, s, o)...)
+	if s.Types == nil {
+		handle, problems := newHandler(h, f, s.Routes()[0], o)
+		host.Handle(sub, handle, rules...)
+		return problems
+	}
+	router := host.HandleTypes(sub, rules...)
+	for _, r := range s.Routes() {
+		handle, problems := newHandler(h, f, r, o)
+		host.On(router, r.Type, withTypedErrors(handle))
+		found = append(found, problems...)
+	}
+	return found
+}
+
+// newHandler returns a route's handler, which is nil if it only forwards.
+func newHandler(h *host.Host, f *config.File, r config.Route, o Options) (host.Handler[core.Message], []host.Finding) {
+	s := r.Subscription
 	failures := failurePolicy{host: h, snoozeDelay: defaultSnoozeDelay}
 	if snooze := f.SnoozeOf(s); snooze != nil {
 		failures.snoozeDelay = time.Duration(snooze.Delay)
 	}
 	var (
-		handle host.Handler[[]byte]
+		handle host.Handler[core.Message]
 		option string
 		err    error
 	)
 	switch {
-	case s.Exec != nil:
+	case r.Exec != nil:
 		option = optionCommand
-		handle, err = newExecHandler(f, s, o, failures)
-	case s.HTTP != nil:
+		handle, err = newExecHandler(f, r, o, failures)
+	case r.HTTP != nil:
 		option = "http.url"
-		handle, err = newHTTPHandler(f, s, o, failures)
+		handle, err = newHTTPHandler(f, r, o, failures)
 	}
 	if err == nil {
 		return handle, nil
 	}
-	finding := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}
+	finding := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: r.Field(option), Message: err.Error(), Err: err}
 	if fault, ok := errors.AsType[*core.Fault](err); ok { // a fault reports an unusable credential file
 		d := fault.Diagnostics[0]
-		finding.Option, finding.Message, finding.Fix = "http."+d.Path, d.Message, d.Fix
+		finding.Option, finding.Message, finding.Fix = r.Field("http."+d.Path), d.Message, d.Fix
 	}
-	return func(context.Context, *host.Message[[]byte]) error { return err }, []host.Finding{finding}
+	return func(context.Context, *host.Message[core.Message]) error { return err }, []host.Finding{finding}
 }
 
-// handlerRules returns the rules that map a handler's errors to outcomes.
-func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule {
-	switch {
-	case s.Exec != nil:
-		rs := execRules(exitOutcomes(f, s))
-		if s.Exec.Persistent {
-			rs = append(rs, host.OnError(host.Is(command.Outcome(config.OutcomeDeadLetter)), host.AsDeadLetter))
-		}
-		// Omit this rule for longshore explain, because a command that cannot start is
-		// not an outcome of a message.
-		if o.Resources != nil {
-			rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
-		}
-		return rs
-	case s.HTTP != nil:
-		return httpRules(statusOutcomes(f, s))
+func routeLogger(log *slog.Logger, r config.Route) *slog.Logger {
+	log = log.With("endpoint", r.Subscription.From, "subscription", r.Subscription.Name)
+	if r.Type != "" {
+		return log.With("type", r.Type)
 	}
-	return nil
-}
-
-func message(m *host.Message[[]byte]) core.Message {
-	return core.Message{Name: m.Name(), Headers: m.Headers(), Payload: m.Payload()}
+	return log
 }
 
 // traceContext returns the trace headers for a handler: those of the attempt's span if
 // tracing is on, and otherwise the producer's.
-func traceContext(ctx context.Context, tracer host.PropagatingTracer, m *host.Message[[]byte]) core.Headers {
+func traceContext(ctx context.Context, tracer host.PropagatingTracer, m *host.Message[core.Message]) core.Headers {
 	var own core.Headers
 	if tracer != nil {
 		own = tracer.TraceHeaders(ctx)
@@ -135,7 +137,7 @@ func (p failurePolicy) applyOutcome(name string, delay time.Duration, err error)
 // is also stopping this process. It snoozes the message if a shutdown begins within
 // wait, and otherwise returns nil. During shutdown, a snoozed message stays unacked if
 // the transport can redeliver it, and otherwise runs again.
-func (p failurePolicy) snoozeIfShuttingDown(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
+func (p failurePolicy) snoozeIfShuttingDown(m *host.Message[core.Message], began time.Time, wait time.Duration, err error) error {
 	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
 		if time.Now().After(deadline) {
 			return nil

@@ -150,7 +150,7 @@ func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
 	} {
 		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\n"+
 			"subscriptions: [{from: e, name: in, http: {url: 'http://localhost', on_status: {%s}}}]", tt.defaults, tt.onStatus))
-		if table := statusOutcomes(f, f.Subscriptions[0]); table.outcome(401) != tt.of401 || table.outcome(404) != tt.of404 {
+		if table := statusOutcomes(f, f.Subscriptions[0].Routes()[0]); table.outcome(401) != tt.of401 || table.outcome(404) != tt.of404 {
 			t.Errorf("%+v: got %v", tt, table)
 		}
 	}

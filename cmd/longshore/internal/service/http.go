@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/webhook"
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -30,12 +31,12 @@ type statusOutcome struct {
 // statusTable maps response statuses to outcomes. The first match applies.
 type statusTable []statusOutcome
 
-func statusOutcomes(f *config.File, s *config.Subscription) statusTable {
+func statusOutcomes(f *config.File, r config.Route) statusTable {
 	outcomes := map[string]string{"2xx": outcomeAck, "4xx": config.OutcomeDeadLetter}
-	for _, status := range f.RetriedClientErrors(s) {
+	for _, status := range f.RetriedClientErrors(r) {
 		outcomes[status] = config.OutcomeRetry
 	}
-	maps.Copy(outcomes, s.HTTP.OnStatus)
+	maps.Copy(outcomes, r.HTTP.OnStatus)
 	var t statusTable
 	// Sorting puts a specific status such as 404 before its class 4xx, so it matches
 	// first.
@@ -63,32 +64,34 @@ var httpReactions = map[string]host.Reaction{
 	config.OutcomeFailFast:   host.FailFast,
 }
 
-func httpRules(t statusTable) []host.Rule {
-	var rs []host.Rule
+func httpRules(t statusTable) []errorRule {
+	var rs []errorRule
 	for _, row := range t {
 		success := row.status[0] == '2' && row.outcome == outcomeAck
 		if r, ok := httpReactions[row.outcome]; ok && !success {
-			rs = append(rs, host.OnError(host.Is(row.status), r))
+			rs = append(rs, errorRule{row.status, r})
 		}
 	}
 	return rs
 }
 
-func newHTTPHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
-	table := statusOutcomes(f, s)
+func newHTTPHandler(f *config.File, r config.Route, o Options, failures failurePolicy) (host.Handler[core.Message], error) {
+	table := statusOutcomes(f, r)
 	client, err := webhook.New(webhook.Config{
-		URL: s.HTTP.URL, Headers: s.HTTP.Headers, Body: s.Forward != nil,
-		TLS: s.HTTP.TLS, TokenFile: s.HTTP.TokenFile, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
-		Timeout: cmp.Or(time.Duration(s.HTTP.Timeout), config.DefaultExecTimeout),
+		URL: r.HTTP.URL, Headers: r.HTTP.Headers, Body: r.Subscription.Forward != nil,
+		TLS: r.HTTP.TLS, TokenFile: r.HTTP.TokenFile, Logger: routeLogger(o.Logger, r),
+		Timeout: cmp.Or(time.Duration(r.HTTP.Timeout), config.DefaultExecTimeout),
 		Success: func(code int) bool { return code/100 == 2 && table.outcome(code) == outcomeAck },
 	})
 	if err != nil {
 		return nil, err
 	}
 	o.Resources.add(client.Close)
-	return func(ctx context.Context, m *host.Message[[]byte]) error {
+	return func(ctx context.Context, m *host.Message[core.Message]) error {
 		began := time.Now()
-		out, err := client.Post(ctx, webhook.Input{Message: message(m), Attempt: m.Attempt(), Trace: traceContext(ctx, o.Tracer, m)})
+		out, err := client.Post(ctx, webhook.Input{
+			Message: m.Value, Type: m.Type(), IsEvent: m.CloudEvent().ID != "", Attempt: m.Attempt(), Trace: traceContext(ctx, o.Tracer, m),
+		})
 		switch status, ok := errors.AsType[*webhook.StatusError](err); {
 		case ok:
 			return failures.applyOutcome(table.outcome(status.Code), status.RetryAfter, err)

@@ -15,7 +15,7 @@ import (
 const partitionKey = "partition-key"
 
 func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
-	rs := policyRules(&s.Policy)
+	rs := append(policyRules(&s.Policy), routingRules(&s.Routing)...)
 	if s.Forward != nil {
 		rs = append(rs, forward(s.Forward))
 	}
@@ -31,6 +31,23 @@ func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
 	}
 	if s.NoDefaults {
 		rs = append(rs, host.NoDefaults())
+	}
+	return rs
+}
+
+func routingRules(r *config.Routing) []host.Rule {
+	rs := []host.Rule{host.AllowNull()} // these handlers take bytes, so a tombstone is valid input
+	if r.CloudEvents {
+		rs = append(rs, host.CloudEvents())
+	}
+	if r.TypeHeader != "" {
+		rs = append(rs, host.TypeHeader(r.TypeHeader))
+	}
+	if r.TypeField != "" {
+		rs = append(rs, host.TypeField(r.TypeField))
+	}
+	if r.IgnoreUnknownTypes {
+		rs = append(rs, host.IgnoreUnknownTypes())
 	}
 	return rs
 }

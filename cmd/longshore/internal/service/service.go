@@ -78,12 +78,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 			sub.Pause()
 		}
 		subs[s] = sub
-		if s.Collect != nil {
-			continue
+		if s.Collect == nil {
+			findings = append(findings, registerHandlers(h, sub, f, s, o)...)
 		}
-		handle, problems := newHandler(h, f, s, o)
-		findings = append(findings, problems...)
-		host.Handle(sub, handle, append(subscriptionRules(f, s), handlerRules(f, s, o)...)...)
 	}
 	for _, s := range f.Subscriptions {
 		// Collectors come last, because one may refer to a subscription later in the

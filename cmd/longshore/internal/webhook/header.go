@@ -23,6 +23,7 @@ const (
 	// Sending the copy with "-" in place of "_" would not work, because other servers
 	// merge the two.
 	queryHeader = "Longshore-Headers"
+	typeHeader  = "Longshore-Type"
 )
 
 // Common servers refuse more than 100 headers or 8 KiB with a 4xx status, which
@@ -30,7 +31,7 @@ const (
 const (
 	maxHeaders     = 64
 	maxHeaderBytes = 6 << 10
-	maxTotalBytes  = 7 << 10 // also counts the trace context and queryHeader
+	maxTotalBytes  = 7 << 10 // also counts typeHeader, the trace context and queryHeader
 )
 
 // requestHeaders returns a request's headers. The configured ones take precedence.
@@ -43,15 +44,25 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 		h["Content-Type"] = []string{requestContentType(in.Message)}
 	}
 	count, size := 0, 0
+	add := func(name, value string) bool {
+		n := size + len(name) + len(value)
+		if count == maxHeaders || n > maxHeaderBytes {
+			return false
+		}
+		h.Add(name, value)
+		count, size = count+1, n
+		return true
+	}
+	attributes, others := splitAttributes(in)
+	for _, a := range attributes { // first, so that other headers cannot crowd them out
+		h.Del(a.Name)
+		add(a.Name, escapeAttribute(string(a.Value)))
+	}
 	var query []string
-	for _, mh := range in.Headers {
-		name, value := url.QueryEscape(mh.Name), escape(string(mh.Value))
-		if n := size + len(headerPrefix) + len(name) + len(value); count < maxHeaders && n <= maxHeaderBytes {
-			h.Add(headerPrefix+name, value)
-			count, size = count+1, n
-			if strings.ContainsAny(name, "_.~+%") {
-				query = append(query, url.QueryEscape(strings.ToLower(mh.Name))+"="+url.QueryEscape(string(mh.Value)))
-			}
+	for _, mh := range others {
+		name := url.QueryEscape(mh.Name)
+		if add(headerPrefix+name, escape(string(mh.Value))) && strings.ContainsAny(name, "_.~+%") {
+			query = append(query, url.QueryEscape(strings.ToLower(mh.Name))+"="+url.QueryEscape(string(mh.Value)))
 		}
 	}
 	if omitted := len(in.Headers) - count; omitted > 0 {
@@ -63,6 +74,9 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 			size += n
 		}
 		return ok
+	}
+	if t := escape(in.Type); t != "" && fits(len(typeHeader)+len(t)) {
+		h.Set(typeHeader, t)
 	}
 	for _, t := range in.Trace {
 		if fits(len(t.Name) + len(t.Value)) {

@@ -52,6 +52,8 @@ type Config struct {
 // Input is the message and metadata sent in a request.
 type Input struct {
 	core.Message
+	Type    string // empty unless the subscription routes by type or reads CloudEvents
+	IsEvent bool   // the message is a CloudEvent, with its attributes in ce- headers
 	Attempt uint64
 	Trace   core.Headers // the traceparent, tracestate and baggage headers that are available
 }
@@ -149,7 +151,11 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	case len(body) == 0:
 		return core.Message{}, nil
 	}
-	return core.Message{Headers: responseHeaders(resp.Header, body), Payload: body}, nil
+	out := core.Message{Headers: responseHeaders(resp.Header, body), Payload: body}
+	if in.IsEvent {
+		out.Headers = append(out.Headers, responseAttributes(resp.Header)...)
+	}
+	return out, nil
 }
 
 func (c *Client) newRequest(ctx context.Context, in Input) *http.Request {

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+// deliver delivers a payload with headers, given as names and values in turn.
+func (s handlerService) deliver(payload string, headers ...string) {
+	m := hosttest.Text(payload)
+	for i := 0; i < len(headers); i += 2 {
+		m.Headers = append(m.Headers, core.Header{Name: headers[i], Value: []byte(headers[i+1])})
+	}
+	s.broker.Deliver("in", m)
+}
+
+func TestEachTypeReachesItsHandler(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, "server "+r.Header.Get("Longshore-Type"))
+	}))
+	defer server.Close()
+	s := startHandler(t, hosttest.Group(), `type_field: meta.type, types: {
+  $(a): &command {exec: [sh, -c, 'printf "command %s" "$LONGSHORE_TYPE"']}, 1: *command, true: *command, null: *command,
+  é: {http: {url: "`+server.URL+`"}},
+  w: {exec: {persistent: true, command: [sh, -c, 'while read -r l; do echo "$l" | sed "s/,.attempt.*/}/; s/name.*type/payload/"; done']}},
+  kept: {}}`)
+	typed := func(name string) string { return `{"meta":{"type":` + name + `}}` }
+	for _, name := range []string{`"$(a)"`, `1`, `true`, `"é"`, `"w"`, `"kept"`, `"unknown"`} {
+		s.deliver(typed(name))
+	}
+	s.deliver("", core.NullHeader, "true")
+	s.Wait()
+	s.published(t, "out", "command $(a)", "command 1", "command null", "command true", "server %C3%A9", "w", typed(`"kept"`))
+	s.published(t, "dead", typed(`"unknown"`))
+}
+
+func TestUnknownTypesCanBeIgnored(t *testing.T) {
+	s := startHandler(t, hosttest.Group(), "type_header: t, ignore_unknown_types: true, types: {a: {}}", "untyped")
+	s.deliver("known", "t", "a")
+	s.deliver("unknown", "t", "b")
+	s.Wait()
+	s.published(t, "out", "known")
+	s.published(t, "dead", "untyped")
+}
+
+func TestEachTypeHasItsOwnOutcomes(t *testing.T) {
+	s := startHandler(t, hosttest.Group(), fmt.Sprintf(`max_attempts: 2, type_header: t, types: {
+  a: {http: {url: %q}}, b: {http: {url: %[1]q, on_status: {409: ack}}}, c: {http: {url: %[1]q, on_status: {409: retry}}},
+  d: {exec: [sh, -c, exit 65]}, e: {exec: {command: [sh, -c, exit 65], on_exit: {65: dead_letter}}}}`, statusServer(t, "")))
+	for _, name := range strings.Fields("a b c d e") {
+		s.deliver("409", "t", name)
+	}
+	s.Wait()
+	s.published(t, "out", "409@2")
+	dead := ""
+	for _, m := range s.broker.Published("dead") {
+		dead += m.Headers.Value("t")
+	}
+	if dead != "ae" {
+		t.Errorf("got dead letters of the types %q, want a and e", dead)
+	}
+}
+
+func TestCommandsGetAnEventsDataAndAttributes(t *testing.T) {
+	s := startHandler(t, hosttest.Group(), `cloudevents: true, exec: [sh, -c, 'printf "%s," "$LONGSHORE_TYPE" "$LONGSHORE_HEADER_CE_ID"; cat']`, "no event")
+	for _, name := range []string{"a", "zero\x00", strings.Repeat("a", 200_000)} {
+		s.deliver("data", "ce_specversion", "1.0", "ce_source", "/s", "ce_id", "7", "ce_type", name)
+	}
+	s.Wait()
+	s.published(t, "out", ",7,data", ",7,data", "a,7,data")
+	s.published(t, "dead", "no event")
+}
+
+func TestHTTPHandlersExchangeEventsInBinaryMode(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		got := string(body)
+		for _, name := range strings.Fields("Content-Type Ce-Specversion Ce-Id Ce-Source Ce-Type Ce-Note") {
+			got += " " + r.Header.Get(name)
+		}
+		if want := `[1] application/json 1.0 7 /s a %22x%20y%22%0D%0A%25`; got != want {
+			t.Errorf("got the request %s, want %s", got, want)
+		}
+		w.Header().Set("Ce-Type", "%C3%A9")
+		io.WriteString(w, "[2]")
+	}))
+	defer server.Close()
+	s := startHandler(t, hosttest.Group(), fmt.Sprintf("cloudevents: true, types: {a: {http: {url: %q}}}", server.URL))
+	crowd := strings.Fields(strings.Repeat("name value ", 70))
+	s.deliver(`{"specversion":"1.0","id":"7","source":"/s","type":"a","note":"\"x y\"\r\n%","data":[1]}`, crowd...)
+	s.Wait()
+	s.published(t, "out", `{"data":[2],"datacontenttype":"application/json","id":"7","note":"\"x y\"\r\n%","source":"/s","specversion":"1.0","type":"é"}`)
+}
+
+func TestFindingsAboutRoutingUseTheFilesNames(t *testing.T) {
+	const routed = `endpoints: {e: {transport: file}}
+subscriptions:
+- from: e
+  name: in
+  type_header: t
+  types:
+    a: {exec: cat}
+`
+	for more, want := range map[string]string{
+		"    Window.b: {exec: ./absent}":                        `service.yaml:8:22: subscription in of endpoint e: types["Window.b"].exec.command: `,
+		"    b: {http: {url: nowhere}}":                         `service.yaml:8:16: subscription in of endpoint e: types["b"].http.url: invalid URL`,
+		"    b.*: {exec: cat}":                                  `service.yaml:8:5: subscriptions[0].types["b.*"]: wildcards`,
+		"    b): {exec: {command: cat, on_exit: {3: give_up}}}": `discard a message: exit status 70, exit status 3 for "b)", an undecodable message`,
+	} {
+		f, b := load(t, routed+more), hosttest.NewBroker()
+		b.Source("in", hosttest.Group())
+		h, found := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
+		tables, err := h.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines := f.Warnings()
+		for _, fd := range found {
+			lines = append(lines, FormatFinding(f, fd))
+		}
+		for _, table := range RewordTables(tables) {
+			lines = append(lines, fmt.Sprint(table.Findings))
+		}
+		if got := strings.Join(lines, "\n"); !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+}
