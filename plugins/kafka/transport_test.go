@@ -124,7 +124,7 @@ func FuzzParseBrokers(f *testing.F) {
 
 func TestOriginShowsPartitionAndOffset(t *testing.T) {
 	position := appendIdentity(nil, 9, &kgo.Record{Partition: 3, Offset: 42})[:positionSize]
-	if got, want := origin.Describe(Transport().Describe().OriginFormat, position), "partition 3, offset 42"; got != want {
+	if got, want := origin.Describe(originFormat, position), "partition 3, offset 42"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
