@@ -75,7 +75,7 @@ function traffic(status, only) {
   const totals = {
     Received: number(total(status, "received", only)),
     Acked: number(total(status, "acked", only)),
-    "Duplicates skipped": duplicates > 0 && number(duplicates),
+    Duplicates: duplicates > 0 && number(duplicates),
     Retried: number(total(status, "retried", only)),
     "Dead-lettered": number(total(status, "dead_lettered", only)),
     "Stored dead letters": status.journal && number((only ?? status).dead_letters ?? 0),
