@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
@@ -103,21 +106,26 @@ func (a *App) applyEdit(cmd *cobra.Command, e editFlags, m *core.Message) error 
 		}
 	}
 	if err == nil && !e.raw {
-		m.Payload = a.keepFrame(old, m.Payload)
+		m.Payload, err = a.keepFrame(cmd, old, m.Payload)
 	}
 	return err
 }
 
 // keepFrame returns payload in the frame of old, if that is framed JSON.
-func (a *App) keepFrame(old, payload []byte) []byte {
+func (a *App) keepFrame(cmd *cobra.Command, old, payload []byte) ([]byte, error) {
 	p, wasFramed := framed.Parse(old)
 	switch {
 	case !wasFramed, len(payload) == 0, payload[0] == 0: // a frame starts with a zero, and JSON never does
-		return payload
+		return payload, nil
 	case !p.HoldsJSON():
 		a.note(fmt.Sprintf("The new payload lacks the frame of schema %d. For Avro or protobuf, include the frame in --payload-file.\n", p.SchemaID))
-		return payload
+		return payload, nil
+	}
+	// Windows tools add a byte order mark, and PowerShell converts to UTF-16.
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), payload)
+	if err != nil || !utf8.Valid(text) || slices.Contains(text, 0) {
+		return nil, &usageError{cmd.CommandPath(), errors.New("the new JSON is not UTF-8: save it as UTF-8, or add --raw to store it without a frame")}
 	}
 	a.note(fmt.Sprintf("Keeping the frame of schema %d. To remove it, add --raw.\n", p.SchemaID))
-	return slices.Concat(old[:framed.Size], payload)
+	return slices.Concat(old[:framed.Size], text), nil
 }

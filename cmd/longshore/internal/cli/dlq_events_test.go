@@ -69,3 +69,14 @@ func TestEditKeepsOneFrameAroundJSON(t *testing.T) {
 		step{"dlq show store 2", 0, "Payload bytes 3\nPayload [5]\n"},
 	)
 }
+
+func TestFramedJSONIsStoredAsUTF8(t *testing.T) {
+	storeEvents(t)
+	writeFile(t, "utf16", "\xff\xfe[\x00]\x00")
+	writeFile(t, "latin1", "\"Zo\xeb\"")
+	runSteps(t,
+		step{"dlq edit store 1 --payload-file utf16", 0, "Edited"},
+		step{"dlq edit store 1 --payload-file latin1", 2, "save it as UTF-8"},
+		step{"dlq show store 1", 0, "Payload schema ID 7\nPayload []\n"},
+	)
+}
