@@ -6,6 +6,7 @@ package source
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -18,6 +19,8 @@ type Options struct {
 	Every   core.Duration `json:"every" doc:"Time between messages; 0s is full speed."`
 	NoAcks  bool          `json:"no_acks" doc:"Support neither acks nor nacks, like ZeroMQ."`
 	NoNacks bool          `json:"no_nacks" doc:"Support acks but not nacks, like MQTT."`
+	Types   int           `json:"types" doc:"Number of values of the event-type header; 0 omits it."`
+	Encoded []byte        `json:"encoded,omitempty" doc:"Payload to deliver instead of JSON, without a content type."`
 }
 
 // Order is the JSON content of every payload.
@@ -45,6 +48,13 @@ func (o Options) messages() []core.Message {
 			{Name: "x-request-id", Value: []byte("4bf92f3577b34da6a3ce929d0e0e4736")},
 			{Name: "partition-key", Value: fmt.Appendf(nil, "customer-%04d", i)},
 		}}
+		if o.Types > 0 {
+			ms[i].Headers = append(ms[i].Headers, core.Header{Name: "event-type", Value: fmt.Appendf(nil, "order.%d", i%o.Types)})
+		}
+		if o.Encoded != nil {
+			ms[i].Payload = slices.Clone(o.Encoded)
+			ms[i].Headers = ms[i].Headers.Without("content-type")
+		}
 	}
 	return ms
 }
