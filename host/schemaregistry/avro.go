@@ -5,6 +5,7 @@ package schemaregistry
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -100,4 +101,14 @@ func (s *avroSchema) encoder(id int, t reflect.Type, own *avroRecord) (encoder, 
 		}
 		return s.records[branch].schema.AppendEncode(b, v)
 	}, nil
+}
+
+func withoutDefaults(text string) string {
+	var document any
+	if json.Unmarshal([]byte(text), &document) != nil {
+		return text
+	}
+	walkJSON(document, 1, func(object map[string]any, _ int) { delete(object, "default") })
+	stripped, _ := json.Marshal(document) // it was JSON before
+	return string(stripped)
 }

@@ -51,6 +51,9 @@ func TestDecodesOtherVersionsOfASchema(t *testing.T) {
 		"JSON":                     {nil, s.payload(sr.TypeJSON, placedJSON, `{"id":"a","note":1}`), "shop.Placed", &placed{"a", 0}},
 		"JSON into protobuf":       {nil, s.payload(sr.TypeJSON, `true`, `{"requestTypeUrl":"a","note":1}`), "", &apipb.Method{RequestTypeUrl: "a"}},
 		"first protobuf message":   {nil, s.payload(sr.TypeProtobuf, protoText, "\x00\x08\x07"), "google.protobuf.Int64Value", wrapperspb.Int64(7)},
+		"invalid default": {
+			nil, s.payload(sr.TypeAvro, avroText("Placed", `{"name":"id","type":"string","default":null}`), "\x02a"), "Placed", &placed{"a", 0},
+		},
 		"nested protobuf message": {
 			nil, s.payload(sr.TypeProtobuf, protoText, "\x04\x04\x00\x08\x07"),
 			"google.protobuf.DescriptorProto.ReservedRange", &descriptorpb.DescriptorProto_ReservedRange{Start: new(int32(7))},
@@ -109,6 +112,7 @@ func TestNewRefusesMistakesWithoutShowingSecrets(t *testing.T) {
 		"content type":       {WithSchema[placed](Protobuf, protoText)},
 		"parse the Avro":     {WithSchema[placed](Avro, placedJSON)},
 		"compile the JSON":   {WithSchema[placed](JSON, placedAvro)},
+		"128 levels":         {WithSchema[placed](JSON, strings.Repeat(`{"items":`, 128)+"{}"+strings.Repeat("}", 128))},
 		"is a union":         {WithSchema[placed](Avro, "["+placedAvro+"]")},
 		"none of the fields": {WithSchema[struct{ ID string }](Avro, placedAvro)},
 		"two schemas":        {WithSchema[placed](Avro, placedAvro), WithSchema[*placed](Avro, placedAvro)},

@@ -18,6 +18,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/errtext"
 )
 
+// maxJSONSchemaDepth limits the schemas that are compiled, which takes seconds at 1,000 levels.
+const maxJSONSchemaDepth = 128
+
 // jsonSchema is a JSON schema and its only record.
 type jsonSchema struct {
 	text, title string
@@ -114,5 +117,29 @@ func (refs jsonReferences) Load(location string) (any, error) {
 	if best.name == "" {
 		return nil, fmt.Errorf("%.200q is not among the schema's references; register it as one, or inline it", location)
 	}
-	return jsonschema.UnmarshalJSON(strings.NewReader(best.text))
+	document, err := jsonschema.UnmarshalJSON(strings.NewReader(best.text))
+	if err != nil {
+		return nil, err
+	}
+	deepest := 0
+	walkJSON(document, 1, func(_ map[string]any, depth int) { deepest = max(deepest, depth) })
+	if deepest > maxJSONSchemaDepth {
+		return nil, fmt.Errorf("the schema has more than %d levels; move some to its definitions", maxJSONSchemaDepth)
+	}
+	return document, nil
+}
+
+// walkJSON visits each object in a decoded document.
+func walkJSON(v any, depth int, visit func(object map[string]any, depth int)) {
+	switch v := v.(type) {
+	case map[string]any:
+		visit(v, depth)
+		for _, member := range v {
+			walkJSON(member, depth+1, visit)
+		}
+	case []any:
+		for _, item := range v {
+			walkJSON(item, depth+1, visit)
+		}
+	}
 }
