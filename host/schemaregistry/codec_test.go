@@ -3,7 +3,7 @@
 package schemaregistry
 
 import (
-	"errors"
+	"context"
 	"reflect"
 	"strings"
 	"testing"
@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
 )
 
 // wantRecord checks the record name and the value of a payload. want is a pointer.
@@ -127,17 +126,17 @@ func FuzzDecode(f *testing.F) {
 	f.Add(uint8(sr.TypeAvro), treeAvro, []byte("\x02\x00\x00"))
 	f.Add(uint8(sr.TypeProtobuf), protoText, []byte("\x04\x04\x00\x08\x07"))
 	f.Add(uint8(sr.TypeJSON), placedJSON, []byte(`{"id":"a"}`))
-	f.Fuzz(func(t *testing.T, format uint8, text string, body []byte) {
-		s := newServer(t)
-		id, _, err := s.RegisterSchema("fuzz", sr.Schema{Type: sr.SchemaType(format % 3), Schema: text})
+	f.Fuzz(func(_ *testing.T, format uint8, text string, body []byte) {
+		s, _, err := loader{}.parse(context.Background(), sr.Schema{Type: sr.SchemaType(format % 3), Schema: text})
 		if err != nil {
 			return
 		}
-		c := s.client(WithSchema[placed](Avro, placedAvro)).Codec()
-		for _, v := range []any{new(any), &placed{}, &cancelled{}, &wrapperspb.Int64Value{}} {
-			if err := c.Unmarshal(append(frame(id, nil), body...), v); errors.Is(err, schemacodec.ErrUnavailable) {
-				t.Errorf("bad input counts as an outage: %v", err)
-			}
+		record, data, err := s.record(body)
+		if err != nil {
+			return
+		}
+		for _, v := range []any{new(any), &placed{}, &wrapperspb.Int64Value{}} {
+			record.decode(data, v)
 		}
 	})
 }

@@ -4,7 +4,6 @@ package schemaregistry
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -122,7 +121,7 @@ func TestDeadLettersNameTheirCause(t *testing.T) {
 			hosttest.Message{Payload: s.server.avro(avroText("shop.Refunded", idField), placed{})})
 		dead := s.broker.WaitPublished(t, "dead", 3)
 		for i, want := range []string{"schema ID 99: the ID is unknown", "incompatible with the schema of", "shop.Refunded"} {
-			if got := fmt.Sprintf("%s", dead[i].Headers); !strings.Contains(got, want) {
+			if got := dead[i].Headers.String(); !strings.Contains(got, want) {
 				t.Errorf("the dead letter has the headers %s, want %q", got, want)
 			}
 		}

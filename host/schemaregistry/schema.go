@@ -76,6 +76,10 @@ func (l loader) byID(ctx context.Context, id int) (_ schema, size int, err error
 	if err != nil {
 		return nil, 0, err
 	}
+	return l.parse(ctx, raw)
+}
+
+func (l loader) parse(ctx context.Context, raw sr.Schema) (_ schema, size int, err error) {
 	// Only Avro needs a schema's references to decode.
 	switch raw.Type {
 	case sr.TypeProtobuf:
