@@ -28,10 +28,11 @@ const (
 //   - WithDrainLimit(20*time.Second)
 //
 // Any other rule or option overrides them, including [WithDefaults] and [NoDefaults]. Each of
-// more is a further default, which applies unless the same option is passed to [New].
+// more is a further default, which applies unless the same option is passed to [New]. If
+// WithServiceDefaults is given more than once, the earlier defaults take precedence.
 func WithServiceDefaults(more ...Option) Option {
-	return Option{name: "WithServiceDefaults", location: caller(), set: func(o *options) *problem {
-		o.fallbacks = append(slices.Clone(more), WithDrainLimit(serviceDrainLimit))
+	return Option{name: "WithServiceDefaults", location: caller(), repeatable: true, set: func(o *options) *problem {
+		o.fallbacks = slices.Concat(o.fallbacks, more, []Option{WithDrainLimit(serviceDrainLimit)})
 		o.serviceRules = []Rule{
 			MaxAttempts(serviceAttempts), Backoff(Exponential(serviceFirstDelay, serviceLongestDelay).Jitter(serviceJitter)),
 			StoreDeadLetters(), OnUndecodable(AsDeadLetter),

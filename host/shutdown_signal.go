@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/kit"
 )
 
 // abortTimeout limits the wait for Run to return after an abort. Plugins get the same
@@ -56,7 +58,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()
 	ran := make(chan error, 1)
-	go func() { ran <- h.Run(stopping) }()
+	go func() { ran <- h.runWithApp(stopping) }()
 	log := h.options.logger
 	var first os.Signal
 	var since time.Time
@@ -96,6 +98,60 @@ func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
 		h.options.logger.Error("abort timed out; remaining plugins will exit when this process does")
 		return &SignalError{Signal: s}
 	}
+}
+
+// runWithApp calls Run, or lets package service call it between an application's setup and cleanup.
+func (h *Host) runWithApp(ctx context.Context) error {
+	run := kit.RunnerFrom(ctx)
+	if run == nil {
+		return h.Run(ctx)
+	}
+	ctx = kit.WithRunner(ctx, nil) // the application may pass ctx to another host
+	return run(ctx, appLifecycle{h, h.abortCtx})
+}
+
+// appLifecycle implements [kit.Lifecycle].
+type appLifecycle struct {
+	*Host
+	aborted context.Context // the host's abortCtx, before BeginShutdown gives it a deadline
+}
+
+func (l appLifecycle) StayUp() { l.options.stayUp = true }
+
+func (l appLifecycle) Phase() (kit.Phase, <-chan struct{}) {
+	changed := l.changed.next()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch l.state {
+	case StateServing:
+		return kit.Serving, changed
+	case StateStopping, StateStopped:
+		return kit.Stopping, changed
+	}
+	return kit.Starting, changed
+}
+
+func (l appLifecycle) BeginShutdown() (ctx context.Context, cancel context.CancelFunc) {
+	if limit := l.options.drainLimit; limit > 0 {
+		ctx, cancel = l.Grace(limit)
+	} else {
+		ctx, cancel = context.WithCancel(l.aborted)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.state == StateServing {
+		// The drain inherits this deadline. It reads abortCtx only after setState has taken the lock.
+		l.abortCtx = ctx
+	}
+	if l.state == StateServing || l.state == StateNew {
+		l.state, l.since, l.shutdownAt = StateStopping, time.Now(), time.Now()
+		l.changed.notify()
+	}
+	return ctx, cancel
+}
+
+func (l appLifecycle) Grace(d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(l.aborted, d)
 }
 
 // SignalError reports that a second signal aborted the host. In-flight messages

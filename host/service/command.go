@@ -32,8 +32,7 @@ const usage = `Commands:
 //	orders explain [--verbose] [--output json]
 //	orders doctor [--strict] [--offline] [--output json]
 //
-// Main does not return, so the caller's deferred calls do not run. Use [Service.Run] to
-// clean up afterwards.
+// Main does not return, so the caller's deferred calls do not run. Use [App.Cleanup] instead.
 func (s Service) Main() {
 	args := os.Args[1:]
 	if flag.Parsed() {

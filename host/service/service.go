@@ -11,7 +11,7 @@
 // console if given an address, exports telemetry as the standard OTEL_* variables say, and shuts
 // down on a signal.
 //
-// To use your own HTTP server or connection pool, build the host with package host instead.
+// Set [Service].Setup to add your own HTTP server, database work and cleanup; see [App].
 package service
 
 import (
@@ -24,6 +24,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/app/storage"
@@ -39,6 +40,10 @@ type Service struct {
 	// Register declares the endpoints, handlers and publishers. It may be called for more than
 	// one host, so it should do nothing else.
 	Register func(*host.Host)
+	// Setup prepares the rest of the program; see [App]. Run calls it once, after Register and before
+	// any handler, so it cannot publish yet. An error fails the startup. ctx is cancelled when
+	// shutdown begins. The commands explain and doctor, and package hosttest, do not call Setup.
+	Setup func(ctx context.Context, app *App) error
 
 	// Admin is the host:port for health checks, metrics and the web console. If it is empty, no
 	// port is opened. The tokens are read from LONGSHORE_ADMIN_TOKEN and LONGSHORE_ADMIN_READ_TOKEN.
@@ -69,7 +74,14 @@ func (s Service) Run(ctx context.Context) error {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		c.OTLP.Version = info.Main.Version
 	}
+	app := &App{log: s.logger()}
+	if s.Setup != nil {
+		ctx = kit.WithRunner(ctx, func(ctx context.Context, h kit.Lifecycle) error {
+			return lifecycle{app, h}.run(ctx, s.Setup)
+		})
+	}
 	return serve.Run(ctx, c, func(p serve.Parts) (*host.Host, error) {
+		app.database = p.Postgres
 		defaults := []host.Option{p.Meter}
 		if p.Tracer != nil {
 			defaults = append(defaults, host.WithTracer(p.Tracer))
@@ -79,7 +91,7 @@ func (s Service) Run(ctx context.Context) error {
 }
 
 // NewHost returns a host with the service's defaults, options and handlers, for package
-// hosttest. It opens nothing, so opts must include [host.WithJournal].
+// hosttest. It opens nothing and does not call Setup. opts must include [host.WithJournal].
 func (s Service) NewHost(opts ...host.Option) *host.Host { return s.newHost(nil, opts...) }
 
 func (s Service) newHost(defaults []host.Option, opts ...host.Option) *host.Host {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kit connects package host to its test kit, host/hosttest, without adding to the public
-// API of either.
+// Package kit connects package host to packages hosttest and service, without adding to the
+// public API.
 package kit
 
 import (

@@ -19,6 +19,9 @@ import (
 // openTimeout ends the wait for a server that accepts connections but does not answer.
 const openTimeout = time.Minute
 
+// poolCloseTimeout ends the wait for a connection that is never released, or whose server is frozen.
+const poolCloseTimeout = 500 * time.Millisecond
+
 // Journal is a PostgreSQL journal that owns its connection pool.
 type Journal struct {
 	*pgjournal.Journal
@@ -45,10 +48,19 @@ func Open(ctx context.Context, c storage.Config) (*Journal, error) {
 	return &Journal{j, pool}, nil
 }
 
+// Pool returns the pool for the application's queries. The journal has connections of its own.
+func (j *Journal) Pool() *pgxpool.Pool { return j.pool }
+
 // Close closes the journal and its pool.
 func (j *Journal) Close() error {
-	defer j.pool.Close()
-	return j.Journal.Close(context.Background()) // it has its own timeout
+	poolClosed, cancel := context.WithTimeout(context.Background(), poolCloseTimeout)
+	go func() {
+		defer cancel()
+		j.pool.Close()
+	}()
+	err := j.Journal.Close(context.Background()) // it has its own timeout
+	<-poolClosed.Done()
+	return err
 }
 
 // Services returns the sorted names of the services that have a replica or have stored a retry or

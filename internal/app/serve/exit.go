@@ -19,6 +19,9 @@ const (
 	ExitHandler         = 6 // a fail_fast outcome stopped the service
 )
 
+// ErrShutdownTimeout means that an application's requests, setup or cleanup outlasted the shutdown timeout.
+var ErrShutdownTimeout = errors.New("shutdown timed out")
+
 // UsageError reports an invalid argument or setting.
 type UsageError struct{ Err error }
 
@@ -49,6 +52,8 @@ func ExitStatus(err error) int {
 		return ExitShutdownTimeout
 	case errors.As(err, new(*host.StartError)), errors.As(err, new(*JournalError)):
 		return ExitStart
+	case errors.Is(err, ErrShutdownTimeout):
+		return ExitShutdownTimeout
 	}
 	return ExitInternal
 }

@@ -31,18 +31,18 @@ type Config struct {
 type Parts struct {
 	Journal, Meter host.Option
 	Tracer         host.PropagatingTracer
+	Postgres       *postgres.Journal
 }
 
 // Run runs the host that build returns, until its input ends, it fails, or ctx or a signal stops it.
 func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (err error) {
 	var parts Parts
 	if c.Journal != (storage.Config{}) {
-		j, closeJournal, openErr := c.openJournal(ctx)
+		closeJournal, openErr := c.openJournal(ctx, &parts)
 		if openErr != nil {
 			return &JournalError{openErr}
 		}
 		defer func() { err = errors.Join(err, closeJournal()) }()
-		parts.Journal = host.WithJournal(j)
 	}
 	export := otlp.Start(ctx, c.Log, c.OTLP)
 	defer func() {
@@ -68,22 +68,24 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 	return c.Admin.Run(ctx, h, c.Log)
 }
 
-// openJournal opens the journal, and gives the admin server access to it.
-func (c *Config) openJournal(ctx context.Context) (_ host.Journal, closeJournal func() error, _ error) {
+// openJournal opens the journal, adds it to parts, and gives the admin server access to it.
+func (c *Config) openJournal(ctx context.Context, parts *Parts) (closeJournal func() error, _ error) {
 	if c.Journal.Postgres == "" {
 		if journalpath.IsAddress(c.Journal.Path) {
 			c.Log.Warn(journalpath.Warning, "code", core.LogCheck.String(), "fix", journalpath.Fix)
 		}
 		j, err := journal.Open(c.Journal.Path)
 		c.Admin.JournalPath = c.Journal.Path
-		return j, j.Close, err
+		parts.Journal = host.WithJournal(j)
+		return j.Close, err
 	}
 	j, err := postgres.Open(ctx, c.Journal)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	c.Admin.Inspector = j.Admin()
-	return j.Journal, func() error {
+	parts.Journal, parts.Postgres = host.WithJournal(j.Journal), j
+	return func() error {
 		// A failed Close loses no messages, so it does not fail the shutdown.
 		if err := j.Close(); err != nil {
 			c.Log.Warn("cannot release this replica's claims; another replica will take them over", "code", core.LogJournal.String(), "error", err)

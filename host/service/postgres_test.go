@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package service
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+func TestSharedPool(t *testing.T) {
+	server := postgres.New(t, "fsync=off")
+	var pool *pgxpool.Pool
+	var journal *pgjournal.Journal
+	onPostgres := func(t *testing.T, opts ...host.Option) *application {
+		a := newApplication(t, opts...)
+		a.Journal = server.Database(t)
+		a.setup = func(ctx context.Context, app *App) (err error) {
+			if pool, journal, err = app.Postgres(); err != nil {
+				return err
+			}
+			app.Cleanup(pool.Ping)
+			leaked, err := pool.Acquire(ctx)
+			if err == nil {
+				t.Cleanup(leaked.Release)
+			}
+			return err
+		}
+		return a
+	}
+
+	t.Run("works during shutdown and closes despite a leaked connection", func(t *testing.T) {
+		a := onPostgres(t, host.WithDrainLimit(0))
+		a.request = func(_ http.ResponseWriter, r *http.Request) {
+			a.events <- "request"
+			waittest.Within(waittest.Timeout, a.portClosed)
+			err := pgx.BeginFunc(r.Context(), pool, func(tx pgx.Tx) error { return a.placed.PublishTx(r.Context(), journal.Tx(tx), 1) })
+			if err != nil || !waittest.Within(waittest.Timeout, func() bool { return len(a.broker.Published("placed")) > 0 }) {
+				t.Errorf("the outbox did not publish: %v", err)
+			}
+		}
+		a.run()
+		a.get()
+		a.expect("request")
+		a.stop()
+		a.expectExit(serve.ExitOK, "", "cleanup 2", "cleanup 1")
+		if pool.Ping(t.Context()) == nil {
+			t.Error("the pool is still open")
+		}
+	})
+	t.Run("closes while the database is frozen", func(t *testing.T) {
+		a := onPostgres(t, host.WithDrainLimit(100*time.Millisecond))
+		a.run()
+		a.expectResponse(a.get())
+		server.Freeze(t)
+		a.stop()
+		a.expectExit(serve.ExitShutdownTimeout, "cleanup 3 of 3 did not finish")
+	})
+}
