@@ -17,6 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/kit"
 )
 
 // untilSignal runs the host until a signal.
@@ -212,4 +214,32 @@ func TestRunUntilSignalReturnsWhatRunReturns(t *testing.T) {
 	if err := host.RunUntilSignal(t.Context(), s.Host); err == nil {
 		t.Error("a second run did not fail")
 	}
+}
+
+func TestDrainGetsTheTimeThatTheApplicationLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := hosttest.NewBroker()
+		h := host.New(hosttest.Logger(t), host.WithDrainLimit(20*time.Second))
+		began := time.Now()
+		var cancelledAfter time.Duration
+		host.Handle(h.Endpoint("shop", b.Plugin(), nil).Subscription("orders"), func(ctx context.Context, _ *host.Message[int]) error {
+			<-ctx.Done()
+			cancelledAfter = time.Since(began)
+			return nil
+		})
+		b.Deliver("orders", hosttest.JSON(1))
+		slowRequests := func(ctx context.Context, l kit.Lifecycle) error {
+			ctx, stop := context.WithTimeout(ctx, 8*time.Second)
+			defer stop()
+			ran := make(chan error)
+			go func() { ran <- l.Run(ctx) }()
+			synctest.Wait()
+			_, release := l.BeginShutdown()
+			defer release()
+			return <-ran
+		}
+		if err := h.RunUntil(kit.WithRunner(t.Context(), slowRequests), nil); err != nil || cancelledAfter != 19*time.Second {
+			t.Errorf("got %v, and the handler was cancelled after %v; want nil and 19s", err, cancelledAfter)
+		}
+	})
 }

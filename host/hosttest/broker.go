@@ -130,8 +130,8 @@ func ReplaceEach(brokers map[string]*Broker) host.Option {
 }
 
 // substitute returns the broker's replacement for an endpoint's plugin and settings.
-func (b *Broker) substitute(p host.Plugin, s any) (host.Plugin, any) {
-	plugin := b.Plugin()
+func (b *Broker) substitute(p host.Plugin, s any, source ...core.Capabilities) (host.Plugin, any) {
+	plugin := b.Plugin(source...)
 	plugin.Optional = p.Optional
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
 		return plugin, s // keep settings that cannot be encoded, so that startup reports them

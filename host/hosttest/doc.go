@@ -17,6 +17,9 @@
 //		}
 //	}
 //
+// For a service.Service, call [StartService] instead. It adds the service's defaults and an
+// in-memory journal with dead letters, an inbox and an outbox.
+//
 // # Time
 //
 // With testing/synctest, everything uses the bubble's fake clock, so an hour of

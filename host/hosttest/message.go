@@ -3,12 +3,14 @@
 package hosttest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -50,6 +52,24 @@ func JSON(v any) Message {
 		panic(fmt.Sprintf("hosttest: message of %T: %v", v, err))
 	}
 	return Message{Payload: b}
+}
+
+// Encode returns the message that [host.PublishTx] makes of v, with a message-id header. Use it
+// for keys, CloudEvents and protobuf. It panics if encoding fails or an option is invalid.
+func Encode[T any](v T, opts ...host.SendOption) Message {
+	var tx capturingTx
+	to := core.Destination{Endpoint: transportName, Name: "Encode"}
+	if err := host.PublishTx(context.Background(), &tx, to, v, opts...); err != nil {
+		panic(fmt.Sprintf("hosttest: message of %T: %v", v, err))
+	}
+	return Message{Payload: tx.message.Payload, Headers: tx.message.Headers}
+}
+
+type capturingTx struct{ message core.Message }
+
+func (t *capturingTx) Enqueue(_ context.Context, c host.Copy, _ time.Duration) error {
+	t.message = c.Message.Clone()
+	return nil
 }
 
 // With returns a copy of m with a header added.

@@ -14,15 +14,17 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Service is a host running in a test. Create one with [Start].
+// Service is a host running in a test. Create one with [StartService] or [Start].
 type Service struct {
 	tb          testing.TB
 	host        *host.Host
 	brokers     []*Broker
+	journal     *memjournal.Database // nil unless the host uses the journal of StartService
 	cancel      context.CancelFunc
 	running     context.Context //nolint:containedctx // cancelled when Run has returned
 	err         error           // Run's result; valid once running is done
@@ -140,9 +142,9 @@ func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 
 // Wait blocks until the service is idle: every message in a subscribed queue is
 // settled, no redelivery is scheduled, and the host has no in-flight deliveries,
-// delayed retries, unconfirmed publishes or pending hook calls. Data written by
-// handlers and hooks can then be read without locking. Wait ignores deliveries that
-// were left unsettled, unless a lease will redeliver them.
+// delayed retries, outbox messages, unconfirmed publishes or pending hook calls. Data
+// written by handlers and hooks can then be read without locking. Wait ignores deliveries
+// that were left unsettled, unless a lease will redeliver them.
 func (s *Service) Wait() {
 	s.tb.Helper()
 	pending := ""
@@ -184,6 +186,9 @@ func (s *Service) pendingWork() string {
 		return strings.Join(parts, ", ")
 	}
 	h := s.host.Health()
+	if s.journal != nil {
+		h.Waiting, h.Outbox = s.journal.Pending() // the host's counts lag by a heartbeat
+	}
 	add(uint64(h.Waiting), "copy", "copies", " waiting in the host")
 	add(uint64(h.Outbox), "message", "messages", " in the outbox")
 	for _, e := range h.Endpoints {

@@ -24,7 +24,12 @@ type inboxKey struct{}
 // InboxTx returns the transaction of a handler with the [host.Inbox] rule, from the handler's
 // context, or nil for any other context. The host commits it if the handler returns nil, and
 // otherwise rolls it back, so its own Commit and Rollback only return an error.
+//
+// On the in-memory journal of package hosttest, any query on the transaction fails the test.
 func InboxTx(ctx context.Context) pgx.Tx {
+	if report := shared.SQLReporter(ctx); report != nil {
+		return noSQLTx{report: report}
+	}
 	tx, _ := ctx.Value(inboxKey{}).(pgx.Tx)
 	return tx
 }

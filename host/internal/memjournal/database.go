@@ -16,7 +16,6 @@
 package memjournal
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -33,6 +32,7 @@ type Database struct {
 	mu      sync.Mutex // held for each transaction, and never while waiting
 	lastID  int64
 	watcher func(Change)
+	onSQL   func()
 
 	entries []*entry // oldest first, like the other lists
 	letters []localretry.DeadLetter
@@ -89,6 +89,9 @@ func New() *Database {
 // during the call. Call Watch before Open.
 func (d *Database) Watch(f func(Change)) { d.watcher = f }
 
+// OnSQL calls f when a handler tries to run SQL in its inbox transaction. Call OnSQL before Open.
+func (d *Database) OnSQL(f func()) { d.onSQL = f }
+
 // Contents returns the stored messages, which the caller must not modify.
 func (d *Database) Contents() Contents {
 	d.mu.Lock()
@@ -107,16 +110,21 @@ func (d *Database) Contents() Contents {
 	return c
 }
 
-// Enqueue implements [host.Tx]. It commits the message at once, in a transaction of its own.
-func (d *Database) Enqueue(_ context.Context, c host.Copy, delay time.Duration) error {
-	o := outgoingOf(&c)
-	if delay > 0 {
-		o.Due = time.Now().Add(delay)
-	}
+// Pending counts the waiting retries and copies, and the messages in the outbox. It leaves out
+// parked copies and the retries that a dead letter holds, because they need an operator.
+func (d *Database) Pending() (waiting, outbox int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.addOutgoing(&o)
-	return nil
+	held := make(map[queue]lines)
+	for _, q := range d.queues(true) {
+		held[q] = d.linesOf(q)
+	}
+	for _, e := range d.entries {
+		if e.copied.Failures == 0 && held[e.queue][e.retry.OrderKey].letters == 0 {
+			waiting++
+		}
+	}
+	return waiting, len(d.outbox)
 }
 
 func (d *Database) newID() int64 {

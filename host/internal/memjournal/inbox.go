@@ -106,7 +106,7 @@ func (d *Database) hasMark(mark string) bool { return time.Now().Before(d.inbox[
 func (*Journal) InboxLimit() int { return 0 }
 
 func (t *inboxTx) Context(ctx context.Context) context.Context {
-	return context.WithValue(ctx, inboxKey{}, t)
+	return context.WithValue(shared.WithoutSQL(ctx, t.j.db.onSQL), inboxKey{}, t)
 }
 
 func (t *inboxTx) Savepoint(context.Context) (undo func(), err error) {

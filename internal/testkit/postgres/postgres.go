@@ -190,14 +190,19 @@ type Shared struct {
 // Database starts the server on first use, and returns the URL of a new, empty database.
 func (s *Shared) Database(tb testing.TB) string {
 	tb.Helper()
+	if _, err := s.URL(); err != nil {
+		tb.Fatal(err)
+	}
+	return s.server.Database(tb)
+}
+
+// URL starts the server on first use, and returns the URL of the database "postgres".
+func (s *Shared) URL() (string, error) {
 	s.start.Do(func() {
 		s.server.settings = []string{"fsync=off", "max_connections=300"}
 		s.server.daemon, s.err = daemon.New(s.server.setup)
 	})
-	if s.err != nil {
-		tb.Fatal(s.err)
-	}
-	return s.server.Database(tb)
+	return s.server.URL("postgres"), s.err
 }
 
 // Close stops the server, if it was started.

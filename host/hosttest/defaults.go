@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hosttest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// HostBuilder is implemented by service.Service. This package does not import that one, so that
+// other tests need not link its database drivers.
+type HostBuilder interface {
+	NewHost(opts ...host.Option) *host.Host
+}
+
+// StartService is like [Start] for a service.Service. It runs the service with its defaults on b and
+// on a new in-memory journal, and logs to the test's output. It does not call the service's Setup.
+//
+// Subscriptions get the usual capabilities of their transport, unless [Broker.Source] sets others:
+// [Kafka], [NATS], [RabbitMQ], [CountingTopic] for Pulsar, [Session] for MQTT, [Group] for files,
+// [Stream] for pipes and ZeroMQ, and [Queue] for any other.
+//
+// The journal has the retries, dead letters, inbox and outbox of the PostgreSQL journal, but cannot
+// run SQL. A query on pgjournal.InboxTx fails the test. To use a real database, pass
+// [host.WithJournal] in opts.
+func StartService(tb testing.TB, service HostBuilder, b *Broker, opts ...host.Option) *Service {
+	tb.Helper()
+	if service == nil || b == nil {
+		tb.Fatalf("hosttest: StartService got nil; pass a service.Service and the result of NewBroker")
+	}
+	j := newMemoryJournal(tb)
+	defaults := host.WithServiceDefaults(host.WithJournal(j.replica), Logger(tb))
+	replace := host.WithPlugins(func(_ string, p host.Plugin, settings any) (host.Plugin, any) {
+		if _, ok := p.InProcess.(*fakeTransport); ok {
+			return p, settings // the test has chosen this endpoint's broker
+		}
+		return b.substitute(p, settings, usualSource(p))
+	})
+	s := Start(tb, service.NewHost(append(slices.Clip(opts), defaults, replace)...), b)
+	if j.used.Load() {
+		s.journal = j.db
+	}
+	return s
+}
+
+func usualSource(p host.Plugin) core.Capabilities {
+	name := p.Name
+	if p.InProcess != nil {
+		name = p.InProcess.Describe().Name
+	}
+	switch name {
+	case "kafka":
+		return Kafka()
+	case "nats":
+		return NATS()
+	case "rabbitmq":
+		return RabbitMQ()
+	case "pulsar":
+		return CountingTopic()
+	case "mqtt":
+		return Session()
+	case "file":
+		return Group()
+	case "pipe", "zmq":
+		return Stream()
+	}
+	return Queue()
+}
