@@ -66,6 +66,12 @@ demo: ## run one handler on three transports, with a plugin crash
 	$(PURE) $(GO) build -o $(BIN)/ ./cmd/longshore $(call plugins,file zmq mqtt)
 	$(BIN)/longshore demo
 
+.PHONY: shop
+shop: ## run examples/shop on a temporary Kafka and PostgreSQL (needs Java, Maven and PostgreSQL)
+	@mkdir -p $(BIN)
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./examples/shop ./internal/testkit/longshore-shop $(call plugins,kafka)
+	@$(BIN)/longshore-shop $(BIN)/shop
+
 # Four packages run at once even on two cores, because their tests mostly wait.
 .PHONY: test
 test: ## run the quick tests, which need only Go

@@ -13,20 +13,24 @@ import (
 	"testing"
 )
 
-// snippetHeader supplies the imports that the manual's Go snippets leave out.
+// snippetHeader supplies the imports and the reader's own code that the manual's Go snippets leave out.
 const snippetHeader = `package main
 
 import (
 	"context"
 	"errors"
-	"testing"
-	"testing/synctest"
+	"net/http"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/service"
 )
+
+var newAPI func(pool, journal any) interface {
+	http.Handler
+	Close(context.Context) error
+}
 `
 
 func TestEmbeddingGuide(t *testing.T) {
@@ -56,12 +60,12 @@ func TestEmbeddingGuide(t *testing.T) {
 		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
 		run(t, dir, "go build\n"+orders+" | env -i ./shop 2>&1", shipped, dead)
 	})
-	t.Run("snippets compile and the sample test passes", func(t *testing.T) {
+	t.Run("snippets compile", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, program)
 		retries := codeBlocks(t, readFile(t, "retries.md")+readFile(t, "journal.md"), "go")
-		writeFile(t, dir, "main_test.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
-		run(t, dir, "go test -vet=off -v", "--- PASS: TestOrderWithoutAddressIsDeadLettered")
+		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
+		run(t, dir, "go build")
 	})
 }
 

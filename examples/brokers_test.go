@@ -17,7 +17,6 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
-	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -36,7 +35,6 @@ func TestExamplesOverBrokers(t *testing.T) {
 		{"counted-jobs", []string{b.URL()}},
 		{"keyed-order", []string{b.URL()}},
 		{"bridge", []string{sea.URL(), b.URL()}},
-		{"orders", []string{postgres.New(t, "fsync=off").Database(t), b.URL()}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			out, log := run(t, "..", "", append([]string{tt.name}, tt.args...)...)

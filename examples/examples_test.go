@@ -99,6 +99,22 @@ func TestReadmeServiceIsShort(t *testing.T) {
 	}
 }
 
+func TestShopWiringIsShort(t *testing.T) {
+	_, code, _ := strings.Cut(readText(t, "shop/main.go"), "\n)\n") // after the imports
+	if n := strings.Count(code, "\n"); n == 0 || n > 40 {
+		t.Errorf("it has %d lines besides its imports, want 40 at most", n)
+	}
+}
+
+func TestTestingGuideShowsTheShopsTests(t *testing.T) {
+	tests := readText(t, "shop/main_test.go") + readText(t, "shop/postgres_test.go")
+	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/testing.md"), -1) {
+		if !strings.Contains(tests, m[2]) {
+			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
+		}
+	}
+}
+
 func TestCustomTransportImportsOnlyThePublicSDK(t *testing.T) {
 	source, err := os.ReadFile("custom-transport/main.go")
 	if err != nil {

@@ -13,9 +13,10 @@ import (
 
 func init() {
 	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
+	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./internal/testkit/longshore-shop")
 	for _, name := range []string{
 		"quickstart", "replay-a-day", "audit-log", "queue-workers", "fan-out", "rpc",
-		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "orders",
+		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop",
 	} {
 		programs = append(programs, "./examples/"+name)
 	}

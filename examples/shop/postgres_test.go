@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package main
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+)
+
+var server postgres.Shared
+
+func TestMain(m *testing.M) {
+	defer server.Close()
+	m.Run()
+}
+
+func emptyDatabase(t *testing.T) string { return server.Database(t) }
+
+func openShop(t *testing.T) *shop {
+	pool, err := pgxpool.New(t.Context(), emptyDatabase(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pool.Close)
+	if _, err := pool.Exec(t.Context(), schema); err != nil {
+		t.Fatal(err)
+	}
+	journal, err := pgjournal.Open(t.Context(), pool, "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { journal.Close(context.Background()) })
+	return &shop{pool: pool, journal: journal}
+}
+
+func TestDuplicateOrderIsReservedOnce(t *testing.T) {
+	s, broker := openShop(t), hosttest.NewBroker()
+	running := hosttest.StartService(t, s.service(), broker, host.WithJournal(s.journal))
+
+	order := hosttest.Encode(OrderPlaced{Order: 1, Item: "rope", Quantity: 2}, event("order.placed"))
+	broker.Deliver("orders", order, order)
+	running.Wait()
+
+	var left int
+	err := s.pool.QueryRow(t.Context(), "SELECT quantity FROM stock WHERE item = 'rope'").Scan(&left)
+	if err != nil || left != 98 {
+		t.Errorf("got %d ropes and %v, want 98", left, err)
+	}
+}
+
+func TestPaymentWaitsForTheStockAndShipsWithTheOrdersKey(t *testing.T) {
+	s, broker := openShop(t), hosttest.NewBroker()
+	running := hosttest.StartService(t, s.service(), broker, host.WithJournal(s.journal))
+	post := func(path, body string, want int) {
+		t.Helper()
+		response := httptest.NewRecorder()
+		s.routes().ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
+		if response.Code != want {
+			t.Fatalf("%s: got %d %s, want %d", path, response.Code, response.Body, want)
+		}
+	}
+
+	post("/orders", `{"item": "anchor"}`, http.StatusBadRequest)
+	post("/orders", `{"item": "anchor", "quantity": 1}`, http.StatusOK)
+	post("/payments", `{"order": 1, "address": "Pier 4"}`, http.StatusOK)
+	post("/cancellations", `{"order": 1}`, http.StatusConflict)
+	broker.WaitVerdicts(t, "orders", 2) // both events now wait in the journal
+	post("/stock", `{"item": "anchor", "quantity": 5}`, http.StatusOK)
+	running.Wait()
+
+	const want = `{"order":1,"item":"anchor","quantity":1,"address":"Pier 4"}`
+	if got := broker.Published("shipments"); len(got) != 1 || got[0].Text() != want || got[0].Header("partition-key") != "1" {
+		t.Errorf("published %v, want %s with the key 1", got, want)
+	}
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+// Command longshore-shop runs the built examples/shop on a temporary Kafka and PostgreSQL, for
+// make shop. A signal stops all three and deletes their data.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+const tour = `
+The shop is running. Open the Console link above, and try these in another terminal.
+
+Place an order and pay for it. Place another and cancel it:
+  curl API/orders -d '{"item": "rope", "quantity": 2}'
+  curl API/payments -d '{"order": 1, "address": "Pier 4"}'
+  curl API/orders -d '{"item": "rope", "quantity": 5}'
+  curl API/cancellations -d '{"order": 2}'
+  curl API/stock
+
+Anchors are out of stock. The console shows this order's retries, and its payment waiting behind it:
+  curl API/orders -d '{"item": "anchor", "quantity": 1}'
+  curl API/payments -d '{"order": 3, "address": "Pier 7"}'
+
+Add stock, and both succeed at the next retry:
+  curl API/stock -d '{"item": "anchor", "quantity": 10}'
+
+A mistyped item becomes a dead letter, which you can edit and replay in the console:
+  curl API/orders -d '{"item": "rpoe", "quantity": 1}'
+
+Check that the service cannot lose messages:
+  SHOP doctor --strict
+
+Press Ctrl-C to stop the servers and delete their data.
+
+`
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 2 {
+		log.Fatal("usage: longshore-shop PATH_OF_THE_SHOP")
+	}
+	if err := run(os.Args[1]); err != nil {
+		log.Fatal("longshore-shop: ", err)
+	}
+}
+
+func run(program string) (err error) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	log.Print("Starting PostgreSQL and Kafka...")
+	var database postgres.Shared
+	defer database.Close()
+	url, err := database.URL()
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	kafka, err := daemon.New(kafkabroker.Config{Partitions: 4}.Setup)
+	if err != nil && ctx.Err() != nil {
+		return nil //nolint:nilerr // Ctrl-C also ends the programs that prepare Kafka
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, kafka.Close()) }()
+	if err := runShop(ctx, program, url, kafka.URL); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+func runShop(ctx context.Context, program, database, brokers string) error {
+	port, release, err := freeport.Reserve()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = release() }() // the process is about to exit
+	address := fmt.Sprint("127.0.0.1:", port)
+
+	shop := exec.CommandContext(ctx, program, "--admin", "127.0.0.1:0")
+	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS="+brokers, "SHOP_ADDRESS="+address)
+	shop.Stderr = os.Stderr
+	shop.SysProcAttr = childproc.Attributes() // in its own process group, it gets one signal for one Ctrl-C
+	shop.Cancel = func() error { return interrupt(shop.Process) }
+	defer childproc.Pin()()
+	go func() {
+		if waittest.Within(waittest.Timeout, func() bool { return answers(address) }) {
+			command := fmt.Sprintf("DATABASE_URL='%s' KAFKA_BROKERS=%s %s", database, brokers, program)
+			_, _ = strings.NewReplacer("API", address, "SHOP", command).WriteString(os.Stdout, tour)
+		}
+	}()
+	return shop.Run()
+}
+
+// interrupt shuts down the shop, and lets a second Ctrl-C abort it.
+func interrupt(shop *os.Process) error {
+	again := make(chan os.Signal, 1)
+	signal.Notify(again, os.Interrupt)
+	go func() { _ = shop.Signal(<-again) }() // it may have exited
+	return shop.Signal(os.Interrupt)
+}
+
+func answers(address string) bool {
+	response, err := http.Get("http://" + address + "/stock")
+	return err == nil && response.Body.Close() == nil
+}
