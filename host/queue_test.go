@@ -211,7 +211,7 @@ func (q *queues) open() int {
 func (q *queues) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
 		Name: "queues", Version: "test", Settings: q.settings, Subscription: q.options, Publish: q.messages,
-		NeverRestart: q.neverRestart, Publishing: q.publishing, Ceilings: append(q.ceilings, q.source),
+		NeverRestart: q.neverRestart, Publishing: q.publishing, Ceilings: append(q.ceilings, q.source), OriginFormat: "number {text}",
 	}
 }
 

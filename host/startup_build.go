@@ -95,6 +95,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
 		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil, DropsOverflow: s.declared.DropsOverflow,
+		OriginFormat:   s.endpoint.spec.GetOriginFormat(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
