@@ -75,7 +75,7 @@ func run(program string) (err error) {
 	}
 	kafka, err := daemon.New(kafkabroker.Config{Partitions: 4}.Setup)
 	if err != nil && ctx.Err() != nil {
-		return nil //nolint:nilerr // Ctrl-C also ends the programs that prepare Kafka
+		return nil // Ctrl-C also ends the programs that prepare Kafka
 	}
 	if err != nil {
 		return err
