@@ -5,6 +5,7 @@ package host_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -35,7 +36,7 @@ func (f *flakyRegistry) Encode(ctx context.Context, _, _ string, _ any) ([]byte,
 func newRegistryThatIsDown(r *localRig) *flakyRegistry {
 	f := new(flakyRegistry)
 	f.down.Store(true)
-	r.opts = append(r.opts, host.WithCodec(f), host.WithDefaults(host.MaxAttempts(1), host.StoreDeadLetters()))
+	r.opts = append(r.opts, host.WithCodec(f), host.WithDefaults(host.MaxAttempts(1), host.DeadLetterTo(dest("in", "dead"))))
 	return f
 }
 
@@ -59,27 +60,29 @@ func TestRegistryOutageIsAStallAndCostsNoAttempt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withJournal(t, func(r *localRig) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, acksOnly(), false)
 				f := newRegistryThatIsDown(r)
 				r.declare()
 				declare(r, f)
-				r.serve(r.t)
+				r.serve(t)
 				r.send("new", "cached")
-				r.expectStall(r.t, "registry in/orders/: messages wait for a schema", f.down.heal)
-				r.expect("2 [] 1", r.acked(), r.deadLetters(), len(r.log.lines("wait for the schema registry")))
+				r.expectStall(t, "registry in/orders/: messages wait for a schema", f.down.heal)
+				r.expect("2 [] 1", r.acked(), r.broker.Published("dead"), len(r.log.lines("wait for the schema registry")))
 			})
 		})
 	}
 }
 
 func TestShortRegistryOutageIsNoStall(t *testing.T) {
-	withJournal(t, func(r *localRig) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), false)
 		f := newRegistryThatIsDown(r)
 		host.Handle(r.declare(), recorded[int](r))
-		r.serve(r.t)
+		r.serve(t)
 		r.broker.Deliver("orders", hosttest.Text("new"))
 		r.after(45 * time.Second)
 		f.down.heal()
-		r.expectNoStall(r.t)
+		r.expectNoStall(t)
 	})
 }

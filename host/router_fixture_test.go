@@ -46,11 +46,11 @@ func (r *localRig) routeOrders(rules ...host.Rule) *host.Router {
 	return orders
 }
 
-// handleAll runs the host on ms for a minute, and returns the recorded calls.
+// handleAll runs the host on ms for a few seconds, and returns the recorded calls.
 func (r *localRig) handleAll(ms ...hosttest.Message) []string {
 	r.serve(r.t)
 	r.broker.Deliver("orders", ms...)
-	return r.after(time.Minute)
+	return r.after(3 * time.Second)
 }
 
 // expectLetter checks that there is one dead letter, whose error contains cause.

@@ -91,8 +91,8 @@ func TestMessageThatCannotBeRoutedIsDeadLetteredWithItsCause(t *testing.T) {
 func TestTypeFuncCanAskForARetry(t *testing.T) {
 	withJournal(t, func(r *localRig) {
 		r.routeOrders(typeFrom(func(core.Message) (string, error) {
-			if time.Since(r.began) < 10*time.Second {
-				return "", host.RetryAfter(10*time.Second, errBroken)
+			if time.Since(r.began) < time.Second {
+				return "", host.RetryAfter(time.Second, errBroken)
 			}
 			return "placed", nil
 		}))
