@@ -4,6 +4,7 @@ package host_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -154,5 +155,18 @@ func TestHandlersPublishKeepsTheIncomingKeyOrItsAbsence(t *testing.T) {
 		r.handleAll(hosttest.Text("x").With("partition-key", "a"), hosttest.Text("y"))
 		got := r.broker.Published("out")
 		r.expect(`[partition-key="a"] []`, got[0].Headers, got[1].Headers)
+	})
+}
+
+func TestMessagesBuiltFromAStructuredEventsValueAreNoDuplicates(t *testing.T) {
+	withJournal(t, func(r *localRig) {
+		sub := r.declare()
+		lines := host.To[core.Message](r.Host, dest("in", "lines"))
+		host.Handle(sub, func(_ context.Context, m *host.Message[core.Message]) error {
+			return errors.Join(lines.PublishWith(m, m.Value), lines.PublishWith(m, m.Value))
+		}, host.CloudEvents(), host.Publishes(lines))
+		r.handleAll(structuredEvent("a", "placed", "7"))
+		got := r.broker.Published("lines")
+		r.expect("a a/2", got[0].Header("ce-id"), got[1].Header("ce-id"))
 	})
 }

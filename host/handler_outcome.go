@@ -163,7 +163,7 @@ func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) 
 		}
 	}
 	if len(result.Publishes) > 1 {
-		numberInheritedEventIDs(result.Publishes, e.headers())
+		numberInheritedEventIDs(result.Publishes, e.content.unwrap(&e.message).Headers)
 	}
 	if om.replies != nil && e.hasReply {
 		reply, ok, err := om.replies.publish(om, e)
