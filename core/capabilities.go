@@ -159,4 +159,8 @@ type Publishing struct {
 	// ForwardsCarry asks the host to pass a delivery's carry with its forwards, as it does with
 	// copies and dead letters. It applies if the delivery came from the same transport.
 	ForwardsCarry bool
+	// Chains means that the transport keeps the order of a chain of publishes through failures, so
+	// the outbox need not wait for each receipt. See Outgoing.Chain in package pluginapi. If a
+	// transport's description sets it, it applies to every destination.
+	Chains bool
 }

@@ -21,13 +21,27 @@ type Tx interface {
 	Enqueue(ctx context.Context, c Copy, delay time.Duration) error
 }
 
+// WithOutboxOrderByKey makes the outbox keep the order of each key instead of each destination, so
+// that it can publish messages with different keys at the same time. Set keys with [WithKey].
+// A destination's messages without a key keep their order among themselves.
+//
+// It applies to everything that this host publishes from the outbox, whichever program stored it.
+// Without a journal that has an outbox, it has no effect.
+func WithOutboxOrderByKey() Option {
+	return Option{name: "WithOutboxOrderByKey", location: caller(), set: func(o *options) *problem {
+		o.outboxByKey = true
+		return nil
+	}}
+}
+
 // PublishTx encodes v and stores it in the outbox, as part of tx. A replica of the
 // journal's service publishes it at least once after the commit, and never after a
 // rollback. The endpoint need not be connected.
 //
 // A message without a [core.IDHeader] gets a random one, so that consumers can
 // recognise duplicates. Messages to one destination keep their order if the first is
-// committed before the second is stored. Delayed and parked messages can be overtaken.
+// committed before the second is stored; see also [WithOutboxOrderByKey]. Delayed and parked
+// messages can be overtaken.
 // A message that the transport refuses is parked; see [WithJournal].
 //
 // Errors have type [*PublishError]. Roll back the transaction after an error.

@@ -28,7 +28,7 @@ func (r *run) build() {
 	r.durable = durable.New(durable.Options{
 		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
 		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,
-		Retention: o.retention, Changed: r.notifyChanged,
+		Retention: o.retention, OutboxByKey: o.outboxByKey, Changed: r.notifyChanged,
 	})
 	for _, a := range r.endpoints {
 		a.build()

@@ -43,7 +43,7 @@ func (p *publisher) newCall(f *frame.Publishes) *publishCall {
 func (c *publishCall) add(m *frame.Outgoing, bytes int64) {
 	c.messages = append(c.messages, Outgoing{
 		Message: m.Message, Purpose: purposeFromWire(m.Purpose), Carry: m.Carry,
-		DeliverAfter: m.DeliverAfter, DedupID: m.DedupID,
+		DeliverAfter: m.DeliverAfter, DedupID: m.DedupID, Chain: m.Chain, ChainIndex: m.ChainIndex,
 		Options: Options{raw: m.Options, typ: c.p.spec.Publish.typ},
 	})
 	c.pending = append(c.pending, pendingReceipt{id: m.ID, bytes: bytes})

@@ -271,6 +271,13 @@ type Outgoing struct {
 	DeliverAfter time.Duration // delivery delay, applied by the transport
 	DedupID      string        // deduplication id; empty if none
 	Options      Options
+	// Chain identifies publishes to one destination that keep their order through failures, and
+	// ChainIndex counts them from 0. Both are 0 unless the transport declares Publishing.Chains.
+	//
+	// The broker must never store such a message ahead of an earlier one of its chain and partition,
+	// unless that one is itself at fault. Refuse it with FaultCanceled if the previous one has
+	// failed, or did not come through this connection. A new chain may end the previous one.
+	Chain, ChainIndex uint64
 }
 
 // ReceiptStatus says whether a publish succeeded.

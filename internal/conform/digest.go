@@ -25,7 +25,7 @@ import (
 //
 // Some fields are appended only if they are not zero: recounts, rewinds, overcounts,
 // max_deliveries, fans_out, exclusive and continues_count on a profile line, and
-// header_order, drops, compresses and forwards_carry on the publishing line.
+// header_order, drops, compresses, forwards_carry and chains on the publishing line.
 //
 // Profile lines are sorted and deduplicated, because their order has no meaning. Only
 // the presence of an address counts, because its value differs for each subscription.
@@ -75,6 +75,9 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 		}
 		if p.ForwardsCarry {
 			lines[len(lines)-1] += " forwards_carry=true"
+		}
+		if p.Chains {
+			lines[len(lines)-1] += " chains=true"
 		}
 	}
 	sum := sha256.Sum256([]byte(strings.Join(lines, "\n") + "\n"))

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"hash/crc32"
+	"math"
 	"slices"
 	"time"
 
@@ -29,12 +30,14 @@ type destination struct {
 	name    string
 	id      [16]byte // the topic's ID at the last successful check
 	checked bool     // the last check succeeded, and no publish has had an unknown outcome since
+	next    link     // continues the latest chain since that check; zero if there was none
 }
 
 // publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
 	large  bool // above max_message_size
+	link   link
 	index  int
 	done   func(int, pluginapi.Receipt)
 }
@@ -54,6 +57,7 @@ func (s *session) producerOptions() []kgo.Opt {
 		kgo.ProducerBatchCompression(codecs[s.settings.Compression]), kgo.ProducerBatchMaxBytes(s.settings.MaxMessageSize),
 		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(stickyBytes, true, true, hasher)),
 		kgo.AllowIdempotentProduceCancellation(), // otherwise a record that was sent never times out
+		kgo.MaxBufferedRecords(math.MaxInt32),    // the host's window is the limit; see responseGate
 	}
 }
 
@@ -76,9 +80,10 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	byTopic := make(map[string][]publish)
 	limit := int(s.settings.MaxMessageSize) - batchOverhead
 	for i := range msgs {
-		r := &records[i]
-		*r = toRecord(&msgs[i].Message)
-		byTopic[r.Topic] = append(byTopic[r.Topic], publish{record: r, large: msgs[i].Message.Size() > limit, index: i, done: done})
+		m, r := &msgs[i], &records[i]
+		*r = toRecord(&m.Message)
+		p := publish{record: r, large: m.Message.Size() > limit, link: link{m.Chain, m.ChainIndex}, index: i, done: done}
+		byTopic[r.Topic] = append(byTopic[r.Topic], p)
 	}
 	// Add a topic's records together, or its first record would take a round of its own.
 	for name, publishes := range byTopic {
@@ -100,15 +105,18 @@ func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
 	defer cancel()
 	for len(round) > 0 {
-		n := nextRun(round)
-		s.produce(ctx, d, round[:n])
+		n := d.nextRun(round)
+		s.produce(ctx, d, refuseChained(round[:n], d.breaksChain))
 		round = round[n:]
 	}
 }
 
 // nextRun returns how many of the first records are sent together. A large record is sent alone.
-func nextRun(round []publish) int {
-	if i := slices.IndexFunc(round, func(p publish) bool { return p.large }); i >= 0 {
+// So is a topic's first chained record, because the client buffers records later, outside the
+// responseGate, if it does not know their topic yet.
+func (d *destination) nextRun(round []publish) int {
+	alone := func(p publish) bool { return p.large || p.chained() && d.next == link{} }
+	if i := slices.IndexFunc(round, alone); i >= 0 {
 		return max(i, 1)
 	}
 	return len(round)
@@ -153,16 +161,11 @@ func (s *session) openDestination(name string) (*destination, *core.Fault) {
 // partition. produce then splits the failed records in half and resends each half, recursively,
 // until it has isolated the bad records.
 func (s *session) produce(ctx context.Context, d *destination, round []publish) {
-	records := make([]*kgo.Record, len(round))
-	for i, p := range round {
-		records[i] = p.record
-	}
-	client := s.client
-	if round[0].large {
-		client = s.large
+	if !d.checked { // an earlier record of this round may be missing
+		round = refuseChained(round, publish.chained)
 	}
 	failed := make(map[*kgo.Record]error)
-	for _, result := range client.ProduceSync(ctx, records...) {
+	for _, result := range s.produceOnce(ctx, round) {
 		if result.Err != nil {
 			failed[result.Record] = result.Err
 		}
@@ -193,4 +196,19 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 	for half := range slices.Chunk(again, max((len(again)+1)/2, 1)) {
 		s.produce(ctx, d, half)
 	}
+}
+
+// produceOnce passes records to the right client, and waits for their results.
+func (s *session) produceOnce(ctx context.Context, round []publish) kgo.ProduceResults {
+	records := make([]*kgo.Record, len(round))
+	for i, p := range round {
+		records[i] = p.record
+	}
+	switch {
+	case len(round) == 1 && round[0].large:
+		return s.large.ProduceSync(ctx, records...)
+	case slices.ContainsFunc(round, publish.chained):
+		return s.gate.produce(ctx, s.client, records)
+	}
+	return s.client.ProduceSync(ctx, records...)
 }

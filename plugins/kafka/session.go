@@ -49,6 +49,7 @@ type session struct {
 	instanceID string
 	lost       *pluginapi.LossCounter
 	client     *kgo.Client
+	gate       responseGate // of client
 	admin      *kadm.Client
 	large      *kgo.Client // publishes the records above max_message_size; see largeOptions
 	pinger     pinger      // used only by Ping
@@ -77,7 +78,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.I
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	hook := new(answerHook)
-	if s.client, err = s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(hook))...); err != nil {
+	if s.client, err = s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(hook, &s.gate))...); err != nil {
 		s.cancel()
 		return nil, err
 	}

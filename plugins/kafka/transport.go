@@ -55,7 +55,7 @@ func newTransport(iam login.IAMSource) pluginapi.Transport {
 		},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: maxMessageSize - batchOverhead, Compresses: true,
-			Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true,
+			Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true, Chains: true,
 		},
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Seeks:               true,

@@ -35,6 +35,8 @@ type Options struct {
 	Reader func(*copies.Record) copies.Reader
 	// Retention is how long dead letters are kept, or 0 for no limit.
 	Retention time.Duration
+	// OutboxByKey keeps the order of each key in the outbox, instead of each destination.
+	OutboxByKey bool
 	// Changed is called when Status may have changed because of a heartbeat. It must not block.
 	Changed func()
 }
@@ -105,7 +107,7 @@ func New(o Options) *Runtime {
 		r.letters = newLetterCounter(j.counter)
 	}
 	if j.IsShared() {
-		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout})
+		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
 		r.member = &membership{store: j.shared, log: o.Log, endpoints: r.endpoints, changed: o.Changed, guard: r.guard}
 	}
 	return r

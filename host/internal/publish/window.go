@@ -184,6 +184,9 @@ func (w *Window) Down(r frame.Receipt) bool {
 // Closed reports whether r is a refusal because the host is shutting down.
 func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault }
 
+// Reserved returns how many publishes of KindCopy can be in flight beside a full window of others.
+func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication).messages }
+
 // Retries returns the retry copies that were published, for subscriptions to check off.
 func (w *Window) Retries() *expected.Set { return &w.retries }
 

@@ -4,16 +4,11 @@ package relay
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
@@ -30,8 +25,6 @@ const (
 	stopTimeout = 5 * time.Second
 	// maxLanes is how many destinations of an endpoint are published side by side.
 	maxLanes = 64
-	// parkDelay is when a parked message is tried again.
-	parkDelay = 5 * time.Second
 	// maxResting bounds the lanes that wait for their destination. Further ones are tried again
 	// each time that their turn comes.
 	maxResting = 1024
@@ -46,6 +39,7 @@ type pump struct {
 	r       *Relay
 	results chan result
 	err     atomic.Pointer[error]
+	chains  atomic.Uint64 // the latest chain's ID
 
 	// Used by run alone.
 	busy     map[int64]struct{} // lanes that are being published or recorded
@@ -153,7 +147,10 @@ func (p *pump) round() (time.Duration, error) {
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, p.skippedLanes(), maxLanes-len(p.busy))
 	for _, messages := range lanes {
 		p.busy[messages[0].Lane] = struct{}{}
-		p.r.goroutines.Go(func() { p.results <- p.publishLane(messages) })
+	}
+	for _, messages := range lanes {
+		l := &lane{p: p, id: messages[0].Lane, width: p.widthOf(messages[0].Lane)}
+		p.r.goroutines.Go(func() { p.results <- l.publish(messages) })
 	}
 	if more {
 		return 0, err
@@ -161,55 +158,12 @@ func (p *pump) round() (time.Duration, error) {
 	return pollInterval, err
 }
 
-// publishLane publishes messages in order, until an outage stops it. Only a message that is itself
-// at fault is parked.
-func (p *pump) publishLane(messages []shared.Outgoing) result {
-	lane := messages[0].Lane
-	ticker, outcome := time.NewTicker(idleInterval), make(chan publish.Outcome, 1)
-	defer ticker.Stop()
-	for i := range messages {
-		m := &messages[i]
-		if p.Caps.Headers == core.HeadersNone {
-			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
-		}
-		if m.Due.After(time.Now()) {
-			continue // the journal keeps it until then
-		}
-		if !p.leads() {
-			return result{lane: lane, done: messages[:i]}
-		}
-		switch o := p.publish(m, ticker.C, outcome); {
-		case o.Result == core.ResultDone:
-			m.Due = time.Time{}
-		case o.Result == core.ResultCut, o.Outage:
-			return result{lane: lane, done: messages[:i], waits: o.Outage}
-		default:
-			m.Due, m.Reason = time.Now().Add(parkDelay), errtext.Fault(o.Fault)
-			lograte.Log(p.r.Log, slog.LevelWarn, core.LogCopy, "outbox message could not be published", "message_id", m.Out.Message.ID(),
-				"destination", core.Destination{Endpoint: p.Name, Name: m.Out.Message.Name}.String(), "error", m.Reason, "then", core.ActPark.String())
-		}
+// widthOf returns how many messages a lane may have in flight. The lanes share a part of the
+// window, so that a backlog does not hold up the service's other publishes. One message is enough
+// to find out whether a failing destination works again.
+func (p *pump) widthOf(lane int64) int {
+	if p.resting[lane] != nil {
+		return 1
 	}
-	return result{lane: lane, done: messages}
-}
-
-// publish tries m until an outage or the publish timeout, or until this replica is no longer the relay.
-func (p *pump) publish(m *shared.Outgoing, check <-chan time.Time, outcome chan publish.Outcome) publish.Outcome {
-	t := &publish.Task{
-		Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true, LeaveOutages: true,
-		Deadline: time.Now().Add(p.r.PublishTimeout), Done: func(o publish.Outcome) { outcome <- o },
-	}
-	t.Start()
-	for {
-		select {
-		case o := <-outcome:
-			return o
-		case <-check:
-			if !p.leads() {
-				t.Interrupt(core.ResultCut)
-			}
-		case <-p.r.open.Done():
-			t.Abandon()
-			return <-outcome
-		}
-	}
+	return max(p.Window.Reserved()/len(p.busy), 1)
 }

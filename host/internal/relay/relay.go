@@ -3,8 +3,8 @@
 // Package relay publishes the messages that transactions have committed to a shared journal's
 // outbox, and then deletes them. One replica at a time does so for each endpoint.
 //
-// A destination has one message in flight. With more, a transport could refuse one and accept
-// the next, which would break their order.
+// Of the messages that must keep their order, one is in flight. With more, a transport could refuse
+// one and accept the next. The exception is a transport that declares Publishing.Chains.
 package relay
 
 import (
@@ -36,6 +36,7 @@ type Options struct {
 	Log            *slog.Logger
 	Clock          *clock.Clock
 	PublishTimeout time.Duration
+	ByKey          bool // keep the order of each key, instead of each destination
 }
 
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.

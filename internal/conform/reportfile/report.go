@@ -93,6 +93,7 @@ type Publishing struct {
 	Compresses  bool            `json:"compresses,omitempty"` // a message above MaxBytes may fit once it is compressed
 
 	ForwardsCarry bool `json:"forwards_carry,omitempty"` // forwards get the carry of their delivery
+	Chains        bool `json:"chains,omitempty"`         // chains of publishes keep their order
 }
 
 // Run holds the timing and totals of a run.
@@ -161,7 +162,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 	return &Publishing{
 		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
 		Repeats: p.Repeats, HeaderOrder: p.HeaderOrder, MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders, Drops: p.Drops,
-		Compresses: p.Compresses, ForwardsCarry: p.ForwardsCarry,
+		Compresses: p.Compresses, ForwardsCarry: p.ForwardsCarry, Chains: p.Chains,
 	}
 }
 

@@ -137,6 +137,7 @@ func FromPublishing(p core.Publishing) *transportpb.Publishing {
 		Compresses:  p.Compresses,
 
 		ForwardsCarry: p.ForwardsCarry,
+		Chains:        p.Chains,
 	}
 }
 
@@ -156,6 +157,7 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 		Compresses:  p.GetCompresses(),
 
 		ForwardsCarry: p.GetForwardsCarry(),
+		Chains:        p.GetChains(),
 	}
 }
 

@@ -84,7 +84,8 @@ var (
 	outgoings = rapid.Custom(func(t *rapid.T) Outgoing {
 		return Outgoing{ID: numbers.Draw(t, "id"), Message: messages.Draw(t, "message"),
 			Purpose: uint8(rapid.IntRange(0, int(pb.Purpose_PURPOSE_REPLY)).Draw(t, "purpose")), Carry: values.Draw(t, "carry"),
-			DeliverAfter: times.Draw(t, "after"), DedupID: texts.Draw(t, "dedup"), Options: values.Draw(t, "options")}
+			DeliverAfter: times.Draw(t, "after"), DedupID: texts.Draw(t, "dedup"), Options: values.Draw(t, "options"),
+			Chain: rapid.Uint64().Draw(t, "chain"), ChainIndex: rapid.Uint64().Draw(t, "index")}
 	})
 	receipts = rapid.Custom(func(t *rapid.T) Receipt {
 		return Receipt{ID: numbers.Draw(t, "id"), Status: ReceiptStatus(rapid.IntRange(0, int(ReceiptUnknown)).Draw(t, "status")),

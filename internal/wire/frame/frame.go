@@ -108,6 +108,8 @@ type Outgoing struct {
 	Carry        []byte
 	DeliverAfter time.Duration
 	DedupID      string
+	Chain        uint64
+	ChainIndex   uint64
 	Options      []byte // one JSON object, nil = none
 }
 

@@ -159,7 +159,7 @@ func genPublish(items []Outgoing) *pb.PublishRequest {
 	for _, o := range items {
 		g.Items = append(g.Items, &pb.Outgoing{Id: o.ID, Name: o.Message.Name, Headers: genHeaders(o.Message.Headers),
 			Payload: o.Message.Payload, Purpose: pb.Purpose(o.Purpose), Carry: o.Carry, DeliverAfter: int64(o.DeliverAfter),
-			DedupId: o.DedupID, Options: o.Options})
+			DedupId: o.DedupID, Options: o.Options, Chain: o.Chain, ChainIndex: o.ChainIndex})
 	}
 	return g
 }
@@ -169,7 +169,7 @@ func plainPublish(g *pb.PublishRequest) (items []Outgoing) {
 		items = append(items, Outgoing{ID: o.Id,
 			Message: core.Message{Name: o.Name, Headers: plainHeaders(o.Headers), Payload: o.Payload},
 			Purpose: known(int32(o.Purpose), int32(pb.Purpose_PURPOSE_REPLY)), Carry: o.Carry,
-			DeliverAfter: time.Duration(o.DeliverAfter), DedupID: o.DedupId, Options: o.Options})
+			DeliverAfter: time.Duration(o.DeliverAfter), DedupID: o.DedupId, Options: o.Options, Chain: o.Chain, ChainIndex: o.ChainIndex})
 	}
 	return items
 }

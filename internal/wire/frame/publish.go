@@ -53,7 +53,8 @@ func (e *PublishEncoder) Append(b []byte) []byte {
 func sizeOutgoing(o *Outgoing) int {
 	return sizeUint(o.ID) + sizeBytes(len(o.Message.Name)) + sizeHeaders(o.Message.Headers) +
 		sizeBytes(len(o.Message.Payload)) + sizeUint(uint64(o.Purpose)) + sizeBytes(len(o.Carry)) +
-		sizeUint(uint64(o.DeliverAfter)) + sizeBytes(len(o.DedupID)) + sizeBytes(len(o.Options))
+		sizeUint(uint64(o.DeliverAfter)) + sizeBytes(len(o.DedupID)) + sizeBytes(len(o.Options)) +
+		sizeUint(o.Chain) + sizeUint(o.ChainIndex)
 }
 
 func appendOutgoing(b []byte, o *Outgoing) []byte {
@@ -66,7 +67,9 @@ func appendOutgoing(b []byte, o *Outgoing) []byte {
 	b = appendBytes(b, 6, o.Carry)
 	b = appendUint(b, 7, uint64(o.DeliverAfter))
 	b = appendString(b, 8, o.DedupID)
-	return appendBytes(b, 9, o.Options)
+	b = appendBytes(b, 9, o.Options)
+	b = appendUint(b, 10, o.Chain)
+	return appendUint(b, 11, o.ChainIndex)
 }
 
 // DecodePublishes decodes slab and takes ownership of it. The slab must come from Pool,
@@ -134,6 +137,10 @@ func readOutgoing(b []byte, o *Outgoing, s *storage, in *interner) error {
 			o.DedupID, err = m.copiedString() // unique per message, so not interned
 		case 9<<3 | wireBytes:
 			o.Options, err = m.bytes()
+		case 10<<3 | wireVarint:
+			o.Chain, err = m.varint()
+		case 11<<3 | wireVarint:
+			o.ChainIndex, err = m.varint()
 		default:
 			err = m.skip(tag)
 		}

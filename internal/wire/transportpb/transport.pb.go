@@ -1314,6 +1314,9 @@ type Publishing struct {
 	Compresses bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
 	// A forward gets the carry of its delivery, if that came from the same transport.
 	ForwardsCarry bool `protobuf:"varint,12,opt,name=forwards_carry,json=forwardsCarry,proto3" json:"forwards_carry,omitempty"`
+	// The plugin honours Outgoing.chain. In DescribeResponse, it applies to every
+	// destination.
+	Chains        bool `protobuf:"varint,13,opt,name=chains,proto3" json:"chains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1428,6 +1431,13 @@ func (x *Publishing) GetCompresses() bool {
 func (x *Publishing) GetForwardsCarry() bool {
 	if x != nil {
 		return x.ForwardsCarry
+	}
+	return false
+}
+
+func (x *Publishing) GetChains() bool {
+	if x != nil {
+		return x.Chains
 	}
 	return false
 }
@@ -4163,7 +4173,12 @@ type Outgoing struct {
 	// Deduplication id, used if the destination declares dedups.
 	DedupId string `protobuf:"bytes,8,opt,name=dedup_id,json=dedupId,proto3" json:"dedup_id,omitempty"`
 	// Options, one JSON object.
-	Options       []byte `protobuf:"bytes,9,opt,name=options,proto3" json:"options,omitempty"`
+	Options []byte `protobuf:"bytes,9,opt,name=options,proto3" json:"options,omitempty"`
+	// Identifies publishes to one destination that keep their order through
+	// failures; 0 if none. Only set under Publishing.chains.
+	Chain uint64 `protobuf:"varint,10,opt,name=chain,proto3" json:"chain,omitempty"`
+	// The message's place in its chain, from 0.
+	ChainIndex    uint64 `protobuf:"varint,11,opt,name=chain_index,json=chainIndex,proto3" json:"chain_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4259,6 +4274,20 @@ func (x *Outgoing) GetOptions() []byte {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *Outgoing) GetChain() uint64 {
+	if x != nil {
+		return x.Chain
+	}
+	return 0
+}
+
+func (x *Outgoing) GetChainIndex() uint64 {
+	if x != nil {
+		return x.ChainIndex
+	}
+	return 0
 }
 
 // PublishRequest is one frame of at most 256 messages or 128 KiB. A larger message
@@ -5120,7 +5149,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
 	"\bfans_out\x18\x10 \x01(\bR\afansOut\x12\x1c\n" +
 	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
-	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xd1\x03\n" +
+	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xe9\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -5138,7 +5167,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"compresses\x18\v \x01(\bR\n" +
 	"compresses\x12%\n" +
-	"\x0eforwards_carry\x18\f \x01(\bR\rforwardsCarry\"L\n" +
+	"\x0eforwards_carry\x18\f \x01(\bR\rforwardsCarry\x12\x16\n" +
+	"\x06chains\x18\r \x01(\bR\x06chains\"L\n" +
 	"\n" +
 	"Diagnostic\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
@@ -5332,7 +5362,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\"<\n" +
 	"\x05Ended\x123\n" +
-	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"\xad\x02\n" +
+	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"\xe4\x02\n" +
 	"\bOutgoing\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
@@ -5342,7 +5372,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05carry\x18\x06 \x01(\fR\x05carry\x12#\n" +
 	"\rdeliver_after\x18\a \x01(\x03R\fdeliverAfter\x12\x19\n" +
 	"\bdedup_id\x18\b \x01(\tR\adedupId\x12\x18\n" +
-	"\aoptions\x18\t \x01(\fR\aoptions\"H\n" +
+	"\aoptions\x18\t \x01(\fR\aoptions\x12\x14\n" +
+	"\x05chain\x18\n" +
+	" \x01(\x04R\x05chain\x12\x1f\n" +
+	"\vchain_index\x18\v \x01(\x04R\n" +
+	"chainIndex\"H\n" +
 	"\x0ePublishRequest\x126\n" +
 	"\x05items\x18\x01 \x03(\v2 .longshore.transport.v1.OutgoingR\x05items\"\xc5\x01\n" +
 	"\aReceipt\x12\x0e\n" +

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+const (
+	// parkDelay is when a parked message is tried again.
+	parkDelay = 5 * time.Second
+	keyHeader = "partition-key"
+)
+
+// lane publishes the messages of one read from a lane, until an outage stops it. Only a message
+// that is itself at fault is parked.
+type lane struct {
+	p     *pump
+	id    int64
+	width int // how many messages may be in flight
+
+	mu    sync.Mutex
+	done  []shared.Outgoing
+	waits bool
+}
+
+func (l *lane) publish(messages []shared.Outgoing) result {
+	l.done = make([]shared.Outgoing, 0, len(messages))
+	due := make([]*shared.Outgoing, 0, len(messages))
+	now := time.Now()
+	for i := range messages {
+		m := &messages[i]
+		if l.p.Caps.Headers == core.HeadersNone {
+			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
+		}
+		if m.Due.After(now) {
+			l.done = append(l.done, *m) // the journal keeps it until then
+		} else {
+			due = append(due, m)
+		}
+	}
+	switch {
+	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
+		l.publishChains(due)
+	case l.p.r.ByKey && l.width > 1:
+		l.publishByKey(due)
+	default:
+		l.publishSerially(due)
+	}
+	return result{lane: l.id, done: l.done, waits: l.waits}
+}
+
+// publishSerially has one message in flight.
+func (l *lane) publishSerially(messages []*shared.Outgoing) {
+	for _, m := range messages {
+		switch o := l.p.send(m)[0]; {
+		case o.Result == core.ResultDone:
+			l.finish(m, time.Time{})
+		case o.Result == core.ResultCut, o.Outage:
+			l.stop(o)
+			return
+		default:
+			l.park(m, o.Fault)
+		}
+	}
+}
+
+// publishByKey has one message of each key in flight.
+func (l *lane) publishByKey(messages []*shared.Outgoing) {
+	byKey := make(map[string][]*shared.Outgoing, len(messages))
+	keys := make(chan string, len(messages))
+	for _, m := range messages {
+		key := m.Out.Message.Headers.Value(keyHeader)
+		if byKey[key] == nil {
+			keys <- key
+		}
+		byKey[key] = append(byKey[key], m)
+	}
+	close(keys)
+	var senders sync.WaitGroup
+	for range min(l.width, len(byKey)) {
+		senders.Go(func() {
+			for key := range keys {
+				l.publishSerially(byKey[key])
+			}
+		})
+	}
+	senders.Wait()
+}
+
+// publishChains has one chain in flight. A refusal within a chain may be another message's fault,
+// so the refused messages are then tried one at a time.
+func (l *lane) publishChains(messages []*shared.Outgoing) {
+	var refused []*shared.Outgoing
+	for len(messages) > 0 && len(refused) == 0 {
+		chain := l.nextChain(messages)
+		messages = messages[len(chain):]
+		for i, o := range l.p.send(chain...) {
+			switch {
+			case o.Result == core.ResultDone:
+				l.finish(chain[i], time.Time{})
+			case o.Result == core.ResultCut, o.Outage:
+				// The later messages are repeated with this one, so that it does not arrive last.
+				l.stop(o)
+				return
+			default:
+				refused = append(refused, chain[i])
+			}
+		}
+	}
+	l.publishSerially(append(refused, messages...))
+}
+
+// nextChain returns the first messages that have one destination and fit in the lane's width.
+func (l *lane) nextChain(messages []*shared.Outgoing) []*shared.Outgoing {
+	for i, m := range messages {
+		if i == l.width || m.Out.Message.Name != messages[0].Out.Message.Name {
+			return messages[:i]
+		}
+	}
+	return messages
+}
+
+func (l *lane) park(m *shared.Outgoing, cause *core.Fault) {
+	m.Reason = errtext.Fault(cause)
+	l.finish(m, time.Now().Add(parkDelay))
+	to := core.Destination{Endpoint: l.p.Name, Name: m.Out.Message.Name}
+	lograte.Log(l.p.r.Log, slog.LevelWarn, core.LogCopy, "outbox message could not be published",
+		"message_id", m.Out.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
+}
+
+// finish lets m leave the outbox. Unless due is zero, the journal publishes it at that time.
+func (l *lane) finish(m *shared.Outgoing, due time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m.Due = due
+	l.done = append(l.done, *m)
+}
+
+// stop notes why messages stay in the outbox.
+func (l *lane) stop(o publish.Outcome) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waits = l.waits || o.Outage
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// link is a record's place in a chain, or zero. See [pluginapi.Outgoing].
+//
+// Within one call of the client, idempotent writes keep a partition's order: if a record fails, so do
+// those that are buffered behind it. Links extend that to the records that come later.
+type link struct{ chain, index uint64 }
+
+func (p publish) chained() bool { return p.link.chain != 0 }
+
+// breaksChain reports whether p's predecessor is missing. Otherwise p becomes the chain's last record.
+func (d *destination) breaksChain(p publish) bool {
+	if p.link.index > 0 && p.link != d.next {
+		return true
+	}
+	d.next = link{p.link.chain, p.link.index + 1}
+	return false
+}
+
+// refuseChained refuses the chained records for which broken returns true, and returns all others.
+func refuseChained(round []publish, broken func(publish) bool) []publish {
+	return slices.DeleteFunc(round, func(p publish) bool {
+		if !p.chained() || !broken(p) {
+			return false
+		}
+		text := "publish to " + p.record.Topic + ": an earlier message was not confirmed; send that one first"
+		p.done(p.index, pluginapi.Refused(&core.Fault{Code: core.FaultCanceled, Message: text}))
+		return true
+	})
+}
+
+// responseGate is a client hook that holds back brokers' responses while a chain is being buffered.
+// The client takes records one by one. If the first ones failed before it had the last ones, those
+// would be stored ahead of them. Buffering must therefore never wait for a response.
+type responseGate struct{ buffering sync.RWMutex }
+
+// OnBrokerRead implements [kgo.HookBrokerRead].
+func (g *responseGate) OnBrokerRead(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
+	g.buffering.RLock()
+	defer g.buffering.RUnlock()
+}
+
+// produce is like the client's ProduceSync. There must be at least one record.
+func (g *responseGate) produce(ctx context.Context, client *kgo.Client, records []*kgo.Record) kgo.ProduceResults {
+	results := make(kgo.ProduceResults, 0, len(records))
+	waiting, finish := context.WithCancel(context.WithoutCancel(ctx))
+	defer finish()
+	collect := func(r *kgo.Record, err error) { // the client makes one call at a time
+		results = append(results, kgo.ProduceResult{Record: r, Err: err})
+		if len(results) == len(records) {
+			finish()
+		}
+	}
+	g.buffering.Lock()
+	for _, r := range records {
+		client.Produce(ctx, r, collect)
+	}
+	g.buffering.Unlock()
+	_ = client.Flush(waiting) // sends at once; fails only if other topics still have records
+	<-waiting.Done()
+	return results
+}
