@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -39,6 +40,7 @@ type queues struct {
 	delivered    func(m core.Message)                          // sees each delivery
 	settled      func(m core.Message, v pluginapi.Verdict)     // sees each verdict
 	neverRestart bool
+	latency      time.Duration   // of receipts
 	reports      []byte          // resume bytes, reported while connected
 	listens      func() []string // where each connection says that it listens; nil = nowhere
 }
@@ -315,6 +317,10 @@ func (c *queueConn) Subscribe(ctx context.Context, r pluginapi.Registration) (pl
 }
 
 func (c *queueConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	if c.q.latency > 0 {
+		report := done
+		done = func(i int, r pluginapi.Receipt) { time.AfterFunc(c.q.latency, func() { report(i, r) }) }
+	}
 	for i, m := range msgs {
 		if c.q.published != nil {
 			if r := c.q.published(m); r != nil {

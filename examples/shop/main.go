@@ -31,7 +31,8 @@ type shop struct {
 func main() { new(shop).service().Main() }
 
 func (s *shop) service() service.Service {
-	return service.Service{Name: "shop", Journal: os.Getenv("DATABASE_URL"), Register: s.register, Setup: s.setup}
+	options := []host.Option{host.WithOutboxOrderByKey()}
+	return service.Service{Name: "shop", Journal: os.Getenv("DATABASE_URL"), Options: options, Register: s.register, Setup: s.setup}
 }
 
 func (s *shop) register(h *host.Host) {

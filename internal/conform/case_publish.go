@@ -117,6 +117,12 @@ func publishCases() []Case {
 			}),
 			Needs: needReadBack, Run: caseDeduplication,
 		},
+		Case{
+			ID: "publish/chains", Section: sectionPublishing,
+			Claim:   "A chain of publishes is confirmed up to its first missing message, and refused from there.",
+			Fix:     "Refuse a message whose chain_index does not follow the previous one, or do not declare chains.",
+			Applies: allConditions(ifPublishes, ifChains), Needs: needReadBack, Run: caseChains,
+		},
 	)
 }
 

@@ -47,6 +47,7 @@ type config struct {
 	Output       string // none, forward or publish
 	Inbox        bool
 	Outbox       bool
+	OutboxByKey  bool
 	PublishLimit time.Duration
 }
 
@@ -129,6 +130,7 @@ func drawConfig(d dice) config {
 		c.Outbox = d.of("outbox").chance(0.35)
 	}
 	if c.Outbox {
+		c.OutboxByKey = d.of("outbox order").chance(0.5)
 		c.PublishLimit = pick(d.of("publish limit"), 300*time.Millisecond, time.Second, time.Minute)
 	}
 	return c

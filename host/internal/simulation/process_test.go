@@ -60,6 +60,9 @@ func (w *world) newProcess(replica, number int) *process {
 	case "alone":
 		opts = append(opts, host.WithJournal(p.journal.Alone()))
 	}
+	if w.OutboxByKey {
+		opts = append(opts, host.WithOutboxOrderByKey())
+	}
 	p.host = host.New(opts...)
 	e := p.host.Endpoint(endpointName, p.newPlugin(), nil)
 	rules := w.rules(e)

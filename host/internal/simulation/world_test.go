@@ -175,11 +175,21 @@ func (w *world) publish() {
 			{Name: "partition-key", Value: []byte(m.key)}, {Name: core.IDHeader, Value: []byte(name)},
 		}})
 		if w.Outbox {
-			w.commit("event-"+name, eventQueue)
-			if err := host.PublishTx(context.Background(), w.db, core.Destination{Endpoint: endpointName, Name: eventQueue}, []byte("event-"+name)); err != nil {
-				panic(err)
-			}
+			w.commitEvent("event-"+name, m.key)
 		}
+	}
+}
+
+// commitEvent stores a message in the outbox, as a program without a host does.
+func (w *world) commitEvent(name, key string) {
+	line := eventQueue
+	if w.OutboxByKey {
+		line += "/" + key
+	}
+	w.commit(name, line)
+	to := core.Destination{Endpoint: endpointName, Name: eventQueue}
+	if err := host.PublishTx(context.Background(), w.db, to, []byte(name), host.WithKey(key)); err != nil {
+		panic(err)
 	}
 }
 

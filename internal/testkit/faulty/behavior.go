@@ -96,6 +96,7 @@ type Publishing struct {
 	NoLimits            bool          // a message over a limit is confirmed and dropped
 	NoDelays            bool          // deliver_after is ignored
 	NoDedup             bool          // dedup_id is ignored
+	IgnoresChains       bool          // chains are declared, but ignored
 	Duplicates          int           // extra copies to store of each message
 	StoreDelay          time.Duration // time between confirming a message and storing it
 	LosesPending        bool          // at Close or stream end, drops confirmed messages that are not yet stored

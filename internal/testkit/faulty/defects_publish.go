@@ -153,6 +153,8 @@ func publishDefects() []Defect {
 			apply: func(c *Behavior) { c.NoDelays = true }},
 		{Name: "no-dedup", Description: "ignores dedup_id", Case: "publish/dedup",
 			apply: func(c *Behavior) { c.NoDedup = true }},
+		{Name: "ignores-chains", Description: "declares chains, but stores a message after a gap", Case: "publish/chains",
+			apply: func(c *Behavior) { c.IgnoresChains = true }},
 		{Name: "delivers-twice", Description: "delivers each message twice", Case: "settle/ack",
 			apply: func(c *Behavior) { c.Duplicates = 1 }},
 		{Name: "confirms-before-storing", Description: "confirms seconds before a message is stored", Case: "publish/confirms",

@@ -19,6 +19,8 @@ type Journal struct {
 	Migrate  *bool  `json:"migrate" doc:"Create or update the PostgreSQL schema at startup. If false, run longshore journal migrate instead. Default: true."`
 
 	Retention Duration `json:"dead_letter_retention" doc:"Delete stored dead letters after this long, with a warning in the log. Default: keep them." min:"1s"`
+
+	OutboxByKey bool `json:"outbox_order_by_key" doc:"Keep the order of each key in the outbox instead of each destination, and publish different keys at the same time."`
 }
 
 // Migrates reports whether the service updates its PostgreSQL schema at startup.
@@ -59,7 +61,7 @@ func (c *checker) checkJournal() {
 	case postgres && !file && !c.has("journal.service"):
 		c.fail("journal.service", "add a name that all replicas of this service share, such as service: orders", "is missing")
 	case file && !postgres:
-		for _, path := range []string{"journal.service", "journal.migrate"} {
+		for _, path := range []string{"journal.service", "journal.migrate", "journal.outbox_order_by_key"} {
 			if c.has(path) {
 				c.fail(path, "remove it, or replace path with postgres: URL", "applies only to a PostgreSQL journal")
 			}

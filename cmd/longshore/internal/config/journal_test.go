@@ -21,6 +21,7 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 		{`{path: a.db, postgres: "postgres://h/d", service: a}`, "journal.path: cannot be combined with postgres"},
 		{`{path: a.db, service: a}`, "1:23: journal.service: applies only to a PostgreSQL journal"},
 		{`{path: a.db, migrate: false}`, "journal.migrate: applies only to a PostgreSQL journal"},
+		{`{path: a.db, outbox_order_by_key: true}`, "journal.outbox_order_by_key: applies only to a PostgreSQL journal"},
 		{`{postgres: "postgres://u:hush@h/d"}`, "journal.service: is missing"},
 		{`{postgresql: "postgres://u:hush@h/d", service: a}`, "did you mean postgres?"},
 		{`{postgres: "", service: a}`, "journal.postgres: is empty"},

@@ -53,6 +53,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	if f.Journal != nil && f.Journal.Retention > 0 {
 		opts = append(opts, host.WithDeadLetterRetention(time.Duration(f.Journal.Retention)))
 	}
+	if f.Journal != nil && f.Journal.OutboxByKey {
+		opts = append(opts, host.WithOutboxOrderByKey())
+	}
 	h := host.New(opts...)
 	endpoints := make(map[string]*host.Endpoint, len(f.Endpoints))
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {

@@ -48,7 +48,7 @@ func (p *plugin) profiles(name string) []*pb.Capabilities {
 	return capabilities(name, p.leaseDuration(), p.rewinds())
 }
 
-func publishing() *pb.Publishing {
+func (p *plugin) publishing() *pb.Publishing {
 	return &pb.Publishing{
 		Confirms:    pb.Confirm_CONFIRM_STORED,
 		Retains:     pb.Retention_RETENTION_TRANSPORT,
@@ -59,6 +59,7 @@ func publishing() *pb.Publishing {
 		HeaderOrder: true,
 		MaxBytes:    maxBytes,
 		MaxHeaders:  maxHeaders,
+		Chains:      p.behavior.Load().IgnoresChains,
 	}
 }
 
@@ -76,7 +77,7 @@ func (p *plugin) describe(context.Context, *pb.DescribeRequest) (*pb.DescribeRes
 		SubscriptionSchema: []byte(noOptions),
 		PublishSchema:      []byte(noOptions),
 		Ceilings:           append(capabilities("a queue's name", 0, true), capabilities("a queue's name", maxHold, true)...),
-		Publishing:         publishing(),
+		Publishing:         p.publishing(),
 		LinkStates:         true,
 	}
 	if behavior.InGroup {
@@ -109,7 +110,7 @@ func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectRe
 	}
 	for _, d := range r.GetDestinations() {
 		out.Destinations = append(out.Destinations, &pb.TargetReport{
-			Publishing: publishing(),
+			Publishing: p.publishing(),
 			ReturnsTo:  readers[d.GetName()],
 			Exactly:    readers[d.GetName()],
 			Findings:   checkName("a destination", d.GetName(), d.GetOptions()),

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// flights records which messages a transport gets at the same time.
+type flights struct {
+	mu       sync.Mutex
+	byTime   map[int64][]string
+	failures map[string][]core.FaultCode // of a payload's first tries
+}
+
+func (f *flights) publish(m pluginapi.Outgoing) *pluginapi.Receipt {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	payload, now := string(m.Message.Payload), time.Now().UnixNano()
+	text := payload
+	if m.Chain != 0 {
+		text = fmt.Sprint(m.ChainIndex, ":", payload)
+	}
+	f.byTime[now] = append(f.byTime[now], text)
+	codes := f.failures[payload]
+	if len(codes) == 0 {
+		return nil
+	}
+	f.failures[payload] = codes[1:]
+	return new(pluginapi.Refused(&core.Fault{Code: codes[0], Message: "refused"}))
+}
+
+func (f *flights) String() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var all []string
+	for _, at := range slices.Sorted(maps.Keys(f.byTime)) {
+		slices.Sort(f.byTime[at])
+		all = append(all, strings.Join(f.byTime[at], " "))
+	}
+	return strings.Join(all, ", ")
+}
+
+func TestOutboxHasInFlightWhatItsOrderAllows(t *testing.T) {
+	type failures = map[string][]core.FaultCode
+	byKey, smallWindow := host.WithOutboxOrderByKey(), host.WithPublishWindow(8, 1<<20)
+	for name, c := range map[string]struct {
+		options  []host.Option
+		chains   bool
+		commit   string // payloads, whose letters are their keys
+		failures failures
+		want     string
+		parked   []string
+	}{
+		"one message by default": {commit: "a1 b1 a2", want: "a1, b1, a2"},
+		"one of each key":        {options: []host.Option{byKey}, commit: "a1 a2 b1 c1 b2 a3", want: "a1 b1 c1, a2 b2, a3"},
+		"one without a key":      {options: []host.Option{byKey}, commit: "1 2 a1", want: "1 a1, 2"},
+		"keys take a quarter of the window": {
+			options: []host.Option{byKey, smallWindow}, commit: "a1 b1 c1", want: "a1 b1, c1",
+		},
+		"a key waits behind its failed message": {
+			options: []host.Option{byKey}, commit: "a1 a2 b1 b2", failures: failures{"a1": {core.FaultExhausted}},
+			want: "a1 b1, b2, a1, a2",
+		},
+		"one message tries a failing destination": {
+			options: []host.Option{byKey}, commit: "a1 b1",
+			failures: failures{"a1": {core.FaultNotFound, core.FaultNotFound}, "b1": {core.FaultNotFound}},
+			want:     "a1 b1, a1, a1, b1",
+		},
+		"a chain": {chains: true, commit: "a1 a2 b1", want: "0:a1 1:a2 2:b1"},
+		"chains take a quarter of the window": {
+			options: []host.Option{smallWindow}, chains: true, commit: "1 2 3 4", want: "0:1 1:2, 0:3 1:4",
+		},
+		"a chain is repeated from an outage on": {
+			chains: true, commit: "1 2 3", failures: failures{"2": {core.FaultTimeout}}, want: "0:1 1:2 2:3, 2, 3",
+		},
+		"a chain parks only the message at fault": {
+			chains: true, commit: "1 2 3", failures: failures{"2": {core.FaultTooLarge, core.FaultTooLarge}, "3": {core.FaultCanceled}},
+			want: "0:1 1:2 2:3, 2, 3", parked: []string{"2"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				db := memjournal.New()
+				for payload := range strings.FieldsSeq(c.commit) {
+					key := host.WithKey(payload[:len(payload)-1])
+					if err := host.PublishTx(t.Context(), db, dest("out", "events"), []byte(payload), key); err != nil {
+						t.Fatal(err)
+					}
+				}
+				q, got := newQueues(), &flights{byTime: make(map[int64][]string), failures: c.failures}
+				q.publishing.Chains, q.published, q.latency = c.chains, got.publish, time.Millisecond
+				s := newService(append(c.options, host.WithJournal(db.Open("a", nil)))...)
+				attach(s.Host, "out", q)
+				s.serve(t)
+				time.Sleep(4 * time.Second) // a parked message is not due yet
+				waiting, parked := outbox{t, db}.state()
+				if got.String() != c.want || waiting > 0 || !slices.Equal(parked, c.parked) {
+					t.Errorf("got %q with %d waiting and %q parked, want %q with %q parked", got, waiting, parked, c.want, c.parked)
+				}
+			})
+		})
+	}
+}
