@@ -102,7 +102,7 @@ func (s *sample) watermillProgram() string {
 }
 
 func (s *sample) watermill(args ...string) {
-	cmd := exec.CommandContext(s.ctx, s.watermillProgram(), "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))
+	cmd := exec.CommandContext(s.ctx, s.watermillProgram(), "-n", strconv.Itoa(s.n))
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

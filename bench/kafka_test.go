@@ -52,7 +52,7 @@ func franzPublish(s *sample, address, topic string) {
 		m.add(r.Value)
 	}
 	for range s.n {
-		client.Produce(s.ctx, &kgo.Record{Topic: topic, Value: payload}, confirmed)
+		client.Produce(s.ctx, &kgo.Record{Topic: topic, Value: nextPayload()}, confirmed)
 	}
 	m.report()
 }

@@ -98,7 +98,7 @@ func (c mqttCase) libraryPublish(s *sample) {
 	for first := range inFlight {
 		publishers.Go(func() {
 			for i := first; i < s.n; i += inFlight {
-				if _, err := client.Publish(s.ctx, &paho.Publish{QoS: byte(c.qos), Topic: "orders", Payload: payload}); err != nil {
+				if _, err := client.Publish(s.ctx, &paho.Publish{QoS: byte(c.qos), Topic: "orders", Payload: nextPayload()}); err != nil {
 					s.abort(err)
 					return
 				}

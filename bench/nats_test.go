@@ -68,7 +68,7 @@ func natsPublish(s *sample, address, subject string) {
 		*slot = nil
 		if i < s.n {
 			var err error
-			*slot, err = js.PublishAsync(subject, payload)
+			*slot, err = js.PublishAsync(subject, nextPayload())
 			s.check(err)
 		}
 	}

@@ -101,7 +101,7 @@ func servePeer(spec string) error {
 	start := time.Now()
 	send := func(i int) (*host.Pending, error) {
 		if !p.Orders {
-			return publisher.PublishAsync(ctx, payload, opts...)
+			return publisher.PublishAsync(ctx, nextPayload(), opts...)
 		}
 		time.Sleep(time.Until(start.Add(time.Duration(i) * p.Every)))
 		order, key := workload.Message(i)

@@ -6,10 +6,55 @@ package bench
 
 import (
 	"bytes"
+	"io"
 	"net"
+	"net/url"
 	"testing"
 	"time"
 )
+
+// BenchmarkProxy measures the round trip times that the proxy really gives.
+func BenchmarkProxy(b *testing.B) {
+	for _, roundTrip := range []time.Duration{time.Millisecond, 10 * time.Millisecond} {
+		compare(b, roundTrip.String(), 50, variant{"default", func(s *sample) { echoThroughProxy(s, roundTrip) }})
+	}
+}
+
+func echoThroughProxy(s *sample, roundTrip time.Duration) {
+	listener, err := new(net.ListenConfig).Listen(s.ctx, "tcp", "127.0.0.1:0")
+	s.check(err)
+	defer listener.Close()
+	client, err := new(net.Dialer).DialContext(s.ctx, "tcp", delayingProxy(s.B, listener.Addr().String(), roundTrip/2))
+	s.check(err)
+	defer client.Close()
+	server, err := listener.Accept()
+	s.check(err)
+	defer server.Close()
+	send := func(from, to net.Conn) {
+		_, err := from.Write(payload)
+		s.check(err)
+		_, err = io.CopyN(io.Discard, to, payloadSize)
+		s.check(err)
+	}
+	times := make([]time.Duration, s.n)
+	for i := range times {
+		start := time.Now()
+		send(client, server)
+		send(server, client)
+		times[i] = time.Since(start)
+	}
+	s.reportDelays(times)
+}
+
+// distantURL returns a URL that reaches the same server with a round trip time added.
+func distantURL(b *testing.B, server string, roundTrip time.Duration) string {
+	u, err := url.Parse(server)
+	if err != nil {
+		b.Fatal(err)
+	}
+	u.Host = delayingProxy(b, u.Host, roundTrip/2)
+	return u.String()
+}
 
 // delayingProxy returns the address of a proxy that adds a delay in each direction.
 func delayingProxy(b *testing.B, target string, delay time.Duration) string {
@@ -54,8 +99,10 @@ func copyLate(to, from net.Conn, delay time.Duration) {
 		}
 	}()
 	defer to.Close()
+	sleep, release := preciseSleeper()
+	defer release()
 	for c := range chunks {
-		time.Sleep(time.Until(c.due))
+		sleep(time.Until(c.due))
 		if _, err := to.Write(c.data); err != nil {
 			from.Close()
 		}

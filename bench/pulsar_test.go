@@ -102,7 +102,7 @@ func (c pulsarCase) libraryPublish(s *sample) {
 	s.check(err)
 	m := s.meter(payloadSize)
 	for range s.n {
-		producer.SendAsync(s.ctx, &pulsar.ProducerMessage{Payload: payload}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
+		producer.SendAsync(s.ctx, &pulsar.ProducerMessage{Payload: nextPayload()}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
 			if err != nil {
 				s.abort(err)
 				return

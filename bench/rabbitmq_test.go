@@ -59,7 +59,7 @@ func amqpPublish(s *sample, address, queue string) {
 		*slot = nil
 		if i < s.n {
 			var err error
-			*slot, err = channel.PublishWithDeferredConfirm("", queue, true, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: payload})
+			*slot, err = channel.PublishWithDeferredConfirm("", queue, true, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: nextPayload()})
 			s.check(err)
 		}
 	}

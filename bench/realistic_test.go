@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -40,25 +39,29 @@ func BenchmarkRealistic(b *testing.B) {
 	compare(b, "no-broker", realisticBacklog/2, variant{"ceiling", onlySleep}, variant{"goroutines", withoutBroker})
 	b.Run("broker=Kafka", func(b *testing.B) {
 		url := daemon.Start(b, kafkabroker.Config{Load: true, Partitions: workload.Workers}.Setup).URL
-		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url}
+		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url, failures: workload.Failures}
 		c.run(b, "kafka")
 		compareOnce(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
 		c.keepOrder = true
 		c.run(b, "kafka-keep-order")
+		c.failures = 0.005
+		c.run(b, "kafka-keep-order-rare-failures")
+		c.failures = 0
+		c.run(b, "kafka-keep-order-no-failures")
 	})
 	b.Run("broker=NATS", func(b *testing.B) {
 		url := daemon.Start(b, natsbroker.Config{}.Setup).URL
-		c := realisticCase{transport: "nats", addressKey: "url", url: url}
+		c := realisticCase{transport: "nats", addressKey: "url", url: url, failures: workload.Failures}
 		c.run(b, "nats")
-		c.consumerURL = "nats://" + delayingProxy(b, strings.TrimPrefix(url, "nats://"), brokerDelay/2)
+		c.consumerURL = distantURL(b, url, brokerDelay)
 		c.run(b, "nats-10ms")
 	})
 	b.Run("broker=RabbitMQ", func(b *testing.B) {
-		realisticCase{transport: "rabbitmq", addressKey: "url", url: daemon.Start(b, rabbitmqbroker.Config{}.Setup).URL}.run(b, "rabbitmq")
+		realisticCase{transport: "rabbitmq", addressKey: "url", url: daemon.Start(b, rabbitmqbroker.Config{}.Setup).URL, failures: workload.Failures}.run(b, "rabbitmq")
 	})
 	b.Run("broker=MQTT", func(b *testing.B) {
 		broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
-		realisticCase{transport: "mqtt", addressKey: "url", url: broker.URL()}.run(b, "mqtt")
+		realisticCase{transport: "mqtt", addressKey: "url", url: broker.URL(), failures: workload.Failures}.run(b, "mqtt")
 	})
 }
 
@@ -68,6 +71,9 @@ type realisticCase struct {
 	url         string
 	consumerURL string // empty if the consumers use url too
 	keepOrder   bool
+	failures    float64 // the share of messages that fail once
+	// journal returns the URL of an empty PostgreSQL database. If it is nil, longshore uses SQLite.
+	journal func(*sample) string
 }
 
 // A starter starts a program that consumes a topic.
@@ -78,7 +84,7 @@ func (c realisticCase) run(b *testing.B, name string) {
 	paced := []variant{{"default", c.paced(c.longshore)}}
 	if c.transport != "mqtt" { // watermill has no Pub/Sub for it
 		backlog = append(backlog, variant{"watermill", func(s *sample) {
-			if c.keepOrder { // it would take minutes
+			if c.keepOrder && c.failures == workload.Failures { // it would take minutes
 				s.n = max(s.n/10, minMessages)
 			}
 			c.backlog(c.watermill)(s)
@@ -140,7 +146,7 @@ func withoutBroker(s *sample) {
 	var left atomic.Int64
 	var workers sync.WaitGroup
 	left.Store(int64(s.n))
-	handler, start := workload.NewHandler(s.n, io.Discard), time.Now()
+	handler, start := workload.NewHandler(s.n, workload.Failures, io.Discard), time.Now()
 	for range workload.Workers {
 		workers.Go(func() {
 			for payload := range queue {
@@ -201,8 +207,12 @@ func (c realisticCase) longshore(s *sample, topic string) *consumerProgram {
 		s.check(err)
 		return string(text)
 	}
+	journal := "orders.db"
+	if c.journal != nil {
+		journal = c.journal(s)
+	}
 	return s.startConsumer(programtest.Path(s, "./bench/orders"), append(c.flags(s, topic),
-		"-plugin", s.plugin(c.transport).Path, "-settings", asJSON(settings), "-options", asJSON(options))...)
+		"-journal", journal, "-plugin", s.plugin(c.transport).Path, "-settings", asJSON(settings), "-options", asJSON(options))...)
 }
 
 func (c realisticCase) watermill(s *sample, topic string) *consumerProgram {
@@ -210,7 +220,7 @@ func (c realisticCase) watermill(s *sample, topic string) *consumerProgram {
 }
 
 func (c realisticCase) flags(s *sample, topic string) []string {
-	return []string{"-n", fmt.Sprint(s.n), "-broker", c.transport, "-topic", topic, fmt.Sprint("-keep-order=", c.keepOrder)}
+	return []string{"-n", fmt.Sprint(s.n), "-broker", c.transport, "-topic", topic, "-failures", fmt.Sprint(c.failures), fmt.Sprint("-keep-order=", c.keepOrder)}
 }
 
 func (c realisticCase) consumerAddress() string { return cmp.Or(c.consumerURL, c.url) }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/bench/source"
+	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
@@ -20,7 +21,11 @@ import (
 // It matches the default of host.InFlight.
 const inFlight = 256
 
-var payload = source.Payload(payloadSize)
+var (
+	// payload is for cases in which nothing compresses several messages together.
+	payload     = source.Payload(payloadSize, 0)
+	nextPayload = workload.Cycle(func(i int) []byte { return source.Payload(payloadSize, i) })
+)
 
 // A service is a host with one endpoint, under measurement.
 type service struct {
@@ -93,7 +98,7 @@ func (s *service) consumeSlowly(name string, opts ...host.SubscriptionOption) (r
 func (s *service) publish(name string) {
 	p, m := host.To[[]byte](s.host, s.endpoint.To(name)), s.meter(payloadSize)
 	s.start()
-	s.check(publishAll(s.ctx, s.n, func(int) (*host.Pending, error) { return p.PublishAsync(s.ctx, payload) }, m.add))
+	s.check(publishAll(s.ctx, s.n, func(int) (*host.Pending, error) { return p.PublishAsync(s.ctx, nextPayload()) }, m.add))
 	m.report()
 }
 

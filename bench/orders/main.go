@@ -24,14 +24,17 @@ func main() {
 	options := flag.String("options", "{}", "the subscription's options, as JSON")
 	topic := flag.String("topic", "orders", "the subscription's name")
 	keepOrder := flag.Bool("keep-order", false, "keep each key in order through retries")
+	failures := flag.Float64("failures", workload.Failures, "the share of messages that fail once")
+	journal := flag.String("journal", "orders.db", "a SQLite file or a PostgreSQL URL")
 	flag.Parse()
+	defer workload.Profile()()
 
-	orders := workload.NewHandler(*n, os.Stdout)
-	rules := []host.Rule{host.Workers(workload.Workers), host.Backoff(host.Constant(workload.Backoff).Jitter(0))}
+	orders := workload.NewHandler(*n, *failures, os.Stdout)
+	rules := []host.Rule{host.Workers(workload.Workers)}
 	if *keepOrder {
 		rules = append(rules, host.ByKey(), host.KeepOrder())
 	}
-	check(service.Service{Name: "orders", Journal: "orders.db", Register: func(h *host.Host) {
+	check(service.Service{Name: "orders", Journal: *journal, Register: func(h *host.Host) {
 		broker := h.Endpoint("broker", host.Plugin{Name: *transport, Path: *plugin}, object(*settings))
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
 			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)

@@ -7,8 +7,8 @@ package source
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/core"
 )
 
@@ -32,10 +32,10 @@ type Order struct {
 	Note     string  `json:"note"` // padding
 }
 
-// Payload returns an Order as JSON, padded to size bytes.
-func Payload(size int) []byte {
-	const form = `{"id":"order-1234","customer":1234,"amount":1499.95,"paid":true,"note":"%s"}`
-	return fmt.Appendf(nil, form, strings.Repeat("x", max(size-len(form)+len("%s"), 0)))
+// Payload returns an Order as JSON, padded to size bytes. Each number gives a different one.
+func Payload(size, number int) []byte {
+	fields := fmt.Appendf(nil, `{"id":"order-%d","customer":%d,"amount":1499.95,"paid":true`, number, number%workload.Keys)
+	return workload.Pad(fields, size, number)
 }
 
 // messages returns the messages that a subscription cycles through. There are
@@ -43,7 +43,7 @@ func Payload(size int) []byte {
 func (o Options) messages() []core.Message {
 	ms := make([]core.Message, min(o.Count, 64))
 	for i := range ms {
-		ms[i] = core.Message{Name: "orders.created", Payload: Payload(o.Size), Headers: core.Headers{
+		ms[i] = core.Message{Name: "orders.created", Payload: Payload(o.Size, i), Headers: core.Headers{
 			{Name: "content-type", Value: []byte("application/json")},
 			{Name: "x-request-id", Value: []byte("4bf92f3577b34da6a3ce929d0e0e4736")},
 			{Name: "partition-key", Value: fmt.Appendf(nil, "customer-%04d", i)},

@@ -18,6 +18,8 @@ import (
 	"github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill/message"
 	"github.com/ThreeDotsLabs/watermill/pubsub/gochannel"
+
+	"github.com/longshore-go/longshore/bench/workload"
 )
 
 const (
@@ -27,32 +29,36 @@ const (
 
 var logger = watermill.NopLogger{}
 
+var nextPayload = workload.Cycle(func(i int) []byte {
+	payload, _ := workload.Message(i)
+	return payload
+})
+
 func main() {
 	n := flag.Int64("n", 100_000, "messages, of which the first tenth is warm-up")
-	size := flag.Int("size", 512, "payload bytes")
 	name := flag.String("broker", "", "kafka, nats or rabbitmq; the default is watermill's Go channel")
 	url := flag.String("url", "", "the broker's address")
 	topic := flag.String("topic", "orders", "an existing topic, subject or queue")
 	publish := flag.Bool("publish", false, "publish to the broker instead of consuming its backlog")
 	orders := flag.Bool("orders", false, "run package workload instead, which prints its own lines")
 	keepOrder := flag.Bool("keep-order", false, "with -orders on Kafka, keep each key in order through retries")
+	failures := flag.Float64("failures", workload.Failures, "with -orders, the share of messages that fail once")
 	flag.Parse()
 	if *orders {
-		runOrders(*name, *url, *topic, int(*n), *keepOrder)
+		runOrders(*name, *url, *topic, workload.NewHandler(int(*n), *failures, os.Stdout), *keepOrder)
 		return
 	}
 
 	m := &meter{total: *n, warmUp: max(*n/10, 1), readings: make(chan reading, 2)}
-	payload := make([]byte, *size)
 	switch b, ok := brokers[*name]; {
 	case *name == "":
-		runChannel(m, *topic, payload)
+		runChannel(m, *topic)
 	case !ok:
 		log.Fatalf("unknown broker %q", *name)
 	case *publish:
 		p, err := b.publisher(*url)
 		check(err)
-		runPublishers(m, p, *topic, payload)
+		runPublishers(m, p, *topic)
 	default:
 		s, err := b.subscriber(*url)
 		check(err)
@@ -62,7 +68,7 @@ func main() {
 }
 
 // runChannel keeps a window of messages in flight, because the channel sets no limit itself.
-func runChannel(m *meter, topic string, payload []byte) {
+func runChannel(m *meter, topic string) {
 	channel, inFlight := gochannel.NewGoChannel(gochannel.Config{}, logger), make(chan struct{}, window)
 	runRouter(channel, topic, func() {
 		m.add()
@@ -70,7 +76,7 @@ func runChannel(m *meter, topic string, payload []byte) {
 	})
 	for range m.total {
 		inFlight <- struct{}{}
-		check(channel.Publish(topic, message.NewMessage("", payload)))
+		check(channel.Publish(topic, message.NewMessage("", nextPayload())))
 	}
 }
 
@@ -86,12 +92,12 @@ func runRouter(s message.Subscriber, topic string, handle func()) {
 }
 
 // runPublishers uses many goroutines, because Publish waits for its confirmation.
-func runPublishers(m *meter, p message.Publisher, topic string, payload []byte) {
+func runPublishers(m *meter, p message.Publisher, topic string) {
 	var started atomic.Int64
 	for range publishers {
 		go func() {
 			for started.Add(1) <= m.total {
-				check(p.Publish(topic, message.NewMessage("", payload)))
+				check(p.Publish(topic, message.NewMessage("", nextPayload())))
 				m.add()
 			}
 		}()

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log"
 	"maps"
-	"os"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -35,10 +34,10 @@ type orders struct {
 	router     *message.Router
 }
 
-func runOrders(broker, url, topic string, n int, keepOrder bool) {
+func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder bool) {
 	router, err := message.NewRouter(message.RouterConfig{}, watermill.NewStdLogger(false, false))
 	check(err)
-	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: workload.NewHandler(n, os.Stdout), router: router}
+	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: handler, router: router}
 	switch broker {
 	case "kafka":
 		o.onKafka()
@@ -71,7 +70,7 @@ func (o *orders) onKafka() {
 	check(err)
 	h := o.router.AddConsumerHandler("orders", o.topic, s, o.handle)
 	if o.keepOrder {
-		h.AddMiddleware(middleware.Retry{MaxRetries: 9, InitialInterval: workload.Backoff, MaxInterval: workload.Backoff, Multiplier: 1}.Middleware)
+		h.AddMiddleware(retryInPlace.Middleware)
 		return
 	}
 	retryTopic := o.topic + "-retry"
@@ -86,7 +85,7 @@ func (o *orders) onKafka() {
 	check(err)
 	o.router.AddConsumerHandler("retries", retryTopic, s, func(m *message.Message) error {
 		failed, _ := kafka.MessageTimestampFromCtx(m.Context())
-		time.Sleep(time.Until(failed.Add(workload.Backoff)))
+		time.Sleep(time.Until(failed.Add(meanDelay)))
 		return o.handle(m)
 	})
 }
@@ -95,7 +94,7 @@ func (o *orders) onKafka() {
 func (o *orders) onNATS() {
 	group := rand.Text()
 	s, err := nats.NewSubscriber(nats.SubscriberConfig{
-		URL: o.url, QueueGroupPrefix: group, SubscribersCount: workload.Workers, NakDelay: nats.NewStaticDelay(workload.Backoff),
+		URL: o.url, QueueGroupPrefix: group, SubscribersCount: workload.Workers, NakDelay: jitteredDelay{},
 		JetStream: nats.JetStreamConfig{DurablePrefix: group, AckAsync: true, SubscribeOptions: []natsgo.SubOpt{
 			natsgo.DeliverAll(), natsgo.AckExplicit(), natsgo.ManualAck(), natsgo.MaxAckPending(4 * window),
 		}},
@@ -113,7 +112,7 @@ func (o *orders) onRabbitMQ() {
 	channel, err := conn.Channel()
 	check(err)
 	_, err = channel.QueueDeclare(retryQueue, true, false, false, false, amqp091.Table{
-		"x-queue-type": "quorum", "x-message-ttl": workload.Backoff.Milliseconds(), "x-overflow": "reject-publish",
+		"x-queue-type": "quorum", "x-message-ttl": meanDelay.Milliseconds(), "x-overflow": "reject-publish",
 		"x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": o.topic,
 	})
 	check(err)

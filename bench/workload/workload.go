@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -20,9 +20,8 @@ const (
 	Keys    = 1000
 	Workers = 64
 	Work    = 2 * time.Millisecond // stands for a database call, whether that fails or not
-	Backoff = time.Second
-	// One message in failEvery fails its first attempt.
-	failEvery = 20
+	// Failures is the usual share of messages that fail their first attempt.
+	Failures = 0.05
 )
 
 // The lines of a program's output. The rate is measured between Warm and Measured.
@@ -35,33 +34,10 @@ const (
 
 var errBusy = errors.New("the database is busy")
 
-// Order is the content of a message.
-type Order struct {
-	Number   int     `json:"number"`
-	Customer int     `json:"customer"` // the ordering key
-	Amount   float64 `json:"amount"`
-	Sent     int64   `json:"sent"` // Unix nanoseconds
-	Note     string  `json:"note"` // padding
-}
-
-// Message returns the payload and the key of the message with a number, from 0.
-func Message(number int) (payload []byte, key string) {
-	customer := mix(number) / failEvery % Keys
-	payload = fmt.Appendf(make([]byte, 0, Size), `{"number":%d,"customer":%d,"amount":1499.95,"sent":%d,"note":"`, number, customer, time.Now().UnixNano())
-	return append(payload, strings.Repeat("x", Size-len(payload)-len(`"}`))+`"}`...), fmt.Sprint("customer-", customer)
-}
-
-// mix is the SplitMix64 finalizer. It spreads keys and failures at random, but alike in every run.
-func mix(number int) uint64 {
-	x := uint64(number+1) * 0x9e3779b97f4a7c15
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
-}
-
 // Handler handles a fixed number of orders. It is safe for concurrent use.
 type Handler struct {
-	out io.Writer
+	out      io.Writer
+	failures float64
 
 	mu        sync.Mutex
 	states    []state // by number
@@ -87,10 +63,13 @@ type customer struct {
 // maxWaits keeps the recorded waits from adding much to the memory that is measured.
 const maxWaits = 100_000
 
-// NewHandler returns a handler for the orders from 0 to n-1 that reports to out.
-func NewHandler(n int, out io.Writer) *Handler { return &Handler{out: out, states: make([]state, n)} }
+// NewHandler returns a handler for the orders from 0 to n-1 that reports to out. failures is the
+// share of them that fail their first attempt.
+func NewHandler(n int, failures float64, out io.Writer) *Handler {
+	return &Handler{out: out, failures: failures, states: make([]state, n)}
+}
 
-// Handle takes [Work], and fails the first attempt of one order in twenty.
+// Handle takes [Work], whether it fails or not.
 func (h *Handler) Handle(o *Order) error {
 	start := time.Now().UnixNano()
 	time.Sleep(Work)
@@ -102,7 +81,7 @@ func (h *Handler) Handle(o *Order) error {
 		return nil
 	case *s == failed:
 		c.recovered = time.Now().UnixNano()
-	case mix(o.Number)%failEvery == 0:
+	case float64(mix(uint64(o.Number))) < h.failures*math.MaxUint64:
 		*s = failed
 		return errBusy
 	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // no retry of its own key held it up
