@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// fetchTarget is how much memory the client's buffered records should take. It is also the most
-	// that one fetch asks for.
-	fetchTarget = 4 << 20
+	// minFetchTarget and maxFetchTarget are the range of budget.target.
+	minFetchTarget = 512 << 10
+	maxFetchTarget = 4 << 20
 	// fetchLimit is the size of the client's buffered records at which it stops decompressing.
-	fetchLimit = 2 * fetchTarget
+	fetchLimit = 2 * maxFetchTarget
 	// minFetchBytes is the least that a fetch asks for. A broker returns at least one batch anyway.
 	minFetchBytes = 8 << 10
 	// partitionsPerFetch is how many partitions with a backlog share a fetch.
@@ -33,14 +33,17 @@ var errOverBudget = errors.New("too many records are buffered")
 // adapts the size of the fetches to how much the records expand.
 type budget struct {
 	decompressor kgo.Decompressor
-	fetchBytes   int64 // used only by polled
+
+	// These are used only by the goroutine that polls.
+	target     int64 // how much memory the buffered records should take, and the limit of fetchBytes
+	fetchBytes int64 // what one fetch asks for
 
 	// The batches since the last poll.
 	compressed, inMemory atomic.Int64
 }
 
 func newBudget() *budget {
-	return &budget{decompressor: kgo.DefaultDecompressor(), fetchBytes: fetchTarget}
+	return &budget{decompressor: kgo.DefaultDecompressor(), target: minFetchTarget, fetchBytes: minFetchTarget}
 }
 
 func (b *budget) options() []kgo.Opt {
@@ -66,15 +69,26 @@ func (b *budget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo
 	}
 }
 
+// adapt keeps fetches small unless that limits the rate, as it does with a fast handler or a distant
+// broker. The consumer is starved if it had to wait for a fetch although the broker had a backlog.
+func (b *budget) adapt(starved bool) {
+	if starved {
+		b.target = min(b.target+b.target/4, maxFetchTarget)
+	} else {
+		// Shrink more slowly than it grows, so that few polls wait.
+		b.target = max(b.target-b.target/32, minFetchTarget)
+	}
+}
+
 // polled renews the budget after a poll has emptied the client's buffer.
 func (b *budget) polled(client *kgo.Client) {
 	compressed, inMemory := b.compressed.Swap(0), b.inMemory.Swap(0)
 	switch {
-	case inMemory > fetchTarget:
-		b.fetchBytes = max(min(b.fetchBytes, compressed)*fetchTarget/inMemory, minFetchBytes)
-	case inMemory > 0 && inMemory < fetchTarget*2/3:
+	case inMemory > b.target:
+		b.fetchBytes = max(min(b.fetchBytes, compressed)*b.target/inMemory, minFetchBytes)
+	case inMemory > 0 && inMemory < b.target*2/3:
 		// Grow slowly, because the next fetch is already on its way and cannot show the effect.
-		b.fetchBytes = min(b.fetchBytes+b.fetchBytes/4, fetchTarget)
+		b.fetchBytes = min(b.fetchBytes+b.fetchBytes/4, b.target)
 	}
 	client.UpdateFetchMaxBytes(int32(b.fetchBytes), int32(b.fetchBytes/partitionsPerFetch))
 }

@@ -27,7 +27,7 @@ const (
 	// fetchWait, so that a resumed partition is fetched before its queue is empty.
 	stockTime = 2 * fetchWait
 	// maxQueuedBytes is the size of the partitions' queues at which the client is no longer polled.
-	maxQueuedBytes = 4 * fetchTarget
+	maxQueuedBytes = 4 * maxFetchTarget
 )
 
 // runningFetch is a call of consumer.fetch.
@@ -73,7 +73,10 @@ func (c *consumer) interruptFetch() {
 func (c *consumer) refill(ctx context.Context, queuedBytes int) error {
 	if queuedBytes == 0 {
 		c.pauseStocked()
-		return c.enqueue(ctx, c.client.PollFetches(ctx))
+		waits := c.client.BufferedFetchRecords() == 0
+		fetches := c.client.PollFetches(ctx)
+		c.budget.adapt(waits && hasBacklog(fetches))
+		return c.enqueue(ctx, fetches)
 	}
 	if time.Since(c.checkedAt) < refillInterval {
 		return nil
@@ -83,6 +86,16 @@ func (c *consumer) refill(ctx context.Context, queuedBytes int) error {
 		return nil
 	}
 	return c.enqueue(ctx, c.client.PollFetches(nil)) //nolint:staticcheck // nil tells the client not to wait
+}
+
+// hasBacklog reports whether a partition has more records than were fetched.
+func hasBacklog(fetches kgo.Fetches) (found bool) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 < p.HighWatermark {
+			found = true
+		}
+	})
+	return found
 }
 
 // pauseStocked pauses the partitions whose queues will last for some time, and resumes the others.

@@ -4,6 +4,7 @@ package kfaketest
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -148,4 +149,26 @@ func TestTruncationRedeliversTheUnackedRecordsBeforeIt(t *testing.T) {
 	m.ack(m.expect("recent"))
 	m.awaitLog("was truncated")
 	c.awaitCommit(0, 2)
+}
+
+func TestRecordsLargerThanAFetchArriveFromEveryPartition(t *testing.T) {
+	t.Parallel()
+	const partitions, each, recordSize = 3, 2, 900 << 10
+	c := newCluster(t, partitions)
+	value := make([]byte, recordSize)
+	_, _ = rand.Read(value) // so that it does not compress
+	for i := range int32(partitions * each) {
+		c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Partition: i % partitions, Value: value}).FirstErr())
+	}
+	m := c.join()
+	for range partitions * each {
+		d := m.next(servicetest.AmpleRoom)
+		if !slices.Equal(d.Message.Payload, value) {
+			t.Fatalf("got a different payload, of %d bytes", len(d.Message.Payload))
+		}
+		m.ack(d)
+	}
+	for id := range int32(partitions) {
+		c.awaitCommit(id, each)
+	}
 }
