@@ -6,6 +6,7 @@ package bench
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"net/url"
@@ -21,9 +22,7 @@ func BenchmarkProxy(b *testing.B) {
 }
 
 func echoThroughProxy(s *sample, roundTrip time.Duration) {
-	listener, err := new(net.ListenConfig).Listen(s.ctx, "tcp", "127.0.0.1:0")
-	s.check(err)
-	defer listener.Close()
+	listener := listen(s.B)
 	client, err := new(net.Dialer).DialContext(s.ctx, "tcp", delayingProxy(s.B, listener.Addr().String(), roundTrip/2))
 	s.check(err)
 	defer client.Close()
@@ -58,27 +57,34 @@ func distantURL(b *testing.B, server string, roundTrip time.Duration) string {
 
 // delayingProxy returns the address of a proxy that adds a delay in each direction.
 func delayingProxy(b *testing.B, target string, delay time.Duration) string {
+	listener := listen(b)
+	go serveLate(b.Context(), listener, target, delay)
+	return listener.Addr().String()
+}
+
+func listen(b *testing.B) net.Listener {
 	listener, err := new(net.ListenConfig).Listen(b.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			server, err := new(net.Dialer).DialContext(b.Context(), "tcp", target)
-			if err != nil {
-				client.Close()
-				continue
-			}
-			go copyLate(server, client, delay)
-			go copyLate(client, server, delay)
+	return listener
+}
+
+func serveLate(ctx context.Context, listener net.Listener, target string, delay time.Duration) {
+	for {
+		client, err := listener.Accept()
+		if err != nil {
+			return
 		}
-	}()
-	return listener.Addr().String()
+		server, err := new(net.Dialer).DialContext(ctx, "tcp", target)
+		if err != nil {
+			client.Close()
+			continue
+		}
+		go copyLate(server, client, delay)
+		go copyLate(client, server, delay)
+	}
 }
 
 // copyLate keeps reading while earlier bytes wait, so that the delay does not limit the rate.

@@ -41,6 +41,14 @@ func kafkaPublisher(url string) (message.Publisher, error) {
 	return kafka.NewPublisher(kafka.PublisherConfig{Brokers: []string{url}, Marshaler: kafka.DefaultMarshaler{}, OverwriteSaramaConfig: c}, logger)
 }
 
+// pipelinedKafkaPublisher gives up idempotence, so that sarama can have several requests in flight.
+// Callers keep their order by waiting for each publish.
+func pipelinedKafkaPublisher(url string, marshaler kafka.Marshaler) (message.Publisher, error) {
+	c := kafka.DefaultSaramaSyncPublisherConfig()
+	c.Version, c.Producer.RequiredAcks = sarama.V3_6_0_0, sarama.WaitForAll
+	return kafka.NewPublisher(kafka.PublisherConfig{Brokers: []string{url}, Marshaler: marshaler, OverwriteSaramaConfig: c}, logger)
+}
+
 func natsSubscriber(url string) (message.Subscriber, error) {
 	return nats.NewSubscriber(nats.SubscriberConfig{URL: url, JetStream: nats.JetStreamConfig{
 		DurablePrefix: rand.Text(), AckAsync: true,

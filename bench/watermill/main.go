@@ -27,7 +27,10 @@ const (
 	publishers = 256  // longshore's default limit on unconfirmed publishes
 )
 
-var logger = watermill.NopLogger{}
+var (
+	logger      = watermill.NopLogger{}
+	errorLogger = watermill.NewStdLogger(false, false) // for routers, which log failed handlers
+)
 
 var nextPayload = workload.Cycle(func(i int) []byte {
 	payload, _ := workload.Message(i)
@@ -43,7 +46,13 @@ func main() {
 	orders := flag.Bool("orders", false, "run package workload instead, which prints its own lines")
 	keepOrder := flag.Bool("keep-order", false, "with -orders on Kafka, keep each key in order through retries")
 	failures := flag.Float64("failures", workload.Failures, "with -orders, the share of messages that fail once")
+	database := flag.String("database", "", "run the production benchmark instead, on Kafka and this PostgreSQL URL")
+	forwarders := flag.Int("forwarders", 1, "with -database, the number of outbox tables")
 	flag.Parse()
+	if *database != "" {
+		runProduction(*database, *url, *topic, int(*n), *forwarders)
+		return
+	}
 	if *orders {
 		runOrders(*name, *url, *topic, workload.NewHandler(int(*n), *failures, os.Stdout), *keepOrder)
 		return

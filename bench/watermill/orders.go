@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-	"github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill-amqp/v3/pkg/amqp"
 	"github.com/ThreeDotsLabs/watermill-kafka/v3/pkg/kafka"
 	"github.com/ThreeDotsLabs/watermill-nats/v2/pkg/nats"
@@ -32,10 +31,11 @@ type orders struct {
 	keepOrder  bool
 	handler    *workload.Handler
 	router     *message.Router
+	subscribed func() // if not nil, runs once the router has subscribed
 }
 
 func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder bool) {
-	router, err := message.NewRouter(message.RouterConfig{}, watermill.NewStdLogger(false, false))
+	router, err := message.NewRouter(message.RouterConfig{}, errorLogger)
 	check(err)
 	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: handler, router: router}
 	switch broker {
@@ -50,6 +50,9 @@ func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder b
 	}
 	go func() {
 		<-router.Running()
+		if o.subscribed != nil {
+			o.subscribed()
+		}
 		o.handler.Ready()
 	}()
 	check(router.Run(context.Background()))
@@ -90,17 +93,35 @@ func (o *orders) onKafka() {
 	})
 }
 
-// onNATS has the server delay retries, which count against MaxAckPending.
+// onNATS has the server delay retries, which count against MaxAckPending. That limit is raised only
+// once all workers have subscribed. Otherwise the server pushes a full window of the backlog to the
+// first worker, and the others starve for the seconds that it needs for them.
 func (o *orders) onNATS() {
 	group := rand.Text()
 	s, err := nats.NewSubscriber(nats.SubscriberConfig{
 		URL: o.url, QueueGroupPrefix: group, SubscribersCount: workload.Workers, NakDelay: jitteredDelay{},
 		JetStream: nats.JetStreamConfig{DurablePrefix: group, AckAsync: true, SubscribeOptions: []natsgo.SubOpt{
-			natsgo.DeliverAll(), natsgo.AckExplicit(), natsgo.ManualAck(), natsgo.MaxAckPending(4 * window),
+			natsgo.DeliverAll(), natsgo.AckExplicit(), natsgo.ManualAck(), natsgo.MaxAckPending(1),
 		}},
 	}, logger)
 	check(err)
 	o.router.AddConsumerHandler("orders", o.topic, s, o.handle)
+	o.subscribed = func() { o.setMaxAckPending(group, 4*window) }
+}
+
+func (o *orders) setMaxAckPending(consumer string, n int) {
+	conn, err := natsgo.Connect(o.url)
+	check(err)
+	defer conn.Close()
+	js, err := conn.JetStream()
+	check(err)
+	stream, err := js.StreamNameBySubject(o.topic)
+	check(err)
+	info, err := js.ConsumerInfo(stream, consumer)
+	check(err)
+	info.Config.MaxAckPending = n
+	_, err = js.UpdateConsumer(stream, &info.Config)
+	check(err)
 }
 
 // onRabbitMQ has a consumer for each worker. Failed messages go to a queue that returns them when

@@ -24,12 +24,13 @@ type Order struct {
 
 // Message returns the payload and the key of the message with a number, from 0.
 func Message(number int) (payload []byte, key string) {
-	random := mix(uint64(number))
-	customer, cents := random%Keys, random/Keys%100_000
+	customer, cents := customerOf(number), mix(uint64(number))/Keys%100_000
 	payload = fmt.Appendf(make([]byte, 0, Size), `{"number":%d,"customer":%d,"amount":%d.%02d,"sent":%d`,
 		number, customer, cents/100, cents%100, time.Now().UnixNano())
 	return Pad(payload, Size, number), fmt.Sprint("customer-", customer)
 }
+
+func customerOf(number int) int { return int(mix(uint64(number)) % Keys) }
 
 // Pad closes a JSON object with a field "note" that brings it to size bytes. The note is a mix of
 // words and random IDs, so it compresses only moderately. The same seed gives the same note.

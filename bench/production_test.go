@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/bench/workload"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+const productionRoundTrip = time.Millisecond
+
+// BenchmarkProduction measures the path from a business transaction through the outbox and Kafka
+// to an inbox, in key order.
+func BenchmarkProduction(b *testing.B) {
+	c := productionCase{newPGServer(b), distantKafka(b, productionRoundTrip)}
+	compare(b, "outbox-kafka-inbox", 8000,
+		variant{"default", func(s *sample) {
+			c.run(s, programtest.Path(s, "./bench/production"), "-plugin", s.plugin("kafka").Path)
+		}},
+		variant{"watermill", func(s *sample) {
+			s.n = max(s.n/4, minMessages) // for a sample of about the same length
+			c.run(s, s.watermillProgram())
+		}},
+		variant{"watermill-16-forwarders", func(s *sample) { c.run(s, s.watermillProgram(), "-forwarders=16") }})
+}
+
+// distantKafka starts a broker behind a delaying proxy, and returns the proxy's address. The broker
+// must advertise that address, or clients would bypass the proxy after their first request.
+func distantKafka(b *testing.B, roundTrip time.Duration) string {
+	proxy := listen(b)
+	address := proxy.Addr().String()
+	config := kafkabroker.Config{Load: true, Partitions: workload.Workers, Properties: []string{"advertised.listeners=PLAIN://" + address}}
+	daemon.Start(b, func(server *daemon.Server) error {
+		if err := config.Setup(server); err != nil {
+			return err
+		}
+		go serveLate(b.Context(), proxy, server.URL, roundTrip/2)
+		return nil
+	})
+	return address
+}
+
+type productionCase struct {
+	pg    pgServer
+	kafka string
+}
+
+func (c productionCase) run(s *sample, program string, args ...string) {
+	url := c.pg.reset(s)
+	db := postgres.Pool(s, url)
+	_, err := db.Exec(s.ctx, "CREATE TABLE shipments (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer integer, number integer)")
+	s.check(err)
+	topic := realisticCase{transport: "kafka", addressKey: "brokers", url: c.kafka}.newTopic(s)
+	url = withConnections(distantURL(s.B, url, productionRoundTrip), workload.Connections)
+
+	p := s.startConsumer(program, append(args, "-n", fmt.Sprint(s.n), "-database", url, "-url", c.kafka, "-topic", topic)...)
+	p.await(workload.Warm)
+	report := s.span(withPlugins(p.pid))
+	p.await(workload.Measured)
+	report(s.n - s.n/5)
+	p.reportMemory()
+	s.checkShipments(db)
+}
+
+// checkShipments fails unless every order took effect once, and after the earlier ones of its customer.
+func (s *sample) checkShipments(db *pgxpool.Pool) {
+	const query = `SELECT count(*), count(DISTINCT number), count(*) FILTER (WHERE number < previous)
+		FROM (SELECT number, lag(number) OVER (PARTITION BY customer ORDER BY id) AS previous FROM shipments) shipped`
+	var shipments, orders, overtaken int
+	s.await("the last commits", func() bool {
+		s.check(db.QueryRow(s.ctx, query).Scan(&shipments, &orders, &overtaken))
+		return orders >= s.n
+	})
+	if shipments != s.n || overtaken > 0 {
+		s.Fatalf("got %d shipments with %d out of order, want %d in order", shipments, overtaken, s.n)
+	}
+}
