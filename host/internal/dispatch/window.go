@@ -2,7 +2,10 @@
 
 package dispatch
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // ReadAhead is the least work that an automatic window keeps queued. It covers a round trip to
 // the plugin many times over.
@@ -14,6 +17,10 @@ const (
 	roundTripsAhead = 4
 	maxReadAhead    = 200 * time.Millisecond
 )
+
+// lookupsAhead is how many lookups of held keys the window also covers. The workers run the
+// messages of one answer while those of the next wait.
+const lookupsAhead = 2
 
 // stalled is the age at which waiting deliveries stop a window from reading ahead.
 const stalled = 20 * ReadAhead
@@ -34,6 +41,10 @@ type pace struct {
 	ahead   int
 	running int  // deliveries that are in a handler
 	widened bool // the window was last sized with room for waiting deliveries only
+
+	// lookups holds how long the latest lookups of held keys took. Only the shortest counts, so
+	// that a pause of the database does not widen the window.
+	lookups [3]time.Duration
 
 	// Since ahead last changed.
 	handled int
@@ -59,6 +70,21 @@ func (d *Dispatcher) SizeWindow(a AutoWindow) {
 	d.auto, d.pace.ahead = a, 0
 	d.executor.Source.OnRecycle(d.narrow)
 	d.resize()
+}
+
+// LookupAnswered starts the deliveries that have waited for a lookup of held keys.
+func (d *Dispatcher) LookupAnswered(waited time.Duration) {
+	latest := d.pace.lookups[:]
+	copy(latest[1:], latest)
+	latest[0] = waited
+	d.Wake()
+}
+
+// readAhead returns how much work the window keeps queued, in handler time.
+func (d *Dispatcher) readAhead() time.Duration {
+	broker := max(roundTripsAhead*d.executor.Source.RoundTrip(), ReadAhead)
+	journal := lookupsAhead * slices.Min(d.pace.lookups[:])
+	return min(broker+journal, maxReadAhead)
 }
 
 func (d *Dispatcher) resize() {
@@ -122,7 +148,7 @@ func (w *worker) reportPace() {
 	if s.handled > 0 {
 		p.handled, p.busy, s.handled = p.handled+s.handled, p.busy+time.Since(s.since), 0
 	}
-	readAhead := min(max(roundTripsAhead*d.executor.Source.RoundTrip(), ReadAhead), maxReadAhead)
+	readAhead := d.readAhead()
 	if budget := readAhead * time.Duration(d.c.Workers); p.handled > p.ahead || p.busy >= budget {
 		fit := float64(p.handled) * float64(budget) / float64(max(p.busy, 1))
 		if d.c.Rate > 0 {

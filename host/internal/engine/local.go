@@ -3,6 +3,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
@@ -36,8 +38,8 @@ func (c *Consumer) queuedRetries() (n int, running bool) {
 	return c.dispatcher.Stored()
 }
 
-func (c *Consumer) wake() {
+func (c *Consumer) lookupAnswered(waited time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dispatcher.Wake()
+	c.dispatcher.LookupAnswered(waited)
 }

@@ -37,8 +37,8 @@ type Target struct {
 	// Queued returns how many injected entries wait for a worker, and whether the workers may
 	// start any. They may not during a pause, for example.
 	Queued func() (n int, running bool)
-	// Answered is called when a Lookup is done.
-	Answered func()
+	// Answered is called when a Lookup is done, with the time that its first key has waited.
+	Answered func(waited time.Duration)
 }
 
 // pace estimates how many entries the handlers finish in readAhead.

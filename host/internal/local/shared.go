@@ -18,6 +18,7 @@ import (
 type Lookup struct {
 	queue *Queue
 	round uint64
+	asked time.Time       // when it got its first key
 	keys  map[string]bool // true if the key is blocked
 	lease shared.Lease    // zero if the lookup failed; all keys then count as blocked
 	done  atomic.Bool
@@ -60,7 +61,7 @@ func (q *Queue) Ask(key string) *Lookup {
 	defer q.f.mu.Unlock()
 	s := &q.lookups
 	if s.open == nil {
-		s.open = &Lookup{queue: q, round: s.round, keys: make(map[string]bool)}
+		s.open = &Lookup{queue: q, round: s.round, asked: time.Now(), keys: make(map[string]bool)}
 		q.f.writer.WakeToRead()
 	}
 	s.open.keys[orderKey(key)] = false
@@ -108,7 +109,7 @@ func (f *Feeder) lookUp(ctx context.Context, taken []*Lookup, err error) error {
 			l.keys[key] = true
 		}
 		l.done.Store(true)
-		l.queue.Target.Answered()
+		l.queue.Target.Answered(time.Since(l.asked))
 	}
 	return err
 }
