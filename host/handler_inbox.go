@@ -35,34 +35,61 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 		*result = om.classify(ctx, e.delivery, errNoInboxID)
 		return
 	}
-	tx, err := om.beginInbox(ctx, marks, om.gaveUpMark(e.delivery))
-	if errors.Is(err, shared.ErrExcluded) {
-		*result = NeverRetry.handlerResult(core.CauseError, errGaveUpBefore)
-		return
-	}
-	if tx != nil {
+	gaveUp := om.gaveUpMark(e.delivery)
+	tx, err := om.beginInbox(ctx, marks, gaveUp)
+	if err == nil {
 		defer tx.Rollback() // runs after a panic too
-		err = om.callAndCommit(ctx, tx, e, result, handler)
-	} else if err == nil {
-		result.Outcome.Kind = core.OutcomeAck
-		om.served.duplicates.Add(1)
 	}
-	err = om.blameDisconnects(ctx, e.delivery, marks[0], err)
-	if errors.Is(err, shared.ErrUnavailable) {
-		*result = om.outageResult(ctx, e.delivery, err)
-	} else if err != nil {
-		*result = om.classify(ctx, e.delivery, err)
+	switch {
+	case err != nil:
+	case slices.ContainsFunc(marks, tx.Found):
+		if err = om.commitDuplicates(ctx, tx); err == nil {
+			om.ackDuplicate(result)
+		}
+	case gaveUp != nil && tx.Found(gaveUp):
+		*result = NeverRetry.handlerResult(core.CauseError, errGaveUpBefore)
+	default:
+		err = om.callAndCommit(ctx, tx, e, result, handler)
+	}
+	if err = om.blameDisconnects(ctx, e.delivery, marks[0], err); err != nil {
+		*result = om.inboxFailure(ctx, e.delivery, err)
 	}
 }
 
-// beginInbox starts the inbox transaction for a message. It returns nil, nil if the
-// message is a duplicate.
-func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, unless []byte) (shared.InboxTx, error) {
+// inboxFailure returns the outcome of an error from a handler or its transaction.
+func (om *outcomeMapper) inboxFailure(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
+	if errors.Is(err, shared.ErrUnavailable) {
+		return om.outageResult(ctx, d, err)
+	}
+	return om.classify(ctx, d, err)
+}
+
+// commitDuplicates commits a transaction in which no handler has run, so any failure is an outage.
+func (om *outcomeMapper) commitDuplicates(ctx context.Context, tx shared.InboxTx) error {
+	err := om.commitInbox(ctx, tx, nil)
+	if err == nil || isDatabaseOutage(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", shared.ErrUnavailable, err.Error()) // must not match shared.ErrDisconnected
+}
+
+// isDatabaseOutage reports whether err is a failure that no handler can have caused.
+func isDatabaseOutage(err error) bool {
+	return errors.Is(err, shared.ErrUnavailable) && !errors.Is(err, shared.ErrDisconnected)
+}
+
+func (om *outcomeMapper) ackDuplicate(result *settlement.HandlerResult) {
+	result.Outcome.Kind = core.OutcomeAck
+	om.served.duplicates.Add(1)
+}
+
+// beginInbox starts an inbox transaction. During an outage it keeps trying until inboxTimeout.
+func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, lookUp []byte) (shared.InboxTx, error) {
 	r := om.served.endpoint.run
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	for {
-		tx, err := r.opts.journal.BeginInbox(ctx, marks, unless, om.rules.inbox.retention)
+		tx, err := r.opts.journal.BeginInbox(ctx, marks, lookUp, om.rules.inbox.retention)
 		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
 			return tx, err
 		}
@@ -70,7 +97,7 @@ func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, unless 
 	}
 }
 
-// inboxMarks returns the deduplication keys of a message, or nil if it has no ID. Their
+// inboxMarks returns the sorted deduplication keys of a message, or nil if it has no ID. Their
 // format is stored in the database and must not change.
 func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
 	prefix := slices.Clip(fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name))
@@ -127,9 +154,7 @@ func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delive
 	tx, err := om.beginInbox(ctx, [][]byte{mark}, nil)
 	if tx != nil {
 		defer tx.Rollback()
-		ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
-		defer cancel()
-		err = tx.Commit(ctx, nil)
+		err = om.commitInbox(ctx, tx, nil)
 	}
 	if errors.Is(err, shared.ErrUnavailable) || err != nil && ctx.Err() != nil {
 		*result = om.outageResult(ctx, d, err)
@@ -155,10 +180,16 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 	if err := handler(tx.Context(ctx)); err != nil {
 		return abortInbox(tx, err)
 	}
-	om.fillAck(e, result)
-	if result.Outcome.Kind != core.OutcomeAck {
-		return nil
+	messages, err := om.ackToOutbox(e, result)
+	if err != nil || result.Outcome.Kind != core.OutcomeAck {
+		return err
 	}
+	return om.commitInbox(ctx, tx, messages)
+}
+
+// ackToOutbox is like fillAck, but returns the messages to publish instead of adding them to result.
+func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResult) ([]shared.Outgoing, error) {
+	om.fillAck(e, result)
 	messages := make([]shared.Outgoing, len(result.Publishes))
 	for i, p := range result.Publishes {
 		m := &messages[i]
@@ -172,10 +203,14 @@ func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e
 			m.Due = time.Now().Add(p.DeliverAfter)
 		}
 		if fault := m.Out.Check(); fault != nil {
-			return notSentError(p.To, fault)
+			return nil, notSentError(p.To, fault)
 		}
 	}
 	result.Publishes, result.Failed = nil, nil
+	return messages, nil
+}
+
+func (om *outcomeMapper) commitInbox(ctx context.Context, tx shared.InboxTx, messages []shared.Outgoing) error {
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	if len(messages) > 0 {

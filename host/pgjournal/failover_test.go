@@ -226,10 +226,13 @@ func TestNoOperationSucceedsUntilTheStandbyConfirms(t *testing.T) {
 		}},
 		{"inbox", func() error {
 			tx, err := j.Shared().BeginInbox(ctx, [][]byte{[]byte("mark")}, nil, time.Hour)
-			if tx == nil {
+			if err != nil {
 				return err
 			}
 			defer tx.Rollback()
+			if tx.Found([]byte("mark")) {
+				return tx.Commit(ctx, nil)
+			}
 			return tx.Commit(ctx, []shared.Outgoing{{Endpoint: "bus"}})
 		}},
 		{"reading the inbox's message from the outbox", func() error {

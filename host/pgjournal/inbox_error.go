@@ -46,7 +46,7 @@ func exceededTimeout(conn *pgconn.PgConn) *pgconn.PgError {
 
 // explain wraps the error of a step so that the host can tell a failure of the handler from one of
 // the database. The transaction must still hold its connection.
-func (t inboxTx) explain(step string, err error) error {
+func (t *inboxTx) explain(step string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (t inboxTx) explain(step string, err error) error {
 	return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, t.db.wrapError(err))
 }
 
-func (t inboxTx) databaseAnswers() bool {
+func (t *inboxTx) databaseAnswers() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
 	return t.replica.healthy() && t.db.pool.Ping(ctx) == nil

@@ -15,8 +15,8 @@ import (
 // noSQLTx is the inbox transaction of hosttest's in-memory journal. A handler can pass it to a fake
 // store, but any query fails the test. Methods whose callers expect a usable result panic.
 type noSQLTx struct {
-	handlerTx
-	report func()
+	*handlerTx // nil; only for Commit and Rollback
+	report     func()
 }
 
 // refuse returns a dead letter, so that the failed test does not wait for retries.

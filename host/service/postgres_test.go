@@ -7,6 +7,7 @@ package service
 import (
 	"context"
 	"net/http"
+	"runtime"
 	"testing"
 	"time"
 
@@ -60,6 +61,22 @@ func TestSharedPool(t *testing.T) {
 			t.Error("the pool is still open")
 		}
 	})
+	for setting, want := range map[string]int{"": max(16, runtime.NumCPU()), "&pool_max_conns=4": 4} {
+		t.Run("limits the inbox's connections"+setting, func(t *testing.T) {
+			a := onPostgres(t)
+			a.Journal += setting
+			a.run()
+			a.expectResponse(a.get())
+			if got := journal.Shared().InboxLimit(); got != want {
+				t.Errorf("the inbox may open %d connections, want %d", got, want)
+			}
+			if got, want := pool.Config().MaxConns, postgres.Pool(t, a.Journal).Config().MaxConns; got != want {
+				t.Errorf("the application's pool has %d connections, want %d", got, want)
+			}
+			a.stop()
+			a.expectExit(serve.ExitOK, "", "cleanup 2", "cleanup 1")
+		})
+	}
 	t.Run("closes while the database is frozen", func(t *testing.T) {
 		a := onPostgres(t, host.WithDrainLimit(100*time.Millisecond))
 		a.run()

@@ -70,8 +70,8 @@ func (j *Journal) SetPaused(ctx context.Context, at core.Destination, paused boo
 }
 
 // BeginInbox calls shared.Store.BeginInbox. The journal must be shared.
-func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (shared.InboxTx, error) {
-	return j.shared.BeginInbox(ctx, marks, unless, retention)
+func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, retention time.Duration) (shared.InboxTx, error) {
+	return j.shared.BeginInbox(ctx, marks, lookUp, retention)
 }
 
 // InboxLimit calls shared.Store.InboxLimit. The journal must be shared.

@@ -5,7 +5,6 @@ package memjournal
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
@@ -24,6 +23,7 @@ type inboxTx struct {
 	ended   chan struct{}
 
 	// Guarded by the database's lock.
+	found      map[string]bool
 	work       []func()
 	terminated bool
 }
@@ -38,8 +38,8 @@ func OnCommit(ctx context.Context, work func()) {
 }
 
 // BeginInbox implements [shared.Store].
-func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (shared.InboxTx, error) {
-	d, lease := j.db, j.View().Lease
+func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, retention time.Duration) (shared.InboxTx, error) {
+	lease := j.View().Lease
 	if !lease.Valid() {
 		return nil, unavailable(CallBeginInbox, errLeaseExpired)
 	}
@@ -48,20 +48,11 @@ func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, unless []byte,
 		t.marks = append(t.marks, string(mark))
 	}
 	for {
-		var excluded bool
-		holder, err := query(ctx, j, CallBeginInbox, func() *inboxTx {
-			excluded = unless != nil && d.hasMark(string(unless))
-			return t.lockMarks()
-		})
+		holder, err := query(ctx, j, CallBeginInbox, func() *inboxTx { return t.lockMarks(string(lookUp)) })
 		switch {
 		case err != nil:
 			t.Rollback()
 			return nil, err
-		case holder == nil:
-			return nil, nil
-		case holder == t && excluded:
-			t.Rollback()
-			return nil, shared.ErrExcluded
 		case holder == t:
 			return t, nil
 		}
@@ -73,20 +64,17 @@ func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, unless []byte,
 	}
 }
 
-// lockMarks returns the transaction that holds the marks, which is t if they were free. For a
-// duplicate, it stores the missing marks and returns nil.
-func (t *inboxTx) lockMarks() *inboxTx {
+// lockMarks returns the transaction that holds the marks, which is t if they were free.
+func (t *inboxTx) lockMarks(lookUp string) *inboxTx {
 	d := t.j.db
 	for _, mark := range t.marks {
 		if holder := d.open[mark]; holder != nil {
 			return holder
 		}
 	}
-	if slices.ContainsFunc(t.marks, d.hasMark) {
-		t.storeMarks()
-		return nil
-	}
+	t.found = map[string]bool{lookUp: d.hasMark(lookUp)}
 	for _, mark := range t.marks {
+		t.found[mark] = d.hasMark(mark)
 		d.open[mark] = t
 	}
 	return t
@@ -104,6 +92,12 @@ func (d *Database) hasMark(mark string) bool { return time.Now().Before(d.inbox[
 
 // InboxLimit implements [shared.Store]. There is no limit.
 func (*Journal) InboxLimit() int { return 0 }
+
+func (t *inboxTx) Found(mark []byte) bool {
+	t.j.db.mu.Lock()
+	defer t.j.db.mu.Unlock()
+	return t.found[string(mark)]
+}
 
 func (t *inboxTx) Context(ctx context.Context) context.Context {
 	return context.WithValue(shared.WithoutSQL(ctx, t.j.db.onSQL), inboxKey{}, t)

@@ -118,9 +118,7 @@ func TestTakeoverEndsAnInboxTransaction(t *testing.T) {
 		begin := func(r *replica, effect string) shared.InboxTx {
 			tx, err := r.BeginInbox(t.Context(), [][]byte{[]byte("mark")}, nil, time.Hour)
 			r.check(err)
-			if tx != nil {
-				memjournal.OnCommit(tx.Context(t.Context()), func() { effects += effect })
-			}
+			memjournal.OnCommit(tx.Context(t.Context()), func() { effects += effect })
 			return tx
 		}
 		first := begin(a, "a")
@@ -131,8 +129,8 @@ func TestTakeoverEndsAnInboxTransaction(t *testing.T) {
 			t.Errorf("commit after a takeover: got %v, want ErrUnavailable", err)
 		}
 		b.check(second.Commit(t.Context(), nil))
-		if third := begin(b, "c"); third != nil || effects != "b" {
-			t.Errorf("got effects %q and transaction %v for a duplicate, want b and none", effects, third)
+		if found := begin(b, "c").Found([]byte("mark")); !found || effects != "b" {
+			t.Errorf("got effects %q and Found = %v for a duplicate, want b and true", effects, found)
 		}
 	})
 }

@@ -24,9 +24,6 @@ var ErrUnavailable = errors.New("the database is unavailable")
 // although the database still answers. The handler may have caused that.
 var ErrDisconnected = errors.New("the inbox transaction lost its connection")
 
-// ErrExcluded is the error of BeginInbox if the mark that it was to look for is there.
-var ErrExcluded = errors.New("another inbox mark excludes this one")
-
 // Journal is implemented by a host.Journal that replicas share.
 type Journal interface{ Shared() Store }
 
@@ -36,12 +33,10 @@ type Store interface {
 	Outbox
 	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
-	// BeginInbox starts a transaction and inserts distinct marks, in order. It waits for any other
-	// transaction with one of them. If one is already committed, the message is a duplicate:
-	// BeginInbox then commits the others and returns nil. Otherwise it fails with
-	// ErrExcluded if the mark unless is committed. unless may be nil. All other errors match
-	// ErrUnavailable.
-	BeginInbox(ctx context.Context, marks [][]byte, unless []byte, retention time.Duration) (InboxTx, error)
+	// BeginInbox starts a transaction and inserts or locks marks, in order. It waits for any other
+	// transaction with one of them, so the marks must be distinct and sorted to prevent deadlocks.
+	// It only reads the mark lookUp, which may be nil. All errors match ErrUnavailable.
+	BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, retention time.Duration) (InboxTx, error)
 	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
 	InboxLimit() int
 }
@@ -135,6 +130,9 @@ type Outgoing struct {
 
 // InboxTx is the transaction of one handler call.
 type InboxTx interface {
+	// Found reports whether a mark that was passed to BeginInbox had been committed before. That
+	// is certain to survive a failover only once Commit has succeeded.
+	Found(mark []byte) bool
 	// Context returns ctx with the transaction, for the handler.
 	Context(ctx context.Context) context.Context
 	// Savepoint returns a function that undoes the work from now on.
@@ -144,7 +142,7 @@ type InboxTx interface {
 	// Abort rolls back after a handler has failed. If the transaction had already ended, it
 	// returns the reason.
 	Abort() error
-	// Rollback does nothing after Commit or Abort.
+	// Rollback must follow a failed Commit. It does nothing after a successful one, or after Abort.
 	Rollback()
 }
 

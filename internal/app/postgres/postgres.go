@@ -30,6 +30,11 @@ type Journal struct {
 
 // Open opens the journal that c configures. It changes the schema only if c.Migrate is set.
 func Open(ctx context.Context, c storage.Config) (*Journal, error) {
+	template, err := newJournalTemplate(ctx, c.Postgres)
+	if err != nil {
+		return nil, err
+	}
+	defer template.Close()
 	pool, err := newPool(ctx, c.Postgres)
 	if err != nil {
 		return nil, err
@@ -40,7 +45,7 @@ func Open(ctx context.Context, c storage.Config) (*Journal, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	j, err := pgjournal.Open(ctx, pool, c.Service, opts...)
+	j, err := pgjournal.Open(ctx, template, c.Service, opts...)
 	if err != nil {
 		pool.Close()
 		return nil, connectError(c.Postgres, err)

@@ -25,12 +25,34 @@ const quotingAdvice = "percent-encode special characters in a URL, and put value
 // queries need it too, because pgx would wait two minutes for a frozen host.
 const nextHostTimeout = 3 * time.Second
 
+// inboxConnections is the default limit of the inbox's pool. Connections open on demand, so a
+// service has no more of them than it has inbox workers.
+const inboxConnections = 16
+
 // newPool returns a pool that has not connected yet.
 func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 	c, err := parse(url)
 	if err != nil {
 		return nil, err
 	}
+	return pgxpool.NewWithConfig(ctx, c)
+}
+
+// newJournalTemplate returns a pool that never connects, for pgjournal.Open to copy. The inbox can
+// then have more connections than the application's pool.
+func newJournalTemplate(ctx context.Context, url string) (*pgxpool.Pool, error) {
+	c, err := parse(url)
+	if err != nil {
+		return nil, err
+	}
+	given, err := pgconn.ParseConfig(storage.TrimPostgres(url)) // unlike pgxpool, it keeps the pool's settings
+	if err != nil {
+		return nil, parseError(err)
+	}
+	if given.RuntimeParams["pool_max_conns"] == "" {
+		c.MaxConns = max(c.MaxConns, inboxConnections) // pgx's default is the number of CPUs
+	}
+	c.MinConns, c.MinIdleConns = 0, 0
 	return pgxpool.NewWithConfig(ctx, c)
 }
 

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// setKeepalives makes the server end a transaction about 30 s after its connection is lost. By
+// default the inbox mark would stay locked for two hours. If $1 is true, the settings end with
+// the transaction.
+const setKeepalives = `SELECT set_config('tcp_keepalives_idle', '15', $1), set_config('tcp_keepalives_interval', '5', $1),
+	set_config('tcp_keepalives_count', '3', $1)`
+
+// keepalivesKey is the key in a connection's custom data for the result of hasSessionKeepalives.
+const keepalivesKey = "longshore.keepalives"
+
+// withSessionKeepalives changes c so that a connection with a server session of its own sets the
+// keepalives once. Other connections must set them in each transaction.
+func withSessionKeepalives(c *pgxpool.Config) *pgxpool.Config {
+	//nolint:staticcheck // applications may still set BeforeAcquire
+	if c.AfterRelease != nil || c.PrepareConn != nil || c.BeforeAcquire != nil {
+		return c // these hooks may reset the session
+	}
+	afterConnect := c.AfterConnect
+	c.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		if afterConnect != nil {
+			if err := afterConnect(ctx, conn); err != nil {
+				return err
+			}
+		}
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		// A pooler such as PgBouncer gives its clients made-up process IDs.
+		tag, err := conn.Exec(ctx, setKeepalives+" WHERE pg_backend_pid() = $2::bigint", pgx.QueryExecModeExec, false, int64(conn.PgConn().PID()))
+		conn.PgConn().CustomData()[keepalivesKey] = tag.RowsAffected() == 1
+		return err
+	}
+	return c
+}
+
+func hasSessionKeepalives(conn *pgconn.PgConn) bool {
+	has, _ := conn.CustomData()[keepalivesKey].(bool)
+	return has
+}

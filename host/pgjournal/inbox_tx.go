@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// rollbackTimeout limits a rollback. After a timeout the connection is closed, which
+// also rolls back.
+const rollbackTimeout = 5 * time.Second
+
+var errHostOwnsTx = errors.New("the host ends the inbox transaction; return nil to commit it, or an error to roll it back")
+
+// handlerTx is the transaction that a handler gets. It refuses Commit and Rollback, so
+// that the inbox mark cannot be committed without the outgoing messages.
+type handlerTx struct {
+	pgx.Tx
+	conn *pgx.Conn
+	// exposed means that the handler has a value that refers to Tx directly, which close cannot reach.
+	exposed bool
+}
+
+func (*handlerTx) Commit(context.Context) error   { return errHostOwnsTx }
+func (*handlerTx) Rollback(context.Context) error { return errHostOwnsTx }
+func (h *handlerTx) Conn() *pgx.Conn              { return h.conn }
+
+func (h *handlerTx) Begin(ctx context.Context) (pgx.Tx, error) {
+	h.exposed = true
+	return h.Tx.Begin(ctx)
+}
+
+func (h *handlerTx) LargeObjects() pgx.LargeObjects {
+	h.exposed = true
+	return h.Tx.LargeObjects()
+}
+
+// close makes later calls fail with pgx.ErrTxClosed. pgx does not notice a COMMIT in a batch, and
+// would run them in the connection's next transaction.
+func (h *handlerTx) close() {
+	var b pgx.Batch
+	b.BeginTx(pgx.TxOptions{})
+	h.Tx = pgx.FailedBatchResults(&b, pgx.ErrTxClosed).Tx()
+}
+
+// inboxTx holds its connection until Commit has succeeded, or until Abort or Rollback.
+type inboxTx struct {
+	db      *database
+	replica *replica
+	conn    *pgxpool.Conn
+	raw     *pgconn.PgConn // of conn
+	handler handlerTx
+	found   map[string]bool // by hash
+}
+
+func (t *inboxTx) Found(mark []byte) bool {
+	return len(t.found) > 0 && t.found[string(t.db.inboxMark(mark))]
+}
+
+func (t *inboxTx) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, inboxKey{}, &t.handler)
+}
+
+func (t *inboxTx) Savepoint(ctx context.Context) (undo func(), err error) {
+	if _, err := t.handler.Exec(ctx, "SAVEPOINT longshore_call"); err != nil {
+		return nil, t.explain("continue", err)
+	}
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+		defer cancel()
+		_, _ = t.handler.Exec(ctx, "ROLLBACK TO longshore_call") // if this fails, so does the commit
+	}, nil
+}
+
+func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+	if err := t.db.inbox.check(t.conn.Conn(), t.commit(ctx, messages)); err != nil {
+		return t.explain("commit", err)
+	}
+	t.conn.Release()
+	return nil
+}
+
+// commit takes one round trip, or two if there are messages and pgx must end the transaction itself.
+func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error {
+	tx := t.handler.Tx
+	if len(messages) == 0 {
+		return tx.Commit(ctx)
+	}
+	var b pgx.Batch
+	for i := range messages {
+		b.Queue(insertOutbox, t.db.outboxRow(new(copyOf(&messages[i])), messages[i].Due)...)
+	}
+	if t.handler.exposed {
+		if err := tx.SendBatch(ctx, &b).Close(); err != nil {
+			return err
+		}
+		return tx.Commit(ctx)
+	}
+	// In an aborted transaction the first insert fails, so this cannot be a silent rollback.
+	b.Queue("COMMIT")
+	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
+		return err
+	}
+	t.handler.close()
+	return nil
+}
+
+func (t *inboxTx) Abort() error {
+	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+	defer cancel()
+	defer t.conn.Release()
+	err := t.handler.Tx.Rollback(ctx)
+	if err == nil || !isUnavailable(err) && exceededTimeout(t.raw) == nil {
+		return nil
+	}
+	return t.explain("roll back", err)
+}
+
+func (t *inboxTx) Rollback() {
+	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+	defer cancel()
+	defer t.conn.Release()
+	_ = t.handler.Tx.Rollback(ctx) // a failure closes the connection, which also rolls back
+}
