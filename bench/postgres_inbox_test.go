@@ -6,10 +6,10 @@ package bench
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -22,23 +22,76 @@ import (
 
 func BenchmarkPostgresInbox(b *testing.B) {
 	pg := newPGServer(b)
-	for _, workers := range []int{1, 16} {
-		url := func(s *sample) string { return withConnections(pg.reset(s), workers) }
-		compare(b, fmt.Sprintf("%d-workers", workers), 2000+500*workers,
+	near := pg.URL("postgres")
+	far := distantURL(b, near, time.Millisecond)
+	for _, c := range []struct {
+		name, url  string
+		workers, n int
+	}{
+		{"1-workers", near, 1, 3500},
+		{"16-workers", near, 16, 9000},
+		{"16-workers-cache-describe", near + "&default_query_exec_mode=cache_describe", 16, 7000}, // as in package service
+		{"1-workers-1ms", far, 1, 350},
+		{"16-workers-1ms", far, 16, 4000},
+	} {
+		url := func(s *sample) string {
+			pg.reset(s)
+			return withConnections(c.url, c.workers)
+		}
+		workers := host.Workers(c.workers)
+		compare(b, c.name, c.n,
 			variant{"default", func(s *sample) {
-				var next atomic.Int64
-				id := host.InboxID(func(core.Message) string { return strconv.FormatInt(next.Add(1), 10) })
 				storeOrders(s.replica(url(s)), func(ctx context.Context, work func(pgx.Tx) error) error {
 					return work(pgjournal.InboxTx(ctx))
-				}, host.Workers(workers), host.Inbox(id))
+				}, workers, numberedInbox())
 			}},
-			variant{"own-transaction", func(s *sample) {
-				pool := postgres.Pool(s, url(s))
-				storeOrders(s.synthetic(), func(ctx context.Context, work func(pgx.Tx) error) error {
-					return pgx.BeginFunc(ctx, pool, work)
-				}, host.Workers(workers))
+			variant{"hand-written", func(s *sample) { storeOrdersWithOwnMarks(s, url(s), workers) }},
+			variant{"batches-of-32", func(s *sample) {
+				s.n *= 10
+				storeOrderBatches(s.replica(url(s)), workers, numberedInbox())
 			}})
 	}
+}
+
+// numberedInbox gives each message a new ID.
+func numberedInbox() host.Rule {
+	var next atomic.Int64
+	return host.Inbox(host.InboxID(func(core.Message) string { return strconv.FormatInt(next.Add(1), 10) }))
+}
+
+// storeOrdersWithOwnMarks measures the simplest inbox in plain pgx. Its marks never expire.
+func storeOrdersWithOwnMarks(s *sample, url string, rules ...host.Rule) {
+	pool := postgres.Pool(s, url)
+	_, err := pool.Exec(s.ctx, "CREATE TABLE handled (id text PRIMARY KEY)")
+	s.check(err)
+	var next atomic.Int64
+	storeOrders(s.synthetic(), func(ctx context.Context, work func(pgx.Tx) error) error {
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			tag, err := tx.Exec(ctx, "INSERT INTO handled VALUES ($1) ON CONFLICT DO NOTHING", strconv.FormatInt(next.Add(1), 10))
+			if err != nil || tag.RowsAffected() == 0 {
+				return err
+			}
+			return work(tx)
+		})
+	}, rules...)
+}
+
+// storeOrderBatches measures a handler that sends the statements of storeOrders in one round trip.
+func storeOrderBatches(s *service, rules ...host.Rule) {
+	var stored atomic.Int64
+	host.HandleBatch(s.generate(source.Options{Size: payloadSize}), 32, 10*time.Millisecond, func(ctx context.Context, ms []*host.Message[source.Order]) []error {
+		var batch pgx.Batch
+		for _, m := range ms {
+			batch.Queue(insertRow, m.Value.Customer, m.Value.Amount)
+		}
+		if err := pgjournal.InboxTx(ctx).SendBatch(ctx, &batch).Close(); err != nil {
+			s.abort(err)
+		}
+		stored.Add(int64(len(ms)))
+		return nil
+	}, rules...)
+	s.start()
+	s.measureCount("the orders to be stored", func() int { return int(stored.Load()) })
 }
 
 // storeOrders measures a handler that inserts one row, in a transaction from transact.

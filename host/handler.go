@@ -108,10 +108,10 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 	}
 	reg.rules, _ = resolveRules(reg.ownRules, func(r Rule) bool {
 		c := reg.checkApplies(r.name)
-		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // report these two, because the handler may depend on them
+		if c != nil && r.name == "Middleware" { // report this one, because the handler may depend on it
 			add(Finding{
 				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
-				Places: locationStrings(r.location, reg.location), Warning: r.name != "Inbox",
+				Places: locationStrings(r.location, reg.location), Warning: true,
 			})
 		}
 		return c == nil
@@ -145,8 +145,6 @@ func (reg *registration) checkApplies(rule string) *problem {
 		return &problem{"cannot be used with " + reg.funcName + ", which does not reply", "use HandleReply, or omit the rule"}
 	case slices.Contains(routerRules, rule) && reg.funcName != "HandleTypes":
 		return &problem{"cannot be used with " + reg.funcName + ", which has one handler for all types", "use HandleTypes, or omit the rule"}
-	case rule == "Inbox" && reg.funcName == "HandleBatch":
-		return &problem{"gives each message its own transaction and cannot be used with HandleBatch", "use Handle"}
 	case rule == "Middleware" && reg.funcName == "HandleBatch":
 		return &problem{"wraps single deliveries and cannot be used with HandleBatch", "move its logic into the handler"}
 	}

@@ -34,6 +34,7 @@ const maxBatch = 100_000
 // first and left out of the batch. [Timeout] covers the whole call, [Workers] sets
 // the number of concurrent batches, and [Forward] publishes each acked message.
 // [Middleware] wraps single deliveries, so passing it here is a startup error.
+// With [Inbox], a batch is one transaction; see that rule for how it handles failures.
 //
 // f may reorder the slice or remove messages from it. The errors then refer to the
 // slice as it is when f returns. In other respects HandleBatch behaves like [Handle].
@@ -71,6 +72,9 @@ type batcher[T any] struct {
 func (b *batcher[T]) prepare() []Finding { return b.checkContentType(supportsFormat[T]) }
 
 func (b *batcher[T]) batch() *dispatch.Batch {
+	if b.rules.inbox != nil {
+		return newInboxBatch(b)
+	}
 	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.decodeOne, Handle: b.handleAll, Exited: b.exitedAll}
 }
 
@@ -143,7 +147,7 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 		}
 	}()
 	errs := b.run(ctx, ds, ms)
-	*outcomes = len(errs)
+	*outcomes = countResults(errs)
 	if errs == nil {
 		*outcomes = -1
 	}
@@ -155,12 +159,19 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 			result[i] = b.classify(ctx, d, errs[i])
 		default:
 			result[i] = b.missingResult(ctx, d)
-			if i < len(errs) {
-				*outcomes--
-			}
 		}
 	}
 	return true
+}
+
+// countResults returns how many of the errors from callHandler came from the handler.
+func countResults(errs []error) (n int) {
+	for _, err := range errs {
+		if err != errNoResult { //nolint:errorlint // the sentinel is never wrapped
+			n++
+		}
+	}
+	return n
 }
 
 func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {

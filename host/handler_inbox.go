@@ -44,7 +44,7 @@ func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *se
 	case err != nil:
 	case slices.ContainsFunc(marks, tx.Found):
 		if err = om.commitDuplicates(ctx, tx); err == nil {
-			om.ackDuplicate(result)
+			*result = om.ackDuplicate()
 		}
 	case gaveUp != nil && tx.Found(gaveUp):
 		*result = NeverRetry.handlerResult(core.CauseError, errGaveUpBefore)
@@ -78,9 +78,9 @@ func isDatabaseOutage(err error) bool {
 	return errors.Is(err, shared.ErrUnavailable) && !errors.Is(err, shared.ErrDisconnected)
 }
 
-func (om *outcomeMapper) ackDuplicate(result *settlement.HandlerResult) {
-	result.Outcome.Kind = core.OutcomeAck
+func (om *outcomeMapper) ackDuplicate() settlement.HandlerResult {
 	om.served.duplicates.Add(1)
+	return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 }
 
 // beginInbox starts an inbox transaction. During an outage it keeps trying until inboxTimeout.

@@ -33,7 +33,14 @@ type InboxOption func(*inboxRules) *problem
 // attempts. A handler fails if it exceeds one of the database's transaction timeouts, or
 // if it loses its connection three times in a row while the database is working.
 //
-// Inbox needs a PostgreSQL journal, and cannot be used with [HandleBatch].
+// With [HandleBatch], the batch has one transaction, and duplicates are left out of it. If
+// any message fails, the transaction is rolled back. The others run again at once, in smaller
+// batches, and use no attempt. Some failures may come from any message: a failed statement or
+// commit, a lost connection, a panic, a [Timeout], or a plain error for every message. The
+// batch is then halved until a message fails alone, and only that one uses an attempt. Each
+// call has its own Timeout, and each rollback calls the functions of [Message.OnNotAcked].
+//
+// Inbox needs a PostgreSQL journal.
 func Inbox(opts ...InboxOption) Rule {
 	return Rule{"Inbox", caller(), func(s *ruleSet) *problem {
 		s.inbox = &inboxRules{retention: defaultInboxRetention}

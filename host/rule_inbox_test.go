@@ -6,20 +6,20 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/host"
 )
 
 func TestInboxIsRefusedWhereItCannotWork(t *testing.T) {
 	batch := func(s *host.Subscription, rules ...host.Rule) {
-		host.HandleBatch(s, 10, 0, func(context.Context, []*host.Message[[]byte]) []error { return nil }, rules...)
+		host.HandleBatch(s, 10, time.Second, func(context.Context, []*host.Message[[]byte]) []error { return nil }, rules...)
 	}
 	for want, register := range map[string]func(*host.Endpoint){
-		"needs a PostgreSQL journal":      func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox()) },
-		"InboxID has no function":         func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox(host.InboxID(nil))) },
-		"invalid InboxRetention":          func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox(host.InboxRetention(0))) },
-		"cannot be used with HandleBatch": func(e *host.Endpoint) { batch(e.Subscription("a"), host.Inbox()) },
-		"the default is not used":         func(e *host.Endpoint) { e.Defaults(host.Inbox()); batch(e.Subscription("a")) },
+		"needs a PostgreSQL journal":  func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox()) },
+		"InboxID has no function":     func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox(host.InboxID(nil))) },
+		"invalid InboxRetention":      func(e *host.Endpoint) { host.Handle(e.Subscription("a"), acks, host.Inbox(host.InboxRetention(0))) },
+		"cannot be used with batches": func(e *host.Endpoint) { batch(e.Subscription("a"), host.Inbox(), host.ByKey(), host.KeepOrder()) },
 	} {
 		s := newService()
 		register(attach(s.Host, "in", newQueues()))

@@ -80,6 +80,11 @@ func (t *inboxTx) Savepoint(ctx context.Context) (undo func(), err error) {
 	}, nil
 }
 
+func (t *inboxTx) Failed() bool {
+	const inTransaction = 'T'
+	return t.raw.IsClosed() || t.raw.IsBusy() || t.raw.TxStatus() != inTransaction
+}
+
 func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
 	if err := t.db.inbox.check(t.conn.Conn(), t.commit(ctx, messages)); err != nil {
 		return t.explain("commit", err)

@@ -178,11 +178,16 @@ func (w *worker) handleBatch() {
 	n := d.c.Batch.Handle(w.ctx, b.deliveries, b.results)
 	w.call = callNone
 	if n >= 0 && n != len(b.members) {
-		lograte.Log(d.executor.Sender.Log, slog.LevelError, core.LogLength,
-			"batch handler returned the wrong number of results; messages without one are retried and extra results are ignored",
-			"expected", len(b.members), "returned", n)
+		LogWrongLength(d.executor.Sender.Log, len(b.members), n)
 	}
 	w.settleBatch()
+}
+
+// LogWrongLength logs that a batch handler did not return one result for each message.
+func LogWrongLength(log *slog.Logger, expected, returned int) {
+	lograte.Log(log, slog.LevelError, core.LogLength,
+		"batch handler returned the wrong number of results; messages without one are retried and extra results are ignored",
+		"expected", expected, "returned", returned)
 }
 
 func (w *worker) settleBatch() {

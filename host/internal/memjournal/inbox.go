@@ -115,6 +115,12 @@ func (t *inboxTx) Savepoint(context.Context) (undo func(), err error) {
 	}, nil
 }
 
+func (t *inboxTx) Failed() bool {
+	t.j.db.mu.Lock()
+	defer t.j.db.mu.Unlock()
+	return t.terminated
+}
+
 func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
 	defer t.Rollback() // a failed commit closes the connection
 	d := t.j.db

@@ -126,7 +126,7 @@ func drawConfig(d dice) config {
 		c.DeadLetters = c.drawDeadLetters(d.of("dead letters"))
 	}
 	if c.Journal == "shared" {
-		c.Inbox = c.Batch == 0 && d.of("inbox").chance(0.3)
+		c.Inbox = d.of("inbox").chance(0.3) || c.Batch > 0 && d.of("batch inbox").chance(0.4)
 		c.Outbox = d.of("outbox").chance(0.35)
 	}
 	if c.Outbox {

@@ -3,8 +3,10 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
@@ -19,8 +21,9 @@ const troubledRuns = 4
 const longWait = stallAfter + stallSlack
 
 var (
-	errHandler = errors.New("the handler failed")
-	errDead    = errors.New("the process is dead")
+	errHandler    = errors.New("the handler failed")
+	errWholeBatch = errors.New("the whole batch failed")
+	errDead       = errors.New("the process is dead")
 )
 
 type delivery = *host.Message[[]byte]
@@ -33,20 +36,25 @@ type handlerRun struct {
 }
 
 func (p *process) handle(ctx context.Context, m delivery) error {
-	if err := p.handleBatch(ctx, []delivery{m})[0]; err != nil || !p.w.Inbox {
-		return err
-	}
+	return p.handleBatch(ctx, []delivery{m})[0]
+}
+
+// writeEffect adds a message's work to the inbox transaction. The work of a failed run must not commit.
+func (p *process) writeEffect(ctx context.Context, m delivery, result error) error {
 	name := string(m.Value)
 	memjournal.OnCommit(ctx, func() {
+		if result != nil {
+			name += " from a failed run" // the history reports a message that was never published
+		}
 		p.w.lockAndRecord(history.Event{Kind: history.Effect, Process: p.name, Message: name})
 		if p.effects != nil {
 			p.w.commit("effect-"+name, effectQueue)
 		}
 	})
 	if p.effects == nil {
-		return nil
+		return result
 	}
-	return p.effects.PublishWith(m, []byte("effect-"+name))
+	return cmp.Or(result, p.effects.PublishWith(m, []byte("effect-"+name)))
 }
 
 // handleBatch honours its context. If the process is frozen, it starts at the thaw.
@@ -63,14 +71,34 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 		interruption = context.Cause(ctx)
 	}
 	p.awaitThaw()
+	if p.w.failsAsAWhole(runs) {
+		for i := range runs {
+			runs[i].err = errWholeBatch
+		}
+	}
 	errs := make([]error, len(batch))
 	for i, m := range batch {
 		errs[i] = p.finish(m, runs[i], interruption)
 		if errs[i] == nil && p.output != nil {
 			errs[i] = p.output.PublishWith(m, m.Value)
 		}
+		if p.w.Inbox {
+			errs[i] = p.writeEffect(ctx, m, errs[i])
+		}
 	}
 	return errs
+}
+
+// failsAsAWhole reports whether an inbox batch returns an error for every message, as after a
+// failed bulk statement. That must cost none of them an attempt.
+func (w *world) failsAsAWhole(runs []handlerRun) bool {
+	failed := slices.DeleteFunc(slices.Clone(runs), func(r handlerRun) bool {
+		return r.err != errHandler //nolint:errorlint // a wrapped one is an explicit outcome
+	})
+	if !w.Inbox || len(runs) == 1 || len(failed) == 0 {
+		return false
+	}
+	return len(failed) == len(runs) || w.dice.of("whole batch").of(failed[0].name).chance(0.3)
 }
 
 // start records the start of a run, and draws its length and result.
@@ -124,7 +152,7 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 	}
 	p.handlers--
 	w.activeUntil = max(w.activeUntil, w.now())
-	w.failed[r.name] = w.failed[r.name] || interruption == nil && r.err != nil
+	w.failed[r.name] = w.failed[r.name] || interruption == nil && r.err != nil && !errors.Is(r.err, errWholeBatch)
 	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name}
 	switch {
 	case interruption != nil:
