@@ -44,9 +44,6 @@ func BenchmarkPostgresOutbox(b *testing.B) {
 		variant{"river", func(s *sample) {
 			pg.river(s, pg.reset(s), fmt.Sprint("-workers=", riverWorkers), fmt.Sprint("-delay=", gap), "latency")
 		}})
-	compare(b, "relay", 10_000,
-		variant{"default", func(s *sample) { relay(s, pg.reset(s), mqtt, 1) }},
-		variant{"64-destinations", func(s *sample) { s.n *= 6; relay(s, pg.reset(s), mqtt, 64) }})
 }
 
 // measureCount measures a count's way to s.n. The first tenth is warm-up.
@@ -111,7 +108,7 @@ func commitToHandler(s *sample, url string, connect func(*sample, host.Option) *
 		}
 		return nil
 	})
-	s.fillOutbox(pool, j, 1, 1) // warm-up
+	s.fillOutbox(pool, j, 1, "warm-up")
 	svc.start()
 	s.await("the relay", func() bool { return svc.published() > 0 })
 	for o.Customer = range s.n {
@@ -125,25 +122,3 @@ func commitToHandler(s *sample, url string, connect func(*sample, host.Option) *
 	}
 	s.reportDelays(all)
 }
-
-// relay measures how fast a backlog in the outbox is published and confirmed.
-func relay(s *sample, url string, connect func(*sample, host.Option) *service, destinations int) {
-	pool := postgres.Pool(s, url)
-	j := s.pgJournal(pool)
-	s.fillOutbox(pool, j, s.n, destinations)
-	svc := connect(s, host.WithJournal(j))
-	host.To[[]byte](svc.host, svc.endpoint.To("orders-0"))
-	svc.start()
-	s.measureCount("the relay", svc.published)
-}
-
-func (s *sample) fillOutbox(pool *pgxpool.Pool, j *pgjournal.Journal, n, destinations int) {
-	s.check(pgx.BeginFunc(s.ctx, pool, func(tx pgx.Tx) (err error) {
-		for i := 0; i < n && err == nil; i++ {
-			err = host.PublishTx(s.ctx, j.Tx(tx), core.Destination{Endpoint: "bench", Name: fmt.Sprint("orders-", i%destinations)}, payload)
-		}
-		return err
-	}))
-}
-
-func (s *service) published() int { return int(s.host.Health().Endpoints[0].Published.Confirmed) }

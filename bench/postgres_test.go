@@ -113,7 +113,7 @@ func idleReplica(s *sample, url string, relay bool) {
 	s.Cleanup(pool.Close)
 	j := s.pgJournal(pool)
 	if relay { // a service polls its outbox only once it has used it
-		s.fillOutbox(pool, j, 1, 1)
+		s.fillOutbox(pool, j, 1, "orders")
 	}
 	svc := s.synthetic(host.WithJournal(j))
 	svc.consume("orders")
