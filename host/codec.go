@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/schemacodec"
 	"github.com/longshore-go/longshore/internal/guard"
 )
@@ -32,11 +33,15 @@ type Codec interface {
 // with at most one codec per content type. A message's content-type header selects
 // the codec; see [DefaultContentType] for messages without one.
 //
-// Two codecs are built in, and registering one of their content types overrides
-// them:
+// Two codecs are built in:
 //   - JSON: application/json, text/json and types ending in +json
 //   - protobuf: application/protobuf, application/x-protobuf and
 //     application/vnd.google.protobuf
+//
+// A codec for application/json replaces encoding/json, in handlers, publishers and
+// requests. It also gets the other JSON types that have no codec of their own, and
+// messages without a content type, unless the value is a protobuf message. A codec
+// for application/protobuf replaces the built-in one in the same way.
 //
 // Values of type []byte and [core.Message] never pass through a codec.
 func WithCodec(c Codec) Option {
@@ -88,7 +93,7 @@ func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []dupl
 		cs.byType = make(map[string]registeredCodec)
 	}
 	for _, t := range types {
-		n := baseType(t)
+		n := cloudevent.MediaType(t)
 		if n == "" || !strings.EqualFold(n, t) {
 			return &problem{
 				fmt.Sprintf("invalid content type %q", t), "use a media type such as application/cbor, without parameters or spaces",
@@ -107,7 +112,7 @@ func (cs *codecs) find(contentType string) Codec {
 	if cs == nil || len(cs.byType) == 0 || contentType == "" {
 		return nil
 	}
-	return cs.byType[baseType(contentType)].codec
+	return cs.byType[cloudevent.MediaType(contentType)].codec
 }
 
 // findFor is like find, but also selects a registry's codec by the message itself.
@@ -120,13 +125,20 @@ func (cs *codecs) findFor(m *core.Message, contentType string) Codec {
 	return c
 }
 
-func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
-
-// baseType returns a content type in lower case, without its parameters.
-func baseType(contentType string) string {
-	t, _, _ := strings.Cut(contentType, ";")
-	return strings.ToLower(strings.TrimSpace(t))
+// replacement returns the codec that replaces the built-in one for a format and a kind of value,
+// or nil. It also returns the content type under which that codec is registered.
+func (cs *codecs) replacement(f format, isProtobuf bool) (Codec, string) {
+	own, contentType := formatJSON, typeJSON
+	if isProtobuf {
+		own, contentType = formatProtobuf, typeProtobuf
+	}
+	if f != formatDefault && f != own {
+		return nil, ""
+	}
+	return cs.find(contentType), contentType
 }
+
+func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
 
 // unmarshal decodes m with c. If T is a pointer, it allocates the target.
 func unmarshal[T any](ctx context.Context, c Codec, contentType string, m *core.Message, into *T) error {
@@ -151,7 +163,7 @@ func unmarshal[T any](ctx context.Context, c Codec, contentType string, m *core.
 
 func marshal(ctx context.Context, c Codec, topic, contentType string, v any) (payload []byte, err error) {
 	if schemas, ok := c.(schemacodec.Codec); ok {
-		payload, err = schemas.Encode(ctx, topic, baseType(contentType), v)
+		payload, err = schemas.Encode(ctx, topic, cloudevent.MediaType(contentType), v)
 	} else {
 		payload, err = c.Marshal(v)
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 )
 
 // The content-type header and the values that the built-in codecs write.
@@ -35,7 +36,7 @@ const (
 
 // formatOf returns the format of a content type, ignoring its parameters.
 func formatOf(contentType string) format {
-	switch t := baseType(contentType); {
+	switch t := cloudevent.MediaType(contentType); {
 	case t == "":
 		return formatDefault
 	case t == typeJSON, t == "text/json", strings.HasSuffix(t, "+json"):
@@ -78,7 +79,11 @@ func decode[T any](ctx context.Context, cs *codecs, defaultType string, m *core.
 		return unmarshal(ctx, c, contentType, m, into)
 	}
 	f := formatOf(contentType)
-	if pm, ok := asProtobuf(into); ok {
+	pm, isProtobuf := asProtobuf(into)
+	if c, as := cs.replacement(f, isProtobuf); c != nil {
+		return unmarshal(ctx, c, as, m, into)
+	}
+	if isProtobuf {
 		fresh := pm.ProtoReflect().Type().New().Interface()
 		if err := decodeProto(f, contentType, m.Payload, fresh); err != nil {
 			return err
@@ -152,14 +157,23 @@ func encode[T any](ctx context.Context, cs *codecs, topic string, v T, contentTy
 	case core.Message:
 		return p.Payload, p.Headers, contentType, nil
 	}
-	if c := cs.find(contentType); c != nil {
-		payload, err = marshal(ctx, c, topic, contentType, v)
+	pm, isProtobuf := any(v).(proto.Message)
+	if isProtobuf && contentType == "" {
+		contentType = typeProtobuf
+	}
+	f := formatOf(contentType)
+	c, as := cs.find(contentType), contentType
+	if c == nil {
+		c, as = cs.replacement(f, isProtobuf)
+	}
+	if c != nil {
+		payload, err = marshal(ctx, c, topic, as, v)
 		return payload, nil, contentType, err
 	}
-	if p, ok := any(v).(proto.Message); ok {
-		return encodeProto(p, contentType)
+	if isProtobuf {
+		return encodeProto(pm, contentType)
 	}
-	switch formatOf(contentType) {
+	switch f {
 	case formatDefault, formatJSON:
 		payload, err = json.Marshal(v)
 		if err != nil {
@@ -174,9 +188,6 @@ func encode[T any](ctx context.Context, cs *codecs, topic string, v T, contentTy
 func encodeProto(m proto.Message, contentType string) (payload []byte, headers core.Headers, headerValue string, err error) {
 	switch formatOf(contentType) {
 	case formatDefault, formatProtobuf:
-		if contentType == "" {
-			contentType = typeProtobuf
-		}
 		payload, err = proto.Marshal(m)
 	case formatJSON:
 		payload, err = protojson.Marshal(m)

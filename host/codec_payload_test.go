@@ -36,6 +36,47 @@ func read[T any](m core.Message) (T, error) {
 	return v, err
 }
 
+// codecError is a codec for the content type that it holds. It fails with itself as the error.
+type codecError string
+
+func (c codecError) ContentTypes() []string      { return []string{string(c)} }
+func (c codecError) Marshal(any) ([]byte, error) { return nil, c }
+func (c codecError) Unmarshal([]byte, any) error { return c }
+func (c codecError) Error() string               { return string(c) }
+
+// expectCodec checks which codec encodes and decodes v. An empty want means none of cs.
+func expectCodec[T any](t *testing.T, cs *codecs, contentType string, v T, want codecError) {
+	t.Helper()
+	_, _, _, err := encode(t.Context(), cs, "orders", v, contentType)
+	if got, _ := errors.AsType[codecError](err); got != want {
+		t.Errorf("encoding %T as %q used the codec %q, want %q", v, contentType, got, want)
+	}
+	err = decode(t.Context(), cs, "", new(typed(contentType, nil)), new(T))
+	if got, _ := errors.AsType[codecError](err); got != want {
+		t.Errorf("decoding %T as %q used the codec %q, want %q", v, contentType, got, want)
+	}
+}
+
+func TestCodecReplacesABuiltInOneForItsWholeFormat(t *testing.T) {
+	const special = "application/special+json"
+	var cs codecs
+	for _, c := range []codecError{typeJSON, typeProtobuf, special} {
+		cs.add(c, caller())
+	}
+	for contentType, want := range map[string]struct{ plain, protobuf codecError }{
+		"":                         {typeJSON, typeProtobuf},
+		"text/json; charset=utf-8": {typeJSON, ""},
+		"application/order+json":   {typeJSON, ""},
+		"application/x-protobuf":   {"", typeProtobuf},
+		special:                    {special, special},
+		"text/csv":                 {"", ""},
+	} {
+		expectCodec(t, &cs, contentType, order{}, want.plain)
+		expectCodec(t, &cs, contentType, wrapperspb.String("a"), want.protobuf)
+		expectCodec(t, &cs, contentType, []byte("raw"), "")
+	}
+}
+
 func TestDecodeJSON(t *testing.T) {
 	for name, c := range map[string]struct {
 		contentType, payload string

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -133,6 +134,32 @@ func TestCodecsInPlaceOfBuiltInOnes(t *testing.T) {
 	waittest.Until(t, "the second is read", func() bool { return len(in.verdicts("protos")) == 1 })
 	if diff := cmp.Diff([]string{"*host_test.line", "*wrapperspb.StringValue"}, seen); diff != "" {
 		t.Errorf("read (-want +got):\n%s", diff)
+	}
+}
+
+func TestJSONCodecAppliesWithoutAContentType(t *testing.T) {
+	s := newService(host.WithCodec(lines{[]string{"application/json"}}))
+	in := newQueues()
+	e := attach(s.Host, "in", in)
+	to := host.To[line](s.Host, e.To("out"))
+	swap := func(ctx context.Context, m *host.Message[line]) error {
+		_, err := to.Publish(ctx, line{m.Value.B, m.Value.A})
+		return err
+	}
+	host.Handle(e.Subscription("plain"), swap)
+	host.Handle(e.Subscription("events"), swap, host.CloudEvents())
+	host.HandleBatch(e.Subscription("batches"), 1, time.Millisecond, func(ctx context.Context, batch []*host.Message[line]) []error {
+		return []error{swap(ctx, batch[0])}
+	})
+	s.serve(t)
+	put(in, "plain", "", "1,2")
+	put(in, "batches", "", "1,2")
+	put(in, "events", "", `{"specversion":"1.0","id":"1","source":"/shop","type":"line","data_base64":"MSwy"}`)
+	waittest.Count(t, "published messages", 3, func() int { return len(in.took("out")) })
+	for _, got := range in.took("out") {
+		if string(got.Payload) != "2,1" || got.Headers.Has("content-type") {
+			t.Errorf("got %q with the headers %v, want 2,1 without a content type", got.Payload, got.Headers)
+		}
 	}
 }
 

@@ -3,9 +3,11 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/schemacodec"
 	"github.com/longshore-go/longshore/host/internal/settlement"
@@ -48,11 +50,18 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 	if null && (r.rules.allowNull || r.rules.strictDecoding && encoded.IsNull()) {
 		return r.checkNull()
 	}
+	defaultType := r.rules.contentType
 	if c.isEvent() {
-		encoded = new(c.unwrap(encoded))
+		if whole, ok := any(&m.Value).(*core.Message); ok {
+			*whole = c.unwrap(encoded)
+			return nil
+		}
+		// No codec reads the headers, which are costly to rebuild.
+		encoded = &core.Message{Name: encoded.Name, Payload: c.payload(encoded)}
+		defaultType = cmp.Or(c.event.BinaryContentType(), defaultType)
 	}
 	// An empty payload is valid in some formats, such as protobuf.
-	err := decode(ctx, r.codecs, r.rules.contentType, encoded, &m.Value)
+	err := decode(ctx, r.codecs, defaultType, encoded, &m.Value)
 	if err != nil && null {
 		return errNull
 	}

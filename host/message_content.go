@@ -32,24 +32,25 @@ func (c *content) isEvent() bool { return c != nil && c.event != nil }
 
 func (c *content) isNull(received *core.Message) bool {
 	if c.isEvent() {
-		return len(c.eventData(received)) == 0
+		return len(c.payload(received)) == 0
 	}
 	return received.IsNull()
 }
 
-// unwrap returns the message to decode. An event is put into binary mode with the ce- prefix, so
+// unwrap returns the message with all its headers. An event is put into binary mode with the ce- prefix, so
 // that its readers need not know its mode and transport.
 func (c *content) unwrap(received *core.Message) core.Message {
 	m := *received
 	if !c.isEvent() {
 		return m
 	}
-	m.Payload = c.eventData(received)
+	m.Payload = c.payload(received)
 	return c.event.Binary(m, "")
 }
 
-func (c *content) eventData(received *core.Message) []byte {
-	if c.event.Structured {
+// payload returns an event's data, or the payload of any other message.
+func (c *content) payload(received *core.Message) []byte {
+	if c.isEvent() && c.event.Structured {
 		return c.data
 	}
 	return received.Payload

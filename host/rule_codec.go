@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 )
 
 type decodeRules struct {
@@ -36,7 +38,7 @@ func AllowNull() Rule {
 func DefaultContentType(t string) Rule {
 	return Rule{"DefaultContentType", caller(), func(s *ruleSet) *problem {
 		s.contentType = t
-		if baseType(t) == "" {
+		if cloudevent.MediaType(t) == "" {
 			return &problem{fmt.Sprintf("invalid content type %q", t), "use a media type such as application/json, or omit the rule"}
 		}
 		return nil

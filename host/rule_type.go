@@ -44,7 +44,7 @@ func TypeHeader(name string) Rule {
 func TypeField(path string) Rule {
 	return Rule{"TypeField", caller(), func(s *ruleSet) *problem {
 		s.typeOf = func(_ context.Context, m *core.Message, c *content) (string, error) {
-			payload := c.unwrap(m).Payload
+			payload := c.payload(m)
 			if f, ok := framed.Parse(payload); ok { // JSON cannot start like a schema registry's frame
 				payload = f.Body
 			}

@@ -26,13 +26,21 @@ func (e *Event) Binary(m core.Message, transport string) core.Message {
 	prefix := prefixOf(transport)
 	for name, value := range e.attributes() {
 		header := prefix + name
-		// Data that is itself an event must not make the message look structured.
-		if name == "datacontenttype" && !isEventFormat(value) {
+		if name == "datacontenttype" && e.BinaryContentType() != "" {
 			header = headerContentType
 		}
 		m.Headers = append(m.Headers, core.Header{Name: header, Value: []byte(value)})
 	}
 	return m
+}
+
+// BinaryContentType returns the event's content-type header in binary mode, or "" if it has none.
+func (e *Event) BinaryContentType() string {
+	// Data that is itself an event must not make the message look structured.
+	if isEventFormat(e.DataContentType) {
+		return ""
+	}
+	return e.DataContentType
 }
 
 // IDHeader returns the index of the header with a binary event's id, or -1.

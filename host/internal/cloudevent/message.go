@@ -21,7 +21,7 @@ var ErrNotEvent = errors.New("the message is not a CloudEvent: it has no specver
 func Decode(m core.Message) (e Event, data []byte, err error) {
 	contentType := m.Headers.Value(headerContentType)
 	switch style := styleOf(m.Headers); {
-	case mediaType(contentType) == structuredType:
+	case MediaType(contentType) == structuredType:
 		data, err = e.readStructured(m.Payload)
 	case isEventFormat(contentType):
 		err = fmt.Errorf("its format %.80q is not supported; the producer must send single events, in binary mode or as JSON", contentType)
@@ -59,11 +59,11 @@ func (e *Event) Encode(m core.Message, transport string, headers core.HeaderMode
 }
 
 func isEventFormat(contentType string) bool {
-	return strings.HasPrefix(mediaType(contentType), "application/cloudevents")
+	return strings.HasPrefix(MediaType(contentType), "application/cloudevents")
 }
 
-// mediaType returns a content type in lower case, without its parameters.
-func mediaType(contentType string) string {
+// MediaType returns a content type in lower case, without its parameters.
+func MediaType(contentType string) string {
 	t, _, _ := strings.Cut(contentType, ";")
 	return strings.ToLower(strings.TrimSpace(t))
 }

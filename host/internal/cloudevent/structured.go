@@ -88,6 +88,6 @@ func text(v json.RawMessage) (s string, isString bool) {
 }
 
 func isJSON(contentType string) bool {
-	t := mediaType(contentType)
+	t := MediaType(contentType)
 	return strings.HasSuffix(t, "/json") || strings.HasSuffix(t, "+json")
 }
