@@ -5,11 +5,14 @@
 package bench
 
 import (
+	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"fmt"
 	"net/url"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/eclipse/paho.golang/autopaho"
 	"github.com/eclipse/paho.golang/paho"
@@ -30,6 +33,9 @@ func BenchmarkMQTT(b *testing.B) {
 	compare(b, "publish-qos1", 30_000,
 		variant{"default", func(s *sample) { c.service(s).publish("orders") }},
 		variant{"autopaho", c.libraryPublish})
+	compare(b, "latency-5000-per-second", 5000,
+		variant{"default", func(s *sample) { c.latency(s, false) }},
+		variant{"tuned-low-latency", func(s *sample) { c.latency(s, true) }})
 	compare(b, "slow-handler-qos1", 30_000, variant{"default", func(s *sample) {
 		topic := rand.Text()
 		report := c.service(s).consumeSlowly(topic)
@@ -58,6 +64,46 @@ func (c mqttCase) consume(s *sample) {
 	m := c.service(s).consume(topic, host.Options(settings.SubscribeOptions{QoS: &c.qos}))
 	c.feed(s, topic)
 	m.report()
+}
+
+// latency measures the time from publish to handler, at a rate that makes the plugin pause its reads.
+func (c mqttCase) latency(s *sample, lowLatency bool) {
+	set := c.settings()
+	set["low_latency"] = lowLatency
+	consumer, topic := s.service(s.plugin("mqtt"), set), rand.Text()
+	var delays []time.Duration
+	m := s.meter(payloadSize)
+	host.Handle(consumer.endpoint.Subscription(topic), func(_ context.Context, msg *host.Message[[]byte]) error {
+		sent := time.Unix(0, int64(binary.BigEndian.Uint64(msg.Value)))
+		delays = append(delays, time.Since(sent))
+		m.add(msg.Value)
+		return nil
+	})
+	consumer.start()
+	c.publishEvenly(s, topic, time.Second/5000)
+	m.report() // its CPU time includes the publisher
+	s.reportDelays(delays[m.warmUp():])
+}
+
+// publishEvenly publishes payloads that start with the current time. A peer would send them in
+// bursts, because time.Sleep rounds up to a millisecond.
+func (c mqttCase) publishEvenly(s *sample, topic string, interval time.Duration) {
+	client := c.library(s)
+	sleep, release := preciseSleeper()
+	defer release()
+	var publishers sync.WaitGroup
+	start := time.Now()
+	for i := range s.n {
+		sleep(time.Until(start.Add(time.Duration(i) * interval)))
+		publishers.Go(func() {
+			stamped := make([]byte, payloadSize)
+			binary.BigEndian.PutUint64(stamped, uint64(time.Now().UnixNano()))
+			if _, err := client.Publish(s.ctx, &paho.Publish{QoS: byte(c.qos), Topic: topic, Payload: stamped}); err != nil {
+				s.abort(err)
+			}
+		})
+	}
+	publishers.Wait()
 }
 
 // library connects autopaho with the plugin's keep-alive and receive maximum.

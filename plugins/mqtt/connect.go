@@ -115,7 +115,7 @@ func (e *endpoint) session(name string) session.Config {
 		Persistent: e.persistent(), Expiry: time.Duration(s.SessionExpiry), Log: e.log,
 		Client: client.Config{
 			Addresses: e.addresses, PasswordFile: s.PasswordFile, ConnectTimeout: time.Duration(s.ConnectTimeout), Log: e.log,
-			Connect: e.connectPacket(name), ALPN: e.alpn(),
+			Connect: e.connectPacket(name), ALPN: e.alpn(), LowLatency: s.LowLatency,
 			TLS: credential.TLS{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey, ServerName: s.TLSServerName},
 		},
 		Intake: intake.Config{

@@ -25,7 +25,7 @@ func TestDescribe(t *testing.T) {
 	}
 	for schema, names := range map[*pluginapi.Schema]string{
 		&spec.Settings: "url client_id username password keep_alive clean_start session_expiry max_packet_size receive_maximum publish_window " +
-			"qos0_queue qos0_queue_bytes connect_timeout will tls_ca tls_cert tls_key tls_server_name",
+			"qos0_queue qos0_queue_bytes connect_timeout will tls_ca tls_cert tls_key tls_server_name low_latency",
 		&spec.Subscription: "qos filter group retain_handling no_local retain_as_published connection",
 		&spec.Publish:      "qos retain expiry content_type",
 	} {

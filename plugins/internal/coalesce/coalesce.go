@@ -28,7 +28,7 @@ const (
 // Pacer decides when a connection is read next. It is not safe for concurrent use.
 type Pacer struct {
 	// Pause is the time between the reads of a busy connection, and so the most that a
-	// message is delayed.
+	// message is delayed. Zero turns the pauses off.
 	Pause time.Duration
 
 	since        time.Time // the start of the current sample

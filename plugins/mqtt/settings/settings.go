@@ -63,6 +63,9 @@ type Settings struct {
 	// OrderedAcks sends acks in arrival order, for brokers that require it. Acks are then
 	// cumulative: a failed message without a retry policy is acked and lost.
 	OrderedAcks bool `json:"ordered_acks,omitempty" doc:"Send acks in arrival order, for brokers that require it. Set max_attempts too."`
+	// LowLatency reads each message as soon as it arrives, which uses more CPU. By default,
+	// a busy connection pauses for up to 1 ms between reads.
+	LowLatency bool `json:"low_latency,omitempty" doc:"Read each message at once, which uses more CPU. By default a busy connection pauses for up to 1 ms between reads."`
 }
 
 // Will is a message that the broker publishes if the client disappears without a

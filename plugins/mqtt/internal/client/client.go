@@ -69,6 +69,9 @@ func New(config Config) *Client {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Connect.Properties = cmp.Or(config.Connect.Properties, &paho.ConnectProperties{})
 	c := &Client{config: config, times: defaultTimes(), address: config.Addresses[0], up: make(chan struct{}), done: make(chan struct{})}
+	if config.LowLatency {
+		c.times.readPause = 0
+	}
 	c.warnedFailure = map[string]time.Time{}
 	c.life, c.stop = context.WithCancel(context.Background())
 	return c

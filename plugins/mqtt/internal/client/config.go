@@ -32,6 +32,8 @@ type Config struct {
 	ConnectTimeout time.Duration
 	Log            *slog.Logger
 	Handler        Handler
+	// LowLatency turns off the pauses between the reads of a busy connection.
+	LowLatency bool
 	// Dial replaces the TCP dialer in tests.
 	Dial func(ctx context.Context) (net.Conn, error)
 }
@@ -122,11 +124,13 @@ type times struct {
 	stall                     time.Duration // how long the broker may accept no data
 	linger                    time.Duration // wait for the broker to close after our DISCONNECT
 	abort                     time.Duration // the same during the handshake or after a write error
+	readPause                 time.Duration // time between the reads of a busy connection
 }
 
 func defaultTimes() times {
 	return times{
 		backoffFirst: 100 * time.Millisecond, backoffLast: 5 * time.Second, stable: 10 * time.Second,
 		stall: 30 * time.Second, linger: 2 * time.Second, abort: 200 * time.Millisecond,
+		readPause: time.Millisecond,
 	}
 }

@@ -36,6 +36,15 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 	}
 }
 
+func TestLowLatencyTurnsOffReadPauses(t *testing.T) {
+	for lowLatency, want := range map[bool]time.Duration{false: time.Millisecond, true: 0} {
+		c := New(Config{Addresses: make([]Address, 1), LowLatency: lowLatency})
+		if got := c.times.readPause; got != want {
+			t.Errorf("LowLatency %v: got a pause of %v, want %v", lowLatency, got, want)
+		}
+	}
+}
+
 // On one core, the plugin reads the host's credit only while its goroutines are idle. That is
 // also the only time when a bubble's clock advances.
 func TestQoS0BurstLeavesASingleCoreIdleWithinEachWindow(t *testing.T) {

@@ -26,8 +26,6 @@ const (
 	maxUnsent = 80 << 20
 	// smallRead is less than a full TCP segment on any network.
 	smallRead = 1200
-	// readPause is the time between the reads of a busy connection.
-	readPause = time.Millisecond
 	// yieldEvery is a quarter of the host's largest default window, in messages.
 	yieldEvery = 256
 )
@@ -50,7 +48,7 @@ type reader struct {
 
 func newReader(l *Link) *reader {
 	limit := valueOr(l.request.Properties.MaximumPacketSize, packet.MaxSize)
-	from := &source{link: l, pacer: coalesce.Pacer{Pause: readPause}}
+	from := &source{link: l, pacer: coalesce.Pacer{Pause: l.times.readPause}}
 	return &reader{link: l, limit: int(limit), buffer: bufio.NewReaderSize(from, readBuffer)}
 }
 
