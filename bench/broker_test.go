@@ -48,7 +48,7 @@ func (c brokerCase) run(b *testing.B) {
 	slow := func(times int) func(*sample) {
 		return func(s *sample) { c.service(s).consumeSlowly(reused(s, times*s.n), c.newGroup())() }
 	}
-	compare(b, "slow-handler", c.consumed, variant{"default", slow(1)}, variant{"ten-times-the-backlog", slow(10)})
+	compareOnce(b, "slow-handler", min(c.consumed, 100_000), variant{"default", slow(1)}, variant{"ten-times-the-backlog", slow(10)})
 }
 
 func (c brokerCase) settings() map[string]any {

@@ -47,7 +47,7 @@ func compare(b *testing.B, name string, n int, variants ...variant) {
 	runRounds(b, *rounds, name, n, variants)
 }
 
-// compareOnce is compare with one round, for samples that take minutes.
+// compareOnce is compare with one round, for long samples and for figures that vary little.
 func compareOnce(b *testing.B, name string, n int, variants ...variant) {
 	runRounds(b, 1, name, n, variants)
 }

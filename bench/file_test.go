@@ -13,15 +13,12 @@ import (
 )
 
 func BenchmarkFile(b *testing.B) {
-	replay := func(group string, times int) func(*sample) {
+	replay := func(group string) func(*sample) {
 		return func(s *sample) {
-			s.n *= times
 			set := settings.Settings{Path: filepath.Join(s.TempDir(), "orders.ss")}
 			s.runPeer(peer{Transport: "file", Settings: set, Name: "orders", Publish: s.n})
-			before := liveBytes()
 			s.service(s.plugin("file"), set).consume("orders", host.Options(settings.Subscription{Replay: true, Group: group})).report()
 			s.reportPluginMemory()
-			s.ReportMetric(liveBytes()-before, "host-live-B")
 		}
 	}
 	publish := func(fsync string) func(*sample) {
@@ -29,7 +26,8 @@ func BenchmarkFile(b *testing.B) {
 			s.service(s.plugin("file"), settings.Settings{Path: filepath.Join(s.TempDir(), "orders.ss"), Fsync: fsync}).publish("orders")
 		}
 	}
-	compare(b, "replay", 150_000, variant{"default", replay("", 1)}, variant{"ten-times-the-messages", replay("", 10)})
-	compare(b, "replay-group", 150_000, variant{"default", replay("billing", 1)})
+	compare(b, "replay", 150_000, variant{"default", replay("")})
+	compareOnce(b, "replay-ten-times", 1_500_000, variant{"default", replay("")})
+	compare(b, "replay-group", 150_000, variant{"default", replay("billing")})
 	compare(b, "publish", 150_000, variant{"default", publish("")}, variant{"tuned-fsync-each", publish(settings.FsyncEach)})
 }

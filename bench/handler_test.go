@@ -23,7 +23,7 @@ import (
 // BenchmarkHandlers measures the handlers of service files through longshore run.
 func BenchmarkHandlers(b *testing.B) {
 	for _, workers := range []int{1, 16} {
-		compare(b, fmt.Sprintf("http-%d-workers", workers), 30_000,
+		compare(b, fmt.Sprintf("http-%d-workers", workers), 20_000,
 			variant{"default", func(s *sample) {
 				m, url := s.webServer()
 				s.runService(fmt.Sprintf("workers: %d, http: {url: %q}", workers, url))
@@ -37,7 +37,7 @@ func BenchmarkHandlers(b *testing.B) {
 				m.report()
 			}})
 	}
-	compare(b, "exec", 40_000,
+	compare(b, "exec", 20_000,
 		variant{"default", func(s *sample) {
 			s.n = max(s.n/20, 10)
 			s.filter("{command: [cat]}")

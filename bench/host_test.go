@@ -7,11 +7,11 @@ package bench
 import (
 	"context"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -61,18 +61,6 @@ func BenchmarkHost(b *testing.B) {
 	})...)
 	compare(b, "raw-16KiB", 30_000, bothModes(handle[[]byte](source.Options{Size: 16 << 10}))...)
 	compare(b, "json", 50_000, bothModes(handle[source.Order](orders))...)
-	compare(b, "by-key-8-workers", 200_000, bothModes(handle[[]byte](orders, host.Workers(8), host.ByKey()))...)
-	compare(b, "batch-64", 320_000, bothModes(func(s *service) {
-		m := s.meter(payloadSize)
-		host.HandleBatch(s.generate(orders), 64, 10*time.Millisecond, func(_ context.Context, batch []*host.Message[[]byte]) []error {
-			for _, msg := range batch {
-				m.add(msg.Value)
-			}
-			return nil
-		})
-		s.start()
-		m.report()
-	})...)
 	compare(b, "forward", 100_000, bothModes(func(s *service) { handle[[]byte](orders, host.Forward(s.endpoint.To("out")))(s) })...)
 	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
 }
@@ -91,13 +79,21 @@ func BenchmarkDriver(b *testing.B) {
 	compare(b, "publish", 300_000, both(func(s *service) { s.publish("orders") })...)
 }
 
-// watermillProgram builds the program in the directory watermill.
-func (s *sample) watermillProgram() string {
+// buildWatermill builds the program in the directory watermill, and returns its path.
+var buildWatermill = sync.OnceValues(func() (string, error) {
 	path, err := filepath.Abs("../bin/bench-watermill")
-	s.check(err)
-	if out, err := exec.CommandContext(s.ctx, "go", "build", "-C", "watermill", "-o", path).CombinedOutput(); err != nil {
-		s.Fatalf("build watermill's program: %v\n%s", err, out)
+	if err != nil {
+		return "", err
 	}
+	if out, err := exec.CommandContext(context.Background(), "go", "build", "-C", "watermill", "-o", path).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build watermill's program: %w\n%s", err, out)
+	}
+	return path, nil
+})
+
+func (s *sample) watermillProgram() string {
+	path, err := buildWatermill()
+	s.check(err)
 	return path
 }
 
@@ -135,39 +131,4 @@ func BenchmarkLatency(b *testing.B) {
 		}
 		s.reportDelays(delays)
 	})...)
-}
-
-// BenchmarkMemory measures the host's live memory and setup time per item.
-func BenchmarkMemory(b *testing.B) {
-	compare(b, "waiting-retry", 100_000, variant{"default", func(s *sample) {
-		// The default limit is 100,000, so this matters only when scaled up.
-		waitingRetries(s.synthetic(host.WithWaitingLimits(s.n, math.MaxInt64)))
-	}})
-	compare(b, "idle-subscription", 1000, variant{"default", func(s *sample) { idleSubscriptions(s.synthetic()) }})
-}
-
-func waitingRetries(s *service) {
-	defer s.perItem()()
-	host.Handle(s.generate(source.Options{Size: payloadSize, NoNacks: true}),
-		func(context.Context, *host.Message[[]byte]) error { return host.RetryAfter(time.Hour, nil) },
-		host.RetryTo(s.endpoint.To("orders")))
-	s.start()
-	s.await("all retries to be scheduled", func() bool { return s.host.Health().Waiting == s.n })
-}
-
-func idleSubscriptions(s *service) {
-	defer s.perItem()()
-	for i := range s.n {
-		host.Handle(s.endpoint.Subscription(fmt.Sprint("idle-", i)), func(context.Context, *host.Message[[]byte]) error { return nil })
-	}
-	s.start()
-}
-
-// perItem returns a function that reports the time and memory used since.
-func (s *sample) perItem() (report func()) {
-	before, start := liveBytes(), time.Now()
-	return func() {
-		s.ReportMetric(float64(time.Since(start))/float64(s.n), "ns/item")
-		s.ReportMetric((liveBytes()-before)/float64(s.n), "B/item")
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/bench/source"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
@@ -61,7 +62,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 		const n = 100_000
 		compare(b, name+"-list-and-group", n, with("default", 1, (*sample).browseDeadLetters), with("10x-backlog", 10, (*sample).browseDeadLetters))
 		compare(b, name+"-find-by-id", n, with("default", 1, (*sample).findDeadLetters), with("10x-backlog", 10, (*sample).findDeadLetters))
-		compare(b, name+"-write-during-search", n, with("default", 10, writeDuring("")), with("no-match", 10, writeDuring("absent")), with("many-match", 10, writeDuring("order")))
+		compare(b, name+"-write-during-search", n, with("default", 10, writeDuring("")), with("many-match", 10, writeDuring("order")))
 	}
 }
 
@@ -120,10 +121,11 @@ func writeDuring(text string) func(*sample, letterJournal, int) {
 		defer cancel()
 		var delays []time.Duration
 		var batch host.JournalBatch
+		large := source.Payload(128<<10, 0)
 		var slowestLookup time.Duration
 		var logBytes int64
-		for end := time.Now().Add(shortened(12 * time.Second)); len(delays) == 0 || time.Now().Before(end) || text != "" && took.Load() == 0; time.Sleep(5 * time.Millisecond) {
-			batch.Add = []host.JournalEntry{{Due: end, Copy: host.Copy{To: core.Destination{Endpoint: "bench"}, Message: core.Message{Payload: make([]byte, 128<<10)}}}}
+		for end := time.Now().Add(shortened(3 * time.Second)); len(delays) == 0 || time.Now().Before(end) || text != "" && took.Load() == 0; time.Sleep(5 * time.Millisecond) {
+			batch.Add = []host.JournalEntry{{Due: end, Copy: host.Copy{To: core.Destination{Endpoint: "bench"}, Message: core.Message{Payload: large}}}}
 			start := time.Now()
 			ids, err := j.Write(s.ctx, batch)
 			s.check(err)

@@ -37,8 +37,8 @@ func BenchmarkJournal(b *testing.B) {
 		e.Due, e.Key = time.Now().Add(rand.N(time.Hour)), fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
 	})...)
 
-	compareOnce(b, "backlog", 100_000, backlogVariants(0)...)
-	compareOnce(b, "backlog-jitter", 100_000, backlogVariants(time.Hour)...)
+	compareOnce(b, "backlog", 100_000, variant{"default", backlog})
+	compareOnce(b, "backlog-ten-times", 1_000_000, variant{"default", backlog})
 }
 
 func (s *sample) journal(dir string) *journal.Journal {
@@ -105,16 +105,10 @@ func (s *sample) inserter(indexes string) func([]host.JournalEntry) {
 	}
 }
 
-func backlogVariants(jitter time.Duration) []variant {
-	return []variant{
-		{"default", func(s *sample) { backlog(s, jitter) }},
-		{"10x-backlog", func(s *sample) { s.n *= 10; backlog(s, jitter) }},
-	}
-}
-
 // backlog lets one host store s.n retries, and a second host publish them. The cost per
 // retry is the sum of both.
-func backlog(s *sample, jitter time.Duration) {
+func backlog(s *sample) {
+	const jitter = time.Hour
 	defer s.peakMemory()()
 	dir := s.TempDir()
 	var wall, cpu time.Duration
@@ -123,7 +117,7 @@ func backlog(s *sample, jitter time.Duration) {
 		svc := s.synthetic(host.WithJournal(futureJournal{j, ahead}))
 		host.Handle(svc.endpoint.Subscription("orders", host.Options(source.Options{Count: deliveries, Size: payloadSize, NoNacks: true})),
 			func(context.Context, *host.Message[[]byte]) error {
-				return host.RetryAfter(time.Hour+rand.N(jitter+1), nil)
+				return host.RetryAfter(time.Hour+rand.N(jitter), nil)
 			}, host.RetryTo(svc.endpoint.To("orders")))
 		ctx, shutdown := context.WithCancel(s.ctx)
 		stopped := make(chan error, 1)

@@ -28,7 +28,7 @@ func BenchmarkLocalRetries(b *testing.B) {
 		variant{"default", func(s *sample) { c.retryCost(s, host.LocalRetries()) }},
 		variant{"copies", func(s *sample) { c.retryCost(s) }})
 
-	compare(b, "wait-in-burst", 100,
+	compare(b, "wait-in-burst", 40,
 		variant{"default", func(s *sample) { waitInBurst(s, 20_000) }},
 		variant{"no-retries", func(s *sample) { waitInBurst(s, 0) }})
 

@@ -148,12 +148,3 @@ func (s *sample) peakResident(pid int) float64 {
 	s.check(err)
 	return kib * 1024
 }
-
-// liveBytes returns the size of this process's reachable heap and stacks.
-func liveBytes() float64 {
-	runtime.GC()
-	runtime.GC() // sync.Pool contents survive one collection
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return float64(m.HeapAlloc + m.StackInuse)
-}

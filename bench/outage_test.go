@@ -17,7 +17,7 @@ import (
 func BenchmarkOutage(b *testing.B) {
 	const waiting = 2000 // more than a window
 	c := brokerCase{transport: "nats", addressKey: "url", address: daemon.Start(b, natsbroker.Config{}.Setup).URL}
-	compare(b, "forward", 100_000,
+	compare(b, "forward", 60_000,
 		variant{"default", func(s *sample) {
 			c.forwardBeside(s, c.fill(s, 1), c.fill(s, 1), func(*host.Host) {})
 		}},

@@ -39,7 +39,7 @@ func BenchmarkPostgresOutbox(b *testing.B) {
 		return s.service(s.plugin("mqtt"), mqttCase{url: broker.URL()}.settings(), j)
 	}
 	gap := shortened(200 * time.Millisecond)
-	compare(b, "latency", 100,
+	compareOnce(b, "latency", 100,
 		variant{"default", func(s *sample) { commitToHandler(s, pg.reset(s), mqtt, gap) }},
 		variant{"river", func(s *sample) {
 			pg.river(s, pg.reset(s), fmt.Sprint("-workers=", riverWorkers), fmt.Sprint("-delay=", gap), "latency")

@@ -46,7 +46,7 @@ func BenchmarkPostgres(b *testing.B) {
 		river := func(s *sample, flags ...string) {
 			pg.river(s, pg.reset(s), append(flags, fmt.Sprint("-workers=", workers), fmt.Sprint("-delay=", retryDelay), "fail-once")...)
 		}
-		compare(b, fmt.Sprintf("fail-once-%d-workers", workers), 50_000,
+		compare(b, fmt.Sprintf("fail-once-%d-workers", workers), 20_000,
 			variant{"default", replicas(1, workers)},
 			variant{"sqlite", func(s *sample) { failOnce(s, workers, s.journaled()) }},
 			variant{"river", func(s *sample) {
@@ -55,7 +55,7 @@ func BenchmarkPostgres(b *testing.B) {
 			}},
 			variant{"river-tuned", func(s *sample) { river(s, "-tuned") }})
 	}
-	compare(b, "replicas", 60_000, variant{"default", replicas(1, riverWorkers)}, variant{"3-replicas", replicas(3, riverWorkers)})
+	compare(b, "replicas", 30_000, variant{"default", replicas(1, riverWorkers)}, variant{"3-replicas", replicas(3, riverWorkers)})
 
 	// With a key for each message, no two share a lookup in the database.
 	var next atomic.Int64
@@ -65,7 +65,7 @@ func BenchmarkPostgres(b *testing.B) {
 		variant{"default", func(s *sample) { ordered(s.replica(pg.reset(s))) }},
 		variant{"sqlite", func(s *sample) { ordered(s.journaled()) }})
 
-	compare(b, "idle", 1,
+	compareOnce(b, "idle", 1,
 		variant{"default", func(s *sample) { idleReplica(s, pg.reset(s), false) }},
 		variant{"relay", func(s *sample) { idleReplica(s, pg.reset(s), true) }})
 
@@ -118,7 +118,7 @@ func idleReplica(s *sample, url string, relay bool) {
 	svc := s.synthetic(host.WithJournal(j))
 	svc.consume("orders")
 	s.await("the relay", func() bool { return !relay || svc.published() > 0 })
-	period, before, cpu := shortened(5*time.Second), transactions.Load(), serverCPU()
+	period, before, cpu := shortened(3*time.Second), transactions.Load(), serverCPU()
 	time.Sleep(period)
 	s.ReportMetric(float64(transactions.Load()-before)/period.Seconds(), "tx/s")
 	s.ReportMetric(float64(serverCPU()-cpu)/period.Seconds(), "postgres-cpu-ns/s")

@@ -27,9 +27,10 @@ import (
 )
 
 const (
-	realisticBacklog = 150_000
+	realisticBacklog = 100_000
+	rareFailures     = 0.005
 	// The paced case publishes 1,000 messages a second.
-	pacedMessages = 5000
+	pacedMessages = 3000
 	pacedInterval = time.Millisecond
 	brokerDelay   = 10 * time.Millisecond // for a round trip
 )
@@ -39,19 +40,19 @@ func BenchmarkRealistic(b *testing.B) {
 	compare(b, "no-broker", realisticBacklog/2, variant{"ceiling", onlySleep}, variant{"goroutines", withoutBroker})
 	b.Run("broker=Kafka", func(b *testing.B) {
 		url := daemon.Start(b, kafkabroker.Config{Load: true, Partitions: workload.Workers}.Setup).URL
-		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url, failures: workload.Failures}
+		c := realisticCase{transport: "kafka", addressKey: "brokers", url: url, failures: workload.Failures, filled: map[int]string{}}
 		c.run(b, "kafka")
 		compareOnce(b, "kafka-ten-times", 10*realisticBacklog, variant{"default", c.backlog(c.longshore)})
 		c.keepOrder = true
 		c.run(b, "kafka-keep-order")
-		c.failures = 0.005
-		c.run(b, "kafka-keep-order-rare-failures")
+		c.failures = rareFailures
+		c.runBacklog(b, "kafka-keep-order-rare-failures")
 		c.failures = 0
-		c.run(b, "kafka-keep-order-no-failures")
+		c.runBacklog(b, "kafka-keep-order-no-failures")
 	})
 	b.Run("broker=NATS", func(b *testing.B) {
 		url := daemon.Start(b, natsbroker.Config{}.Setup).URL
-		c := realisticCase{transport: "nats", addressKey: "url", url: url, failures: workload.Failures}
+		c := realisticCase{transport: "nats", addressKey: "url", url: url, failures: workload.Failures, filled: map[int]string{}}
 		c.run(b, "nats")
 		c.consumerURL = distantURL(b, url, brokerDelay)
 		c.run(b, "nats-10ms")
@@ -74,32 +75,58 @@ type realisticCase struct {
 	failures    float64 // the share of messages that fail once
 	// journal returns the URL of an empty PostgreSQL database. If it is nil, longshore uses SQLite.
 	journal func(*sample) string
+	// filled holds topics by their number of messages, for samples to share. It is nil if reading
+	// removes the messages.
+	filled map[int]string
 }
 
 // A starter starts a program that consumes a topic.
 type starter func(s *sample, topic string) *consumerProgram
 
 func (c realisticCase) run(b *testing.B, name string) {
-	backlog := []variant{{"default", c.backlog(c.longshore)}}
-	paced := []variant{{"default", c.paced(c.longshore)}}
-	if c.transport != "mqtt" { // watermill has no Pub/Sub for it
-		backlog = append(backlog, variant{"watermill", func(s *sample) {
-			if c.keepOrder && c.failures == workload.Failures { // it would take minutes
-				s.n = max(s.n/10, minMessages)
-			}
-			c.backlog(c.watermill)(s)
-		}})
-		paced = append(paced, variant{"watermill", c.paced(c.watermill)})
+	c.runBacklog(b, name)
+	compare(b, name+"-paced", pacedMessages, c.variants(c.paced, c.watermill)...)
+}
+
+func (c realisticCase) runBacklog(b *testing.B, name string) {
+	compare(b, name, realisticBacklog, c.variants(c.backlog, func(s *sample, topic string) *consumerProgram {
+		// Each retry stops a partition, so the whole backlog would take long, and the luckiest
+		// partitions would run dry. watermill is measured on the start of it.
+		switch {
+		case c.keepOrder && c.failures == workload.Failures:
+			s.n = max(s.n/10, minMessages)
+		case c.keepOrder && c.failures == rareFailures:
+			s.n = max(s.n/2, minMessages)
+		}
+		return c.watermill(s, topic)
+	})...)
+}
+
+func (c realisticCase) variants(measure func(starter) func(*sample), watermill starter) []variant {
+	variants := []variant{{"default", measure(c.longshore)}}
+	if c.transport == "mqtt" { // watermill has no Pub/Sub for it
+		return variants
 	}
-	compare(b, name, realisticBacklog, backlog...)
-	compare(b, name+"-paced", pacedMessages, paced...)
+	return append(variants, variant{"watermill", measure(watermill)})
+}
+
+// fill returns a topic with s.n messages.
+func (c realisticCase) fill(s *sample) string {
+	if topic, ok := c.filled[s.n]; ok {
+		return topic
+	}
+	topic := c.newTopic(s)
+	c.publish(s, topic, 0)
+	if c.filled != nil {
+		c.filled[s.n] = topic
+	}
+	return topic
 }
 
 // backlog measures the rate, CPU time and memory of a program that starts behind.
 func (c realisticCase) backlog(start starter) func(*sample) {
 	return func(s *sample) {
-		topic := c.newTopic(s)
-		c.publish(s, topic, 0)
+		topic := c.fill(s)
 		p := start(s, topic)
 		from, to := p.read(workload.Warm), p.read(workload.Measured)
 		s.reportRate(s.n-2*(s.n/5), from, to)
@@ -179,7 +206,7 @@ func (c realisticCase) subscription(url, topic string) (settings, options map[st
 	case "mqtt":
 		settings = map[string]any{c.addressKey: url, "client_id": topic, "clean_start": false, "session_expiry": "1h"}
 	case "kafka", "nats":
-		options["group"] = topic
+		options["group"] = rand.Text()
 	}
 	return settings, options
 }

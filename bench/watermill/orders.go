@@ -76,7 +76,7 @@ func (o *orders) onKafka() {
 		h.AddMiddleware(retryInPlace.Middleware)
 		return
 	}
-	retryTopic := o.topic + "-retry"
+	retryTopic := rand.Text()
 	admin, err := sarama.NewClusterAdmin([]string{o.url}, nil)
 	check(err)
 	check(admin.CreateTopic(retryTopic, &sarama.TopicDetail{NumPartitions: workload.Workers, ReplicationFactor: 1}, false))

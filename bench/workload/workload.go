@@ -37,6 +37,7 @@ var errBusy = errors.New("the database is busy")
 // Handler handles a fixed number of orders. It is safe for concurrent use.
 type Handler struct {
 	out      io.Writer
+	n        int
 	failures float64
 
 	mu        sync.Mutex
@@ -63,10 +64,10 @@ type customer struct {
 // maxWaits keeps the recorded waits from adding much to the memory that is measured.
 const maxWaits = 100_000
 
-// NewHandler returns a handler for the orders from 0 to n-1 that reports to out. failures is the
+// NewHandler returns a handler that reports its way to n successes to out. failures is the
 // share of them that fail their first attempt.
 func NewHandler(n int, failures float64, out io.Writer) *Handler {
-	return &Handler{out: out, failures: failures, states: make([]state, n)}
+	return &Handler{out: out, n: n, failures: failures, states: make([]state, n)}
 }
 
 // Handle takes [Work], whether it fails or not.
@@ -75,7 +76,10 @@ func (h *Handler) Handle(o *Order) error {
 	time.Sleep(Work)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s, c, n := &h.states[o.Number], &h.customers[o.Customer], len(h.states)
+	for o.Number >= len(h.states) { // the backlog may be longer than n
+		h.states = append(h.states, unseen)
+	}
+	s, c, n := &h.states[o.Number], &h.customers[o.Customer], h.n
 	switch {
 	case *s == succeeded: // a duplicate
 		return nil
