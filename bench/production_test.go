@@ -24,12 +24,12 @@ const productionRoundTrip = time.Millisecond
 // to an inbox, in key order.
 func BenchmarkProduction(b *testing.B) {
 	c := productionCase{newPGServer(b), distantKafka(b, productionRoundTrip)}
-	compare(b, "outbox-kafka-inbox", 8000,
+	compare(b, "outbox-kafka-inbox", 4000,
 		variant{"default", func(s *sample) {
 			c.run(s, programtest.Path(s, "./bench/production"), "-plugin", s.plugin("kafka").Path)
 		}},
 		variant{"watermill", func(s *sample) {
-			s.n = max(s.n/4, minMessages) // for a sample of about the same length
+			s.n = max(s.n/3, minMessages) // for a sample of about the same length
 			c.run(s, s.watermillProgram())
 		}},
 		variant{"watermill-16-forwarders", func(s *sample) { c.run(s, s.watermillProgram(), "-forwarders=16") }})
@@ -40,7 +40,9 @@ func BenchmarkProduction(b *testing.B) {
 func distantKafka(b *testing.B, roundTrip time.Duration) string {
 	proxy := listen(b)
 	address := proxy.Addr().String()
-	config := kafkabroker.Config{Load: true, Partitions: workload.Workers, Properties: []string{"advertised.listeners=PLAIN://" + address}}
+	// Without Load, the JVM has no optimizing compiler, which would compete with these short samples.
+	// Spare partitions keep watermill's pool busy although keys are spread unevenly.
+	config := kafkabroker.Config{Partitions: 2 * workload.Connections, Properties: []string{"advertised.listeners=PLAIN://" + address}}
 	daemon.Start(b, func(server *daemon.Server) error {
 		if err := config.Setup(server); err != nil {
 			return err
