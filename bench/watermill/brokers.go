@@ -35,17 +35,13 @@ func kafkaSubscriber(url string) (message.Subscriber, error) {
 }
 
 func kafkaPublisher(url string) (message.Publisher, error) {
+	return kafkaPublisherWith(url, kafka.DefaultMarshaler{})
+}
+
+func kafkaPublisherWith(url string, marshaler kafka.Marshaler) (message.Publisher, error) {
 	c := kafka.DefaultSaramaSyncPublisherConfig()
 	c.Version, c.Net.MaxOpenRequests = sarama.V3_6_0_0, 1 // sarama's idempotent producer allows only one
 	c.Producer.Idempotent, c.Producer.RequiredAcks, c.Producer.Compression = true, sarama.WaitForAll, sarama.CompressionSnappy
-	return kafka.NewPublisher(kafka.PublisherConfig{Brokers: []string{url}, Marshaler: kafka.DefaultMarshaler{}, OverwriteSaramaConfig: c}, logger)
-}
-
-// pipelinedKafkaPublisher gives up idempotence, so that sarama can have several requests in flight.
-// Callers keep their order by waiting for each publish.
-func pipelinedKafkaPublisher(url string, marshaler kafka.Marshaler) (message.Publisher, error) {
-	c := kafka.DefaultSaramaSyncPublisherConfig()
-	c.Version, c.Producer.RequiredAcks = sarama.V3_6_0_0, sarama.WaitForAll
 	return kafka.NewPublisher(kafka.PublisherConfig{Brokers: []string{url}, Marshaler: marshaler, OverwriteSaramaConfig: c}, logger)
 }
 

@@ -140,7 +140,8 @@ func (o *orders) onRabbitMQ() {
 	check(conn.Close())
 	c := rabbitMQConfig(o.url)
 	c.Marshaler = withoutDeaths{}
-	c.Consume.Qos.PrefetchCount, c.Publish.ChannelPoolSize = window/workload.Workers, workload.Workers
+	c.Consume.Qos.PrefetchCount = 128 // for each worker; faster than sharing longshore's window among them
+	c.Publish.ChannelPoolSize = workload.Workers
 	s, err := amqp.NewSubscriber(c, logger)
 	check(err)
 	p, err := amqp.NewPublisher(c, logger)

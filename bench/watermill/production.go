@@ -67,7 +67,7 @@ func runProduction(database, url, topic string, n, forwarders int) {
 func outboxTopic(i int) string { return fmt.Sprint("outbox_", i) }
 
 func (p *production) startForwarders(ctx context.Context) {
-	out, err := pipelinedKafkaPublisher(p.url, kafka.NewWithPartitioningMarshaler(func(_ string, m *message.Message) (string, error) {
+	out, err := kafkaPublisherWith(p.url, kafka.NewWithPartitioningMarshaler(func(_ string, m *message.Message) (string, error) {
 		return m.Metadata.Get(keyMetadata), nil
 	}))
 	check(err)

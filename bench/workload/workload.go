@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package workload is the handler of the realistic benchmark. The programs under test share
-// it, and report their progress to the benchmark as lines on standard output.
+// Package workload is the work of the realistic and production benchmarks. The programs under test
+// share it, and report their progress to the benchmark as lines on standard output.
 package workload
 
 import (
@@ -64,8 +64,8 @@ type customer struct {
 // maxWaits keeps the recorded waits from adding much to the memory that is measured.
 const maxWaits = 100_000
 
-// NewHandler returns a handler that reports its way to n successes to out. failures is the
-// share of them that fail their first attempt.
+// NewHandler returns a handler that reports to out until n orders have succeeded. failures is the
+// share of orders that fail their first attempt.
 func NewHandler(n int, failures float64, out io.Writer) *Handler {
 	return &Handler{out: out, n: n, failures: failures, states: make([]state, n)}
 }
