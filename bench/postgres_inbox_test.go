@@ -28,11 +28,11 @@ func BenchmarkPostgresInbox(b *testing.B) {
 		name, url  string
 		workers, n int
 	}{
-		{"1-workers", near, 1, 3500},
-		{"16-workers", near, 16, 9000},
-		{"16-workers-cache-describe", near + "&default_query_exec_mode=cache_describe", 16, 7000}, // as in package service
+		{"1-workers", near, 1, 2500},
+		{"16-workers", near, 16, 5000},
+		{"16-workers-cache-describe", near + "&default_query_exec_mode=cache_describe", 16, 3500}, // as in package service
 		{"1-workers-1ms", far, 1, 350},
-		{"16-workers-1ms", far, 16, 4000},
+		{"16-workers-1ms", far, 16, 3500},
 	} {
 		url := func(s *sample) string {
 			pg.reset(s)
