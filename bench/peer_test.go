@@ -39,6 +39,7 @@ type peer struct {
 	Options   map[string]any // for publishing
 	Orders    bool           // publish the messages of package workload
 	Every     time.Duration  // the time between those; 0 is full speed
+	Later     int            // more messages to publish, once the peer is resumed
 }
 
 func TestMain(m *testing.M) {
@@ -56,12 +57,12 @@ func TestMain(m *testing.M) {
 
 // runPeer starts p and waits until it is connected and has published its
 // messages. The process lives until the sample ends.
-func (s *sample) runPeer(p peer) {
+func (s *sample) runPeer(p peer) (resume func()) {
 	spec, err := json.Marshal(p)
 	s.check(err)
 	cmd := exec.CommandContext(s.ctx, os.Args[0])
 	cmd.Env, cmd.Stderr = append(cmd.Environ(), peerEnv+"="+string(spec)), os.Stderr
-	_, err = cmd.StdinPipe() // closes if this process dies, which stops the peer
+	in, err := cmd.StdinPipe() // closes if this process dies, which stops the peer
 	s.check(err)
 	out, err := cmd.StdoutPipe()
 	s.check(err)
@@ -70,6 +71,10 @@ func (s *sample) runPeer(p peer) {
 	if _, err := out.Read(make([]byte, 1)); err != nil {
 		s.check(context.Cause(s.ctx))
 		s.Fatalf("the peer exited early: %v", err)
+	}
+	return func() {
+		_, err := in.Write([]byte{'\n'})
+		s.check(err)
 	}
 }
 
@@ -98,19 +103,28 @@ func servePeer(spec string) error {
 	if err := h.WaitReady(ctx); err != nil {
 		return err
 	}
-	start := time.Now()
+	start, first := time.Now(), 0
 	send := func(i int) (*host.Pending, error) {
 		if !p.Orders {
 			return publisher.PublishAsync(ctx, nextPayload(), opts...)
 		}
 		time.Sleep(time.Until(start.Add(time.Duration(i) * p.Every)))
-		order, key := workload.Message(i)
+		order, key := workload.Message(first + i)
 		return publisher.PublishAsync(ctx, order, host.WithHeader("partition-key", key))
 	}
 	if err := publishAll(ctx, p.Publish, send, func([]byte) {}); err != nil {
 		return err
 	}
 	fmt.Println("done")
+	if p.Later > 0 {
+		if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
+			return err
+		}
+		start, first = time.Now(), p.Publish
+		if err := publishAll(ctx, p.Later, send, func([]byte) {}); err != nil {
+			return err
+		}
+	}
 	_, err := io.Copy(io.Discard, os.Stdin)
 	return err
 }

@@ -116,7 +116,7 @@ func (c realisticCase) fill(s *sample) string {
 		return topic
 	}
 	topic := c.newTopic(s)
-	c.publish(s, topic, 0)
+	s.runPeer(c.publisher(topic, s.n))
 	if c.filled != nil {
 		c.filled[s.n] = topic
 	}
@@ -141,7 +141,11 @@ func (c realisticCase) paced(start starter) func(*sample) {
 		topic := c.newTopic(s)
 		p := start(s, topic)
 		p.await(workload.Ready)
-		c.publish(s, topic, pacedInterval)
+		publisher := c.publisher(topic, s.n/5)
+		publisher.Later, publisher.Every = s.n-s.n/5, pacedInterval
+		resume := s.runPeer(publisher)
+		p.await(workload.Warm) // so that the time to join a group is not counted as waiting
+		resume()
 		s.ReportMetric(float64(p.finish(c.keepOrder)), "p99-ns")
 	}
 }
@@ -194,9 +198,8 @@ func withoutBroker(s *sample) {
 	s.ReportMetric(float64(s.n)/time.Since(start).Seconds(), "msg/s")
 }
 
-func (c realisticCase) publish(s *sample, topic string, every time.Duration) {
-	settings := map[string]any{c.addressKey: c.url}
-	s.runPeer(peer{Transport: c.transport, Settings: settings, Name: topic, Publish: s.n, Orders: true, Every: every})
+func (c realisticCase) publisher(topic string, n int) peer {
+	return peer{Transport: c.transport, Settings: map[string]any{c.addressKey: c.url}, Name: topic, Publish: n, Orders: true}
 }
 
 // subscription returns the settings and options with which the broker keeps a topic's messages.
