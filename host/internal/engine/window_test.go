@@ -109,6 +109,35 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 	}
 }
 
+func TestWindowCoversTheLookupOfHeldKeys(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		lookups []time.Duration
+		want    uint64
+	}{
+		"near":         {[]time.Duration{ms, ms, ms}, 8},
+		"distant":      {[]time.Duration{10 * ms, 10 * ms, 10 * ms}, 26},
+		"very distant": {[]time.Duration{time.Second, time.Second, time.Second}, 201},
+		"with pauses":  {[]time.Duration{ms, time.Second, time.Second}, 8},
+		"slows down":   {[]time.Duration{ms, 10 * ms, 10 * ms, 10 * ms}, 26},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newFixture(t, kindA, sleeps)
+				for _, waited := range tt.lookups {
+					b.consumer.lookupAnswered(waited)
+				}
+				b.flood(1500, ms, "1ms")
+				time.Sleep(time.Hour)
+				synctest.Wait()
+				if got := creditOf(b.p).Messages; got != tt.want {
+					t.Errorf("window %d, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func TestAnswerMergedWithAProbeIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
