@@ -26,7 +26,7 @@ func BenchmarkKeyOrder(b *testing.B) {
 	}{
 		{"1ms", time.Millisecond, 0, 50_000},
 		{"10ms", 10 * time.Millisecond, 0, 35_000},
-		{"1ms-failures", time.Millisecond, workload.Failures, 30_000},
+		{"1ms-failures", time.Millisecond, workload.Failures, 20_000},
 	} {
 		sqlite := realisticCase{
 			transport: "nats", addressKey: "url", url: broker, consumerURL: distantURL(b, broker, row.roundTrip),

@@ -5,6 +5,7 @@ package host_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -95,6 +96,31 @@ func TestKeyStaysHeldIfItFailsWhileHeldKeysAreReloaded(t *testing.T) {
 		r.expect("[a1!1#1@5s]", r.after(time.Second))
 		r.send("a2", "b2")
 		r.expect("[b2#1@6s a1!1#2@1m5s a2#1@1m5s]", r.after(5*time.Minute))
+	})
+}
+
+func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 2000
+		r := newLocalRig(t, acksOnly(), false)
+		var claims, reads atomic.Int64
+		r.wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
+			if c == memjournal.CallClaim {
+				claims.Add(1)
+			} else if c == memjournal.CallStats && claims.Load() > 0 {
+				reads.Add(1)
+			}
+			time.Sleep(10 * time.Millisecond)
+			transact()
+			return nil
+		})
+		r.start(failsAsNamed, host.Workers(16), every(time.Minute))
+		r.send(slices.Repeat([]string{"a!1"}, messages)...)
+		runs := r.after(time.Minute + time.Second)
+		r.expect("true 0", len(runs) == 2*messages, r.Health().Endpoints[0].Subscriptions[0].LocalRetries)
+		if reads.Load() >= claims.Load() {
+			t.Errorf("read the stats %d times for %d claims, want fewer", reads.Load(), claims.Load())
+		}
 	})
 }
 

@@ -57,6 +57,7 @@ func (p *pace) get(now time.Time) int {
 // feed claims and injects as many due entries as the subscription has room for. It returns how
 // long to wait before the next call.
 func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
+	q.busy = false
 	now := time.Now()
 	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 {
 		return wait, nil
@@ -77,6 +78,7 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	if err != nil {
 		return 0, err
 	}
+	q.busy = len(entries) >= busyPace
 	full := len(entries) >= c.Messages
 	q.inject(entries, lease, full)
 	switch {

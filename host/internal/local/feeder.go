@@ -37,6 +37,10 @@ type Feeder struct {
 	health  *batch.Health
 	orphans *orphan.Log
 
+	// Only the feeder's goroutine uses these fields.
+	stats       []localretry.Stats
+	statsReadAt time.Time
+
 	mu     monitor.Monitor // also guards the queues
 	writer *batch.Writer[write]
 	// staleStats is set from a commit until the stats are read again.
@@ -160,11 +164,9 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 	if errors.Is(writeErr, batch.ErrRepeat) {
 		return 0, nil
 	}
-	stats, err := f.readStats(ctx)
+	stats, err := f.roundStats(ctx)
 	f.mu.Lock()
-	f.staleStats = false
 	stopped := f.writer.Stopped()
-	f.mu.Notify()
 	f.mu.Unlock()
 	wait = batch.PollInterval
 	if err != nil || stopped || f.shared != nil && !f.leased(f.lease()) {
@@ -181,32 +183,4 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 		err = cmp.Or(err, q.correctKeys(ctx))
 	}
 	return wait, cmp.Or(writeErr, err)
-}
-
-func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
-	stats, err := f.store.LocalStats(ctx)
-	if err != nil {
-		return nil, err
-	}
-	orphans := make(orphan.Counts)
-	defer f.orphans.Update(orphans) // after the lock is released
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.orphaned = 0
-	for _, q := range f.queues {
-		q.stats = localretry.Stats{}
-	}
-	for _, s := range stats {
-		if q := f.queueOf(&s); q != nil {
-			q.stats = s
-		} else {
-			f.orphaned += s.Waiting
-			orphans[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}] = s.Waiting
-		}
-	}
-	return stats, nil
-}
-
-func (f *Feeder) queueOf(s *localretry.Stats) *Queue {
-	return f.queues[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}]
 }

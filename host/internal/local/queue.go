@@ -24,6 +24,7 @@ type Queue struct {
 
 	// Only the feeder's goroutine uses these fields.
 	nextClaim, nextCorrection time.Time
+	busy                      bool // the latest round claimed at least busyPace entries
 	// undercounted means that a failed write may have stored entries that its repeat stores again.
 	// No key is freed until the counts are reloaded.
 	undercounted bool
