@@ -59,11 +59,6 @@ func (pg pgServer) reset(s *sample) string {
 	return url
 }
 
-// distant returns a function like reset, whose URL adds a round trip time.
-func (pg pgServer) distant(roundTrip time.Duration) func(*sample) string {
-	return func(s *sample) string { return distantURL(s.B, pg.reset(s), roundTrip) }
-}
-
 func withConnections(url string, n int) string { return fmt.Sprint(url, "&pool_max_conns=", n) }
 
 func (s *sample) pgJournal(pool *pgxpool.Pool) *pgjournal.Journal {
