@@ -5,10 +5,12 @@ package host_test
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -85,4 +87,20 @@ func TestForwardHasTheCarryOnlyIfTheSameTransportAsks(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnNotAckedRunsOnceIfTheForwardCannotBeBuilt(t *testing.T) {
+	var calls atomic.Int32
+	onBroker(t, func(_ *host.Host, in *host.Endpoint) {
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			m.OnNotAcked(func(error) { calls.Add(1) })
+			return nil
+		}, host.ForwardWith(in.To("out.{header:region}"), host.Forwarding{Template: true}))
+	}, func(b *hosttest.Broker, s *hosttest.Service) {
+		b.Deliver("orders", hosttest.Text("has no region"))
+		s.Wait()
+		if got := calls.Load(); got != 1 {
+			t.Errorf("got %d calls, want 1", got)
+		}
+	})
 }

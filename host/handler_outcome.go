@@ -157,7 +157,6 @@ func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) 
 	if !om.rules.forward.IsZero() {
 		var err error
 		if result.Publishes, err = om.forward(result.Publishes, e); err != nil {
-			runUndo(om.subscription, e.undo, err)
 			*result = NeverRetry.handlerResult(core.CauseError, err)
 			return
 		}
