@@ -114,3 +114,30 @@ func TestOutboxHasInFlightWhatItsOrderAllows(t *testing.T) {
 		})
 	}
 }
+
+func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const poll = 40 * time.Millisecond
+		db, q := memjournal.New(), newQueues()
+		o, sent := outbox{t, db}, make(chan time.Time, 601)
+		o.commit(dest("out", "events"), numerals(0, 600)...) // three reads
+		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			if string(m.Message.Payload) == "599" {
+				o.commit(dest("out", "events"), "late")
+			}
+			sent <- time.Now()
+			return nil
+		}
+		s := newService(host.WithJournal(db.Open("a", nil)))
+		attach(s.Host, "out", q)
+		s.serve(t)
+		times := make([]time.Time, cap(sent))
+		for i := range times {
+			times[i] = <-sent
+		}
+		backlog, late := times[599].Sub(times[0]), times[600].Sub(times[0])
+		if backlog != 0 || late != poll {
+			t.Errorf("the backlog took %v and the next message %v, want 0s and %v", backlog, late, poll)
+		}
+	})
+}

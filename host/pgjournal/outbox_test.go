@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -72,7 +73,7 @@ func TestOutboxKeepsOrderThroughFailuresAndKeepsIDs(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, newPool(t))
 	var want []string
-	for i := range maxLaneMessages + 10 {
+	for i := range shared.MaxLaneMessages + 10 {
 		want = append(want, fmt.Sprint(i))
 		commit(t, n.journal, "events:"+want[i], fmt.Sprintf("device/%d:x", i))
 	}

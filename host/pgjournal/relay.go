@@ -18,13 +18,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// The limits of one read from a lane, which is the outbox messages of one destination.
-// After a crash, up to that many messages can be published twice.
-const (
-	maxLaneMessages = 256
-	maxLaneBytes    = 256 << 10 // exceeded by at most one message
-)
-
 // laneCursors holds, by endpoint, the lane after which the next read starts.
 type laneCursors struct{ sync.Map }
 
@@ -61,7 +54,7 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	)
 	err = d.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, maxLaneMessages, maxLaneBytes}
+		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, shared.MaxLaneMessages, shared.MaxLaneBytes}
 		queueEach(b, readLanes, args, []any{&lane, &id, &due, &message}, func() {
 			if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
 				lanes = append(lanes, nil)

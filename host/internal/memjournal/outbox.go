@@ -15,9 +15,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// maxLaneMessages limits one read from a lane.
-const maxLaneMessages = 256
-
 // ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
 // lane gets its turn.
 func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
@@ -31,7 +28,7 @@ func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64,
 			switch {
 			case at < 0 && len(lanes) < n:
 				lanes = append(lanes, []shared.Outgoing{cloneOutgoing(o)})
-			case at >= 0 && len(lanes[at]) < maxLaneMessages:
+			case at >= 0 && len(lanes[at]) < shared.MaxLaneMessages:
 				lanes[at] = append(lanes[at], cloneOutgoing(o))
 			}
 		}

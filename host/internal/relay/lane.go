@@ -55,7 +55,17 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 	default:
 		l.publishSerially(due)
 	}
-	return result{lane: l.id, done: l.done, waits: l.waits}
+	return result{lane: l.id, done: l.done, waits: l.waits, backlog: isLargeRead(messages)}
+}
+
+// isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
+// than the ones known here.
+func isLargeRead(messages []shared.Outgoing) bool {
+	size := 0
+	for i := range messages {
+		size += messages[i].Out.Message.Size()
+	}
+	return len(messages) >= shared.MaxLaneMessages || size >= shared.MaxLaneBytes/2
 }
 
 // publishSerially has one message in flight.

@@ -16,6 +16,7 @@ import (
 const (
 	// pollInterval is the longest wait from a commit to its publish. Polling works through
 	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
+	// Only a backlog is read more often, because a read costs much more than a message does.
 	pollInterval = 40 * time.Millisecond
 	// idleInterval is how often a replica that is not the relay looks whether it has become it.
 	idleInterval  = 200 * time.Millisecond
@@ -46,6 +47,7 @@ type pump struct {
 	finished []int64            // of those, the ones to record
 	done     []shared.Outgoing  // their messages
 	resting  map[int64]*rest
+	nextRead time.Time // zero if messages are probably waiting
 }
 
 // rest is the wait of a lane for its destination. It leaves the lane's place to another one.
@@ -55,9 +57,10 @@ type rest struct {
 }
 
 type result struct {
-	lane  int64
-	done  []shared.Outgoing
-	waits bool // an outage has stopped the lane
+	lane    int64
+	done    []shared.Outgoing
+	waits   bool // an outage has stopped the lane
+	backlog bool // the lane probably has more messages
 }
 
 func newPump(r *Relay, e Endpoint) *pump {
@@ -103,6 +106,9 @@ func (p *pump) run() {
 
 func (p *pump) note(r result) {
 	p.finished, p.done = append(p.finished, r.lane), append(p.done, r.done...)
+	if r.backlog {
+		p.nextRead = time.Time{}
+	}
 	if len(r.done) > 0 {
 		delete(p.resting, r.lane)
 	}
@@ -144,6 +150,10 @@ func (p *pump) round() (time.Duration, error) {
 	if down, _ := p.Window.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
 		return idleInterval, nil
 	}
+	if wait := time.Until(p.nextRead); wait > 0 {
+		return wait, nil
+	}
+	p.nextRead = time.Now().Add(pollInterval)
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, p.skippedLanes(), maxLanes-len(p.busy))
 	for _, messages := range lanes {
 		p.busy[messages[0].Lane] = struct{}{}
@@ -153,6 +163,7 @@ func (p *pump) round() (time.Duration, error) {
 		p.r.goroutines.Go(func() { p.results <- l.publish(messages) })
 	}
 	if more {
+		p.nextRead = time.Time{}
 		return 0, err
 	}
 	return pollInterval, err

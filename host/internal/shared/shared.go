@@ -109,6 +109,12 @@ type Pause struct {
 	Version int64
 }
 
+// The limits of one read from a lane. After a crash, up to that many messages can be published twice.
+const (
+	MaxLaneMessages = 256
+	MaxLaneBytes    = 256 << 10 // exceeded by at most one message
+)
+
 // Outbox holds the messages that transactions have committed. A lane is the messages of one
 // destination, or rarely of several, in commit order.
 type Outbox interface {
