@@ -23,11 +23,12 @@ const productionRoundTrip = time.Millisecond
 // BenchmarkProduction measures the path from a business transaction through the outbox and Kafka
 // to an inbox, in key order.
 func BenchmarkProduction(b *testing.B) {
-	c := productionCase{newPGServer(b), distantKafka(b, productionRoundTrip)}
+	c := productionCase{pg: newPGServer(b), kafka: distantKafka(b, productionRoundTrip)}
+	prepared := c
+	prepared.settings = "&default_query_exec_mode=cache_statement"
 	compare(b, "outbox-kafka-inbox", 4000,
-		variant{"default", func(s *sample) {
-			c.run(s, programtest.Path(s, "./bench/production"), "-plugin", s.plugin("kafka").Path)
-		}},
+		variant{"default", c.runLongshore},
+		variant{"tuned-prepared", prepared.runLongshore},
 		variant{"watermill", func(s *sample) {
 			s.n = max(s.n/3, minMessages) // for a sample of about the same length
 			c.run(s, s.watermillProgram())
@@ -54,8 +55,13 @@ func distantKafka(b *testing.B, roundTrip time.Duration) string {
 }
 
 type productionCase struct {
-	pg    pgServer
-	kafka string
+	pg       pgServer
+	kafka    string
+	settings string // added to the database's URL
+}
+
+func (c productionCase) runLongshore(s *sample) {
+	c.run(s, programtest.Path(s, "./bench/production"), "-plugin", s.plugin("kafka").Path)
 }
 
 func (c productionCase) run(s *sample, program string, args ...string) {
@@ -64,7 +70,7 @@ func (c productionCase) run(s *sample, program string, args ...string) {
 	_, err := db.Exec(s.ctx, "CREATE TABLE shipments (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer integer, number integer)")
 	s.check(err)
 	topic := realisticCase{transport: "kafka", addressKey: "brokers", url: c.kafka}.newTopic(s)
-	url = withConnections(distantURL(s.B, url, productionRoundTrip), workload.Connections)
+	url = withConnections(distantURL(s.B, url, productionRoundTrip), workload.Connections) + c.settings
 
 	p := s.startConsumer(program, append(args, "-n", fmt.Sprint(s.n), "-database", url, "-url", c.kafka, "-topic", topic)...)
 	p.await(workload.Warm)

@@ -52,7 +52,7 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	if d.pool, err = newPrimaryPool(ctx, c, &d.primary); err != nil {
 		return nil, err
 	}
-	if d.inbox, err = newPrimaryPool(ctx, withSessionKeepalives(from.Config()), &d.primary); err != nil {
+	if d.inbox, err = newPrimaryPool(ctx, withSessionSetup(from.Config()), &d.primary); err != nil {
 		d.pool.close()
 		return nil, err
 	}

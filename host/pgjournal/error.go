@@ -93,6 +93,12 @@ func isReadOnly(err error) bool {
 	return ok && e.Code == "25006"
 }
 
+// isDeallocated reports whether err says that a prepared statement is missing.
+func isDeallocated(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "26000"
+}
+
 // isDenied reports whether err is a refusal for lack of a privilege.
 func isDenied(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)

@@ -134,6 +134,20 @@ func TestKeepalivesApplyOnlyToTheInbox(t *testing.T) {
 	}
 }
 
+func TestInboxPreparesItsStatementAgainAfterAHandlerDeallocatesIt(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, postgres.Pool(t, server.Database(t)+bouncerSetting+"&pool_max_conns=1"))
+	var prepared atomic.Int64
+	n.start(func(ctx context.Context, _ *rawMessage) error {
+		tag, err := InboxTx(ctx).Exec(ctx, "SELECT FROM pg_prepared_statements WHERE generic_plans + custom_plans > 0")
+		prepared.Add(tag.RowsAffected())
+		return errors.Join(err, errorOf(InboxTx(ctx).Exec(ctx, "DEALLOCATE ALL")))
+	}, host.Inbox())
+	n.broker.Handled(t, "orders", identified("1", "first"))
+	n.broker.Handled(t, "orders", identified("2", "second"))
+	equal(t, prepared.Load(), 2)
+}
+
 func TestEndOfAnInboxTransaction(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), newPool(t)

@@ -56,6 +56,9 @@ func (p *pool) check(conn *pgx.Conn, err error) error {
 	if isReadOnly(err) {
 		p.Reset() // new connections may reach a writable server
 	}
+	if isDeallocated(err) {
+		p.Reset() // new connections prepare their statements again
+	}
 	return err
 }
 

@@ -45,15 +45,21 @@ func newJournalTemplate(ctx context.Context, url string) (*pgxpool.Pool, error) 
 	if err != nil {
 		return nil, err
 	}
-	given, err := pgconn.ParseConfig(storage.TrimPostgres(url)) // unlike pgxpool, it keeps the pool's settings
-	if err != nil {
-		return nil, parseError(err)
-	}
-	if given.RuntimeParams["pool_max_conns"] == "" {
+	if settingOf(url, "pool_max_conns") == "" {
 		c.MaxConns = max(c.MaxConns, inboxConnections) // pgx's default is the number of CPUs
 	}
 	c.MinConns, c.MinIdleConns = 0, 0
 	return pgxpool.NewWithConfig(ctx, c)
+}
+
+// settingOf returns a setting of pgx or its pool in a valid connection string, or "". Once they have
+// parsed the string, a setting looks the same as its default.
+func settingOf(url, name string) string {
+	c, err := pgconn.ParseConfig(storage.TrimPostgres(url))
+	if err != nil {
+		return ""
+	}
+	return c.RuntimeParams[name]
 }
 
 func parse(url string) (*pgxpool.Config, error) {
@@ -72,7 +78,9 @@ func parse(url string) (*pgxpool.Config, error) {
 		return nil, errors.New("invalid connection string: the password is part of another setting; " +
 			"separate settings with ? and & in a URL, or else with spaces, and leave none empty")
 	}
-	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // this mode also works through PgBouncer
+	if settingOf(url, "default_query_exec_mode") != "cache_statement" {
+		conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // this mode also works through PgBouncer
+	}
 	isOtherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != conn.Host || f.Port != conn.Port }
 	if conn.ConnectTimeout == 0 && slices.ContainsFunc(conn.Fallbacks, isOtherHost) {
 		conn.ConnectTimeout = nextHostTimeout

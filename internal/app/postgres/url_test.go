@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
@@ -69,5 +71,20 @@ func TestKeepAliveSettingsReachTheDialer(t *testing.T) {
 	}
 	if off := keepAliveDialer(map[string]int{"keepalives": 0, "keepalives_idle": 30}); off.KeepAlive >= 0 || off.KeepAliveConfig.Enable {
 		t.Errorf("got %+v for keepalives=0, want no probes", off)
+	}
+}
+
+func TestStatementsArePreparedOnlyIfTheURLAsks(t *testing.T) {
+	for url, want := range map[string]pgx.QueryExecMode{
+		"postgres://h/d": pgx.QueryExecModeCacheDescribe,
+		"postgres://h/d?default_query_exec_mode=cache_statement": pgx.QueryExecModeCacheStatement,
+	} {
+		c, err := parse(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.ConnConfig.DefaultQueryExecMode; got != want {
+			t.Errorf("%s: got %v, want %v", url, got, want)
+		}
 	}
 }

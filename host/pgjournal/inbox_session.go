@@ -19,9 +19,9 @@ const setKeepalives = `SELECT set_config('tcp_keepalives_idle', '15', $1), set_c
 // keepalivesKey is the key in a connection's custom data for the result of hasSessionKeepalives.
 const keepalivesKey = "longshore.keepalives"
 
-// withSessionKeepalives changes c so that a connection with a server session of its own sets the
-// keepalives once. Other connections must set them in each transaction.
-func withSessionKeepalives(c *pgxpool.Config) *pgxpool.Config {
+// withSessionSetup changes c so that a connection with a server session of its own sets the
+// keepalives and prepares insertMarks once. Other connections must do so in each transaction.
+func withSessionSetup(c *pgxpool.Config) *pgxpool.Config {
 	//nolint:staticcheck // applications may still set BeforeAcquire
 	if c.AfterRelease != nil || c.PrepareConn != nil || c.BeforeAcquire != nil {
 		return c // these hooks may reset the session
@@ -37,7 +37,13 @@ func withSessionKeepalives(c *pgxpool.Config) *pgxpool.Config {
 		defer cancel()
 		// A pooler such as PgBouncer gives its clients made-up process IDs.
 		tag, err := conn.Exec(ctx, setKeepalives+" WHERE pg_backend_pid() = $2::bigint", pgx.QueryExecModeExec, false, int64(conn.PgConn().PID()))
-		conn.PgConn().CustomData()[keepalivesKey] = tag.RowsAffected() == 1
+		if err != nil || tag.RowsAffected() == 0 {
+			return err
+		}
+		conn.PgConn().CustomData()[keepalivesKey] = true
+		if c.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheDescribe {
+			_, err = conn.Prepare(ctx, insertMarks, insertMarks) // its plan does not depend on the table's size
+		}
 		return err
 	}
 	return c
