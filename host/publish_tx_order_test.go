@@ -141,3 +141,44 @@ func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestDelayedOutboxMessageWaitsBehindAnEarlierOne(t *testing.T) {
+	for _, mode := range []string{"serial", "by key", "chains"} {
+		t.Run(mode, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				db, q := memjournal.New(), newQueues()
+				o, to := outbox{t, db}, dest("out", "events")
+				o.commit(to, "first")
+				for _, delay := range []time.Duration{3 * time.Second, time.Hour} {
+					if err := host.PublishTx(t.Context(), db, to, []byte(delay.String()), host.WithDelay(delay)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				outageEnd := time.Now().Add(10 * time.Second)
+				q.publishing.Chains = mode == "chains"
+				q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+					if string(m.Message.Payload) == "first" && time.Now().Before(outageEnd) {
+						return new(pluginapi.Refused(&core.Fault{Code: core.FaultExhausted, Message: "nearly full"}))
+					}
+					return nil
+				}
+				options := []host.Option{host.WithJournal(db.Open("a", nil))}
+				if mode == "by key" {
+					options = append(options, host.WithOutboxOrderByKey())
+				}
+				s := newService(options...)
+				attach(s.Host, "out", q)
+				s.serve(t)
+				time.Sleep(time.Minute)
+				var published []string
+				for _, m := range q.took("events") {
+					published = append(published, string(m.Payload))
+				}
+				waiting, stored := o.state()
+				if got, want := fmt.Sprint(published, waiting, stored), "[first 3s] 0 [1h0m0s]"; got != want {
+					t.Errorf("got %s as published, waiting and stored, want %s", got, want)
+				}
+			})
+		})
+	}
+}

@@ -34,26 +34,21 @@ type lane struct {
 
 func (l *lane) publish(messages []shared.Outgoing) result {
 	l.done = make([]shared.Outgoing, 0, len(messages))
-	due := make([]*shared.Outgoing, 0, len(messages))
-	now := time.Now()
+	pending := make([]*shared.Outgoing, len(messages))
 	for i := range messages {
 		m := &messages[i]
 		if l.p.Caps.Headers == core.HeadersNone {
 			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
 		}
-		if m.Due.After(now) {
-			l.done = append(l.done, *m) // the journal keeps it until then
-		} else {
-			due = append(due, m)
-		}
+		pending[i] = m
 	}
 	switch {
 	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
-		l.publishChains(due)
+		l.publishChains(pending)
 	case l.p.r.ByKey && l.width > 1:
-		l.publishByKey(due)
+		l.publishByKey(pending)
 	default:
-		l.publishSerially(due)
+		l.publishSerially(pending)
 	}
 	return result{lane: l.id, done: l.done, waits: l.waits, backlog: isLargeRead(messages)}
 }
@@ -68,9 +63,17 @@ func isLargeRead(messages []shared.Outgoing) bool {
 	return len(messages) >= shared.MaxLaneMessages || size >= shared.MaxLaneBytes/2
 }
 
+// isDelayed reports whether the journal must keep m until it is due. It still leaves the outbox only
+// in its turn, or it could overtake a message that waits for an outage to end.
+func isDelayed(m *shared.Outgoing) bool { return m.Due.After(time.Now()) }
+
 // publishSerially has one message in flight.
 func (l *lane) publishSerially(messages []*shared.Outgoing) {
 	for _, m := range messages {
+		if isDelayed(m) {
+			l.finish(m, m.Due)
+			continue
+		}
 		switch o := l.p.send(m)[0]; {
 		case o.Result == core.ResultDone:
 			l.finish(m, time.Time{})
@@ -111,6 +114,11 @@ func (l *lane) publishByKey(messages []*shared.Outgoing) {
 func (l *lane) publishChains(messages []*shared.Outgoing) {
 	var refused []*shared.Outgoing
 	for len(messages) > 0 && len(refused) == 0 {
+		if m := messages[0]; isDelayed(m) {
+			l.finish(m, m.Due)
+			messages = messages[1:]
+			continue
+		}
 		chain := l.nextChain(messages)
 		messages = messages[len(chain):]
 		for i, o := range l.p.send(chain...) {
@@ -129,10 +137,10 @@ func (l *lane) publishChains(messages []*shared.Outgoing) {
 	l.publishSerially(append(refused, messages...))
 }
 
-// nextChain returns the first messages that have one destination and fit in the lane's width.
+// nextChain returns the first messages that are due, have one destination and fit in the lane's width.
 func (l *lane) nextChain(messages []*shared.Outgoing) []*shared.Outgoing {
 	for i, m := range messages {
-		if i == l.width || m.Out.Message.Name != messages[0].Out.Message.Name {
+		if i == l.width || isDelayed(m) || m.Out.Message.Name != messages[0].Out.Message.Name {
 			return messages[:i]
 		}
 	}
