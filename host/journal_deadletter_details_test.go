@@ -27,7 +27,7 @@ func TestOriginSurvivesStoredRetriesDiversionAndReplays(t *testing.T) {
 		for range 2 {
 			q.take(orderWithHeader("partition-key", "ann"), nil)
 		}
-		store.serve(q, failWithNoStock, host.Workers(2), host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Backoff(host.Constant(time.Minute)))
+		store.serve(q, failWithNoStock, host.Workers(2), host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), every(time.Minute))
 		time.Sleep(5 * time.Second)
 		stats, err := store.LocalStats(t.Context())
 		store.check(err)
