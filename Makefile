@@ -187,11 +187,11 @@ ROUNDS ?= 6
 SCALE  ?= 1
 
 .PHONY: bench
-bench: ## run the benchmarks that match BENCH (see docs/performance.md)
+bench: ## run the benchmarks that match BENCH (see docs/reference/performance.md)
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) test -vet=off -tags integration -timeout 0 -bench '$(BENCH)' -benchtime 1x ./bench -rounds $(ROUNDS) -scale $(SCALE) | tee $(BIN)/bench.txt
 	@grep -q '^ok' $(BIN)/bench.txt
-	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/performance.md" >&2; exit 1; }
+	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/reference/performance.md" >&2; exit 1; }
 	$(call tool,benchstat) -table .name -row /case -col /variant -ignore /round,/broker $(BIN)/bench.txt
 
 .PHONY: fuzz

@@ -105,7 +105,7 @@ const (
 	LevelError             // logged at error level
 )
 
-// LogCode is the "code" attribute of a log record. See docs/log-codes.md.
+// LogCode is the "code" attribute of a log record. See docs/reference/log-codes.md.
 type LogCode uint8
 
 // The log codes.

@@ -55,7 +55,7 @@ func (p Path) String() string { return p.Text(Names{}) }
 
 // Text formats the path in step notation, such as "PUBLISH(own,1); ACK=FAILED;
 // WARN(L-DBL)". An empty path is "NONE". The notation is described in
-// docs/explain.md.
+// docs/reference/explain.md.
 func (p Path) Text(n Names) string {
 	if len(p) == 0 {
 		return "NONE"

@@ -39,7 +39,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
 		dead    = "order has no address"
 	)
-	page := readFile(t, "embedding.md")
+	page := readFile(t, "reference/go-service.md")
 	program, snippets := codeBlocks(t, readFile(t, "../README.md"), "go")[0], codeBlocks(t, page, "go")
 	blockUnder := func(t *testing.T, heading, language string) string {
 		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
@@ -63,7 +63,7 @@ func TestEmbeddingGuide(t *testing.T) {
 	t.Run("snippets compile", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, program)
-		retries := codeBlocks(t, readFile(t, "retries.md")+readFile(t, "journal.md"), "go")
+		retries := codeBlocks(t, readFile(t, "reference/retries.md")+readFile(t, "reference/journal.md"), "go")
 		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
 		run(t, dir, "go build")
 	})

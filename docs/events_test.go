@@ -25,6 +25,6 @@ type OrderCancelled struct{ OrderID string }
 
 var reserve, release func(context.Context, string) error
 `
-	snippets := codeBlocks(t, readFile(t, "events.md"), "go")
+	snippets := codeBlocks(t, readFile(t, "reference/events.md"), "go")
 	run(t, newModule(t, declarations+strings.Join(snippets, "")), "go build")
 }

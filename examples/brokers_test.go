@@ -47,7 +47,7 @@ func TestExamplesOverBrokers(t *testing.T) {
 // pulsarFirstSteps runs the service files of the guide as it says.
 func pulsarFirstSteps(t *testing.T, url string) {
 	dir := t.TempDir()
-	guide, err := os.ReadFile("../docs/transports/pulsar.md")
+	guide, err := os.ReadFile("../docs/reference/transports/pulsar.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func TestShopWiringIsShort(t *testing.T) {
 
 func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 	tests := readText(t, "shop/main_test.go") + readText(t, "shop/postgres_test.go")
-	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/testing.md"), -1) {
+	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/guides/testing.md"), -1) {
 		if !strings.Contains(tests, m[2]) {
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
 		}
@@ -131,7 +131,7 @@ func TestCustomTransportImportsOnlyThePublicSDK(t *testing.T) {
 
 func TestServiceFileReferenceExampleRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "service.yaml")
-	example := codeBlock.FindStringSubmatch(readText(t, "../docs/service-file.md"))[2]
+	example := codeBlock.FindStringSubmatch(readText(t, "../docs/reference/service-file.md"))[2]
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
 		t.Fatal(err)
 	}

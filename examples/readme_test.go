@@ -54,7 +54,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 func TestReadmeAndQuickstartRun(t *testing.T) {
 	t.Parallel()
 	dir := tempdir.Short(t)
-	for _, page := range []string{"../README.md", "../docs/quickstart.md"} {
+	for _, page := range []string{"../README.md", "../docs/guides/quickstart.md"} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			script, want := pageScript(t, page)
 			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)

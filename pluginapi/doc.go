@@ -10,7 +10,7 @@
 // A transport declares its capabilities as data: a [Spec] for the whole transport,
 // [core.Capabilities] for each subscription and [core.Publishing] for each
 // destination. The host plans acks and retries from them and never requests
-// anything else. See docs/writing-a-transport.md for a tutorial.
+// anything else. See docs/internals/writing-a-transport.md for a tutorial.
 //
 // # Lifecycle
 //

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # reports.sh DIR runs the conformance suite for each tools/conformance/TRANSPORT[-VARIANT].yaml,
-# writes the reports to DIR and checks their totals against docs/conformance.md.
+# writes the reports to DIR and checks their totals against docs/internals/conformance.md.
 # Subscription options are in tools/conformance/options/. It starts its own brokers.
 set -euo pipefail
 PATH=$PATH:/usr/sbin
@@ -93,9 +93,9 @@ measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-RUN" for each repor
 	done
 }
 documented() { # prints the same for each row of the summary table
-	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/conformance.md
+	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/internals/conformance.md
 }
 if ! diff <(documented | sort) <(measured | sort) >&2; then
-	echo "the table in docs/conformance.md (<) differs from the reports (>): fix the transport or update the table" >&2
+	echo "the table in docs/internals/conformance.md (<) differs from the reports (>): fix the transport or update the table" >&2
 	exit 1
 fi

@@ -18,7 +18,7 @@ import (
 
 // It uses the sqlite3 on PATH. Put an old version first to check that one.
 func TestDocumentedBackupOfABusyJournalCanBeRestored(t *testing.T) {
-	script := excerpt(t, "docs/journal.md", `(.*sqlite3 .*backup\.db.*)`)
+	script := excerpt(t, "docs/reference/journal.md", `(.*sqlite3 .*backup\.db.*)`)
 	file := journaled(t, journaledService)
 	j := holdJournal(t)
 	large := sampleRetries()[:1]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""longshore-transport-sqlite: durable queues in one SQLite file, written from docs/protocol.md."""
+"""longshore-transport-sqlite: durable queues in one SQLite file, written from docs/internals/protocol.md."""
 import asyncio, collections, concurrent.futures, contextlib, json, os, shutil, signal, sqlite3, sys, threading, time
 pool = concurrent.futures.ThreadPoolExecutor(1)  # the database's thread
 def watch_host():

@@ -3,7 +3,7 @@
 // Package admin serves a host's health checks, metrics, JSON API and web console.
 // It opens no port: pass the result of [New] to an [http.Server].
 //
-// The routes are listed in docs/console.md. To serve them under a path prefix, use
+// The routes are listed in docs/reference/console.md. To serve them under a path prefix, use
 // [http.StripPrefix].
 package admin
 
@@ -110,7 +110,7 @@ func register(api router, h *host.Host, o Options) {
 
 func unknownRoute(hasJournal bool) jsonHandler {
 	return func(r *http.Request) (any, error) {
-		hint := "see docs/console.md"
+		hint := "see docs/reference/console.md"
 		if !hasJournal {
 			hint += "; retries and dead letters need a journal"
 		}

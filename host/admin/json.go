@@ -71,7 +71,7 @@ func readJSONUpTo(r *http.Request, limit int64, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return errorf(http.StatusBadRequest, "invalid request body: %w; see docs/console.md for its fields", err)
+		return errorf(http.StatusBadRequest, "invalid request body: %w; see docs/reference/console.md for its fields", err)
 	}
 	return nil
 }

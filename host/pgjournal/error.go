@@ -19,7 +19,7 @@ var fixBySQLState = map[string]string{
 	"28000": "check the user name, and the server's pg_hba.conf",
 	"28P01": "check the user name and password",
 	"3D000": "create the database, or correct its name",
-	"42501": `grant the privileges in docs/postgres.md, and run "longshore journal migrate" as a role that may create tables`,
+	"42501": `grant the privileges in docs/reference/postgres.md, and run "longshore journal migrate" as a role that may create tables`,
 	"25006": "connect to the primary server",
 	"55000": `if a table lacks a replica identity, run "longshore journal migrate"`,
 	"53100": "free some disk space on the server",

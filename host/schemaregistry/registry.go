@@ -7,7 +7,7 @@
 // [Avro], [Protobuf] or [JSON] to [host.PublishContentType].
 //
 // Schemas are fetched on first use and cached. While the registry is unavailable, messages that
-// need another schema wait and use no attempts. See docs/schema-registry.md for the limits.
+// need another schema wait and use no attempts. See docs/reference/schema-registry.md for the limits.
 package schemaregistry
 
 import (

@@ -2,7 +2,7 @@
 
 // Package telemetry instruments a host with OpenTelemetry metrics and traces, following
 // the semantic conventions for messaging. Package prom serves the same metrics to
-// Prometheus. docs/monitoring.md lists the metrics and spans.
+// Prometheus. docs/reference/monitoring.md lists the metrics and spans.
 //
 //	metrics := telemetry.NewMetrics()
 //	reader := sdkmetric.NewPeriodicReader(exporter, sdkmetric.WithProducer(metrics))

@@ -7,7 +7,7 @@ type Case struct {
 	ID      string // "area/name", as used in reports and by --run
 	Claim   string // the requirement, in one sentence
 	Fix     string // what to change in the plugin; added to the first failure
-	Section string // heading in docs/protocol.md
+	Section string // heading in docs/internals/protocol.md
 	// Applies returns "" if the case applies to the plugin, or else the reason why it
 	// does not. If Applies is nil, the case always applies.
 	Applies func(info *PluginInfo) string

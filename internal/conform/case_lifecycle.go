@@ -28,7 +28,7 @@ func lifecycleCases() []Case {
 		{
 			ID: "describe/valid", Section: sectionCalls,
 			Claim: "Describe returns a version, valid schemas and consistent ceilings.",
-			Fix:   "Correct that field of the Describe response. The section Capabilities in docs/protocol.md lists the valid combinations.",
+			Fix:   "Correct that field of the Describe response. The section Capabilities in docs/internals/protocol.md lists the valid combinations.",
 			Run:   caseDescribeIsValid,
 		},
 		{

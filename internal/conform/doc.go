@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package conform tests that a transport plugin follows docs/protocol.md. It runs the
+// Package conform tests that a transport plugin follows docs/internals/protocol.md. It runs the
 // built binary as a host would and uses only the wire protocol, so the plugin can be
 // written in any language.
 //

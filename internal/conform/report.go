@@ -23,7 +23,7 @@ const (
 type Result struct {
 	Case    string // Case.ID
 	Claim   string // the requirement that was tested
-	Section string // heading in docs/protocol.md
+	Section string // heading in docs/internals/protocol.md
 	Status  Status
 	Reason  string   // why the case was skipped
 	Faults  []string // failure messages in order, with advice on fixing them

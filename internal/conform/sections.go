@@ -2,7 +2,7 @@
 
 package conform
 
-// Headings of docs/protocol.md, as reports cite them.
+// Headings of docs/internals/protocol.md, as reports cite them.
 const (
 	sectionHandshake    = "1. Process, Handshake"
 	sectionParentExit   = "1. Process, Parent-death detection"

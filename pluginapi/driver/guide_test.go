@@ -10,7 +10,7 @@ import (
 )
 
 func TestGuideQuotesTheRunnableExample(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/writing-a-transport.md")
+	guide, err := os.ReadFile("../../docs/internals/writing-a-transport.md")
 	if err != nil {
 		t.Fatal(err)
 	}

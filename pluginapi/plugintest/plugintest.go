@@ -192,7 +192,7 @@ func reportResult(t *testing.T, r conform.Result) {
 	case conform.NotApplicable, conform.NotRun:
 		t.Skip(string(r.Status) + ": " + r.Reason)
 	case conform.Failed:
-		t.Logf("%s (docs/protocol.md, %s)", r.Claim, r.Section)
+		t.Logf("%s (docs/internals/protocol.md, %s)", r.Claim, r.Section)
 		for _, f := range r.Faults {
 			t.Error(f)
 		}

@@ -8,7 +8,7 @@
 // # Caveats
 //
 // After a crash or a rebalance, all records after the last committed offset are delivered again,
-// including those that were acked. See docs/transports/kafka.md.
+// including those that were acked. See docs/reference/transports/kafka.md.
 package kafka
 
 import (

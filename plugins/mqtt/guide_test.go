@@ -30,7 +30,7 @@ import (
 // line.
 func guideScripts(t *testing.T) map[string]string {
 	t.Helper()
-	guide, err := os.ReadFile("../../docs/transports/mqtt.md")
+	guide, err := os.ReadFile("../../docs/reference/transports/mqtt.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func guideScripts(t *testing.T) map[string]string {
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"certificate signed by unknown authority"}
 	codes := []string{"bad user name or password (0x86)", "not authorized (0x87)"} // from packet.Describe
-	servicetest.CheckTroubleshooting(t, "../../docs/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
 }
 
 // The scripts are all tried below.

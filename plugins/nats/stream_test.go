@@ -166,5 +166,5 @@ func TestAutoCreateAppliesTheStreamSettings(t *testing.T) {
 }
 
 func TestGuideQuotesRealErrors(t *testing.T) {
-	servicetest.CheckTroubleshooting(t, "../../docs/transports/nats.md", nil, ".")
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/nats.md", nil, ".")
 }

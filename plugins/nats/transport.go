@@ -10,7 +10,7 @@
 //
 // Messages that are unacked at a shutdown or crash are redelivered only after the consumer's ack
 // wait. A stream's limits can delete messages that no consumer has read. See
-// docs/transports/nats.md.
+// docs/reference/transports/nats.md.
 package nats
 
 import (

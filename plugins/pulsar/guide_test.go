@@ -23,7 +23,7 @@ import (
 )
 
 // guide is the guide to this transport.
-const guide = "../../docs/transports/pulsar.md"
+const guide = "../../docs/reference/transports/pulsar.md"
 
 // guideScripts are the commands of the guide, by the name that is in their first
 // line.

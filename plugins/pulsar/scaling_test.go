@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// What docs/scaling.md says is shown here: three hosts, each with a plugin process
+// What docs/reference/scaling.md says is shown here: three hosts, each with a plugin process
 // of its own, on one subscription.
 
 // handledBy is which of several hosts has handled what, in order.

@@ -11,7 +11,7 @@
 // The count resets when the broker restarts, the topic moves or the last consumer
 // leaves. On exclusive and failover subscriptions, a retry also redelivers later
 // messages. A topic without subscriptions keeps nothing. Corrupt messages and
-// abandoned chunks stay unacked. See docs/transports/pulsar.md.
+// abandoned chunks stay unacked. See docs/reference/transports/pulsar.md.
 package pulsar
 
 import (

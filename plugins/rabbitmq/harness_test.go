@@ -252,5 +252,5 @@ func (f *fixture) expectFault(err error, code core.FaultCode, text string) {
 }
 
 func TestTheManualQuotesRealErrors(t *testing.T) {
-	servicetest.CheckTroubleshooting(t, "../../docs/transports/rabbitmq.md", nil, ".")
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/rabbitmq.md", nil, ".")
 }

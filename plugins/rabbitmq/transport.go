@@ -10,7 +10,7 @@
 // # Caveats
 //
 // An AMQP client cannot query a queue's delivery limit, dead-letter exchange or consumer timeout,
-// so you must declare them in the subscription's options. See docs/transports/rabbitmq.md.
+// so you must declare them in the subscription's options. See docs/reference/transports/rabbitmq.md.
 package rabbitmq
 
 import (

@@ -25,7 +25,7 @@ import (
 // first line.
 func guidePeers(t *testing.T) map[string]string {
 	t.Helper()
-	guide, err := os.ReadFile("../../docs/transports/zmq.md")
+	guide, err := os.ReadFile("../../docs/reference/transports/zmq.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func guidePeers(t *testing.T) map[string]string {
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"connection refused", "no such file or directory", "address already in use"}
-	servicetest.CheckTroubleshooting(t, "../../docs/transports/zmq.md", ofTheSystem, ".", "../../core")
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/zmq.md", ofTheSystem, ".", "../../core")
 }
 
 // guidePort is an address of a program of the guide.

@@ -32,7 +32,7 @@ func TestInstallFromReleaseArchiveWithoutGo(t *testing.T) {
 	u := newUser(t)
 	// Without -trimpath, the build shares the other tests' cache. Two plugins are enough.
 	u.sh(`make -C "$SRC" dist DIST="$HOME" DISTFLAGS= PROGRAMS='./cmd/longshore $(call plugins,file pipe)' PLATFORMS=` + lockfile.Platform)
-	u.sh(`tar -xzf longshore_*.tar.gz; cd longshore_*/; ls LICENSE README.md longshore.service docs/quickstart.md docs/console.png`)
+	u.sh(`tar -xzf longshore_*.tar.gz; cd longshore_*/; ls LICENSE README.md longshore.service docs/guides/quickstart.md docs/console.png`)
 	linked := strings.Fields(u.sh(`go version -m longshore_*/ | awk '$1 == "dep" { print $2 "@" $3 ":" }'`))
 	if len(linked) == 0 {
 		t.Fatal("go version listed no modules")

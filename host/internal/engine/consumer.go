@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package engine assembles a subscription from its stream, dispatcher and executor, and
-// orders their startup and shutdown. See docs/architecture.md.
+// orders their startup and shutdown. See docs/internals/architecture.md.
 package engine
 
 import (

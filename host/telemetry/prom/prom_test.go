@@ -216,7 +216,7 @@ func TestHostsCannotShareMetrics(t *testing.T) {
 }
 
 func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/monitoring.md")
+	manual, err := os.ReadFile("../../../docs/reference/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -148,7 +148,7 @@ func (r *Report) writeFailures(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, "\n### %s\n\n%s", escapeText(tc.ID), escapeText(tc.Claim))
 		if tc.Section != "" {
-			fmt.Fprintf(b, " (docs/protocol.md, %s)", escapeText(tc.Section))
+			fmt.Fprintf(b, " (docs/internals/protocol.md, %s)", escapeText(tc.Section))
 		}
 		b.WriteString("\n\n")
 		for _, f := range tc.Faults {

@@ -111,7 +111,7 @@ type Run struct {
 type Case struct {
 	ID      string         `json:"id"` // "area/name"
 	Claim   string         `json:"claim"`
-	Section string         `json:"section,omitempty"` // heading in docs/protocol.md
+	Section string         `json:"section,omitempty"` // heading in docs/internals/protocol.md
 	Status  conform.Status `json:"status"`
 	Reason  string         `json:"reason,omitempty"` // why it does not apply or was not run
 	Faults  []string       `json:"faults,omitempty"`

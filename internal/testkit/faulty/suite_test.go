@@ -92,7 +92,7 @@ func passes(t *testing.T, defect faulty.Defect, cases ...string) {
 	}
 }
 
-// TestHonest runs the whole suite on a plugin written from docs/protocol.md alone.
+// TestHonest runs the whole suite on a plugin written from docs/internals/protocol.md alone.
 func TestHonest(t *testing.T) {
 	t.Parallel()
 	passes(t, faulty.Defect{})

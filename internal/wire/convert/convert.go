@@ -26,7 +26,7 @@ func knownEnum[To ~uint8, From ~int32](v From, last To) To {
 // ValidUTF8 replaces invalid UTF-8 in s, which protobuf strings cannot carry.
 func ValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// Limits on the listen addresses that an endpoint reports (docs/protocol.md). The host
+// Limits on the listen addresses that an endpoint reports (docs/internals/protocol.md). The host
 // displays them and keeps them while the endpoint is up.
 const (
 	maxAddresses    = 64

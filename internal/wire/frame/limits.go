@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The limits of frames (docs/protocol.md).
+// The limits of frames (docs/internals/protocol.md).
 const (
 	MaxItems    = 256       // messages per frame
 	MaxBytes    = 128 << 10 // bytes per frame; a larger message gets its own frame

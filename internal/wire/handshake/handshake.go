@@ -2,7 +2,7 @@
 
 // Package handshake holds what a host and a plugin must agree on before their
 // first call: the cookie, the version and the names of environment variables.
-// docs/protocol.md spells them out for plugins in other languages.
+// docs/internals/protocol.md spells them out for plugins in other languages.
 package handshake
 
 const (

@@ -7,7 +7,7 @@
 // source: longshore/transport/v1/transport.proto
 
 // The protocol between a longshore host and a transport plugin. This file defines
-// the messages; docs/protocol.md defines their order and rules.
+// the messages; docs/internals/protocol.md defines their order and rules.
 
 package transportpb
 

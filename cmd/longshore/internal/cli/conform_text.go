@@ -77,7 +77,7 @@ func (p *progressPrinter) printResult(r *conform.Result) error {
 type listedCase struct {
 	ID      string `json:"id"`
 	Claim   string `json:"claim"`
-	Section string `json:"section,omitempty"` // heading in docs/protocol.md
+	Section string `json:"section,omitempty"` // heading in docs/internals/protocol.md
 }
 
 // listCases prints the cases for which only returns true, or all cases if only is nil.

@@ -37,12 +37,12 @@ to a handler, forwards them, or both. There are three kinds of handler:
            running. It reads and writes one line of JSON per message.
   HTTP     http: {url: URL} posts each message. A 2xx response acks it.
 
-With types, each type of message has its own handler; see docs/service-file.md.
+With types, each type of message has its own handler; see docs/reference/service-file.md.
 
 A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
 LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, 65 to drop or 70 to
-dead-letter the message. Other statuses retry it. See docs/handlers.md for the
+dead-letter the message. Other statuses retry it. See docs/reference/handlers.md for the
 worker protocol and the outcomes of HTTP statuses.
 
 The service exits when all its subscriptions reach the end of their input. On

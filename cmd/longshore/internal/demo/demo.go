@@ -120,7 +120,7 @@ func Run(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	return o.printf("\n%s Next: docs/quickstart.md\n", o.Style.Green("Everything adds up."))
+	return o.printf("\n%s Next: docs/guides/quickstart.md\n", o.Style.Green("Everything adds up."))
 }
 
 // run sends all orders through the transport.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command longshore-transport-faulty is a test plugin that keeps durable queues in a
-// directory. It was written from docs/protocol.md alone, with gRPC and the generated
+// directory. It was written from docs/internals/protocol.md alone, with gRPC and the generated
 // messages but without the SDK or go-plugin. It follows the protocol unless the setting
 // "defect", or a file named "defect" beside the executable, names a defect from package
 // faulty.
