@@ -163,7 +163,9 @@ func checkSummaries(t *testing.T, out string) {
 	}
 }
 
-func transportPage(transport string) string { return "../../docs/reference/transports/" + transport + ".md" }
+func transportPage(transport string) string {
+	return "../../docs/reference/transports/" + transport + ".md"
+}
 
 func readTransportPage(t *testing.T, transport string) string {
 	t.Helper()
