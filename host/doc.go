@@ -4,36 +4,42 @@
 // transport as a plugin process, passes messages to your handlers, and acks,
 // retries or dead-letters them according to your policy.
 //
-//	h := host.New()
-//	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{
-//		"url":       "mqtt://localhost:1883",
-//		"client_id": "shipping",
-//	})
-//	host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[Order]) error {
-//		return ship(ctx, m.Value)
-//	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("orders/dead")))
-//	err := h.Run(ctx)
+// Start with package [github.com/longshore-go/longshore/host/service]. It creates the
+// host and gives it a journal, ten attempts with backoff, stored dead letters and a
+// graceful shutdown. You then use this package to declare handlers and publishers:
+//
+//	func main() {
+//		service.Service{Name: "shipping", Journal: "shipping.db", Register: register}.Main()
+//	}
+//
+//	func register(h *host.Host) {
+//		kafka := h.Endpoint("kafka", host.Plugin{Name: "kafka"}, map[string]any{"brokers": "localhost:9092"})
+//		orders := kafka.Subscription("orders", host.Options(map[string]any{"group": "shipping"}))
+//		host.Handle(orders, func(ctx context.Context, m *host.Message[Order]) error {
+//			return ship(ctx, m.Value)
+//		})
+//	}
+//
+// The defaults stated in this package are those of [New], which the examples use to stay
+// small. [WithServiceDefaults] lists the ones that package service changes.
 //
 // # What a service needs
 //
 // The package is large, but most services use only these names:
 //
-//   - Connect: [New] creates a host. [Host.Endpoint] attaches a transport, which a
-//     [Plugin] selects.
+//   - Connect: [Host.Endpoint] attaches a transport, which a [Plugin] selects.
 //   - Receive: [Endpoint.Subscription] names a topic or queue. [Handle] registers
 //     its handler, which gets a decoded [Message]. [HandleBatch] takes several at once.
 //     [HandleTypes] and [On] give each type of message its own handler.
 //   - Choose an outcome: return nil to ack, or an error to retry. Return
 //     [RetryAfter], [Drop] or [DeadLetter] for other outcomes.
-//   - Limit retries: pass [MaxAttempts], [Backoff] with an [Exponential] schedule,
-//     and [DeadLetterTo] to Handle. [WithJournal] makes waiting retries survive a crash.
-//   - Scale: [Workers] runs handlers concurrently, [ByKey] keeps each key in order,
-//     and [Timeout] bounds each call.
+//   - Tune retries: pass [MaxAttempts], or [Backoff] with an [Exponential] schedule, to Handle.
+//   - Scale: [Workers] runs handlers concurrently, [ByKey] and [KeepOrder] keep each key
+//     in order, and [Timeout] bounds each call.
 //   - Publish: [Endpoint.To] names a destination, [To] creates a publisher for it,
-//     and [Publisher.Publish] sends a value. [Request] waits for an answer from a
-//     [HandleReply] handler.
-//   - Run: call [RunUntilSignal] from main, or [Host.Run]. [WithDrainLimit] sets the
-//     shutdown timeout, and [Host.Health] reports the status.
+//     and [Publisher.Publish] sends a value.
+//   - Use PostgreSQL: [Publisher.PublishTx] publishes as part of a transaction, and [Inbox]
+//     skips duplicates.
 //
 // To test a service without a broker, use [github.com/longshore-go/longshore/host/hosttest].
 //
@@ -63,14 +69,15 @@
 // # Optional features
 //
 //   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
-//     [LocalRetries], [RetryTo], [KeepOrder], [StoreDeadLetters].
+//     [LocalRetries], [RetryTo], [DeadLetterTo], [StoreDeadLetters].
 //   - Flow control: [Window], [RateLimit], [CircuitBreaker], [Subscription.Pause].
-//   - Publishing: [WithKey], [Publisher.PublishAsync], [Publisher.PublishWith], [Forward], and
-//     with PostgreSQL [Publisher.PublishTx] and [Inbox].
+//   - Publishing: [WithKey], [Publisher.PublishAsync], [Publisher.PublishWith], [Forward],
+//     [Request], [HandleReply].
 //   - Customizing: [WithDefaults], [Middleware], [AfterSettle], [OnFinalFailure].
 //   - Formats: [CloudEvents], [WithCloudEvent], [AllowNull], [WithCodec], and package
 //     schemaregistry.
-//   - Monitoring: [Host.WaitReady], [WithLogger], [WithMeter], [WithTracer].
+//   - Monitoring: [Host.Health], [Host.WaitReady], [WithLogger], [WithMeter], [WithTracer].
+//   - Running without package service: [New], [WithJournal], [RunUntilSignal].
 //
 // # Names for tools, journals and transports
 //

@@ -41,7 +41,8 @@ type Host struct {
 	changed broadcast // notified when readiness may have changed
 }
 
-// New returns a host without endpoints.
+// New returns a host without endpoints. By default it has no journal, attempt limit or
+// dead-letter destination, so most programs should use package service instead.
 func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
 	h.abortCtx, h.abort = context.WithCancel(context.Background())
