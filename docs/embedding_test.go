@@ -20,12 +20,22 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
+	"slices"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/host/schemaregistry"
 	"github.com/longshore-go/longshore/host/service"
 )
+
+var pool *pgxpool.Pool
+var journal *pgjournal.Journal
 
 var newAPI func(pool, journal any) interface {
 	http.Handler
@@ -40,7 +50,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		dead    = "order has no address"
 	)
 	page := readFile(t, "reference/go-service.md")
-	program, snippets := codeBlocks(t, readFile(t, "../README.md"), "go")[0], codeBlocks(t, page, "go")
+	program := readFile(t, "../examples/quickstart/main.go")
 	blockUnder := func(t *testing.T, heading, language string) string {
 		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
 		return codeBlocks(t, rest, language)[0]
@@ -48,7 +58,7 @@ func TestEmbeddingGuide(t *testing.T) {
 
 	t.Run("go run finds the plugin", func(t *testing.T) {
 		t.Parallel()
-		run(t, newModule(t, program), blockUnder(t, "Run with `go run`", "sh"), shipped)
+		run(t, newModule(t, program), orders+" | go run .", shipped)
 	})
 	t.Run("built directory runs after a move", func(t *testing.T) {
 		t.Parallel()
@@ -63,8 +73,11 @@ func TestEmbeddingGuide(t *testing.T) {
 	t.Run("snippets compile", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, program)
-		retries := codeBlocks(t, readFile(t, "reference/retries.md")+readFile(t, "reference/journal.md"), "go")
-		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
+		var snippets []string
+		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry"} {
+			snippets = append(snippets, codeBlocks(t, readFile(t, "reference/"+name+".md"), "go")...)
+		}
+		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, ""))
 		run(t, dir, "go build")
 	})
 }

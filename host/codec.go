@@ -44,6 +44,14 @@ type Codec interface {
 // for application/protobuf replaces the built-in one in the same way.
 //
 // Values of type []byte and [core.Message] never pass through a codec.
+//
+// Some JSON always uses encoding/json: the envelope of a structured CloudEvent, the lookup of
+// [TypeField], and a schema registry's messages. So do the functions [PublishTx], hosttest.JSON and
+// hosttest.Encode, which have no host.
+//
+// Test another JSON implementation with your own types. For example, GOEXPERIMENT=jsonv2 accepts
+// "NaN" and "+1" in a float field with the ",string" option. On Go 1.26,
+// github.com/go-json-experiment/json/v1 treats a json.Number field of encoding/json as a string.
 func WithCodec(c Codec) Option {
 	at := caller()
 	return Option{name: "WithCodec", location: at, repeatable: true, set: func(o *options) *problem {

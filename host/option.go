@@ -81,6 +81,8 @@ func WithLogger(l *slog.Logger) Option {
 //     grows from 5 s to 5 minutes.
 //   - A failed write is tried again every second. Meanwhile its delivery stays unacked
 //     and the host is not ready.
+//
+// Stored retries keep a host running after its input has ended, but parked messages do not.
 func WithJournal(j Journal) Option {
 	return Option{name: "WithJournal", location: caller(), set: func(o *options) *problem {
 		if j == nil {

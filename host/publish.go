@@ -47,8 +47,8 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 // Publish encodes v, publishes it and waits for confirmation. What a confirmation
 // guarantees depends on the transport. Publish blocks while the [InFlight] limit or
 // the endpoint's publish window is full. If the endpoint is down, it fails
-// immediately with [ErrEndpointDown]. A handler that returns that error is
-// snoozed for a second, within its [SnoozeLimit]. Errors have type [*PublishError].
+// immediately with [ErrEndpointDown]. A handler that returns that error, or one from a failing
+// destination, is snoozed instead of retried. Errors have type [*PublishError].
 //
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {

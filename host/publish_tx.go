@@ -26,6 +26,7 @@ type Tx interface {
 // A destination's messages without a key keep their order among themselves.
 //
 // It applies to everything that this host publishes from the outbox, whichever program stored it.
+// You can change it while messages are waiting.
 // Without a journal that has an outbox, it has no effect.
 func WithOutboxOrderByKey() Option {
 	return Option{name: "WithOutboxOrderByKey", location: caller(), set: func(o *options) *problem {
@@ -43,6 +44,12 @@ func WithOutboxOrderByKey() Option {
 // committed before the second is stored; see also [WithOutboxOrderByKey]. Delayed and parked
 // messages can be overtaken.
 // A message that the transport refuses is parked; see [WithJournal].
+//
+// On files and pipes, the ID header puts the payload in an envelope. An endpoint without headers
+// omits it.
+//
+// One replica publishes each endpoint's messages. It polls the outbox every 40 ms, and needs up
+// to a second to notice an endpoint's very first message.
 //
 // Errors have type [*PublishError]. Roll back the transaction after an error.
 func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {

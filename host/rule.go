@@ -63,6 +63,15 @@ type ruleSet struct {
 // MaxAttempts limits a message to n attempts, including the first. When the last
 // attempt fails, the message goes to [DeadLetterTo] if that is set and is rejected
 // otherwise. By default attempts are unlimited.
+//
+// If the broker discards messages after a number of deliveries, startup refuses a higher limit for
+// native requeues.
+//
+// Some brokers count a restart or a lost connection as a delivery of each prefetched message;
+// [Host.Explain] says which. There, a message that arrives over the limit still gets one attempt,
+// even if it had succeeded and only its ack was lost. A message that outlasted the ack timeout does
+// not. Without a journal, these extra attempts end when the count is 20 over the limit or reaches
+// the broker's own limit.
 func MaxAttempts(n int) Rule {
 	return Rule{"MaxAttempts", caller(), func(s *ruleSet) *problem {
 		if n < 1 || n > math.MaxInt32 {
@@ -87,6 +96,15 @@ func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causeHeaders = 
 // DeadLetterTo publishes a message to d when it runs out of attempts or its handler
 // returns [DeadLetter]. Without [MaxAttempts] or [MaxElapsed], messages go there on
 // their first failure. If d has no endpoint, the subscription's is used.
+//
+// d must not lead back to the same subscription. The original is acked once the dead letter is
+// confirmed. If the headers of [WithCauses] would make it too large, the host omits the stack, then
+// the reason, then the rest. Headers that d cannot represent are packed into one; see
+// [core.DecodeHeaders].
+//
+// A dead letter keeps its attempt count in [core.CountHeader]. A handler that reads dead letters
+// gets each at least once, and continues from that count, except on Pulsar. To retry them, give it
+// a higher MaxAttempts, or use MaxElapsed, which starts again.
 func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 	return Rule{"DeadLetterTo", caller(), func(s *ruleSet) *problem {
 		s.deadLetter = d
@@ -102,6 +120,10 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 // RetryTo publishes retry copies to d, which must lead back to this subscription or
 // to one with an equivalent handler. The default is the subscription's own address,
 // if it has one. If d has no endpoint, the subscription's is used.
+//
+// Startup refuses RetryTo if the transport counts deliveries, because a copy would reset the count.
+// If d is a Pulsar topic that a shared subscription reads, the broker delays the copies, so they
+// survive a crash without a journal.
 func RetryTo(d core.Destination) Rule {
 	return Rule{"RetryTo", caller(), func(s *ruleSet) *problem {
 		s.retryTo = d

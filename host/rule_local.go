@@ -31,6 +31,15 @@ type localRules struct {
 // even without a journal, on a transport that declares core.Capabilities.FansOut.
 // Without [MaxAttempts], they also replace requeues if the broker would discard a message
 // at a delivery limit of its own.
+//
+// Due retries and new messages take turns. On a transport that drops messages when its queue is
+// full, such as MQTT, new messages go first. Stored retries and replays then use idle workers, and
+// get at least one turn in 33.
+//
+// Without a journal, intake stops when waiting retries fill the window (L-FULL) or reach the
+// broker's limit on unacked messages. Startup refuses a backoff that reaches a fixed ack timeout.
+// Shutdown leaves waiting messages to the transport. If that would lose them, it waits for their
+// retries, or for one retry if they are unlimited.
 func LocalRetries() Rule {
 	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
 		s.local = true

@@ -19,6 +19,12 @@ import (
 // ms, or in four round trips if the transport waits for its acks to reach a distant broker.
 // It grows while messages are snoozed, or wait for their key or for a publish. Its maximum
 // is 1024 messages, or twice the number that the workers handle at once if that is more.
+//
+// With [KeepOrder] and a PostgreSQL journal, the window also covers twice the time that the lookup
+// of held keys takes. In all, it covers at most 200 ms of work.
+//
+// While a self-sizing window has a backlog, acks and forwards wait up to 4 ms to share a call to
+// the plugin. Local retries wait up to 10 ms to share a commit.
 func Window(messages int, bytes int64) SubscriptionOption {
 	return func(s *Subscription) { s.window = window{messages, bytes} }
 }

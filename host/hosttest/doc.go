@@ -51,6 +51,9 @@
 //	other queue                  Queue, or CountingQueue if the broker counts
 //	queue with delayed requeue   DelayQueue
 //
+// For an MQTT filter, clear Address and pass Matching(Topics) to [NewBroker]. To end the
+// replay of a file, call [Broker.CatchUp].
+//
 // Destinations default to [Stored], which accepts any headers and payload. Use
 // [Broker.Destination] to apply the real limits: [Enveloped] for a pipe or file, or
 // the values printed by "longshore plugin describe". Tests then catch rejected

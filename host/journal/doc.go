@@ -16,6 +16,17 @@
 // stored. Only the first can be due, and the others are held. A dead letter can hold a key
 // too, until it is replayed successfully, deleted or expired.
 //
+// # Copies
+//
+// The host publishes at most 1,024 stored messages per endpoint at a time, and a crash can
+// publish those again. It recognizes a redelivered original while its copy is stored, and for
+// up to five minutes afterwards.
+//
+// Copies return to the same host on MQTT without a group, on a bound ZeroMQ socket and on a
+// loopback pipe. They have an x-longshore-journal header, and go out 8 to 256 at a time, which
+// is about 200 ms of work. A missing MQTT copy is published again once the subscription has been
+// idle for 5 s or has received 4,096 other messages. Both limits double each time.
+//
 // # Files
 //
 // A journal at PATH also uses PATH-wal, PATH-shm and PATH.lock. Only the owner can read

@@ -3,6 +3,10 @@
 // Package journaltest checks that a journal keeps the contracts of [host.Journal] and of the
 // optional interfaces that it implements. Longshore's SQLite and PostgreSQL journals pass it.
 //
+// A journal must accept any bytes and 10 kB strings in names, keys, headers and errors. It must
+// also accept a batch that is written twice, as after a lost reply to a commit. Entries that are
+// due at the same time may come in any order, and local claims may omit followers.
+//
 // # Caveats
 //
 // The suite uses one host at a time, and cannot make a database fail or lose power. Test

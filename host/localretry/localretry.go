@@ -3,6 +3,22 @@
 // Package localretry defines what a journal must implement to keep local retries: failed
 // messages that return to their own subscription without being published. Package journal
 // implements it on SQLite.
+//
+// # Messages that crash the host
+//
+// After a crash, the host stores a mark for each suspected message while its handler runs. A
+// message that was marked during two crashes runs alone, after waiting up to five minutes for other
+// handlers. It is dead-lettered if the host crashes again, and cleared if its handler returns.
+//
+// For 15 minutes after a crash, the suspects are the first 1,024 messages of each subscription or
+// partition, and all that the broker counts as redelivered. A graceful restart ends the search. A
+// message that is over its attempt limit is always a suspect.
+//
+// Replicas start to search once another has been silent for three seconds. Its messages can reach
+// them sooner, so they always mark redeliveries from a RabbitMQ quorum queue. They also mark
+// messages for about two seconds after startup and after a Kafka partition arrives. Pulsar and
+// RabbitMQ's classic queues do not count such redeliveries, so there each replica can crash before
+// a crash is counted.
 package localretry
 
 import (

@@ -21,6 +21,9 @@ type inboxKey struct{}
 // otherwise rolls it back, so its own Commit and Rollback only return an error.
 //
 // On the in-memory journal of package hosttest, any query on the transaction fails the test.
+//
+// The inbox adds two round trips to the handler's own. It adds a third if there is middleware, or
+// if the handler publishes after calling the transaction's Begin or LargeObjects.
 func InboxTx(ctx context.Context) pgx.Tx {
 	if report := shared.SQLReporter(ctx); report != nil {
 		return noSQLTx{report: report}

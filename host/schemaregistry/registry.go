@@ -7,7 +7,22 @@
 // [Avro], [Protobuf] or [JSON] to [host.PublishContentType].
 //
 // Schemas are fetched on first use and cached. While the registry is unavailable, messages that
-// need another schema wait and use no attempts. See docs/reference/schema-registry.md for the limits.
+// need another schema wait and use no attempts. Workers share one request for each schema, and a
+// failure is remembered for one second. After a request times out, none is sent for 10 seconds.
+//
+// # Limits
+//
+// A received message whose schema or value exceeds a limit is undecodable.
+//   - A schema has at most 1 MiB and 100 references.
+//   - Avro schemas and values nest up to 1,000 levels, and protobuf and JSON values up to 10,000.
+//   - An Avro record has at most 64 values that take no bytes, such as empty records. Arrays of
+//     such values are refused.
+//   - The records of an Avro union, each with the types that it uses, have at most 8 MiB together.
+//   - Protobuf declarations nest up to 32 levels, and a full name has at most 512 bytes.
+//   - A JSON schema for publishing nests up to 128 levels.
+//
+// Publishing searches a subject's newest 100 versions. The caches for consuming and for publishing
+// each hold 1,000 entries and 32 MiB of schema text, and evict the oldest entry.
 package schemaregistry
 
 import (

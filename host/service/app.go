@@ -29,6 +29,9 @@ import (
 // Phases 3 to 5 share the timeout of host.WithDrainLimit. Requests may use half of it. Cleanups
 // get the time that is left, and at least one second. If the host itself fails, phases 3 and 4
 // overlap, so the last requests may be unable to publish.
+//
+// [Service.Main] exits with status 3 if Setup fails, 1 if a server fails, and 5 if a request or a
+// cleanup runs out of time.
 type App struct {
 	log      *slog.Logger
 	database *postgres.Journal // nil with SQLite
@@ -53,6 +56,9 @@ func (a *App) Postgres() (*pgxpool.Pool, *pgjournal.Journal, error) {
 //
 // A service with a server keeps running after its subscriptions have ended. It shuts down if the
 // server fails or is closed. Call Serve only during Setup, once for each server.
+//
+// At shutdown, connections are closed after half of the timeout. End streams and WebSockets
+// yourself, with [http.Server.RegisterOnShutdown].
 func (a *App) Serve(server *http.Server) error {
 	s, err := listen(server)
 	if err != nil {

@@ -36,6 +36,7 @@ type Service struct {
 	// Replicas share it. With PostgreSQL, a renamed service no longer sees its stored messages.
 	Name string
 	// Journal is the path of a SQLite file, which is created if needed, or a PostgreSQL URL.
+	// A URL's final line break, surrounding quotes and leading "DATABASE_URL=" are ignored.
 	Journal string
 	// Register declares the endpoints, handlers and publishers. It may be called for more than
 	// one host, so it should do nothing else.
@@ -55,6 +56,7 @@ type Service struct {
 	// Logger receives the service's logs. The default is slog.Default().
 	Logger *slog.Logger
 	// Options configure the host, and override the defaults. Use [host.WithDefaults] for rules.
+	// [host.WithMeter] replaces the built-in meter, and so leaves /metrics empty.
 	Options []host.Option
 }
 
