@@ -37,7 +37,8 @@ tool   = "$$($(PURE) $(GO) -C $(or $(2),tools) tool -n $(1))"
 BUF    = $(call tool,buf)
 RUFF   := 0.17.8
 MYPY   := 2.5.0
-PYTHON := $(CACHE)/python/ruff-$(RUFF)-mypy-$(MYPY)/bin
+K8S    := 1.37.0
+PYTHON := $(CACHE)/python/ruff-$(RUFF)-mypy-$(MYPY)-k8s-$(K8S)/bin
 
 .PHONY: help
 help: ## list the targets
@@ -100,7 +101,7 @@ reports: needs build ## write a conformance report for each transport to bin/rep
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: lint-web lint-python ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
+lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
 	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES) ./tools; do \
 		echo "golangci-lint $$m"; (cd $$m && $(PURE) "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
 	$(PURE) $(GO) -C tools test ./headerlint
@@ -113,6 +114,10 @@ lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (n
 	$(PYTHON)/ruff check --no-cache examples/python-worker
 	$(PYTHON)/mypy --strict --cache-dir .cache/mypy examples/python-worker
 	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata
+
+.PHONY: lint-manifest
+lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kubernetes manifest against its schema
+	./tools/manifest.sh $(PYTHON)/kubernetes-validate examples/shop/deploy/kubernetes.yaml
 
 .PHONY: lint-web
 lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
@@ -204,4 +209,4 @@ clean: ## remove build output
 
 $(PYTHON)/mypy:
 	python3 -m venv $(dir $(PYTHON))
-	$(PYTHON)/pip install --quiet --no-compile --disable-pip-version-check ruff==$(RUFF) mypy==$(MYPY)
+	$(PYTHON)/pip install --quiet --no-compile --disable-pip-version-check ruff==$(RUFF) mypy==$(MYPY) kubernetes-validate==$(K8S)
