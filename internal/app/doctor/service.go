@@ -106,7 +106,7 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 		r.Risks++
 	}
 	if err == nil && r.Risks == 0 {
-		r.Add("risk", "the configuration neither loses messages nor multiplies retries", nil)
+		r.Add("risk", "found no setting that loses messages or multiplies retries", nil)
 	}
 	return broken
 }
