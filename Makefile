@@ -71,7 +71,13 @@ demo: ## run one handler on three transports, with a plugin crash
 shop: ## run examples/shop on a temporary Kafka and PostgreSQL (needs Java, Maven and PostgreSQL)
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./examples/shop ./internal/testkit/longshore-shop $(call plugins,kafka)
-	@$(BIN)/longshore-shop $(BIN)/shop
+	@$(BIN)/longshore-shop -shop $(BIN)/shop
+
+.PHONY: servers
+servers: ## run only those two servers, for the tutorial
+	@mkdir -p $(BIN)
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/longshore-shop
+	@$(BIN)/longshore-shop -env $(BIN)/servers.env
 
 # Four packages run at once even on two cores, because their tests mostly wait.
 .PHONY: test

@@ -16,7 +16,7 @@ func init() {
 	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./internal/testkit/longshore-shop")
 	for _, name := range []string{
 		"quickstart", "replay-a-day", "audit-log", "queue-workers", "fan-out", "rpc",
-		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop",
+		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop", "shipping",
 	} {
 		programs = append(programs, "./examples/"+name)
 	}

@@ -22,16 +22,12 @@ func TestShopTour(t *testing.T) {
 	t.Parallel()
 	shop := daemon.Start(t, func(s *daemon.Server) error {
 		s.Command = func() *exec.Cmd {
-			return exec.Command(filepath.Join(bin, "longshore-shop"), filepath.Join(bin, "shop"))
+			return exec.Command(filepath.Join(bin, "longshore-shop"), "-shop", filepath.Join(bin, "shop"))
 		}
 		s.Ready = s.HasLogged("Press Ctrl-C")
 		return nil
 	})
-	t.Cleanup(func() {
-		if err := shop.Process.Stop(); err != nil || shop.Process.ExitCode() != 0 {
-			t.Errorf("shutdown: %v, status %d", err, shop.Process.ExitCode())
-		}
-	})
+	t.Cleanup(func() { stopCleanly(t, shop) })
 	tour := shop.Output()
 	find := func(pattern string) [][]string {
 		matches := regexp.MustCompile(pattern).FindAllStringSubmatch(tour, -1)

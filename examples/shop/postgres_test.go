@@ -6,8 +6,11 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"os"
 	"strings"
 	"testing"
 
@@ -16,17 +19,32 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-var server postgres.Shared
+// emptyDatabase creates a database for one test on the server at DATABASE_URL, and returns its URL.
+func emptyDatabase(t *testing.T) string {
+	address, err := url.Parse(os.Getenv("DATABASE_URL"))
+	if err != nil || address.Scheme == "" {
+		t.Fatal("set DATABASE_URL to a postgres:// URL whose user may create databases")
+	}
+	server, err := pgxpool.New(t.Context(), address.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(server.Close)
 
-func TestMain(m *testing.M) {
-	defer server.Close()
-	m.Run()
+	name := "test_" + strings.ToLower(rand.Text())
+	if _, err := server.Exec(t.Context(), "CREATE DATABASE "+name); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if _, err := server.Exec(context.Background(), "DROP DATABASE "+name+" WITH (FORCE)"); err != nil {
+			t.Error(err)
+		}
+	})
+	address.Path = "/" + name
+	return address.String()
 }
-
-func emptyDatabase(t *testing.T) string { return server.Database(t) }
 
 func openShop(t *testing.T) *shop {
 	pool, err := pgxpool.New(t.Context(), emptyDatabase(t))

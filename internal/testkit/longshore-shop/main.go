@@ -2,13 +2,15 @@
 
 //go:build integration
 
-// Command longshore-shop runs the built examples/shop on a temporary Kafka and PostgreSQL, for
-// make shop. A signal stops all three and deletes their data.
+// Command longshore-shop starts a temporary Kafka and PostgreSQL. For make shop, it runs the built
+// examples/shop on them. For make servers, it writes their addresses to a file. A signal stops
+// everything and deletes the data.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"net/http"
@@ -46,7 +48,7 @@ Add stock, and both succeed at the next retry:
 A mistyped item becomes a dead letter, which you can edit and replay in the console:
   curl API/orders -d '{"item": "rpoe", "quantity": 1}'
 
-Check that the service cannot lose messages:
+Check for settings that can lose messages:
   SHOP doctor --strict
 
 Press Ctrl-C to stop the servers and delete their data.
@@ -55,15 +57,18 @@ Press Ctrl-C to stop the servers and delete their data.
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 2 {
-		log.Fatal("usage: longshore-shop PATH_OF_THE_SHOP")
+	shop := flag.String("shop", "", "run the shop at this `path`")
+	env := flag.String("env", "", "write the servers' addresses to this `file`, and wait")
+	flag.Parse()
+	if (*shop == "") == (*env == "") {
+		log.Fatal("usage: longshore-shop -shop PATH | -env FILE")
 	}
-	if err := run(os.Args[1]); err != nil {
+	if err := run(*shop, *env); err != nil {
 		log.Fatal("longshore-shop: ", err)
 	}
 }
 
-func run(program string) (err error) {
+func run(program, envFile string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	log.Print("Starting PostgreSQL and Kafka...")
@@ -81,10 +86,24 @@ func run(program string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, kafka.Close()) }()
+	if envFile != "" {
+		return offerServers(ctx, envFile, url, kafka.URL)
+	}
 	if err := runShop(ctx, program, url, kafka.URL); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
+}
+
+// offerServers keeps the servers' addresses in a shell script until ctx ends.
+func offerServers(ctx context.Context, file, database, brokers string) error {
+	script := fmt.Sprintf("export DATABASE_URL='%s'\nexport KAFKA_BROKERS=%s\n", database, brokers)
+	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
+		return err
+	}
+	log.Printf("The servers are ready, and their addresses are in %s.\nPress Ctrl-C to stop them and delete their data.", file)
+	<-ctx.Done()
+	return os.Remove(file)
 }
 
 func runShop(ctx context.Context, program, database, brokers string) error {

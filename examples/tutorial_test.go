@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package examples
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// commandTimeout allows for downloads and a cold build on a busy machine.
+const commandTimeout = 10 * time.Minute
+
+var (
+	// instruction matches a code block, a bold request to start or stop the shop, or a Go file's name.
+	instruction = regexp.MustCompile(codeBlock.String() + `|\*\*(\w+) the shop\*\*|` + "`(\\w+\\.go)`")
+	// query matches the commands that only read, and whose output may take a moment to change.
+	query = regexp.MustCompile(` list |/metrics |/stock$`)
+)
+
+// TestTutorial follows the tutorial as a reader would, in a new module and on the servers of make servers.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	dir, envFile := t.TempDir(), filepath.Join(t.TempDir(), "servers.env")
+	servers := startScript(t, fmt.Sprintf("exec '%s/longshore-shop' -env '%s'", bin, envFile), "The servers are ready")
+	t.Cleanup(func() { stopCleanly(t, servers) })
+
+	address := func() string { return fmt.Sprint("127.0.0.1:", freeport.Hold(t)) }
+	api := address()
+	r := reader{
+		dir:     dir,
+		profile: "export SHOP_ADDRESS=" + api + "\n",
+		local: strings.NewReplacer(
+			"make servers", "make -n servers", "bin/servers.env", envFile, "../shop", dir,
+			"127.0.0.1:8080", api, "127.0.0.1:8081", address(), "127.0.0.1:9090", address(), "127.0.0.1:9091", address(),
+		),
+	}
+	for step := range strings.SplitSeq(readText(t, "../docs/guides/tutorial.md"), "\n## ") {
+		title, _, _ := strings.Cut(step, "\n")
+		t.Log(title)
+		r.follow(t, step)
+	}
+
+	t.Run("ends with the code of examples/shop", func(t *testing.T) {
+		files, _ := filepath.Glob("shop/*.go")
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			_, want, _ := strings.Cut(readText(t, file), "package main")
+			_, got, _ := strings.Cut(readText(t, filepath.Join(dir, filepath.Base(file))), "package main")
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("%s (-example +tutorial):\n%s", file, diff)
+			}
+		}
+	})
+	t.Run("README's service passes doctor and ships an order", func(t *testing.T) {
+		shipping := filepath.Join(bin, "shipping")
+		r.run(t, shipping+" doctor --strict")
+		service := startScript(t, r.profile+"exec "+shipping, "host is ready")
+		r.run(t, `longshore pub -t kafka -s brokers="$KAFKA_BROKERS" paid-orders '{"ID": "A-1", "Address": "Pier 4"}'`)
+		awaitOutput(t, "... shipped order=A-1", service.Output)
+	})
+}
+
+// reader holds the state of someone who follows the tutorial.
+type reader struct {
+	dir     string            // the new module
+	local   *strings.Replacer // puts the test's paths and ports into commands
+	profile string            // the variables and functions that the terminals have
+	file    string            // the Go file that the text named last
+	shop    *daemon.Server    // the first replica
+}
+
+func (r *reader) follow(t *testing.T, step string) {
+	for _, m := range instruction.FindAllStringSubmatch(step, -1) {
+		language, body, verb, file := m[1], m[2], m[3], m[4]
+		switch {
+		case file != "":
+			r.file = filepath.Join(r.dir, file)
+		case verb != "":
+			r.control(t, verb)
+		case language == "go" && strings.HasPrefix(body, "package "):
+			r.write(t, body)
+		case language == "go":
+			if !strings.Contains(readText(t, r.file), body) {
+				t.Errorf("%s does not have this excerpt:\n%s", r.file, body)
+			}
+		case language == "diff":
+			r.write(t, patch(t, readText(t, r.file), body))
+		case language == "sh":
+			r.enter(t, r.local.Replace(body))
+		case language == "console":
+			r.checkSession(t, r.local.Replace(body))
+		case language == "text":
+			awaitOutput(t, body, r.shop.Output)
+		default:
+			t.Fatalf("cannot follow a code block of type %q", language)
+		}
+	}
+}
+
+// control carries out Start, Stop or Restart.
+func (r *reader) control(t *testing.T, verb string) {
+	if verb != "Start" {
+		stopCleanly(t, r.shop)
+	}
+	if verb != "Stop" {
+		if err := r.shop.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (r *reader) write(t *testing.T, content string) {
+	if err := os.WriteFile(r.file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (r *reader) enter(t *testing.T, commands string) {
+	switch {
+	case strings.Contains(commands, "export "), strings.Contains(commands, "() {"):
+		r.profile += commands
+	case strings.Contains(commands, "--admin"):
+		// go run would not pass on the signal that stops the shop.
+		script := "go build -ldflags=-s\nexec env " + strings.Replace(commands, "go run .", "./shop", 1)
+		replica := startScript(t, r.profile+script, "host is ready")
+		if r.shop == nil {
+			r.shop = replica
+		}
+	default:
+		r.run(t, commands)
+	}
+}
+
+// checkSession runs each line that starts with $, and expects the lines that follow it.
+func (r *reader) checkSession(t *testing.T, session string) {
+	for _, entry := range strings.Split("\n"+session, "\n$ ")[1:] {
+		command, want, _ := strings.Cut(entry, "\n")
+		if query.MatchString(command) {
+			awaitOutput(t, want, func() string { return r.run(t, command+" || true") })
+		} else if got := r.run(t, command); !hasLines(got, want) {
+			t.Fatalf("%s printed:\n%s\nwant:\n%s", command, got, want)
+		}
+	}
+}
+
+func (r *reader) run(t *testing.T, commands string) string {
+	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
+	defer cancel()
+	var log strings.Builder
+	cmd := shell(ctx, r.profile+commands)
+	cmd.Stderr, cmd.WaitDelay = &log, time.Minute
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", commands, err, out, &log)
+	}
+	return string(out)
+}
+
+// shell returns a command that runs a script in the checkout.
+func shell(ctx context.Context, script string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
+	cmd.Dir = ".."
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOSUMDB=off", "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=")
+	return cmd
+}
+
+func startScript(t *testing.T, script, ready string) *daemon.Server {
+	return daemon.Start(t, func(s *daemon.Server) error {
+		s.Command = func() *exec.Cmd { return shell(context.Background(), script) }
+		s.Ready = s.HasLogged(ready)
+		return nil
+	})
+}
+
+func stopCleanly(t *testing.T, s *daemon.Server) {
+	if err := s.Process.Stop(); err != nil || s.Process.ExitCode() != 0 {
+		t.Errorf("shutdown: %v, status %d", err, s.Process.ExitCode())
+	}
+}
+
+func awaitOutput(t *testing.T, want string, output func() string) {
+	if !waittest.Within(waittest.Timeout, func() bool { return hasLines(output(), want) }) {
+		t.Fatalf("got:\n%s\nwant:\n%s", output(), want)
+	}
+}
+
+// hasLines reports whether got has each line of want. Three dots match any text, and columns may have any width.
+func hasLines(got, want string) bool {
+	for line := range strings.Lines(want) {
+		pattern := strings.Join(strings.Fields(regexp.QuoteMeta(line)), `[ \t]+`)
+		pattern = strings.ReplaceAll(pattern, `\.\.\.`, `.*`)
+		if !regexp.MustCompile(`(?m)^ *` + pattern + ` *$`).MatchString(got) {
+			return false
+		}
+	}
+	return true
+}
+
+// patch applies a diff whose hunks are separated by @@. Each must fit in exactly one place.
+func patch(t *testing.T, source, diff string) string {
+	for hunk := range strings.SplitSeq(diff, "@@\n") {
+		var before, after string
+		for line := range strings.Lines(hunk) {
+			if line[0] != '+' {
+				before += line[1:]
+			}
+			if line[0] != '-' {
+				after += line[1:]
+			}
+		}
+		if n := strings.Count(source, before); n != 1 {
+			t.Fatalf("this hunk fits in %d places:\n%s", n, hunk)
+		}
+		source = strings.Replace(source, before, after, 1)
+	}
+	return source
+}
