@@ -92,7 +92,7 @@ func TestFilter(t *testing.T) {
 }
 
 func TestReadmeServiceIsShort(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, "quickstart/main.go"), "\n)\n") // after the imports
+	_, code, _ := strings.Cut(readText(t, "shipping/main.go"), "\n)\n") // after the imports
 	code, _, _ = strings.Cut(code, "func ship(")
 	if n := strings.Count(code, "\n"); n == 0 || n > 20 {
 		t.Errorf("it has %d lines besides its imports and handler, want 20 at most", n)

@@ -79,3 +79,16 @@ func TestIndexListsEveryExample(t *testing.T) {
 		}
 	}
 }
+
+func TestManualIndexListsEveryPage(t *testing.T) {
+	index := readText(t, "../docs/README.md")
+	err := fs.WalkDir(os.DirFS("../docs"), ".", func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".md" && path != "README.md" && !strings.Contains(index, "]("+path+")") {
+			t.Errorf("docs/README.md does not list %s", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

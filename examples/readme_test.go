@@ -41,8 +41,8 @@ func pageScript(t *testing.T, page string) (script, want string) {
 				}
 			}
 		case "go":
-			if !strings.HasSuffix(readText(t, "quickstart/main.go"), body) {
-				t.Errorf("%s: the Go example differs from quickstart/main.go", page)
+			if !strings.HasSuffix(readText(t, "shipping/main.go"), body) {
+				t.Errorf("%s: the Go example differs from shipping/main.go", page)
 			}
 		default:
 			t.Errorf("%s: cannot run a code block of type %q", page, kind)
