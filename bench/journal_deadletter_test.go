@@ -31,6 +31,8 @@ type letterJournal struct {
 }
 
 // BenchmarkDeadLetters measures an operator's queries, and what they cost the service.
+//
+// The search matches a third of the letters. Each journal write beside it has 128 KiB.
 func BenchmarkDeadLetters(b *testing.B) {
 	pg := sync.OnceValue(func() pgServer { return newPGServer(b) })
 	open := map[string]func(s *sample) letterJournal{

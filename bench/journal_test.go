@@ -25,6 +25,9 @@ import (
 // storeBatch is about half the default window: one half commits while the other is handled.
 const storeBatch = 500
 
+// BenchmarkJournal measures the SQLite journal. The baseline for storing is a batched, synced
+// insert through the same driver. The backlog rows store copies with random delays, and publish
+// them after a restart.
 func BenchmarkJournal(b *testing.B) {
 	ack := handle[[]byte](source.Options{Size: payloadSize})
 	compare(b, "ack", 1_000_000,

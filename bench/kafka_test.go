@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 )
 
+// BenchmarkKafka uses one partition.
 func BenchmarkKafka(b *testing.B) {
 	brokerCase{
 		transport: "kafka", addressKey: "brokers", address: daemon.Start(b, kafkabroker.Config{Load: true}.Setup).URL,

@@ -20,6 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
+// BenchmarkPostgresInbox runs one insert for each message, and nothing fails. A batch handler sends
+// its inserts together.
 func BenchmarkPostgresInbox(b *testing.B) {
 	pg := newPGServer(b)
 	near := pg.URL("postgres")

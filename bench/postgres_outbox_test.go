@@ -25,6 +25,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
+// BenchmarkPostgresOutbox commits transactions with one business row and one message or River job.
+// Nothing consumes them while the rate is measured. The latency comes from 100 commits at random
+// times, five a second. longshore's includes the relay and Mosquitto.
 func BenchmarkPostgresOutbox(b *testing.B) {
 	pg := newPGServer(b)
 	for _, clients := range []int{1, 16} {

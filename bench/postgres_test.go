@@ -31,6 +31,11 @@ const (
 	riverWorkers, manyWorkers = 100, 2000
 )
 
+// BenchmarkPostgres measures retries in the PostgreSQL journal.
+//
+// Fail-once is timed from the first attempt until the last success is stored. longshore and River
+// both retry after 10 ms. River's jobs are inserted beforehand, and not deleted in that time.
+// Tuned, it has a FetchCooldown of 1 ms and a FetchPollInterval of 20 ms.
 func BenchmarkPostgres(b *testing.B) {
 	pg := newPGServer(b)
 	replicas := func(n, workers int) func(*sample) {

@@ -22,6 +22,11 @@ const productionRoundTrip = time.Millisecond
 
 // BenchmarkProduction measures the path from a business transaction through the outbox and Kafka
 // to an inbox, in key order.
+//
+// Kafka has 32 partitions, and the handler does one insert. Each side has 16 connections for the
+// clients and 16 for the inbox, and polls its outbox every 40 ms. watermill uses prepared
+// statements, and deletes no outbox rows. After a warm-up, 3,200 orders are timed, or a third as
+// many with one forwarder. A query then checks that each took effect once and in order.
 func BenchmarkProduction(b *testing.B) {
 	c := productionCase{pg: newPGServer(b), kafka: distantKafka(b, productionRoundTrip)}
 	prepared := c

@@ -17,6 +17,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
+// BenchmarkPulsar compares the plugin with its client library. The broker adds up to 10 ms to a
+// lone message unless managedLedgerNewEntriesCheckDelayInMillis is 0.
 func BenchmarkPulsar(b *testing.B) {
 	const backlog = 20_000
 	// With the standalone defaults of a few MiB, the bookie's reads would be all that is measured.

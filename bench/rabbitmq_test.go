@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
+// BenchmarkRabbitMQ uses a quorum queue. watermill prefetches 1,024 messages.
 func BenchmarkRabbitMQ(b *testing.B) {
 	brokerCase{
 		transport: "rabbitmq", addressKey: "url", address: daemon.Start(b, rabbitmqbroker.Config{}.Setup).URL, isQueue: true,

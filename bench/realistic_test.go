@@ -36,6 +36,23 @@ const (
 )
 
 // BenchmarkRealistic runs package workload on each broker.
+//
+// Rate, CPU and memory come from a backlog of 100,000 messages. The rate counts successes, without
+// the first and last fifth. Memory is the sum of the peak resident sizes. In key order, watermill
+// is measured on the first tenth of the backlog at 5% failures, and on the first half at 0.5%. The
+// wait counts only messages that neither fail nor follow a retry of their own key.
+//
+// longshore runs as package service, logs each failure and retries after the default 850 to 1,000
+// ms. Its retries wait in the journal, or are delayed naks on NATS. watermill uses the same range,
+// or its mean in retry topics and queues, and has no attempt limit.
+//
+// Kafka has 64 partitions. There, watermill retries through PoisonQueue and a retry topic with 64
+// more workers, or in key order with the Retry middleware. sarama's fetch size is the default. On
+// NATS watermill uses NakDelay. On RabbitMQ's quorum queue, it uses PoisonQueue and a queue that
+// returns messages after a TTL. MQTT has a persistent session, and no queue limit in Mosquitto.
+//
+// The ceiling is the rate of 64 goroutines that only sleep. No consumer can reach it: failures take
+// 5% of the calls, and Go rounds an idle process's timers up to a millisecond.
 func BenchmarkRealistic(b *testing.B) {
 	compare(b, "no-broker", realisticBacklog/2, variant{"ceiling", onlySleep}, variant{"goroutines", withoutBroker})
 	b.Run("broker=Kafka", func(b *testing.B) {

@@ -93,6 +93,7 @@ type Capabilities struct {
 	// limit.
 	Overcounts bool
 	// MaxDeliveries is the source's own limit: it discards a message after this many deliveries.
+	// The host refuses a higher attempt limit, unless retries are local.
 	MaxDeliveries uint32
 	// FansOut means that a republished copy would also reach other consumer groups. The host
 	// retries locally instead.
@@ -100,6 +101,7 @@ type Capabilities struct {
 	// Exclusive means that no other consumer competes for the subscription's messages, as
 	// the members of a group do. Other subscriptions may still receive their own copies.
 	// The host can then detect a retry copy that was dropped; see [Publishing.Drops].
+	// With a journal it publishes that copy again, so setting this for a group causes duplicates.
 	Exclusive bool
 	// ContinuesCount means that the delivery count continues from the message's
 	// [CountHeader] instead of starting at 1.

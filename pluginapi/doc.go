@@ -39,7 +39,8 @@
 // [Receipt].
 //
 // [Held] adds delayed requeues to a subscription, and [Cumulative] adapts a source
-// with cumulative acks. Package plugintest runs the conformance suite.
+// with cumulative acks. Return the result of either from Subscribe without wrapping
+// it. Package plugintest runs the conformance suite.
 //
 // # What the SDK does
 //
@@ -52,6 +53,21 @@
 // the delivery's profile, and messages against protocol and destination limits. A
 // subscription that declares more than Inspect did ends with a fault naming the
 // field. A panic in a call from the SDK fails that call or stream, not the process.
+//
+// # What the transport does
+//
+// A transport that does not use package driver must also:
+//
+//   - Report in Inspect which subscriptions compete (Shares), and which receive a
+//     destination's messages (ReturnsTo, Exactly).
+//   - Return a [Void] at once after a disconnect, rebalance or expired lease, and
+//     before any redelivery.
+//   - Follow the rules for verdicts and publishing in docs/internals/protocol.md.
+//   - Report outages and reconnect with backoff. After the first connection, treat
+//     refused credentials as an outage too.
+//   - Report a problem of one subscription through [ProblemReporter], and of one
+//     destination in its receipts. Neither takes the link down.
+//   - Log each message that it discards, and call Settings.Lost.Add.
 //
 // # Errors
 //
@@ -85,3 +101,5 @@ package pluginapi
 // The public contract is in transport*.go, settings*.go, stdio.go and wrapper_*.go.
 // serve.go starts the plugin process. server*.go is private: it implements the
 // protocol and calls the transport. Start reading it at the server type.
+// The two share a package because splitting them would need aliases of internal
+// types, which authors would see in documentation and compiler errors.

@@ -298,7 +298,8 @@ const (
 //   - The destination: FaultNotFound, FaultDenied, FaultExhausted, FaultConflict,
 //     FaultUnavailable, FaultTimeout and other Transient faults. The destination's messages wait
 //     in order, and other destinations continue.
-//   - The connection: the same faults while the [LinkState] is down. All messages wait.
+//   - The connection: a Transient FaultUnavailable or FaultTimeout while the [LinkState] is down,
+//     or a Transient FaultUnavailable in an unknown receipt. All messages wait.
 type Receipt struct {
 	Status   ReceiptStatus
 	Fault    *core.Fault // the cause, if refused or unknown

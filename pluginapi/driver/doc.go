@@ -31,6 +31,13 @@
 // Errors of the first Dial, and of a subscription's first Read before it calls Poll, go to the host
 // instead. The host repeats that Read until its connect timeout, if the error is plain or Transient.
 //
+// Any error of the first Dial fails startup, but an optional endpoint tries again if it is plain or
+// Transient. Later Dials are repeated after every error, with a backoff of up to 2 seconds.
+// Publishes wait during the first 2 seconds of a reconnect, and are then refused as transient.
+//
+// After a fault from Settle, Read starts again to get the message back. A cumulative commit with a
+// Transient fault is instead left to the next commit, for up to 30 seconds.
+//
 // When Read ends, its unsettled deliveries become void and never reach Settle. The next
 // Read must get them again, for example by starting at the last commit. With
 // [core.UnsettledOnTimeout] they instead stay valid until their lease expires, and can be settled
@@ -40,4 +47,6 @@
 //
 // A subscription has one capability set. Several sets, Rewinds, cumulative acks with
 // UnsettledOnTimeout, listening addresses and stdio need the interfaces of [pluginapi].
+//
+// On a broker with RequeueNow, a delayed requeue waits unacked, so it occupies the prefetch.
 package driver

@@ -2,6 +2,9 @@
 
 // Package cloudevent reads and writes CloudEvents 1.0, in binary mode and as structured JSON.
 // Every service links it, because the inbox identifies events, so it does not use the official SDK.
+//
+// The host chooses header names by the transport's name. The CloudEvents bindings fix those names,
+// and a capability for them would need every plugin to be upgraded.
 package cloudevent
 
 import (

@@ -10,6 +10,9 @@
 // Suspects run concurrently, so a crash counts against the culprit's neighbours too. A message
 // that is one crash short of the limit therefore runs alone. Only a crash during that run gets it
 // dead-lettered.
+//
+// Only suspects are marked, because marking every message would cost a write for each. Another
+// replica's mark counts only after a takeover, because that replica may only be frozen.
 package crash
 
 import (

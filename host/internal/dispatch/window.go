@@ -37,6 +37,9 @@ type AutoWindow struct {
 }
 
 // pace estimates how many deliveries the handlers finish in the time that the window reads ahead.
+//
+// It measures their busy time. Throughput would be the wrong measure, because a small window lowers
+// it.
 type pace struct {
 	ahead   int
 	running int  // deliveries that are in a handler

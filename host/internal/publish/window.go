@@ -2,6 +2,9 @@
 
 // Package publish is the publish side of an endpoint. A Window queues messages, limits
 // how many are in flight to the plugin, and returns one receipt for each.
+//
+// A message whose receipt is merely late is never resent, because a blocked broker confirms it
+// later. A slow destination gets a window of its own, so that it cannot fill the shared one.
 package publish
 
 import (

@@ -83,6 +83,9 @@ func (s *Settlement) nearDeliveryLimit() bool {
 
 // leaveSource moves the delivery to the journal, or else renews it. unsent are the publishes that
 // are left if the handler has succeeded. Its result is that of Settle.
+//
+// Storing the publishes as a local retry keeps key order and crash safety without a second store. A
+// replica of an older release that claims the entry just runs the handler again.
 func (s *Settlement) leaveSource(unsent []Publish) (reusable bool) {
 	if s.e.o.Local == nil {
 		s.renew()

@@ -3,6 +3,9 @@
 // Package stall detects work that waits without progress. The host samples its parts at a fixed
 // interval, so detection costs nothing per message. Each part reports its waiting work with a
 // measure of progress, and a Tracker compares the samples.
+//
+// A broker's backlog alone is no evidence of a stall: it may be delayed, or belong to other
+// replicas.
 package stall
 
 import (

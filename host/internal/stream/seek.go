@@ -29,6 +29,10 @@ func (s *Source) Seeking() bool { return s.conn != nil && s.conn.seek != nil && 
 // Seek moves the read position, voids all earlier deliveries, and calls onMoved with
 // the lock held. Seeks run one at a time. With an error, maybeMoved reports that the
 // position may have changed anyway. The caller does not hold the lock.
+//
+// A seek follows the earlier verdicts, because a late ack could remove a message that it should
+// redeliver. It does not wait for handlers, so a handler can call it. It is not repeated after a
+// plugin restart.
 func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onMoved func()) (maybeMoved bool, err error) {
 	k := &seek{to: to, onMoved: onMoved, maybeMoved: true}
 	var c *conn

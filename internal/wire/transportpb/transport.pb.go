@@ -242,7 +242,7 @@ const (
 	Unsettled_UNSETTLED_UNSPECIFIED Unsettled = 0
 	// Redelivered when the persistent session resumes.
 	Unsettled_UNSETTLED_ON_RESUME Unsettled = 1
-	// Redelivered when the connection to the source closes.
+	// Redelivered when the connection to the source closes, at process exit at the latest.
 	Unsettled_UNSETTLED_ON_DISCONNECT Unsettled = 2
 	// Redelivered when the lease (max_hold) expires.
 	Unsettled_UNSETTLED_ON_TIMEOUT Unsettled = 3
@@ -532,7 +532,7 @@ const (
 	FaultCode_FAULT_CODE_DENIED FaultCode = 4
 	// The resource is in use or already exists.
 	FaultCode_FAULT_CODE_CONFLICT FaultCode = 5
-	// Over a size limit.
+	// Over a size or count limit, which the message names.
 	FaultCode_FAULT_CODE_TOO_LARGE FaultCode = 6
 	// Currently unreachable.
 	FaultCode_FAULT_CODE_UNAVAILABLE FaultCode = 7
@@ -1102,13 +1102,14 @@ type Capabilities struct {
 	Counts CountMode `protobuf:"varint,7,opt,name=counts,proto3,enum=longshore.transport.v1.CountMode" json:"counts,omitempty"`
 	// Name on this endpoint that routes back to this subscription; empty if none.
 	Address string `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`
-	// What happens to unsettled deliveries.
+	// What happens to unsettled and released deliveries.
 	Unsettled Unsettled `protobuf:"varint,9,opt,name=unsettled,proto3,enum=longshore.transport.v1.Unsettled" json:"unsettled,omitempty"`
 	// Unsettled messages survive a broker restart.
 	Durable bool `protobuf:"varint,10,opt,name=durable,proto3" json:"durable,omitempty"`
-	// The order of deliveries.
+	// The order of first deliveries. Redeliveries may arrive out of order.
 	Order OrderMode `protobuf:"varint,11,opt,name=order,proto3,enum=longshore.transport.v1.OrderMode" json:"order,omitempty"`
-	// The source keeps the delivery count in memory, so it can reset.
+	// The source keeps the delivery count in memory. A requeue increments it, but
+	// other redeliveries may restart at 1.
 	Recounts bool `protobuf:"varint,12,opt,name=recounts,proto3" json:"recounts,omitempty"`
 	// A requeue rewinds the scope to that message. So does lease expiry with
 	// UNSETTLED_ON_TIMEOUT. Later deliveries are voided and redelivered in order.
@@ -1116,14 +1117,15 @@ type Capabilities struct {
 	// The count also includes deliveries that no handler started before a
 	// graceful shutdown.
 	Overcounts bool `protobuf:"varint,14,opt,name=overcounts,proto3" json:"overcounts,omitempty"`
-	// The source discards a message after this many deliveries; 0 = no limit.
+	// The source discards a message after this many deliveries (inclusive); 0 = no limit.
 	MaxDeliveries uint32 `protobuf:"varint,15,opt,name=max_deliveries,json=maxDeliveries,proto3" json:"max_deliveries,omitempty"`
 	// A republished copy would also reach other consumer groups.
 	FansOut bool `protobuf:"varint,16,opt,name=fans_out,json=fansOut,proto3" json:"fans_out,omitempty"`
 	// No other consumer competes for this subscription's messages. The host reads
 	// it from Inspect.
 	Exclusive bool `protobuf:"varint,17,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
-	// The delivery count continues from the message's retry count header.
+	// The delivery count continues from the message's x-ruststream-retry-count
+	// header instead of starting at 1.
 	ContinuesCount bool `protobuf:"varint,18,opt,name=continues_count,json=continuesCount,proto3" json:"continues_count,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1302,7 +1304,7 @@ type Publishing struct {
 	MaxBytes int64 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// Maximum number of headers; 0 = no limit.
 	MaxHeaders int32 `protobuf:"varint,7,opt,name=max_headers,json=maxHeaders,proto3" json:"max_headers,omitempty"`
-	// Header names may repeat.
+	// Header names may repeat, and the values of one name keep their order.
 	Repeats bool `protobuf:"varint,8,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// Headers with different names keep their order.
 	HeaderOrder bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
@@ -1310,7 +1312,8 @@ type Publishing struct {
 	// DescribeResponse, it applies to every destination.
 	Drops bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
 	// The broker limits a message's size after compression. The host then also
-	// sends messages above max_bytes, which the plugin confirms or refuses.
+	// sends messages above max_bytes, which the plugin confirms, or refuses as
+	// TOO_LARGE.
 	Compresses bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
 	// A forward gets the carry of its delivery, if that came from the same transport.
 	ForwardsCarry bool `protobuf:"varint,12,opt,name=forwards_carry,json=forwardsCarry,proto3" json:"forwards_carry,omitempty"`
@@ -1445,7 +1448,7 @@ func (x *Publishing) GetChains() bool {
 // Diagnostic describes a problem with one setting or option.
 type Diagnostic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Field path such as "tls.ca_file"; empty for the whole object.
+	// Field path such as "tls.ca_file" or "topics[2]"; empty for the whole object.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// What is wrong.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
@@ -1665,7 +1668,8 @@ type DescribeResponse struct {
 	// it has no position; optional. Each placeholder reads the next bytes:
 	// {uint:N} is a big-endian number of 1 to 8 bytes, {skip:N} omits as many,
 	// {varint} is a zigzag varint, and {text} is the rest. For example:
-	// "partition {uint:4}, offset {uint:8}".
+	// "partition {uint:4}, offset {uint:8}". The host shows no origin if bytes are
+	// missing or a placeholder is unknown.
 	OriginFormat  string `protobuf:"bytes,13,opt,name=origin_format,json=originFormat,proto3" json:"origin_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1916,7 +1920,8 @@ type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If false, startup fails.
 	Warning bool `protobuf:"varint,1,opt,name=warning,proto3" json:"warning,omitempty"`
-	// The option or setting, by its field path.
+	// The option or setting, by its field path. An option's path is relative to
+	// the options object.
 	Option string `protobuf:"bytes,2,opt,name=option,proto3" json:"option,omitempty"`
 	// What is wrong.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
@@ -1984,7 +1989,9 @@ func (x *Finding) GetFix() string {
 	return ""
 }
 
-// Registration describes a subscription and its retry policy.
+// Registration describes a subscription and its retry policy. The policy is in
+// attempts, elapsed, dead_letter, retry_to and backoff. These are empty if the
+// service asks for local retries, which the host runs alone.
 type Registration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Index in the InspectRequest.
@@ -2547,11 +2554,11 @@ func (x *ConnectRequest) GetResume() []byte {
 // ConnectResponse answers Connect.
 type ConnectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The current resume state.
+	// The current resume state, if any. It is opaque to the host.
 	Resume []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Addresses that the endpoint listens on, with the actual ports. The host exposes
 	// them to the service and never dials them. At most 64, each at most 1,024 bytes
-	// of printable text.
+	// of printable text; the host omits others with a warning.
 	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// The plugin answers FindDestination.
 	FindsDestinations bool `protobuf:"varint,3,opt,name=finds_destinations,json=findsDestinations,proto3" json:"finds_destinations,omitempty"`
@@ -3466,7 +3473,7 @@ type Delivery struct {
 	Attempt uint32 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Index into the profiles of Started.
 	Profile uint32 `protobuf:"varint,6,opt,name=profile,proto3" json:"profile,omitempty"`
-	// Partition or session.
+	// Partition or session, for ordering, cumulative acks and voids.
 	Scope string `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Message id that is stable across redeliveries; optional.
 	Identity []byte `protobuf:"bytes,8,opt,name=identity,proto3" json:"identity,omitempty"`
@@ -4168,7 +4175,8 @@ type Outgoing struct {
 	// The original delivery's carry, for a copy or dead letter; see also
 	// Publishing.forwards_carry.
 	Carry []byte `protobuf:"bytes,6,opt,name=carry,proto3" json:"carry,omitempty"`
-	// Delivery delay applied by the transport, nanoseconds.
+	// Delivery delay applied by the transport, nanoseconds. Only set if
+	// Publishing.max_delay allows it.
 	DeliverAfter int64 `protobuf:"varint,7,opt,name=deliver_after,json=deliverAfter,proto3" json:"deliver_after,omitempty"`
 	// Deduplication id, used if the destination declares dedups.
 	DedupId string `protobuf:"bytes,8,opt,name=dedup_id,json=dedupId,proto3" json:"dedup_id,omitempty"`
@@ -4616,8 +4624,8 @@ func (x *FindDestinationRequest) GetDestination() *Target {
 type FindDestinationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset if the destination exists, or a publish would create it. NOT_FOUND if it
-	// is missing; the message then ends with the fix. Any other code means that the
-	// plugin cannot tell.
+	// is missing; the message then ends with "; " and the fix. Any other code, or an
+	// RPC error, means that the plugin cannot tell.
 	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4840,7 +4848,7 @@ type SuperviseRequest_Beat struct {
 }
 
 type SuperviseRequest_LogLevel struct {
-	// Sets the level of the plugin's log: debug, info, warn or error.
+	// Sets the level of the plugin's log: debug, info (the default), warn or error.
 	LogLevel string `protobuf:"bytes,2,opt,name=log_level,json=logLevel,proto3,oneof"`
 }
 
@@ -5022,7 +5030,8 @@ type SuperviseResponse_Resume struct {
 }
 
 type SuperviseResponse_Lost struct {
-	// How many messages this process has discarded since it started.
+	// How many messages this process has discarded since it started, without a
+	// delivery or a failed receipt.
 	Lost uint64 `protobuf:"varint,4,opt,name=lost,proto3,oneof"`
 }
 
@@ -5046,10 +5055,11 @@ type SubscriptionStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registration's id.
 	Registration uint32 `protobuf:"varint,1,opt,name=registration,proto3" json:"registration,omitempty"`
-	// Messages read beyond the last cumulative commit.
+	// Messages read beyond the last cumulative commit. The plugin should stop
+	// reading when there are too many.
 	Uncommitted uint64 `protobuf:"varint,2,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
 	// Messages that the subscription's group has not finished, as the broker
-	// reports it. Absent if unknown.
+	// reports it. Absent if unknown, or if it can no longer be refreshed.
 	Backlog *uint64 `protobuf:"varint,3,opt,name=backlog,proto3,oneof" json:"backlog,omitempty"`
 	// Why the subscription cannot receive although its stream is open, in one line.
 	// Empty if it can. The plugin keeps trying by itself.
