@@ -13,7 +13,9 @@ tests:
         alertname: LongshoreMessagesLost
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders, instance: a}
-            exp_annotations: {summary: 'shop lost messages on kafka. Read its log, and run doctor.'}
+            exp_annotations:
+              summary: 'shop lost messages on kafka. Read its log, and run doctor.'
+              runbook: docs/guides/on-call.md#longshoremessageslost
 
   - name: a plugin loses messages
     interval: 1m
@@ -25,7 +27,9 @@ tests:
         alertname: LongshoreMessagesLost
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, instance: a}
-            exp_annotations: {summary: 'shop lost messages on kafka. Read its log, and run doctor.'}
+            exp_annotations:
+              summary: 'shop lost messages on kafka. Read its log, and run doctor.'
+              runbook: docs/guides/on-call.md#longshoremessageslost
 
   - name: a short outage is ignored
     interval: 1m
@@ -37,7 +41,9 @@ tests:
         alertname: LongshoreNotReady
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, instance: a}
-            exp_annotations: {summary: 'shop is not ready. /readyz gives the reason.'}
+            exp_annotations:
+              summary: 'shop is not ready. /readyz gives the reason.'
+              runbook: docs/guides/on-call.md#longshorenotready
 
   - name: a broker loses its quorum for 90 seconds, unlike a leader election or a plugin restart
     interval: 15s
@@ -52,7 +58,9 @@ tests:
         alertname: LongshoreBrokerUnavailable
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, instance: a, endpoint: rabbit}
-            exp_annotations: {summary: 'The broker of rabbit is unreachable, blocks publishers or has no quorum. /readyz gives the reason.'}
+            exp_annotations:
+              summary: 'The broker of rabbit is unreachable, blocks publishers or has no quorum. /readyz gives the reason.'
+              runbook: docs/guides/on-call.md#longshorebrokerunavailable
       - {eval_time: 4m, alertname: LongshoreBrokerUnavailable}
 
   - name: replicas with one stall alert once, until it ends
@@ -67,7 +75,9 @@ tests:
         alertname: LongshoreStalled
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, waits_for: destination, endpoint: nats}
-            exp_annotations: {summary: 'shop has waited for a destination for 2m 0s. longshore status gives the reason.'}
+            exp_annotations:
+              summary: 'shop has waited for a destination for 2m 0s. longshore status gives the reason.'
+              runbook: docs/guides/on-call.md#longshorestalled
       - {eval_time: 4m, alertname: LongshoreStalled}
 
   - name: a destination may fail briefly
@@ -80,7 +90,9 @@ tests:
         alertname: LongshoreDestinationFailing
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: nats}
-            exp_annotations: {summary: 'Destinations on nats do not accept messages. longshore status names them.'}
+            exp_annotations:
+              summary: 'Destinations on nats do not accept messages. longshore status names them.'
+              runbook: docs/guides/on-call.md#longshoredestinationfailing
 
   - name: a handler may take some minutes
     interval: 1m
@@ -92,7 +104,9 @@ tests:
         alertname: LongshoreHandlerSlow
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'A handler of orders has run for 11m 0s. L-SLOW in the log names its message.'}
+            exp_annotations:
+              summary: 'A handler of orders has run for 11m 0s. L-SLOW in the log names its message.'
+              runbook: docs/guides/on-call.md#longshorehandlerslow
 
   - name: one plugin restart is ignored
     interval: 1m
@@ -104,7 +118,9 @@ tests:
         alertname: LongshorePluginRestarting
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, instance: a}
-            exp_annotations: {summary: 'The plugin of kafka keeps crashing. The console shows its output.'}
+            exp_annotations:
+              summary: 'The plugin of kafka keeps crashing. The console shows its output.'
+              runbook: docs/guides/on-call.md#longshorepluginrestarting
 
   - name: acks are not discards
     interval: 1m
@@ -117,7 +133,9 @@ tests:
         alertname: LongshoreMessagesDiscarded
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'orders discards messages. Store dead letters, unless it drops them on purpose.'}
+            exp_annotations:
+              summary: 'orders discards messages. Store dead letters, unless it drops them on purpose.'
+              runbook: docs/guides/on-call.md#longshoremessagesdiscarded
 
   - name: replicas do not multiply dead letters
     interval: 1m
@@ -131,7 +149,9 @@ tests:
         alertname: LongshoreDeadLettersStored
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'shop has 36 dead letters. Replay or delete them.'}
+            exp_annotations:
+              summary: 'shop has 36 dead letters. Replay or delete them.'
+              runbook: docs/guides/on-call.md#longshoredeadlettersstored
 
   - name: a retry may be a little late
     interval: 1m
@@ -143,7 +163,9 @@ tests:
         alertname: LongshoreRetryOverdue
         exp_alerts:
           - exp_labels: {severity: warning, job: shop}
-            exp_annotations: {summary: 'A retry of shop is 10m 0s late. Look for a paused or overloaded subscription.'}
+            exp_annotations:
+              summary: 'A retry of shop is 10m 0s late. Look for a paused or overloaded subscription.'
+              runbook: docs/guides/on-call.md#longshoreretryoverdue
 
   - name: parked and orphaned messages add up
     interval: 1m
@@ -156,7 +178,9 @@ tests:
         alertname: LongshoreRetriesStuck
         exp_alerts:
           - exp_labels: {severity: warning, job: shop}
-            exp_annotations: {summary: 'shop cannot deliver 5 stored messages. longshore retries list shows them.'}
+            exp_annotations:
+              summary: 'shop cannot deliver 5 stored messages. longshore retries list shows them.'
+              runbook: docs/guides/on-call.md#longshoreretriesstuck
 
   - name: a key alerts only if messages wait behind it
     interval: 1m
@@ -169,7 +193,9 @@ tests:
         alertname: LongshoreKeysHeld
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'Messages of orders wait behind 2 keys. The console shows what holds them.'}
+            exp_annotations:
+              summary: 'Messages of orders wait behind 2 keys. The console shows what holds them.'
+              runbook: docs/guides/on-call.md#longshorekeysheld
 
   - name: a shrinking backlog is ignored
     interval: 1m
@@ -181,7 +207,9 @@ tests:
         alertname: LongshoreBacklogGrowing
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'orders is falling behind. Add workers or replicas.'}
+            exp_annotations:
+              summary: 'orders is falling behind. Add workers or replicas.'
+              runbook: docs/guides/on-call.md#longshorebackloggrowing
 
   - name: an idle replica is not a stall
     interval: 1m
@@ -195,4 +223,6 @@ tests:
         alertname: LongshoreBacklogStalled
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders}
-            exp_annotations: {summary: 'orders has a backlog and finishes nothing. Look for a pause or a hung handler.'}
+            exp_annotations:
+              summary: 'orders has a backlog and finishes nothing. Look for a pause or a hung handler.'
+              runbook: docs/guides/on-call.md#longshorebacklogstalled
