@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package admin serves a host's health checks, metrics, JSON API and web console.
-// It opens no port: pass the result of [New] to an [http.Server].
-//
-// The routes are listed in docs/reference/console.md. To serve them under a path prefix, use
-// [http.StripPrefix].
 package admin
 
 import (

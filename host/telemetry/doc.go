@@ -10,4 +10,22 @@
 //	defer meters.Shutdown(ctx)
 //
 //	h := host.New(host.WithMeter(metrics), host.WithTracer(telemetry.NewTracer(tracers)))
+//
+// # Metrics
+//
+// A histogram appears with its first sample. The age of the oldest handler call includes its
+// inbox transaction. That age and the count of dead letters can lag by five seconds.
+//
+// # Spans
+//
+// A process span has the attribute longshore.message.type if the message has a type.
+// Undecodable and ignored messages have no span. The send span of PublishAsync or PublishWith
+// ends when the message is queued. Forwards and replies have a send span only if they fail.
+//
+// A publish gets no traceparent header if its destination would refuse it. On files and pipes,
+// a message without headers stays a bare payload.
+//
+// To link attempts, retry copies and dead letters name the failed span in the header
+// x-longshore-failed-span. A broker's redelivery cannot have that header, so the host
+// remembers the last 4,096 failures of each subscription.
 package telemetry

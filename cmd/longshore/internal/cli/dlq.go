@@ -42,6 +42,14 @@ func (a *App) dlqListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list JOURNAL",
 		Short: "List dead letters, oldest first, and group them by error",
+		Long: `List dead letters, oldest first, and group them by error.
+
+A group holds one subscription's errors that differ only in numbers, IDs, email
+addresses or quoted strings. HTTP and exit statuses get separate groups. Beyond
+200 groups, new errors share the group "(other errors)".
+
+--text, --error, --since and --until scan all dead letters, which can be slow.
+--text does not search headers that look like credentials.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.LetterPage, error) {
 				return s.LetterPage(ctx, sel.filter, after, limit)
@@ -66,7 +74,16 @@ func (a *App) dlqShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show JOURNAL ID",
 		Short: "Show a dead letter with its attempts, headers and payload",
-		Args:  fileAndID(&id),
+		Long: `Show a dead letter with its attempts, headers and payload.
+
+The origin is the message's position in the broker, such as a Kafka partition and
+offset. After a republished retry, it is the position of the last copy. The type
+is cut to 256 bytes.
+
+Retries that wait in the journal keep their history. For other retries, the
+service remembers each subscription's last 16,384 failing messages. Their attempts
+before a restart or on another replica are counted but not listed.`,
+		Args: fileAndID(&id),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			stored, err := s.DeadLetter(cmd.Context(), id)
 			if err != nil {

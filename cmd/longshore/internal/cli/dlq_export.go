@@ -48,7 +48,10 @@ func (a *App) dlqImportCommand() *cobra.Command {
 They get new IDs. Letters that are already stored are skipped, so it is safe to
 repeat an import. If a line is invalid, nothing is added.
 
-To change a payload or header in the file, edit its "text" and remove its "base64".`,
+To change a payload or header in the file, edit its "text" and remove its "base64".
+
+The file can be indented, as by jq, or in UTF-16. It is first copied to $TMPDIR
+and checked there. Retention and the age in metrics count from the import.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 || journalpath.IsMistake(args[1]) {
 				return errors.New("expected JOURNAL and then FILE, or - for standard input")

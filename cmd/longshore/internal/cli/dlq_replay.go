@@ -45,7 +45,14 @@ need confirmation.
 The service performs the replay. If it is stopped, the replay waits until it
 starts. If it is running, this command shows the progress, and exits with status
 1 unless every message succeeds. Ctrl-C does not stop the replay: use
-longshore dlq cancel.`,
+longshore dlq cancel.
+
+If the subscription has no attempt limit, each message gets one attempt. To skip a
+backoff, cancel the replay and start another. After a restart, unfinished messages
+begin again at attempt 1. Three crashes without progress stop a replay.
+
+One replica runs a subscription's replays, oldest first. While a replay only waits
+for retries, the next one starts, up to 64 replays or 64 MiB at once.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error { return a.replay(cmd, s, c) }),
 	}
 	c.addFlags(cmd)

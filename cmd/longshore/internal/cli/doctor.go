@@ -30,13 +30,19 @@ func (a *App) doctorCommand() *cobra.Command {
 broker connections and destinations. Run it as the service's user, in its working
 directory.
 
-It also names each risk: a way in which the configuration can lose messages or
+It also names risks: known ways in which a configuration can lose messages or
 multiply retries. In CI, use --strict --offline.
 
 It publishes and consumes nothing, so you can use it while the service is running.
 The exit status is 2 if the file is invalid, and 3 if another check fails or
 --strict finds a risk or a missing destination. Other warnings do not change the
-exit status.`,
+exit status.
+
+A ZeroMQ address in use, a missing peer, an HTTP handler's closed port and retries
+of a renamed subscription are only warnings. Handlers behind a proxy are skipped.
+
+JSON output has failed, risks and checks. Each check has a name, status, detail
+and risk.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTimeout(checked.Timeout); err != nil {

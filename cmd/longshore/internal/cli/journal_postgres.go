@@ -41,7 +41,9 @@ func (a *App) journalMigrateCommand() *cobra.Command {
 		Long: `Create or update the PostgreSQL schema named longshore, which all services in the
 database share. It is safe to repeat, and safe while services are running.
 
-longshore run does this at startup, unless the journal has migrate: false.`,
+longshore run does this at startup, unless the journal has migrate: false.
+
+JSON output has the schema versions from and to.`,
 		Args: exactlyOne("JOURNAL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, f, err := a.locatePostgres(cmd, args[0], "a SQLite journal needs no migration, because longshore run updates it")
@@ -78,7 +80,10 @@ Stop the service that uses SQLITE_FILE first. The import does not change the
 file, so a service that used it again would repeat the imported retries.
 
 The import is all or nothing, and a second run adds nothing. Like longshore run,
-it first updates the schema, unless the journal has migrate: false.`,
+it first updates the schema, unless the journal has migrate: false.
+
+JSON output has the counts copies, local, dead_letters, replays and skipped
+(already imported).`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 || journalpath.IsMistake(args[1]) {
 				return errors.New("expected JOURNAL and SQLITE_FILE")

@@ -20,7 +20,12 @@ func (a *App) pluginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plugin",
 		Short: "Install, lock and inspect transport plugins",
-		Args:  noArgs,
+		Long: `Install, lock and inspect transport plugins.
+
+You can run install, upgrade, remove and lock in parallel. They wait for each
+other for up to ten minutes, then exit with 3. On a network file system, run lock
+on one machine at a time.`,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmd.Help()
 		},

@@ -41,7 +41,15 @@ func (a *App) pluginInstallCommand() *cobra.Command {
   URL     an executable or .tar.gz archive over HTTPS; needs --sha256
 
 A plugin is native code that runs with your user's rights. Installing starts it
-once to check it, so install only plugins that you trust.`,
+once to check it, so install only plugins that you trust.
+
+A bundled plugin is copied from beside longshore, or else built from the checkout
+in which longshore was built. Go cannot install a module with replace directives
+by version, so clone it and give the directory.
+
+From an archive, every executable named longshore-transport-* is installed, and
+links are ignored. Files and unpacked archives are limited to 512 MiB. A download
+fails after 30 minutes, or after a minute without data.`,
 		Example: "  longshore plugin install mqtt\n  longshore plugin install example.com/longshore-transport-redis@v1.2.0",
 		Args:    exactlyOne("SOURCE"),
 	}

@@ -36,7 +36,12 @@ func (a *App) pluginLockCommand() *cobra.Command {
 longshore.lock, next to the service file. The service then rejects any other build
 of them. Commit the lock file, and run this command again after an upgrade.
 
-For a Go service that uses host.WithLockFile, pass its plugin directory instead.`,
+For a Go service that uses host.WithLockFile, pass its plugin directory instead.
+
+Locking needs no brokers or secrets. It warns if a plugin has lost a capability,
+but does not compare numeric limits. A script's checksum does not cover the files
+that it loads. Unused entries stay, because the service files in a directory share
+one lock file.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
 			target, err := a.loadLockTarget(args[0], log)

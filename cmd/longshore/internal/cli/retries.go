@@ -26,6 +26,9 @@ service is running. A retry is in one of these states:
   publishing  the service is publishing it
   parked      its publish failed and will be tried again, or it is damaged
 
+In JSON, run-now and cancel print the counts changed and publishing (skipped).
+move prints retries, dead_letters and outbox.
+
 ` + journalAccessHelp,
 		Example: `  longshore retries list service.yaml --state parked
   longshore retries show retries.db 17
@@ -49,6 +52,19 @@ func (a *App) retriesListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list JOURNAL",
 		Short: "List stored retries, oldest first, the keys they block, and the outbox",
+		Long: `List stored retries, oldest first, the keys they block, and the outbox.
+
+Filters can be combined. --message-id scans the whole journal. A retry that will
+be republished matches --endpoint by its destination, and gets a new ID each time
+it fails. A page has at most 10,000 retries.
+
+A retry is marked orphaned if the service file lacks its endpoint or subscription.
+While PostgreSQL replicas run, use longshore status to count orphans instead,
+because their configuration may differ from the file.
+
+JSON output has retries, held_keys, totals (of retries to republish) and
+local_totals. It adds outbox if that has messages, and next_after if there is
+another page.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {

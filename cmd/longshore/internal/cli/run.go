@@ -50,6 +50,10 @@ SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
 retries stay in the journal. Without a journal, they are published before the
 exit. A second signal aborts the service immediately.
 
+Use --config-exit-status (1 to 125) to tell a supervisor that restarting will not
+help. A missing file, secret or variable, or a journal that cannot be opened,
+keeps its usual status.
+
 ` + exitStatusHelp,
 		Example: "  producer | longshore run service.yaml | consumer",
 		Args:    exactlyOne("FILE"),

@@ -23,7 +23,8 @@ options, run longshore plugin describe TRANSPORT.
 
 You can use this command while the service is running. It does not touch the
 service's MQTT session, consumer groups, Pulsar subscription or journal. If the
-service binds a ZeroMQ address, this command connects to it.`
+service binds a ZeroMQ address, this command connects to it. It cannot reach the
+service's pipes, or publish to a stream file that the service is writing.`
 
 func (a *App) pubCommand() *cobra.Command {
 	var f shellFlags
@@ -115,6 +116,9 @@ func (a *App) subCommand() *cobra.Command {
 		Short: "Print messages as they arrive",
 		Long: `Print new messages, one per line, until interrupted or --count is reached.
 Control characters are escaped, except with --output raw to a file or a pipe.
+
+"Subscribed" on standard error means that the command is ready. It does not use
+the service's subscription options. JSON lines have name, headers and payload.
 
 ` + targetHelp,
 		Example: `  longshore sub service.yaml out shipped --option replay=true

@@ -9,6 +9,9 @@
 //   - A command runs in its own process group, which is killed when it exits.
 //   - On Linux a command dies with this process. Its children do so only in a
 //     graceful shutdown.
+//   - A command can write 512 KiB of output headers, to file descriptor 3. Output that is
+//     not forwarded is logged, up to 4 KiB per stream and run.
+//   - A persistent command's reply can have 128 MiB and 10,000 levels of nesting.
 package command
 
 import (

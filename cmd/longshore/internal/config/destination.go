@@ -8,7 +8,7 @@ import "github.com/longshore-go/longshore/host/naming"
 type Forward struct {
 	To           string         `json:"to" required:"true" doc:"The endpoint to publish to."`
 	Name         string         `json:"name" required:"true" unless:"name_template" env:"true" doc:"The topic, key or queue to publish to."`
-	NameTemplate string         `json:"name_template" env:"true" doc:"A name chosen per message, with placeholders such as {header:device-id}, {name} or {name/2}."`
+	NameTemplate string         `json:"name_template" env:"true" doc:"A name chosen per message, with placeholders such as {header:device-id}, {name} or {name/2}. A pipe line without a key is named broadcast, but its retries take the subscription's name. With many names, check max_keys for stream files and max_producers for Pulsar."`
 	Options      map[string]any `json:"options" env:"true" doc:"Transport-specific publish options."`
 }
 

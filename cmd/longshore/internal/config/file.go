@@ -16,7 +16,7 @@ type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
 	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
-	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
+	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. They can be in UTF-8 or UTF-16. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string
@@ -52,7 +52,7 @@ type Subscription struct {
 	Routing
 	Collect *Collect `json:"collect_dead_letters" doc:"Move every message into the dead-letter store. Use it on an existing dead-letter topic."`
 
-	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. If the transport can neither requeue nor publish to the subscription, set this, retry: local or a journal."`
+	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. It overrides a default retry: local. If the transport can neither requeue nor publish to the subscription, set this, retry: local or a journal."`
 
 	Policy
 	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`

@@ -29,7 +29,7 @@ type Exec struct {
 	Persistent  bool     `json:"persistent" doc:"Keep the command running, and exchange one line of JSON in each direction per message."`
 	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
 	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward."`
-	SplitLines  bool     `json:"split_lines" doc:"Forward each non-empty line of the command's output as its own message. Requires forward."`
+	SplitLines  bool     `json:"split_lines" doc:"Forward each non-empty line of the command's output as its own message. The limit is 65,536 lines. If one publish fails, the retry repeats them all. Requires forward."`
 
 	OnExit map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
 }
@@ -40,7 +40,7 @@ type HTTP struct {
 	Timeout Duration `json:"timeout" doc:"Cancel the request after this long and retry the message. Default: 30s." min:"1ms"`
 
 	Headers  map[string]string `json:"headers" env:"true" doc:"Headers for every request, such as Authorization or Content-Type." like:"^[A-Za-z0-9][A-Za-z0-9_.-]*$" as:"an HTTP header name"`
-	OnStatus map[string]string `json:"on_status" doc:"Outcomes by response status, overriding the built-in mapping." like:"^[2-5]([0-9][0-9]|xx)$" as:"a status from 200 to 599, or a class such as 4xx" enum:"ack,retry,drop,dead_letter,give_up,snooze,fail_fast"`
+	OnStatus map[string]string `json:"on_status" doc:"Outcomes by response status, overriding the built-in mapping. A status takes precedence over its class. The class 4xx leaves out statuses that are retried by default. With snooze or fail_fast, it does cover 401, 403, 404 and 407." like:"^[2-5]([0-9][0-9]|xx)$" as:"a status from 200 to 599, or a class such as 4xx" enum:"ack,retry,drop,dead_letter,give_up,snooze,fail_fast"`
 
 	TokenFile      string `json:"token_file" env:"true" doc:"File with a bearer token for the Authorization header, read again when it changes."`
 	credential.TLS `env:"true"`

@@ -14,8 +14,8 @@ import (
 // Journal configures durable retries. Exactly one of Path and Postgres is set.
 type Journal struct {
 	Path     string `json:"path" required:"true" unless:"postgres" env:"true" doc:"The journal file, such as retries.db, relative to the working directory. To share a journal among replicas, set postgres and service instead."`
-	Postgres string `json:"postgres" env:"true" doc:"The URL of a PostgreSQL database that holds the journal, such as postgres://USER:PASSWORD@HOST:5432/DATABASE."`
-	Service  string `json:"service" env:"true" doc:"The service's name in the database, the same for all its replicas. Required with postgres."`
+	Postgres string `json:"postgres" env:"true" doc:"The URL of a PostgreSQL database that holds the journal, such as postgres://USER:PASSWORD@HOST:5432/DATABASE. Omitted settings come from the PG* variables and ~/.pgpass."`
+	Service  string `json:"service" env:"true" doc:"The service's name in the database, the same for all its replicas. Use up to 100 letters, digits, dots, hyphens and underscores. Required with postgres."`
 	Migrate  *bool  `json:"migrate" doc:"Create or update the PostgreSQL schema at startup. If false, run longshore journal migrate instead. Default: true."`
 
 	Retention Duration `json:"dead_letter_retention" doc:"Delete stored dead letters after this long, with a warning in the log. Default: keep them." min:"1s"`

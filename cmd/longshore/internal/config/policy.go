@@ -26,7 +26,7 @@ type Policy struct {
 // Defaults holds the values for fields that a subscription does not set.
 type Defaults struct {
 	Policy
-	Exec *ExecDefaults `json:"exec" doc:"Defaults for commands."`
+	Exec *ExecDefaults `json:"exec" doc:"Defaults for commands. Entries of on_exit are merged by status."`
 }
 
 // ExecDefaults holds the defaults for exec handlers.
