@@ -1,14 +1,23 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # vuln.sh GOVULNCHECK runs that program. An unreachable database is reported but is
-# not a failure.
+# not a failure. Neither is an advisory in the table of unreachable ones in SECURITY.md.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 [ -x "$1" ] || { echo "govulncheck was not built: see the error above" >&2; exit 1; }
 out=$(CGO_ENABLED=0 "$1" ./... 2>&1)
 status=$?
-if [ "$status" = 0 ] || [ "$status" = 3 ]; then
-	echo "$out"
-	exit "$status"
+if [ "$status" != 0 ] && [ "$status" != 3 ]; then
+	echo "vulnerability database not reachable, not checked: $(tail -n 1 <<<"$out")"
+	exit 0
 fi
-echo "vulnerability database not reachable, not checked: $(tail -n 1 <<<"$out")"
+echo "$out"
+found=$(sed -n 's/^Vulnerability #[0-9]*: //p' <<<"$out")
+[ -n "$found" ] || exit "$status"
+for id in $found; do
+	if ! grep -q "^| \[$id\]" SECURITY.md; then
+		echo "$id is not assessed in SECURITY.md: update the affected module" >&2
+		exit 3
+	fi
+done
+echo "SECURITY.md explains why none of these can be reached."
