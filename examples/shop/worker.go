@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,10 +17,11 @@ import (
 // reserve takes an order's items from the stock. An error rolls back its SQL. While it is being
 // retried, the order's later events wait and other orders continue.
 func (s *shop) reserve(ctx context.Context, m *host.Message[OrderPlaced]) error {
-	tx, order := pgjournal.InboxTx(ctx), m.Value
+	order := m.Value
 	if order.Quantity < 1 {
 		return host.DeadLetter(errors.New("the quantity must be positive"))
 	}
+	tx := pgjournal.InboxTx(ctx)
 	var left int64
 	err := tx.QueryRow(ctx, "UPDATE stock SET quantity = quantity - $2 WHERE item = $1 RETURNING quantity",
 		order.Item, order.Quantity).Scan(&left)
@@ -32,7 +34,11 @@ func (s *shop) reserve(ctx context.Context, m *host.Message[OrderPlaced]) error 
 		return fmt.Errorf("%q is out of stock", order.Item)
 	}
 	_, err = tx.Exec(ctx, "INSERT INTO reservations VALUES ($1, $2, $3)", order.Order, order.Item, order.Quantity)
-	return err
+	if err != nil {
+		return err
+	}
+	slog.Info("reserved", "order", order.Order, "item", order.Item)
+	return nil
 }
 
 // ship turns a reservation into a shipment. The deletion and the new event commit together.
@@ -43,6 +49,7 @@ func (s *shop) ship(ctx context.Context, m *host.Message[OrderPaid]) error {
 	if err != nil {
 		return err
 	}
+	slog.Info("shipped", "order", shipment.Order)
 	return s.shipments.PublishWith(m, shipment, event("shipment.requested"), host.WithKey(m.Key()))
 }
 
@@ -53,7 +60,11 @@ func (s *shop) release(ctx context.Context, m *host.Message[OrderCancelled]) err
 		return err
 	}
 	_, err = pgjournal.InboxTx(ctx).Exec(ctx, "UPDATE stock SET quantity = quantity + $2 WHERE item = $1", item, quantity)
-	return err
+	if err != nil {
+		return err
+	}
+	slog.Info("released", "order", m.Value.Order)
+	return nil
 }
 
 func takeReservation(ctx context.Context, order int64) (item string, quantity int32, err error) {

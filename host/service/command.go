@@ -21,7 +21,7 @@ import (
 const usage = `Commands:
   run      run the service (the default)
   explain  show how messages are retried, and what a crash can lose
-  doctor   check that the service can run here, and that it cannot lose messages
+  doctor   check that the service can run here, and look for ways to lose messages
 `
 
 // Main runs the command that the program's arguments name, and exits with the same status

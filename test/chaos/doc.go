@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package chaos tests a service on three-node clusters of NATS, Kafka and RabbitMQ while their
-// nodes fail. docs/reference/guarantees.md describes the faults and the checks.
+// nodes fail. README.md describes the faults and the checks.
 //
 // Each fault has a trial of its own, with new topics and two teams of two replicas. One team is a
 // service with default timeouts. The other uses only the broker's own client, and so shows how
