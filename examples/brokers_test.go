@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -44,51 +43,38 @@ func TestExamplesOverBrokers(t *testing.T) {
 	t.Run("first steps of the guide", func(t *testing.T) { pulsarFirstSteps(t, b.URL()) })
 }
 
-// pulsarFirstSteps runs the service files of the guide as it says.
+// pulsarFirstSteps sends an order to the guide's service file.
 func pulsarFirstSteps(t *testing.T, url string) {
 	dir := t.TempDir()
 	guide, err := os.ReadFile("../docs/reference/transports/pulsar.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var names []string
-	for _, m := range regexp.MustCompile("(?s)```yaml\n# (\\w+\\.yaml)(.*?)```").FindAllStringSubmatch(string(guide), -1) {
-		names = append(names, m[1])
-		text := "#" + strings.ReplaceAll(m[2], "pulsar://127.0.0.1:6650", url)
-		if err := os.WriteFile(filepath.Join(dir, m[1]), []byte(text), 0o600); err != nil {
+	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(guide))[1]
+	for name, text := range map[string]string{
+		"ship.yaml": strings.ReplaceAll(file, "pulsar://127.0.0.1:6650", url),
+		"ship":      "#!/bin/sh\ncat > shipped\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"ship.yaml", "watch.yaml", "order.yaml"}; !slices.Equal(names, want) {
-		t.Fatalf("the guide has %v, want %v", names, want)
-	}
 	service(t, dir, "ship.yaml")
-	seen := service(t, dir, "watch.yaml")
-	lines := filepath.Join(dir, "orders.txt")
-	if err := os.WriteFile(lines, []byte("{\"address\": \"Pier 4\"}\n{\"id\": 7}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, "..", lines, "longshore", "run", filepath.Join(dir, "order.yaml"))
-	got := []string{<-seen, <-seen}
-	slices.Sort(got)
-	if want := []string{`"Pier 4"`, `dead after 3: {"id": 7}`}; !slices.Equal(got, want) {
-		t.Errorf("watch.yaml prints %q, want %q", got, want)
-	}
+	run(t, dir, "", "longshore", "pub", "ship.yaml", "pulsar", "orders", "Pier 4")
+	waittest.Until(t, "the handler has the order", func() bool {
+		got, err := os.ReadFile(filepath.Join(dir, "shipped"))
+		return err == nil && string(got) == "Pier 4"
+	})
 }
 
-// service runs a service file until the test ends. It waits until the service is ready and
-// returns its output lines.
-func service(t *testing.T, dir, file string) <-chan string {
+// service runs a service file until the test ends. It returns when the service is ready.
+func service(t *testing.T, dir, file string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR="+bin)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
 	log, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -96,13 +82,7 @@ func service(t *testing.T, dir, file string) <-chan string {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	serves, ended, printed := make(chan struct{}), make(chan struct{}), make(chan string, 100)
-	go func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			printed <- lines.Text()
-		}
-		close(printed)
-	}()
+	serves, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for lines := bufio.NewScanner(log); lines.Scan(); {
@@ -114,8 +94,6 @@ func service(t *testing.T, dir, file string) <-chan string {
 	t.Cleanup(func() {
 		cancel()
 		<-ended
-		for range printed {
-		}
 		_ = cmd.Wait() // stopped by SIGTERM
 	})
 	select {
@@ -123,5 +101,4 @@ func service(t *testing.T, dir, file string) <-chan string {
 	case <-ended:
 		t.Fatalf("%s does not serve", file)
 	}
-	return printed
 }

@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// The guides of transports name every setting and option, with its default.
-func TestGuidesHaveEverySetting(t *testing.T) {
+// "plugin describe" explains every setting and option. Those in a transport's guide exist, and
+// have the default that it gives.
+func TestGuidesMatchDescribedSettings(t *testing.T) {
 	t.Parallel()
 	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30, "kafka": 12, "nats": 12, "rabbitmq": 12}
 	for _, transport := range transports {
@@ -32,17 +33,38 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 			if len(fields) < minFields[transport] {
 				t.Fatalf("got %v, want the settings of the transport", fields)
 			}
+			rows := settingRows(guide)
+			if len(rows) == 0 {
+				t.Errorf("%s has no table of settings", page)
+			}
 			for _, f := range fields {
-				row := regexp.MustCompile("(?m)^\\| (`\\w+`, )*`" + regexp.QuoteMeta(f.name) + "`(, `\\w+`)* \\|.*$").FindString(guide)
-				if row == "" {
-					t.Errorf("%s has no row for %s", page, f.name)
+				if f.description == "" {
+					t.Errorf("%s has no description", f.name)
 				}
-				if f.fallback != "" && !strings.Contains(row, "| `"+f.fallback+"` |") {
+				if row, ok := rows[f.name]; ok && f.fallback != "" && !strings.Contains(row, "| `"+f.fallback+"` |") {
 					t.Errorf("the default of %s is %s, %s says %q", f.name, f.fallback, page, row)
 				}
+				delete(rows, f.name)
+			}
+			for name := range rows {
+				t.Errorf("%s lists %s, which the plugin does not have", page, name)
 			}
 		})
 	}
+}
+
+// settingRows returns the rows of a guide's tables of settings and options, by name.
+func settingRows(guide string) map[string]string {
+	tables := regexp.MustCompile(`(?s)\| (Setting|Subscription option) \|.*?\n\n`).FindAllString(guide, -1)
+	names := regexp.MustCompile("`([^`]+)`")
+	rows := map[string]string{}
+	for row := range strings.Lines(strings.Join(tables, "")) {
+		first, _, _ := strings.Cut(row, " | ")
+		for _, m := range names.FindAllStringSubmatch(first, -1) {
+			rows[m[1]] = row
+		}
+	}
+	return rows
 }
 
 func TestGuidesHaveValidServiceFiles(t *testing.T) {
@@ -64,12 +86,13 @@ func TestGuidesHaveValidServiceFiles(t *testing.T) {
 
 // property is a part of a JSON Schema.
 type property struct {
-	Default    any
-	Properties map[string]property
+	Default     any
+	Description string
+	Properties  map[string]property
 }
 
 // field is a field of a schema by its path.
-type field struct{ name, fallback string }
+type field struct{ name, description, fallback string }
 
 // fields lists the fields below a property that have no fields of their own.
 func (p property) fields(path string) []field {
@@ -80,7 +103,7 @@ func (p property) fields(path string) []field {
 			out = append(out, below.fields(name)...)
 			continue
 		}
-		f := field{name: name}
+		f := field{name: name, description: below.Description}
 		switch v := below.Default.(type) {
 		case nil:
 		case float64:

@@ -1,26 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package file is the transport for stream files (.ss), which RustStream can also read
-// and write. Each record has a stream key, a sequence number, a timestamp, a payload
-// and optional headers.
-//
-// A subscription reads one key, a key prefix ("orders.*") or all keys ("*"). A live
-// subscription waits for new records; a replay stops at the end of the file. Without a
-// group there are no acks and no redelivery. A group saves its position on disk and
-// redelivers unacked records.
-//
-// # Design
-//
-// [Transport.Configure] returns an endpoint, which connects to give a conn. A published
-// message passes through the conn's output to internal/writer, which appends it to the
-// file. Each subscription or group reads records with a cursor from internal/reader,
-// and its batcher turns them into deliveries. A group tracks acks with
-// internal/position. The file format and its terms are described in internal/format.
-//
-// # Caveats
-//
-// Only one process can write to a path at a time. Without a group, retries append
-// copies to the file, and the next replay reads them too.
 package file
 
 import (

@@ -1,14 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kafka is the Apache Kafka transport, built on franz-go.
-//
-// A subscription is a member of a consumer group. For each partition, it commits the offset of the
-// first unacked record. Kafka cannot redeliver a single record, so the host retries locally.
-//
-// # Caveats
-//
-// After a crash or a rebalance, all records after the last committed offset are delivered again,
-// including those that were acked. See docs/reference/transports/kafka.md.
 package kafka
 
 import (

@@ -8,11 +8,9 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,32 +24,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// guideScripts are the commands of the guide, by the name that is in their first
-// line.
-func guideScripts(t *testing.T) map[string]string {
-	t.Helper()
-	guide, err := os.ReadFile("../../docs/reference/transports/mqtt.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	scripts := map[string]string{}
-	for _, m := range regexp.MustCompile("(?s)```sh\n# (\\w+\\.sh): [^\n]*\n(.*?)```").FindAllStringSubmatch(string(guide), -1) {
-		scripts[m[1]] = m[2]
-	}
-	return scripts
-}
-
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"certificate signed by unknown authority"}
-	codes := []string{"bad user name or password (0x86)", "not authorized (0x87)"} // from packet.Describe
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
-}
-
-// The scripts are all tried below.
-func TestGuideHasNoOtherScripts(t *testing.T) {
-	names := slices.Sorted(maps.Keys(guideScripts(t)))
-	servicetest.Expect(t, "scripts", names, "answer.sh", "ask.sh", "order.sh", "share.sh", "watch.sh")
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", ofTheSystem, ".", "../internal/fault", "../../core", "../../host")
 }
 
 // script is a running script of the guide.
@@ -60,8 +36,8 @@ type script struct {
 	lines chan string
 }
 
-// guideScript runs a script as it stands: where the broker is Mosquitto's clients
-// read in their own configuration files.
+// guideScript runs one of the scripts that the guide links to. Mosquitto's clients read the
+// broker's port from their configuration files.
 func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 	t.Helper()
 	dir := t.TempDir()
@@ -71,7 +47,7 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
-	cmd := exec.CommandContext(ctx, "sh", "-c", guideScripts(t)[name])
+	cmd := exec.CommandContext(ctx, "sh", filepath.Join("testdata", "clients", name))
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a pipe has several processes
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

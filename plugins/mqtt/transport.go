@@ -1,16 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mqtt is the MQTT 5 transport, built on github.com/eclipse/paho.golang.
-//
-// Acking a QoS 1 or 2 delivery sends PUBACK or PUBREC. MQTT has no nack: an unacked
-// message is redelivered only when its session resumes.
-//
-// # Caveats
-//
-// The default session is not persistent, so unacked messages are lost with the
-// connection. An unacked message holds a receive_maximum slot, and can stall HiveMQ
-// entirely. QoS 2 state is in memory, so a crash can cause duplicates. QoS 0 messages
-// are dropped when their queue is full.
 package mqtt
 
 import (

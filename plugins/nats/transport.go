@@ -1,16 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nats is the NATS JetStream transport, built on the jetstream package of nats.go.
-//
-// A subscription reads a subject through a pull consumer. To retry a message, the transport sends a
-// nak, and the server delays the redelivery. The host enforces attempt limits using the server's
-// delivery count.
-//
-// # Caveats
-//
-// Messages that are unacked at a shutdown or crash are redelivered only after the consumer's ack
-// wait. A stream's limits can delete messages that no consumer has read. See
-// docs/reference/transports/nats.md.
 package nats
 
 import (

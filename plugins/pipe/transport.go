@@ -1,18 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pipe is the transport for the host's standard input and output. It makes a
-// service a stage in a shell pipeline. A line is either a plain payload or carries a
-// stream key, a sequence number and optional headers.
-//
-// One goroutine, the stdin reader, splits the input into lines, parses them and queues each
-// for the subscriptions to its key. Another, the writer, prints published messages.
-// With the loopback setting, a message published to a subscribed key goes to that
-// subscription instead of the output.
-//
-// # Caveats
-//
-// There are no acks and no redelivery. The plugin is not restarted after a crash,
-// because it may have read or written part of a line.
 package pipe
 
 import (

@@ -1,17 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pulsar is the Apache Pulsar transport, built on pulsar-client-go.
-//
-// A retry asks the broker to redeliver the message. During a delay, the message waits
-// unacked in the plugin. On shared and key_shared subscriptions the broker counts
-// deliveries, and the host applies attempt limits to that count.
-//
-// # Caveats
-//
-// The count resets when the broker restarts, the topic moves or the last consumer
-// leaves. On exclusive and failover subscriptions, a retry also redelivers later
-// messages. A topic without subscriptions keeps nothing. Corrupt messages and
-// abandoned chunks stay unacked. See docs/reference/transports/pulsar.md.
 package pulsar
 
 import (

@@ -1,16 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rabbitmq is the RabbitMQ transport, built on amqp091-go.
-//
-// A name is either a queue, such as orders, or an exchange and a routing key, such as
-// events/order.created. Quorum queues count deliveries, so the host retries a message by requeuing
-// it. Classic queues do not, so with an attempt limit the host retries by publishing a copy that
-// carries the count.
-//
-// # Caveats
-//
-// An AMQP client cannot query a queue's delivery limit, dead-letter exchange or consumer timeout,
-// so you must declare them in the subscription's options. See docs/reference/transports/rabbitmq.md.
 package rabbitmq
 
 import (

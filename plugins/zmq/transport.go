@@ -1,30 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zmq is the ZeroMQ transport. Messages travel directly between peers over ZMTP
-// 3.0, by default as three frames: name, headers and payload.
-//
-// An endpoint has one pattern (queue, fan-out or rpc) and either binds or connects. It
-// receives if it has a subscription, and sends otherwise.
-//
-// # Structure
-//
-// A connected endpoint owns one socket, which is built from internal packages:
-//
-//   - peering listens, dials, reconnects and sends heartbeats.
-//   - zmtp implements the handshake and the wire format.
-//   - message converts between frames and messages.
-//   - intake merges incoming messages into batches for the subscription.
-//   - sending chooses the peers for an outgoing message.
-//   - sendqueue queues and writes the messages for one peer.
-//
-// An incoming message passes through zmtp, intake and message to Receive. Publish picks
-// a route: through sending and sendqueue to peers, or into intake's loopback queue if the
-// message is for the endpoint's own subscription.
-//
-// # Caveats
-//
-// There are no acks, so messages that a process has received and not handled are lost
-// when it exits. Connections are neither encrypted nor authenticated.
 package zmq
 
 import (

@@ -22,10 +22,10 @@ const (
 // Settings are the file transport's settings. Path is required, everything else
 // has a default.
 type Settings struct {
-	// Path is the stream file. A missing file is created, but its directory must
-	// exist.
+	// Path is the stream file. A missing file is created, but its directory must exist. A leading
+	// ~/ is not expanded in Go.
 	Path string `json:"path" required:"true" min:"1" doc:"The stream file; its directory must exist."`
-	// ExistingOnly makes a missing file an error.
+	// ExistingOnly makes a missing file an error. For a reader, rotated files are enough.
 	ExistingOnly bool `json:"existing_only,omitempty" doc:"Fail if the file is missing instead of creating it."`
 	// EndWithEOS writes an end-of-stream marker when the endpoint closes. Live
 	// subscriptions end at the marker.
@@ -48,10 +48,11 @@ type Settings struct {
 	TornTail string `json:"torn_tail,omitempty" default:"cut" enum:"cut,refuse" doc:"How a writer handles an incomplete last record: cut (truncate it) or refuse (fail)."`
 	// Rotate starts a new file by size or age. It is off by default.
 	Rotate Rotate `json:"rotate,omitempty" doc:"When to start a new file, and how many old files to keep."`
-	// Groups is the directory for group positions. Default: the path with ".groups"
-	// appended.
+	// Groups is the directory for group positions. Default: the path with ".groups" appended. Each
+	// stream file needs its own.
 	Groups string `json:"groups,omitempty" doc:"Directory for group positions; defaults to the path plus .groups."`
-	// MaxKeys limits distinct keys, because the writer keeps each key's sequence in memory.
+	// MaxKeys limits distinct keys, because the writer keeps each key's sequence in memory. Keys in
+	// rotated files count too.
 	MaxKeys int `json:"max_keys,omitempty" default:"1048576" min:"1" doc:"Maximum number of distinct keys; publishing to further keys fails."`
 }
 
@@ -74,8 +75,13 @@ type Subscription struct {
 	// beginning for a replay or a group, and to the end otherwise. A group's saved
 	// position takes precedence.
 	Start Start `json:"start,omitempty" doc:"Where to begin: beginning, end, \"sequence 7\", or \"timestamp 2026-11-30T00:00:00Z\" (or milliseconds)."`
-	// Group names a consumer group, whose position is saved on disk. It enables
-	// acks and redelivery of unacked records. Only one subscription can use a
-	// position at a time.
+	// Group names a consumer group, whose position is saved on disk. It enables acks and redelivery
+	// of unacked records. Only one subscription can use a position at a time.
+	//
+	// To read one key as two groups in a service, use two endpoints.
+	//
+	// A graceful shutdown uses an attempt only for records that reached a handler and were not
+	// snoozed. A stop caused by fail_fast uses one too. A crash uses one for the whole window, but
+	// with a journal it never dead-letters a record that no handler has started.
 	Group string `json:"group,omitempty" min:"1" max:"249" doc:"Consumer group name; acks are saved, so a restart resumes with the unacked records."`
 }

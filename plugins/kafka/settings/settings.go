@@ -12,7 +12,8 @@ import (
 // Settings configures a Kafka endpoint. Only Brokers is required; the field tags give the defaults.
 type Settings struct {
 	// Brokers lists the bootstrap servers, such as a:9092,b:9092. An address may start with a
-	// security protocol, as in SASL_SSL://a:9093. SSL:// and SASL_SSL:// imply UseTLS.
+	// security protocol, as in SASL_SSL://a:9093. SSL:// and SASL_SSL:// imply UseTLS. PLAINTEXT://
+	// and SASL_PLAINTEXT:// are refused if another setting asks for TLS.
 	Brokers string `json:"brokers" required:"true" list:"true" doc:"The bootstrap servers, such as a:9092,b:9092."`
 	// UseTLS encrypts connections. Any field of TLS implies it.
 	UseTLS bool `json:"tls,omitempty" doc:"Encrypts connections. Any tls_ setting implies it."`
@@ -29,6 +30,10 @@ type Settings struct {
 	// TokenFile is a file with the token for oauthbearer, reread for each login.
 	TokenFile string `json:"token_file,omitempty" doc:"A file with the token for oauthbearer, reread for each login."`
 	// OAuth2 gets the tokens for oauthbearer from an authorization server. It excludes TokenFile.
+	//
+	// Connections log in again before the broker ends their session. They get a new token if the
+	// current one was refused or is past half of its lifetime. Errors omit the server's response,
+	// which could hold a secret.
 	OAuth2 *OAuth2 `json:"oauth2,omitempty" doc:"Gets the tokens for oauthbearer with OAuth2 client credentials."`
 	// SASLExtensions are sent with the token, such as logicalCluster=lkc-1,identityPoolId=pool-1.
 	SASLExtensions string `json:"sasl_extensions,omitempty" list:"true" doc:"Pairs to send with the token, such as logicalCluster=lkc-1,identityPoolId=pool-1."`
@@ -44,16 +49,17 @@ type Settings struct {
 	Partitioner string `json:"partitioner,omitempty" default:"java" enum:"java,librdkafka" doc:"The client whose mapping of keys to partitions to use."`
 	// Compression is the codec for published batches: none, gzip, snappy, lz4 or zstd.
 	Compression string `json:"compression,omitempty" default:"snappy" enum:"none,gzip,snappy,lz4,zstd" doc:"The codec for published batches."`
-	// MaxMessageSize is the largest published batch in bytes, before compression. It should
-	// match the topics' max.message.bytes. Unless Compression is none, a larger message is
-	// compressed and sent alone, and the broker decides whether it fits.
+	// MaxMessageSize is the largest published batch in bytes, before compression. It should match
+	// the topics' max.message.bytes. Unless Compression is none, a larger message is compressed and
+	// sent alone, and the broker decides whether it fits. That message uses gzip unless Compression
+	// is zstd. A value above the topic's limit slows publishing.
 	MaxMessageSize int32 `json:"max_message_size,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published batch in bytes, before compression. It should match the topics' max.message.bytes."`
 }
 
 // OAuth2 configures the client credentials grant. It needs ClientSecret or ClientSecretFile.
 type OAuth2 struct {
-	// TokenURL is the authorization server's token endpoint.
-	TokenURL string `json:"token_url" required:"true" doc:"The authorization server's token endpoint."`
+	// TokenURL is the authorization server's token endpoint. Redirects are not followed.
+	TokenURL string `json:"token_url" required:"true" doc:"The authorization server's token endpoint. Redirects are not followed."`
 	// ClientID is the client's ID at that server.
 	ClientID string `json:"client_id" required:"true" min:"1" doc:"The client's ID at that server."`
 	// ClientSecret is the client's secret.

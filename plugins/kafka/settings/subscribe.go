@@ -7,8 +7,11 @@ type SubscribeOptions struct {
 	// Group is the consumer group.
 	Group string `json:"group,omitempty" max:"255" doc:"The consumer group. Required unless the subscription is temporary."`
 	// Start is where a new group starts: beginning, end or an RFC 3339 time. The default is
-	// beginning, or end if the subscription is temporary. Kafka's own words, earliest and latest, mean
-	// beginning and end.
+	// beginning, or end if the subscription is temporary. Kafka's own words, earliest and latest,
+	// mean beginning and end.
+	//
+	// If a partition has no leader when a new group starts at the end, it later starts at the first
+	// record stamped less than a minute before that startup.
 	Start string `json:"start,omitempty" doc:"Where a new group starts: beginning (or earliest), end (or latest) or an RFC 3339 time. The default is beginning, or end if temporary."`
 	// StartUncommitted applies Start to the partitions for which an existing group has no commit. By
 	// default they are read from their beginning, because they may have been added while the service

@@ -8,9 +8,12 @@ import "github.com/longshore-go/longshore/core"
 // Settings configures an endpoint. Only URL is required. A field whose default is not
 // its zero value is a pointer if zero is also valid, as in new(false).
 type Settings struct {
-	// URL is the broker's address, or several separated by commas for failover. The
-	// schemes are mqtt (or tcp), mqtts (or ssl, tls), ws and wss. The first address may
-	// include a percent-encoded user:password@, which applies to all.
+	// URL is the broker's address, or several separated by commas for failover. The schemes are
+	// mqtt (or tcp), mqtts (or ssl, tls), ws and wss. The first address may include a
+	// percent-encoded user:password@, which applies to all.
+	//
+	// The default ports are 1883, 8883, 80 and 443, and the default WebSocket path is /mqtt. Either
+	// all addresses or none must use TLS. Queries are not supported.
 	URL URL `json:"url" required:"true" doc:"Broker URL, such as mqtt://broker:1883, mqtts://broker or wss://broker/mqtt. Separate several with commas."`
 	// ClientID names the session and must be unique at the broker. If it is empty and
 	// CleanStart is true, a random one is used.
@@ -21,16 +24,19 @@ type Settings struct {
 	Password core.Secret `json:"password,omitempty" doc:"Password, if not in url."`
 	// KeepAlive is the idle time before a ping, in whole seconds. Zero disables pings. The
 	// broker can override it. Default 60s.
-	KeepAlive *core.Duration `json:"keep_alive,omitempty" default:"60s" doc:"Idle time before a ping; 0s disables pings."`
+	KeepAlive *core.Duration `json:"keep_alive,omitempty" default:"60s" doc:"Idle time before a ping, in whole seconds; 0s disables pings."`
 	// CleanStart discards the broker's session at each startup. Default true.
 	CleanStart *bool `json:"clean_start,omitempty" default:"true" doc:"Start a new session at each startup."`
 	// SessionExpiry is how long the broker keeps a disconnected session, in whole seconds.
 	// A persistent session needs this, and CleanStart false.
-	SessionExpiry core.Duration `json:"session_expiry,omitempty" default:"0s" min:"0s" doc:"How long the broker keeps a disconnected session."`
+	SessionExpiry core.Duration `json:"session_expiry,omitempty" default:"0s" min:"0s" doc:"How long the broker keeps a disconnected session, in whole seconds."`
 	// MaxPacketSize limits packets in both directions. The broker silently drops larger
 	// incoming messages. Default 65 MiB.
 	MaxPacketSize int64 `json:"max_packet_size,omitempty" default:"68157440" min:"1024" max:"68157440" doc:"Packet limit in bytes. The broker silently drops larger incoming messages."`
 	// ReceiveMaximum limits the unacked QoS 1 and 2 messages per connection. Default 1000.
+	//
+	// A lower value saves memory, and spreads a group's work more evenly. Once 64 MiB are queued,
+	// payloads over 1 MiB wait in files under TMPDIR, or in memory if that fails.
 	ReceiveMaximum int `json:"receive_maximum,omitempty" default:"1000" min:"1" max:"65535" doc:"Limit on unacked QoS 1 and 2 messages per connection."`
 	// PublishWindow limits the unconfirmed QoS 1 and 2 publishes per connection. The
 	// broker can lower it. Default 1024.
@@ -45,8 +51,8 @@ type Settings struct {
 	ConnectTimeout core.Duration `json:"connect_timeout,omitempty" default:"30s" min:"100ms" max:"10m" doc:"Timeout for a connection attempt, shared equally among the URLs."`
 	// Will is the last-will message.
 	Will *Will `json:"will,omitempty" doc:"Message that the broker publishes after a crash or lost connection."`
-	// TLSCA is a PEM file of trusted authorities. The default is the system's roots. It is
-	// read at each connect, as TLSCert and TLSKey are.
+	// TLSCA is a PEM file of trusted authorities. The default is the system's roots. It is read at
+	// each connect, as TLSCert and TLSKey are. The system's roots are read only once.
 	TLSCA string `json:"tls_ca,omitempty" doc:"PEM file of trusted authorities; defaults to the system's roots."`
 	// TLSCert is a PEM file with the client certificate.
 	TLSCert string `json:"tls_cert,omitempty" doc:"PEM file with the client certificate."`
@@ -61,10 +67,12 @@ type Settings struct {
 	// PasswordFile names a file that holds the password. It is read at each connect.
 	PasswordFile string `json:"password_file,omitempty" doc:"File that holds the password; read at each connect."`
 	// OrderedAcks sends acks in arrival order, for brokers that require it. Acks are then
-	// cumulative: a failed message without a retry policy is acked and lost.
+	// cumulative: a failed message without a retry policy is acked and lost. A crash also
+	// redelivers the messages whose acks were waiting for earlier ones.
 	OrderedAcks bool `json:"ordered_acks,omitempty" doc:"Send acks in arrival order, for brokers that require it. Set max_attempts too."`
-	// LowLatency reads each message as soon as it arrives, which uses more CPU. By default,
-	// a busy connection pauses for up to 1 ms between reads.
+	// LowLatency reads each message as soon as it arrives, which uses more CPU. By default, a busy
+	// connection pauses for up to 1 ms between reads. Only plain TCP connections pause, above 3,000
+	// messages a second, and only if they neither publish nor receive QoS 0.
 	LowLatency bool `json:"low_latency,omitempty" doc:"Read each message at once, which uses more CPU. By default a busy connection pauses for up to 1 ms between reads."`
 }
 
@@ -97,15 +105,16 @@ type SubscribeOptions struct {
 	// QoS is the highest quality of service for deliveries. The broker may grant less.
 	// Default 1.
 	QoS *int `json:"qos,omitempty" default:"1" min:"0" max:"2" doc:"Maximum quality of service: 0, 1 or 2."`
-	// Filter allows the wildcards + and # in the subscription's name.
+	// Filter allows the wildcards + and # in the subscription's name. To return retry copies to
+	// their original topics, use host.RetryToFunc or retry_to.keep_name.
 	Filter bool `json:"filter,omitempty" doc:"Allow the wildcards + and # in the name."`
 	// Group names a shared subscription. Each message goes to one member.
 	Group string `json:"group,omitempty" min:"1" doc:"Shared subscription group: each message goes to one member."`
 	// RetainHandling says when the broker sends retained messages. Groups never get them.
 	// Default [RetainHandlingNew].
 	RetainHandling string `json:"retain_handling,omitempty" default:"new" enum:"always,new,never" doc:"When to receive retained messages: always, never, or if the subscription is new."`
-	// NoLocal skips this connection's own publishes.
-	NoLocal bool `json:"no_local,omitempty" doc:"Skip this connection's own publishes."`
+	// NoLocal skips this connection's own publishes. Not allowed with a group.
+	NoLocal bool `json:"no_local,omitempty" doc:"Skip this connection's own publishes. Not allowed with a group."`
 	// RetainAsPublished preserves the publisher's retain flag.
 	RetainAsPublished bool `json:"retain_as_published,omitempty" doc:"Preserve the publisher's retain flag."`
 	// Connection names a separate connection, with its own receive maximum and the client
@@ -121,8 +130,8 @@ type PublishOptions struct {
 	// QoS is the quality of service. The broker confirms 1 and 2, while 0 is confirmed by
 	// the socket write. Default 1.
 	QoS *int `json:"qos,omitempty" default:"1" min:"0" max:"2" doc:"Quality of service: 0, 1 or 2."`
-	// Retain makes it the topic's retained message.
-	Retain bool `json:"retain,omitempty" doc:"Retain the message."`
+	// Retain makes it the topic's retained message. An empty payload clears that message.
+	Retain bool `json:"retain,omitempty" doc:"Retain the message. An empty payload clears the retained message."`
 	// Expiry is the message's lifetime in whole seconds. Zero is unlimited.
 	Expiry core.Duration `json:"expiry,omitempty" default:"0s" min:"0s" doc:"Message lifetime; 0s is unlimited."`
 	// ContentType overrides the content-type header.

@@ -13,22 +13,30 @@ import (
 // Files are read again for each connection.
 type Settings struct {
 	// URL lists the servers, such as nats://a:4222,nats://b:4222 or tls://a:4222.
-	URL URL `json:"url" required:"true" list:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222."`
+	//
+	// Only these are dialed. A URL can include a login, as in nats://user:password@host. In that
+	// login, write a comma as %2C and a percent sign as %25.
+	URL URL `json:"url" required:"true" list:"true" doc:"The servers, such as nats://a:4222,nats://b:4222 or tls://a:4222. Only these are dialed."`
 	// AutoCreate creates a stream for a subject that has none.
+	//
+	// For orders.paid, the stream has the subjects orders and orders.>. If another stream has some
+	// of those, the new one gets only the subject in use.
 	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates a stream for a subject that has none."`
 	// StreamReplicas is the number of replicas of a stream that AutoCreate creates. If it is unset,
 	// the stream gets three where the servers and the account allow that, and otherwise one.
 	StreamReplicas int `json:"stream_replicas,omitempty" min:"1" max:"5" doc:"The replicas of a stream that auto_create creates. Defaults to 3 where the servers and the account allow that, and otherwise 1."`
 	// StreamMaxBytes limits the size of a stream that AutoCreate creates. At the limit the server
-	// deletes the oldest messages, even if they are unread.
-	StreamMaxBytes int64 `json:"stream_max_bytes,omitempty" min:"1" doc:"Limits the size of a stream that auto_create creates. At the limit the server deletes the oldest messages, even if they are unread."`
-	// StreamMaxAge is how long a stream that AutoCreate creates keeps a message, even an unread one.
-	StreamMaxAge core.Duration `json:"stream_max_age,omitempty" min:"1s" doc:"How long a stream that auto_create creates keeps a message, even an unread one."`
+	// deletes the oldest messages, even if they are unread. Unlimited by default.
+	StreamMaxBytes int64 `json:"stream_max_bytes,omitempty" min:"1" doc:"Limits the size of a stream that auto_create creates. At the limit the server deletes the oldest messages, even if they are unread. Unlimited by default."`
+	// StreamMaxAge is how long a stream that AutoCreate creates keeps a message, even an unread
+	// one. Unlimited by default.
+	StreamMaxAge core.Duration `json:"stream_max_age,omitempty" min:"1s" doc:"How long a stream that auto_create creates keeps a message, even an unread one. Unlimited by default."`
 	// MaxPayload is the largest published message in bytes, with its headers. It should equal the
 	// server's max_payload.
 	MaxPayload int64 `json:"max_payload,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published message in bytes, with its headers. It should equal the server's max_payload."`
 
-	// Domain is the JetStream domain that holds the streams, if it is not the server's own.
+	// Domain is the JetStream domain that holds the streams, if it is not the server's own. It does
+	// not affect publishes, which go to whichever stream stores their subject.
 	Domain string `json:"domain,omitempty" doc:"The JetStream domain that holds the streams, if it is not the server's own."`
 	// APIPrefix replaces $JS.API, for a JetStream API that is imported from another account. It
 	// conflicts with Domain.
@@ -69,8 +77,10 @@ type SubscribeOptions struct {
 	// set, an existing consumer must have the same value.
 	AckWait core.Duration `json:"ack_wait,omitempty" min:"100ms" max:"24h" doc:"The time after which an unacked message is redelivered, 30s if unset. If set, an existing consumer must have the same value."`
 	// Stream names the stream to read. Set it if the subject does not identify one, as with a
-	// mirror.
+	// mirror. Startup refuses a subject that the stream cannot match, unless it is a mirror whose
+	// origin cannot be inspected.
 	Stream string `json:"stream,omitempty" doc:"The stream to read. Set it if the subject does not identify one, as with a mirror."`
-	// Temporary gives the subscription a private consumer, which is deleted at shutdown.
-	Temporary bool `json:"temporary,omitempty" doc:"Reads through a consumer of its own, which is deleted at shutdown."`
+	// Temporary gives the subscription a private consumer, which is deleted at shutdown. After a
+	// crash, that takes five minutes. Not allowed on work queues.
+	Temporary bool `json:"temporary,omitempty" doc:"Reads through a consumer of its own, which is deleted at shutdown. After a crash, that takes five minutes. Not allowed on work queues."`
 }

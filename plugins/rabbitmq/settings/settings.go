@@ -11,19 +11,22 @@ import (
 
 // Settings configures a RabbitMQ endpoint. Only URL is required; the field tags give the defaults.
 type Settings struct {
-	// URL lists the servers in the order to try them, such as amqp://a/shop,amqp://b/shop. The
-	// path is the virtual host. amqps:// connects with TLS.
-	URL URL `json:"url" required:"true" list:"true" doc:"Comma-separated servers, such as amqp://a/shop,amqps://b/shop. The path is the virtual host."`
+	// URL lists the servers in the order to try them, such as amqp://a/shop,amqp://b/shop. The path
+	// is the virtual host. amqps:// connects with TLS. Add ?heartbeat=30 to change the heartbeat
+	// timeout from 10 seconds.
+	URL URL `json:"url" required:"true" list:"true" doc:"Comma-separated servers, such as amqp://a/shop,amqps://b/shop. The path is the virtual host. Add ?heartbeat=30 to change the heartbeat timeout from 10 seconds."`
 	// Username is the user to log in as. If neither it nor URL names a user, the transport logs in
 	// with the client certificate, or as guest if there is no certificate.
 	Username string `json:"username,omitempty" doc:"The user to log in as. Without one, the client certificate logs in, or else guest."`
 	// Password is the user's password.
 	Password core.Secret `json:"password,omitempty" doc:"The user's password."`
 	// PasswordFile is a file with the password or an OAuth 2 token. It can be replaced at any time.
+	// With a token, the broker ignores Username.
 	PasswordFile string `json:"password_file,omitempty" doc:"A file with the password or an OAuth 2 token. It can be replaced at any time."`
 	credential.TLS
-	// AutoCreate creates missing queues, and missing exchanges as topic exchanges.
-	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing queues, and missing exchanges as topic exchanges."`
+	// AutoCreate creates missing queues, and missing exchanges as topic exchanges. Existing ones
+	// keep their arguments.
+	AutoCreate bool `json:"auto_create,omitempty" doc:"Creates missing queues, and missing exchanges as topic exchanges. Existing ones keep their arguments."`
 	// AllowUnroutable lets the broker discard a message that is published to an exchange with no
 	// matching binding. Dead letters and replies are still refused.
 	AllowUnroutable bool `json:"allow_unroutable,omitempty" doc:"Lets an exchange discard a message that no queue is bound to receive. Dead letters and replies are still refused."`

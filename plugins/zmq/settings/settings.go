@@ -35,11 +35,15 @@ const SecurityNull = "null"
 type Settings struct {
 	// Pattern is PatternQueue, PatternFanOut or PatternRPC. Both ends must agree.
 	Pattern string `json:"pattern" required:"true" enum:"queue,fan-out,rpc" doc:"The socket pattern: queue (PUSH, PULL), fan-out (PUB, SUB) or rpc (DEALER, ROUTER)."`
-	// Bind is the address to listen on. Host * means all interfaces. Port 0 picks a
-	// free port, which a restarted plugin reuses.
-	Bind string `json:"bind,omitempty" doc:"The address to listen on, such as tcp://*:5555 or ipc:///run/jobs.sock. Set this or connect."`
-	// Connect lists the addresses to connect and reconnect to. Queue messages and
-	// requests are sent to them round-robin.
+	// Bind is the address to listen on. Host * means all interfaces. Port 0 picks a free port,
+	// which a restarted plugin reuses.
+	//
+	// Endpoint.Addresses returns the chosen port. An ipc path can have 107 bytes (103 on macOS),
+	// and its directory must exist. A stale socket file is removed. Abstract sockets are not
+	// supported.
+	Bind string `json:"bind,omitempty" doc:"The address to listen on, such as tcp://*:5555 or ipc:///run/jobs.sock. Set this or connect. Port 0 picks a free port."`
+	// Connect lists the addresses to connect and reconnect to. Queue messages and requests are sent
+	// to them round-robin. Reconnects back off from 100 ms to 5 s, or to 800 ms over ipc.
 	Connect []string `json:"connect,omitempty" max:"256" doc:"The addresses to connect to, such as tcp://broker:5555. Set this or bind."`
 	// MaxMessage limits the bytes of payload and headers in a message. A larger
 	// incoming message is undecodable, and a peer that exceeds the limit by 512 KiB is
@@ -52,7 +56,7 @@ type Settings struct {
 	SendQueueBytes int64 `json:"send_queue_bytes,omitempty" default:"67108864" min:"1" doc:"Maximum bytes queued per peer."`
 	// SendTotalBytes limits the bytes queued for all fan-out subscribers. At the limit,
 	// the slowest subscriber's queued messages are dropped. Default 256 MiB.
-	SendTotalBytes int64 `json:"send_total_bytes,omitempty" default:"268435456" min:"1" doc:"Maximum bytes queued for all fan-out subscribers."`
+	SendTotalBytes int64 `json:"send_total_bytes,omitempty" default:"268435456" min:"1" doc:"Maximum bytes queued for all fan-out subscribers. Beyond it, the slowest loses its queue."`
 	// MaxPeers limits accepted connections, including those still in their handshake.
 	// Default 1024.
 	MaxPeers int `json:"max_peers,omitempty" default:"1024" min:"1" max:"65536" doc:"Maximum accepted connections."`
@@ -63,15 +67,27 @@ type Settings struct {
 	// connects. Default 5 s. The maximum is 10 s, which is how long the host waits for
 	// receipts at shutdown.
 	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected."`
-	// Linger is how long shutdown waits to flush queued messages. Default 1 s.
+	// Linger is how long shutdown waits to flush queued messages. Default 1 s. A receiver waits as
+	// long for its senders to disconnect, but at least 200 ms.
 	Linger core.Duration `json:"linger,omitempty" default:"1s" min:"1ms" doc:"How long shutdown waits to flush queued messages."`
-	// Heartbeat is the ping interval. A peer that is silent for three intervals is
-	// disconnected, unless it may still have messages to read. The default, 0, sends
-	// no pings. Peers' pings are always answered.
+	// Heartbeat is the ping interval. A peer that is silent for three intervals is disconnected,
+	// unless it may still have messages to read. The default, 0, sends no pings. Peers' pings are
+	// always answered.
+	//
+	// On Linux, a peer with unread messages is disconnected too if TCP acknowledgements stop for
+	// three intervals and at least 5 s.
+	//
+	// Pings are off by default because one would reset a sender that has closed its socket, and
+	// lose its buffered messages. A receiver cannot tell that sender from one that is waiting for a
+	// pong.
 	Heartbeat core.Duration `json:"heartbeat,omitempty" default:"0s" min:"0s" max:"10m" doc:"The ping interval; 0 disables pings."`
 	// Security is the ZMTP security mechanism. Only SecurityNull is supported.
 	Security string `json:"security,omitempty" default:"null" doc:"The security mechanism. Only null (none) is supported."`
 	// Framing says how messages map to frames, in both directions. Only the default,
 	// FramingHeaders, carries headers to and from peers.
+	//
+	// With the others, retry copies cannot be sent to peers. A fan-out prefix always matches the
+	// first frame, even if that is the payload. Raw and multipart messages take the subscription's
+	// name. With multipart, MaxMessage limits the JSON.
 	Framing string `json:"framing,omitempty" default:"headers" enum:"headers,raw,topic,multipart" doc:"The frames of a message: headers (name, headers, payload), raw (payload), topic (topic, payload) or multipart (any frames, as a JSON array of base64 strings)."`
 }

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package docs_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+// transportProgram runs the register function of the page that $PAGE names.
+const transportProgram = `package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/service"
+)
+
+var pages = map[string]func(*host.Host){}
+
+func ship(context.Context, *host.Message[struct{ ID int }]) error { return nil }
+
+func main() {
+	service.Service{Name: "shipping", Journal: "shipping.db", Register: pages[os.Getenv("PAGE")]}.Main()
+}
+`
+
+// transportFile wraps a page's Go block. Its arguments are the block, the page and the function's name.
+const transportFile = `package main
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+%s
+var _ = core.Duration(time.Second)
+
+func init() { pages[%q] = %s }
+`
+
+func TestTransportExamplesPassDoctor(t *testing.T) {
+	t.Parallel()
+	pages := []struct {
+		name   string
+		noAcks bool // such a transport never passes --strict
+		goOnly bool // the page has no plugin or service file of its own
+	}{
+		{name: "kafka"},
+		{name: "kafka-logins", goOnly: true},
+		{name: "nats"},
+		{name: "rabbitmq"},
+		{name: "pulsar"},
+		{name: "mqtt"},
+		{name: "file"},
+		{name: "zmq", noAcks: true},
+		{name: "pipe", noAcks: true},
+	}
+	dir := newModule(t, transportProgram)
+	programs := []string{"./cmd/longshore"}
+	for i, p := range pages {
+		text := readFile(t, "reference/transports/"+p.name+".md")
+		register := fmt.Sprint("register", i)
+		local := strings.NewReplacer("register", register, "kafka.example.com", "127.0.0.1", "/run/secrets/kafka", "password")
+		writeFile(t, dir, p.name+".go", fmt.Sprintf(transportFile, local.Replace(codeBlocks(t, text, "go")[0]), p.name, register))
+		if p.goOnly {
+			continue
+		}
+		writeFile(t, dir, p.name+".yaml", codeBlocks(t, text, "yaml")[0])
+		command, _, _ := strings.Cut(codeBlocks(t, text, "sh")[0], "\n")
+		programs = append(programs, strings.TrimPrefix(command, "go mod edit -tool "))
+	}
+	if err := programtest.BuildInto(dir, programs...); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, dir, "password", "secret")
+	writeFile(t, dir, "ship", "#!/bin/sh\n")
+	run(t, dir, "chmod +x ship; go build -ldflags='-s -w'")
+
+	for _, p := range pages {
+		t.Run(p.name, func(t *testing.T) {
+			doctor := fmt.Sprintf("doctor --offline --strict=%t ", !p.noAcks)
+			run(t, dir, "PAGE="+p.name+" ./shop "+doctor)
+			if !p.goOnly {
+				run(t, dir, "./longshore "+doctor+p.name+".yaml")
+			}
+		})
+	}
+}

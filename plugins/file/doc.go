@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package file is the transport for stream files (.ss), which RustStream can also read
+// and write. Each record has a stream key, a sequence number, a timestamp, a payload
+// and optional headers.
+//
+// A subscription reads one key, a key prefix ("orders.*") or all keys ("*"). A live
+// subscription waits for new records; a replay stops at the end of the file. Without a
+// group there are no acks and no redelivery. A group saves its position on disk and
+// redelivers unacked records.
+//
+// # Design
+//
+// [Transport.Configure] returns an endpoint, which connects to give a conn. A published
+// message passes through the conn's output to internal/writer, which appends it to the
+// file. Each subscription or group reads records with a cursor from internal/reader,
+// and its batcher turns them into deliveries. A group tracks acks with
+// internal/position. The file format and its terms are described in internal/format.
+//
+// # Keys and files
+//
+// A key has 1 to 249 letters, digits, ".", "_" or "-". The keys ruststream-internal and
+// SEA_STREAMER_INTERNAL are reserved. Headers are stored in an envelope around the payload; see
+// [github.com/longshore-go/longshore/plugins/internal/envelope]. A record over 64 MiB or with over
+// 65,536 headers is undecodable.
+//
+// The writer holds <path>.lock, which you can delete while there is no writer. An endpoint takes
+// the lock at startup if it is certain to publish, and otherwise at its first retry copy.
+// <path>.keys holds each key's last sequence. If you delete it, keys that occur only in deleted
+// files restart at 1.
+//
+// A group's position is in <groups>/<group>/<subscription>.pos, with "*" written as "+". With over
+// 65,536 unacked records the position stops advancing, so later records may be redelivered.
+//
+// # Differences from SeaStreamer
+//
+// Files are compatible in both directions with sea-streamer-file 0.5.2. Unlike this package, that
+// library:
+//
+//   - skips the records after an end mark in a short file, and later overwrites them;
+//   - fails a live reader when an incomplete last record is removed;
+//   - cannot open a file that ends exactly with a beacon, or has a comma in its path;
+//   - searches all keys when it starts at a sequence;
+//   - stops reading at a bad checksum;
+//   - reads the whole file before its first publish;
+//   - does not follow rotation, and restarts the sequences of keys that the active file lacks.
+//
+// # Caveats
+//
+// Only one process can write to a path at a time. Without a group, retries append
+// copies to the file, and the next replay reads them too.
+//
+// A writer stops permanently if a sync fails or another program writes to the file. It refuses to
+// open a file that is damaged where it would append.
+//
+// A live reader polls once a second if the system has no file notifications. After a plugin crash,
+// a reader without a group may repeat the last millisecond of records. A seek past the end is
+// refused, and ends a live subscription.
+package file

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package kafka is the Apache Kafka transport, built on franz-go.
+//
+// A subscription is a member of a consumer group. For each partition, it commits the offset of the
+// first unacked record. Kafka cannot redeliver a single record, so the host retries locally.
+//
+// # Record format
+//
+// Record headers keep their names, values and order. A null header value becomes empty, and a name
+// that is not UTF-8 makes the message undecodable. The key follows as the header partition-key,
+// unless it is null. A null record value becomes an empty payload with the header "null-value:
+// true".
+//
+// # Fetching
+//
+// Fetches start at 512 KiB. They grow to 4 MiB while the subscription has to wait for them, as it
+// does with a fast handler or a distant broker. Larger records and batches still arrive. A batch or
+// an uncompressed response is always decoded whole, which takes about 200 extra bytes per record.
+// Once slow partitions have 16 MiB waiting, the other partitions are not fetched either.
+//
+// Each free place in the host's window goes to the partition with the fewest unacked records. A
+// busy key can fill the window while the other partitions are empty. Their next record then waits
+// for a few of that key's handlers, or for about a second if those are fast.
+//
+// # Caveats
+//
+// After a crash or a rebalance, all records after the last committed offset are delivered again,
+// including those that were acked. See docs/reference/transports/kafka.md.
+package kafka

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package mqtt is the MQTT 5 transport, built on github.com/eclipse/paho.golang.
+//
+// Acking a QoS 1 or 2 delivery sends PUBACK or PUBREC. MQTT has no nack: an unacked
+// message is redelivered only when its session resumes.
+//
+// # Header format
+//
+// The headers content-type, reply-to and correlation-id map to the content type, response topic and
+// correlation data. They cannot repeat, and are delivered last. If empty, they are published as
+// user properties. The types text/*, application/json and *+json set the UTF-8 flag if the payload
+// is valid UTF-8.
+//
+// Other headers are user properties, and keep their order, case and repeats. RustStream lowercases
+// the names and keeps the last repeat. mqtt-retained and mqtt-redelivered are "true" on deliveries
+// with those flags, and are never published.
+//
+// Publishing refuses text with invalid UTF-8 or control characters. Dead letters encode such
+// headers in x-longshore-headers. An incoming message with such text is undecodable.
+//
+// A message can have 64 MiB and 65,536 headers. A topic, header name or value can have 65,535
+// bytes.
+//
+// # Subscriptions
+//
+// As in RustStream, a subscription's identifier is its filter's 64-bit FNV-1a hash modulo
+// 268,435,455, plus 1. If the broker sends one message for two subscriptions, it is acked when both
+// have acked it. An endpoint cannot subscribe to the same name twice. A subscription ends
+// permanently if the broker rejects its filter or lacks a feature that it needs.
+//
+// # Publishing
+//
+// A publish waits up to 20 seconds for a connection. A connection holds up to 16,384 unconfirmed
+// publishes or 128 MiB, and resends them in order after a reconnect. A QoS 2 publish whose session
+// was lost is not resent, and has an unknown outcome. The same applies if the broker no longer
+// allows a message's QoS or retain flag. "Not authorized" and "quota exceeded" are transient
+// errors.
+//
+// If a message makes the broker disconnect, the plugin isolates it, fails it and sends the rest.
+// That takes two disconnects if the broker gives a reason, and at least eight otherwise. Identical
+// messages are then refused for one minute, or ten if they are retry copies.
+//
+// A retry copy keeps the original's properties, remaining expiry and QoS, except that QoS 0 becomes
+// 1. It is never retained, and is not sent once it has expired. Dead letters do not inherit the
+// expiry.
+//
+// Replies arrive at QoS 1 on longshore/replies/<client_id>, or under the broker's response prefix,
+// and are matched by correlation-id. An endpoint can have 1,024 pending requests.
+//
+// # Connections
+//
+// Startup fails at once on an error that waiting cannot fix, such as rejected credentials or an
+// untrusted certificate. After the first connection, the plugin retries those too, with a backoff
+// from 100 ms to 5 s. It detects an unreachable machine within 30 seconds, and a hung broker within
+// twice the keep-alive time.
+//
+// # Caveats
+//
+// The default session is not persistent, so unacked messages are lost with the
+// connection. An unacked message holds a receive_maximum slot, and can stall HiveMQ
+// entirely. QoS 2 state is in memory, so a crash can cause duplicates. QoS 0 messages
+// are dropped when their queue is full.
+//
+// In Mosquitto 2.0.11, "max_queued_messages 0" removes the queue limit, but also disconnects
+// clients whose publishes the ACL denies.
+package mqtt

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package nats is the NATS JetStream transport, built on the jetstream package of nats.go.
+//
+// A subscription reads a subject through a pull consumer. To retry a message, the transport sends a
+// nak, and the server delays the redelivery. The host enforces attempt limits using the server's
+// delivery count.
+//
+// # Header format
+//
+// All headers are NATS headers, and can repeat. Dead letters encode those that NATS cannot carry in
+// x-longshore-headers. Every publish also moves the headers that start with "Nats-" there.
+// Otherwise the server could discard a forwarded message or a dead letter as a duplicate.
+//
+// # Pauses
+//
+// A pause closes the subscription's pull request. Messages that the host has not received yet get a
+// nak so that other replicas get them, which counts as a delivery. A message that is in transit
+// returns after the ack wait.
+//
+// A pause never uses up max_deliver. On a consumer with that limit, the pull is left to expire,
+// within 30 seconds. The plugin keeps any message whose next delivery would be its last.
+//
+// # Caveats
+//
+// Messages that are unacked at a shutdown or crash are redelivered only after the consumer's ack
+// wait. A stream's limits can delete messages that no consumer has read. See
+// docs/reference/transports/nats.md.
+//
+// nats.go cannot read an empty message with a Status header, so publishing one is refused. If
+// another client publishes one, it is reported, and slows the subscription until you delete it.
+//
+// A subscription ends if its consumer is edited to give weaker guarantees. Dropping a message
+// terminates it at the server. In a cluster, the limit on prefetched bytes is estimated from recent
+// messages.
+//
+// Forwarded messages wait while their stream is missing, full, sealed, forbidden or leaderless. A
+// message above the stream's max_msg_size or max_bytes fails without holding up the others.
+package nats

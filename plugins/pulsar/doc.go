@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package pulsar is the Apache Pulsar transport, built on pulsar-client-go.
+//
+// A retry asks the broker to redeliver the message. During a delay, the message waits
+// unacked in the plugin. On shared and key_shared subscriptions the broker counts
+// deliveries, and the host applies attempt limits to that count.
+//
+// # Message format
+//
+// The format matches RustStream's. Properties become headers, sorted by name, and the last repeat
+// wins. These headers stand for message fields, and override properties of the same name:
+//
+//   - partition-key is the key.
+//   - pulsar-ordering-key is the ordering key. If that is not UTF-8, the header is
+//     pulsar-ordering-key-base64.
+//   - pulsar-event-time is the event time in Unix milliseconds.
+//   - null-value and pulsar-null-value are "true" for a null payload. Either one publishes a null.
+//
+// A message can have 4,096 headers. Publishing refuses invalid UTF-8 and repeated names, ignoring
+// case. Dead letters encode such headers in x-longshore-headers.
+//
+// Two properties are hidden from handlers. x-longshore-size proves that a chunked message is
+// complete. x-longshore-empty marks an empty message without headers, which other users of
+// pulsar-client-go would drop. With compression, it marks every empty payload, which is sent as
+// null.
+//
+// A dead letter keeps its payload, properties, keys and event time, and has no
+// x-ruststream-retry-count. It gains the x-longshore-* headers. If they are missing, it also gains
+// REAL_TOPIC and ORIGIN_MESSAGE_ID (ledger:entry:partition, plus :index in a batch).
+//
+// # Topics
+//
+// A name has up to 1,024 bytes. Its parts consist of letters, digits, "-", "_" and ".".
+// "-partition-" is allowed only before a final number, which selects one partition. The tenant and
+// namespace must exist. If a subscription is deleted while it is read, it is recreated at the
+// earliest message, along with its topic if the broker allows that.
+//
+// Non-persistent topics do not support patterns, seeking, ack timeouts, delays or chunking, and
+// cannot hold dead letters.
+//
+// # Retries at the broker
+//
+// Without local retries, an attempt or time limit needs a dead-letter destination and a shared or
+// key_shared subscription, and RetryTo is refused. On the other types, Message.Attempt is 0.
+//
+// The broker redelivers whole batches. The plugin skips the messages that it has acked or is still
+// handling. It delays a retry by up to a second, so that a batch's failures return together.
+//
+// # Seeking
+//
+// A seek to a time is inclusive, in milliseconds. A seek to a message moves only its partition, to
+// the start of its batch. A waiting consumer may take over an exclusive subscription during a seek.
+//
+// # Connections
+//
+// If a broker disconnects or is silent for 15 to 23 seconds, the plugin tries the next one, with a
+// backoff from 100 ms to 5 s. It resends unconfirmed acks and publishes. The client library can add
+// about 15 seconds before delivery resumes. Idle consumers are not probed.
+//
+// # Caveats
+//
+// The count resets when the broker restarts, the topic moves or the last consumer
+// leaves. On exclusive and failover subscriptions, a retry also redelivers later
+// messages. A topic without subscriptions keeps nothing. Corrupt messages and
+// abandoned chunks stay unacked. See docs/reference/transports/pulsar.md.
+//
+// Exclusive and failover subscriptions have at most 64 MiB in flight. The client library has these
+// further limits:
+//
+//   - A message that lacks chunks after ten minutes is logged, but stays unacked and in memory. A
+//     consumer cannot tell a slow message from one whose producer has failed.
+//   - Encrypted batches use up the receiver queue, and can stall a partition until it reconnects.
+//   - If a topic policy forbids a message's size or delay, the message is refused only once it is
+//     alone in flight. Until then, the topic's unconfirmed publishes have an unknown outcome.
+//   - The warning about binary keys covers only the first message of a batch.
+//   - If the URL names an HTTP port, the library reads "HTTP" as a frame size. It reserves 2.4 GB
+//     of unused address space before startup fails.
+package pulsar

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package rabbitmq is the RabbitMQ transport, built on amqp091-go.
+//
+// A name is either a queue, such as orders, or an exchange and a routing key, such as
+// events/order.created. Quorum queues count deliveries, so the host retries a message by requeuing
+// it. Classic queues do not, so with an attempt limit the host retries by publishing a copy that
+// carries the count.
+//
+// # Header format
+//
+// The headers content-type, content-encoding, correlation-id, reply-to, message-id, amqp-type and
+// amqp-app-id map to AMQP properties. Others go in the header table. Published names cannot repeat
+// or exceed 255 bytes, and all headers must fit in 124 KiB.
+//
+// In a delivery, numbers become text and tables become JSON. CC arrives as amqp-cc, and the user id
+// as amqp-user-id. x-delivery-count is removed. If names differ only in case, all but one move into
+// x-longshore-headers.
+//
+// Copies, dead letters and forwarded messages keep the original's header types, priority and
+// timestamp. Only copies keep its TTL.
+//
+// # Retries at the broker
+//
+// Without local retries, a delayed retry from a quorum queue waits unacked, so the delay must be
+// shorter than the consumer timeout. Startup refuses an attempt limit above the delivery limit. If
+// there is no attempt limit, retries are local. A message that runs out of attempts and has no
+// dead-letter destination is rejected, so that a dead-letter exchange gets it.
+//
+// Publishing a copy needs write permission on amq.default. So does a circuit breaker without a
+// journal, which republishes a failed probe that is near the delivery limit.
+//
+// # Order
+//
+// With KeepOrder, a replica starts messages only if the broker has answered within the heartbeat
+// timeout. Otherwise it cancels its handlers, because another replica may have their messages.
+//
+// A quorum queue puts returned messages behind those that were returned earlier. A replica that
+// takes over therefore prefetches all of its predecessor's messages. Their order can change if it
+// stops before that, or once they have used half of their delivery limit.
+//
+// All routing keys of an exchange are published on one channel, to keep their order.
+//
+// # Caveats
+//
+// An AMQP client cannot query a queue's delivery limit, dead-letter exchange or consumer timeout,
+// so you must declare them in the subscription's options. See docs/reference/transports/rabbitmq.md.
+//
+// The plugin can check a queue's type only if its name is under about 140 bytes, and an exchange's
+// type only with the configure permission. If it knows that an exchange routes by headers, an
+// unroutable message fails without holding up the others. On LavinMQ it cannot check types, so it
+// does not refuse a stream.
+//
+// If a change of leader interrupts a change of the prefetch, the plugin reconnects after 25
+// seconds, and unacked messages are redelivered.
+package rabbitmq

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package zmq is the ZeroMQ transport. Messages travel directly between peers over ZMTP
+// 3.0, by default as three frames: name, headers and payload.
+//
+// An endpoint has one pattern (queue, fan-out or rpc) and either binds or connects. It
+// receives if it has a subscription, and sends otherwise.
+//
+// # Structure
+//
+// A connected endpoint owns one socket, which is built from internal packages:
+//
+//   - peering listens, dials, reconnects and sends heartbeats.
+//   - zmtp implements the handshake and the wire format.
+//   - message converts between frames and messages.
+//   - intake merges incoming messages into batches for the subscription.
+//   - sending chooses the peers for an outgoing message.
+//   - sendqueue queues and writes the messages for one peer.
+//
+// An incoming message passes through zmtp, intake and message to Receive. Publish picks
+// a route: through sending and sendqueue to peers, or into intake's loopback queue if the
+// message is for the endpoint's own subscription.
+//
+// # Wire format
+//
+// Peers must speak ZMTP 3.0 or 3.1. XPUB, XSUB and REQ peers work too, as do proxies.
+//
+// In the default framing, the name is UTF-8, and is "reply" for replies. The headers are UTF-8
+// lines of the form "name: value", joined by LF. CRLF and blank lines are accepted. Two frames are
+// read as a name and a payload, and one frame as a name.
+//
+// Headers keep their case, order and repeats. RustStream lowercases the names and keeps the last
+// repeat. Invalid UTF-8 or a line without a colon makes a message undecodable. Publishing refuses
+// headers with line breaks, surrounding spaces or a colon in the name. Dead letters encode those in
+// x-longshore-headers.
+//
+// # Requests
+//
+// A responder must echo the header correlation-id, which defaults to req-<pid>-<16 hex digits>.
+// Pending requests cannot share an id, and late replies are discarded. In framings without headers,
+// a request starts with an id frame and an empty frame instead. A REP socket echoes these
+// automatically, and a ROUTER must do so itself.
+//
+// On an incoming request, the plugin sets reply-to to "zmq-reply:" and the peer's identity in
+// lowercase hex. A REQ peer's identity gets a random suffix per connection, so that it never
+// receives an old reply. A second DEALER with the same identity is refused.
+//
+// A proxy's envelope is appended to reply-to, and repeated in the reply. It has up to 16 routing
+// frames and ends with an empty one (RFC 28). A DEALER can omit the empty frame, except with
+// multipart framing or a fixed identity behind a proxy. In the default framing, responders behind a
+// proxy cannot be REP sockets.
+//
+// # Publishing
+//
+// A queue message is confirmed when the operating system has all its bytes. A fan-out message is
+// confirmed when it is queued or dropped for each subscriber. A reply is confirmed when it is
+// queued, and refused if the queue is full.
+//
+// A bound queue or fan-out can publish to its own subscription. Its retry copies stay in the
+// plugin, and go ahead of new messages without starving them. A copy has the subscription's name,
+// so a fan-out copy loses the part after the prefix.
+//
+// # Limits
+//
+//   - A message can have a name of 64 KiB, 65,536 headers and 1,024 frames.
+//   - An endpoint queues 262,144 copies or 512 MiB for its own subscription, and 65,536 other
+//     messages or 64 MiB.
+//   - An endpoint can have 1,024 pending requests.
+//   - A subscriber can have 65,536 prefixes or 4 MiB of them.
+//   - Incoming messages over 256 KiB share 128 MiB of buffers, plus one message. While those are
+//     full, a peer that stalls mid-message for three seconds is disconnected.
+//
+// # Caveats
+//
+// There are no acks, so messages that a process has received and not handled are lost
+// when it exits. Connections are neither encrypted nor authenticated.
+//
+// Among RustStream's sockets, only SUB reconnects.
+package zmq
