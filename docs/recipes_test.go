@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package docs_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+const recipeImports = `package recipes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/service"
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
+)
+`
+
+const watermillHeader = `package before
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/ThreeDotsLabs/watermill/message"
+	"github.com/ThreeDotsLabs/watermill/message/router/middleware"
+	"github.com/google/uuid"
+)
+
+type OrderPaid struct{ Order int64 }
+type Shipment struct{ Order int64 }
+`
+
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	watermill := codeBlocks(t, readFile(t, "guides/watermill.md"), "go")
+
+	t.Run("code does what the pages say", func(t *testing.T) {
+		code := recipeImports + strings.Join(watermill[1:], "")
+		for _, page := range []string{"outage.md", "key-order.md", "consumer-group.md"} {
+			code += strings.Join(codeBlocks(t, readFile(t, "guides/"+page), "go"), "")
+		}
+		dir := newModule(t, code)
+		if err := os.CopyFS(dir, os.DirFS("testdata/recipes")); err != nil {
+			t.Fatal(err)
+		}
+		run(t, dir, "go test -vet=off", "PASS")
+	})
+	t.Run("watermill handler compiles", func(t *testing.T) {
+		dir := t.TempDir()
+		writeFile(t, dir, "before.go", watermillHeader+watermill[0])
+		// Only the benchmark's module depends on watermill.
+		run(t, "../bench/watermill", "go build '"+dir+"/before.go'")
+	})
+	t.Run("Kubernetes page shows the shop's files", func(t *testing.T) {
+		page := readFile(t, "guides/kubernetes.md")
+		for language, file := range map[string]string{"dockerfile": "Dockerfile", "yaml": "kubernetes.yaml"} {
+			if !strings.Contains(readFile(t, "../examples/shop/deploy/"+file), codeBlocks(t, page, language)[0]) {
+				t.Errorf("the %s block differs from examples/shop/deploy/%s", language, file)
+			}
+		}
+	})
+}
