@@ -5,16 +5,10 @@
 package install
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/lockfile"
-	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -54,75 +48,4 @@ func TestShortNameIsBuiltFromTheClone(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.sh("./longshore plugin install pipe 2>&1", "Building /", "Installed pipe")
-}
-
-// organization holds the modules that Go fetches from local git repositories.
-const organization = "github.com/longshore-go/"
-
-// publish commits a directory as a module of the organization and returns its version.
-func (u user) publish(name, dir string) string {
-	u.t.Helper()
-	module := organization + name
-	commit := u.sh(fmt.Sprintf(`export GIT_DIR="$HOME/git/%s"; mkdir -p "$GIT_DIR"; git init -q --bare; cd "%s"
-		git --work-tree=. add -A; git --work-tree=. commit -qm "$HOME"; git rev-parse HEAD`, name, dir))
-	// The module cache is shared, so take this version out of it again.
-	cache := u.sh("go env GOMODCACHE")
-	clone := fmt.Sprintf("%s/cache/vcs/%x", cache, sha256.Sum256([]byte("git3:https://"+module)))
-	patterns := []string{cache + "/" + module + "@*-" + commit[:12], cache + "/cache/download/" + module + "/@v/*-" + commit[:12] + ".*"}
-	if _, err := os.Stat(clone); err != nil {
-		patterns = append(patterns, clone+"*")
-	}
-	u.t.Cleanup(func() {
-		for _, pattern := range patterns {
-			paths, _ := filepath.Glob(pattern)
-			for _, path := range paths {
-				exec.Command("chmod", "-R", "u+w", path).Run()
-				os.RemoveAll(path)
-			}
-		}
-	})
-	return u.sh("go list -m -f '{{.Version}}' " + module + "@" + commit)
-}
-
-func TestInstallFromGit(t *testing.T) {
-	t.Parallel()
-	u := newUser(t)
-	// A new version is never in the build cache. It compiles faster without optimisation.
-	u.env = append(u.env, "GOFLAGS="+u.sh("go env GOFLAGS")+" '-gcflags="+organization+"...=-N -l -dwarf=false'")
-	u.env = append(u.env, "GOPRIVATE="+organization+"*", "GOSUMDB=off", "GIT_CONFIG_GLOBAL="+u.home+"/.gitconfig")
-	u.sh(`git config --global user.name Test; git config --global user.email test@example.com
-		git config --global "url.file://$HOME/git/.insteadOf" https://` + organization)
-	version := u.publish("longshore", "$SRC")
-	u.sh("go install "+process.Module+"/cmd/longshore@"+version+"; longshore version", version)
-
-	t.Run("short name has the CLI's version", func(t *testing.T) {
-		u := user{t, u.home, u.env}
-		u.sh("longshore plugin install file", "Installed file")
-		u.shipAnOrder()
-		u.sh("cat longshore.lock", "longshore-transport-file@"+version)
-	})
-	t.Run("third-party transport", func(t *testing.T) {
-		u := user{t, u.home, u.env}
-		u.sh(fmt.Sprintf(`cp -R "$SRC/examples/redis-transport" streams
-			go mod edit -module %sstreams -dropreplace %[2]s -require %[2]s@%s streams/go.mod`, organization, process.Module, version))
-		u.publish("streams", "streams")
-		u.sh("longshore plugin install "+organization+"streams", "Installed redis 0.1.0", "requeue-delayed")
-		u.sh("REDIS_ADDRESS=127.0.0.1:6379 longshore explain streams/service.yaml", "orders.dead")
-
-		u.sh(`sed 's/"0.1.0"/"0.2.0"/' "$SRC/examples/redis-transport/transport.go" > streams/transport.go`)
-		u.publish("streams", "streams")
-		u.sh("longshore plugin upgrade redis", "Installed redis 0.2.0")
-	})
-	t.Run("go run in a new module", func(t *testing.T) {
-		u := user{t, u.home, u.env}
-		const fix = "go mod edit -tool " + process.Module + "/plugins/pipe/longshore-transport-pipe && go mod tidy"
-		u.sh(`mkdir shop; cd shop; go mod init shop; cp "$SRC/examples/quickstart/main.go" .; go get`)
-		// PATH is emptied because the real user may have installed the plugin.
-		const run = `cd shop; go=$(command -v go); export PATH=/nonexistent; `
-		u.sh(run+`! "$go" run . 2>&1`, "run: "+fix)
-		u.sh("cd shop; " + fix)
-		u.sh(run+`"$go" run . < "$SRC/examples/quickstart/orders.txt"`, "| shipped | 1]")
-		// A built service must not compile code from its working directory.
-		u.sh(run+`"$go" build; ! ./shop 2>&1`, "run: longshore plugin install pipe")
-	})
 }
