@@ -79,10 +79,14 @@ servers: ## run only those two servers, for the tutorial
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/longshore-shop
 	@$(BIN)/longshore-shop -env $(BIN)/servers.env
 
+# Most of a first run goes on compiling and linking, which are faster with fewer garbage
+# collections. The tests themselves keep Go's defaults, because some measure memory.
+QUICKTEST = $(PURE) GOGC=off GOMEMLIMIT=1GiB $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT'
+
 # Four packages run at once even on two cores, because their tests mostly wait.
 .PHONY: test
-test: ## run the quick tests, which need only Go
-	$(PURE) $(GO) test $(TESTFLAGS) -p 4 $(or $(PKG),./...)
+test: ## run the quick tests, which need only Go; PKG=./... adds the slower packages
+	packages="$(or $(PKG),$$($(PURE) GO='$(GO)' ./tools/quick.sh))" && $(QUICKTEST) $(TESTFLAGS) -p 4 $$packages
 
 RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
 MAIN_PKG = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)

@@ -29,7 +29,7 @@ jobs:
           go-version: '1.26'
           check-latest: true
       - run: make demo
-      - run: make test
+      - run: make test PKG=./...
 
   release:
     if: github.ref_type == 'tag'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package kfaketest tests the Kafka transport against kfake, franz-go's in-process broker. The
-// tests need no Java, so they run in the default tier.
+// tests need no Java, so they have no integration tag.
 //
 // They have their own package because go mod tidy follows the tests of every package that a
 // program imports. A service that links the transport in would get kfake in its go.sum.
