@@ -8,17 +8,15 @@
 // host and gives it a journal, ten attempts with backoff, stored dead letters and a
 // graceful shutdown. You then use this package to declare handlers and publishers:
 //
-//	func main() {
-//		service.Service{Name: "shipping", Journal: "shipping.db", Register: register}.Main()
-//	}
-//
-//	func register(h *host.Host) {
+//	register := func(h *host.Host) {
 //		kafka := h.Endpoint("kafka", host.Plugin{Name: "kafka"}, map[string]any{"brokers": "localhost:9092"})
 //		orders := kafka.Subscription("orders", host.Options(map[string]any{"group": "shipping"}))
 //		host.Handle(orders, func(ctx context.Context, m *host.Message[Order]) error {
 //			return ship(ctx, m.Value)
 //		})
 //	}
+//	shipping := service.Service{Name: "shipping", Journal: "shipping.db", Register: register}
+//	shipping.Main()
 //
 // The defaults stated in this package are those of [New], which the examples use to stay
 // small. [WithServiceDefaults] lists the ones that package service changes.

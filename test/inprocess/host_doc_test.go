@@ -5,28 +5,28 @@ package inprocess
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"testing"
 
-	mochi "github.com/mochi-mqtt/server/v2"
-	"github.com/mochi-mqtt/server/v2/hooks/auth"
-	"github.com/mochi-mqtt/server/v2/listeners"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/service"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/plugins/mqtt"
+	"github.com/longshore-go/longshore/plugins/kafka"
 )
 
-// The example in the comment of package host runs on the real MQTT transport, which
+// The example in the comment of package host runs on the real Kafka transport, which
 // validates its settings. Only the broker's address is replaced.
 func TestPackageExampleHandlesAnOrder(t *testing.T) {
+	t.Chdir(t.TempDir()) // for the journal
 	address := brokerWithOrder(t)
 	quiet := host.WithLogger(slog.New(slog.DiscardHandler))
 	opts := []host.Option{quiet, host.WithPlugins(func(_ string, _ host.Plugin, settings any) (host.Plugin, any) {
-		settings.(map[string]any)["url"] = "mqtt://" + address
-		return host.Plugin{InProcess: mqtt.New()}, settings
+		settings.(map[string]any)["brokers"] = address
+		return host.Plugin{InProcess: kafka.New()}, settings
 	})}
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
@@ -38,15 +38,16 @@ func TestPackageExampleHandlesAnOrder(t *testing.T) {
 		return nil
 	}
 
-	h := host.New(opts...)
-	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{
-		"url":       "mqtt://localhost:1883",
-		"client_id": "shipping",
-	})
-	host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[Order]) error {
-		return ship(ctx, m.Value)
-	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("orders/dead")))
-	err := h.Run(ctx)
+	register := func(h *host.Host) {
+		kafka := h.Endpoint("kafka", host.Plugin{Name: "kafka"}, map[string]any{"brokers": "localhost:9092"})
+		orders := kafka.Subscription("orders", host.Options(map[string]any{"group": "shipping"}))
+		host.Handle(orders, func(ctx context.Context, m *host.Message[Order]) error {
+			return ship(ctx, m.Value)
+		})
+	}
+	shipping := service.Service{Name: "shipping", Journal: "shipping.db", Register: register}
+	shipping.Options = opts
+	err := shipping.Run(ctx)
 
 	if err != nil || shipped.ID != 7 {
 		t.Errorf("got order %d and error %v, want order 7", shipped.ID, err)
@@ -65,7 +66,7 @@ func TestPackageExampleMatchesTestedCode(t *testing.T) {
 	example := ""
 	for line := range strings.Lines(string(doc)) {
 		if strings.HasPrefix(line, "//\t") {
-			example += strings.Replace(line[2:], "New()", "New(opts...)", 1)
+			example += strings.Replace(line[2:], "shipping.Main()", "shipping.Options = opts", 1)
 		}
 	}
 	if example == "" || !strings.Contains(string(tested), example) {
@@ -73,26 +74,22 @@ func TestPackageExampleMatchesTestedCode(t *testing.T) {
 	}
 }
 
-// brokerWithOrder starts an MQTT broker with one retained order and returns its
-// address.
+// brokerWithOrder starts a Kafka broker with one order and returns its address.
 func brokerWithOrder(t *testing.T) string {
 	t.Helper()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	succeed(t, err)
+	t.Cleanup(cluster.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	succeed(t, err)
+	defer client.Close()
+	succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(`{"id":7}`)}).FirstErr())
+	return cluster.ListenAddrs()[0]
+}
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(err)
-	b := mochi.New(&mochi.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
-	t.Cleanup(func() {
-		b.Listeners.Close("test", func(string) {}) // Close alone can deadlock while the client leaves
-		b.Close()
-	})
-	check(b.AddHook(new(auth.AllowHook), nil))
-	check(b.AddListener(listeners.NewNet("test", l)))
-	check(b.Serve())
-	check(b.Publish("orders", []byte(`{"id":7}`), true, 1))
-	return l.Addr().String()
 }

@@ -26,13 +26,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats"
 )
 
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestOutboxWaitsInOrderUntilItsStreamIsCreated(t *testing.T) {
 	t.Parallel()
 	ctx, url := t.Context(), daemon.Start(t, natsbroker.Config{}.Setup).URL
