@@ -93,7 +93,8 @@ func TestSilentMemberLosesItsPartitionsAndLearnsItLate(t *testing.T) {
 		if d, err := first.confirm(); d != sessionTimeout || err != nil {
 			t.Fatalf("confirm: got %v, %v; want the session timeout", d, err)
 		}
-		link.Slow(2 * sessionTimeout) // the next heartbeat waits for its reply
+		// The next heartbeat waits for its reply. Two timeouts could expire the session twice.
+		link.Slow(sessionTimeout * 3 / 2)
 		if _, waited := second.expect("a1"); waited < sessionTimeout {
 			t.Errorf("the partition moved after %v, within the confirmed time", waited)
 		}
