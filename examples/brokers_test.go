@@ -5,14 +5,11 @@
 package examples
 
 import (
-	"bufio"
-	"context"
+	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
@@ -59,46 +56,12 @@ func pulsarFirstSteps(t *testing.T, url string) {
 			t.Fatal(err)
 		}
 	}
-	service(t, dir, "ship.yaml")
+	script := fmt.Sprintf("cd '%s'; exec '%s/longshore' run ship.yaml", dir, bin)
+	service := startScript(t, script, "host is ready")
+	t.Cleanup(func() { stopCleanly(t, service) })
 	run(t, dir, "", "longshore", "pub", "ship.yaml", "pulsar", "orders", "Pier 4")
 	waittest.Until(t, "the handler has the order", func() bool {
 		got, err := os.ReadFile(filepath.Join(dir, "shipped"))
 		return err == nil && string(got) == "Pier 4"
 	})
-}
-
-// service runs a service file until the test ends. It returns when the service is ready.
-func service(t *testing.T, dir, file string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
-	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR="+bin)
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	log, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	serves, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for lines := bufio.NewScanner(log); lines.Scan(); {
-			if strings.Contains(lines.Text(), "host is ready") {
-				close(serves)
-			}
-		}
-	}()
-	t.Cleanup(func() {
-		cancel()
-		<-ended
-		_ = cmd.Wait() // stopped by SIGTERM
-	})
-	select {
-	case <-serves:
-	case <-ended:
-		t.Fatalf("%s does not serve", file)
-	}
 }
