@@ -106,6 +106,27 @@ func TestHandlerThatPublishesToAFailingDestinationUsesNoAttempt(t *testing.T) {
 	})
 }
 
+// The handler's deadline ends the publish, so no fault from the broker names the destination.
+func TestHandlerThatTimesOutOnASilentDestinationUsesNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		p := host.To[[]byte](o.Host, o.to)
+		host.Handle(o.orders, func(ctx context.Context, m *rawMessage) error {
+			_, err := p.Publish(ctx, m.Value)
+			return err
+		}, host.MaxAttempts(1), host.Timeout(30*time.Second))
+		o.serve(t)
+		end := destinationFaults["silent"](o.out)
+		o.put(1)
+		time.Sleep(10 * time.Minute)
+		end()
+		time.Sleep(time.Minute)
+		if c := o.counters(); c.Acked != 1 || c.Dropped != 0 {
+			t.Errorf("got %+v, want the message acked on its only attempt", c)
+		}
+	})
+}
+
 func TestDestinationThatAMessageNamesIsNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutage(t, false)
