@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -23,8 +22,6 @@ const (
 	inboxTimeout = 30 * time.Second
 	inboxPause   = 250 * time.Millisecond
 )
-
-var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")
 
 // runInInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
 func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
@@ -93,39 +90,6 @@ func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, lookUp 
 		}
 		time.Sleep(inboxPause)
 	}
-}
-
-// inboxMarks returns the sorted deduplication keys of a message, or nil if it has no ID. Their
-// format is stored in the database and must not change.
-func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
-	prefix := slices.Clip(fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name))
-	if f := om.rules.inbox.id; f != nil {
-		if id := f(e.message); id != "" {
-			return [][]byte{fmt.Appendf(prefix, "id %s", id)}
-		}
-	}
-	// An event gets the usual mark too, which is the only one that earlier releases know.
-	if event, ok := e.anyEvent(); ok {
-		marks = append(marks, fmt.Appendf(prefix, "event %q %q", event.Source, event.ID))
-	}
-	switch id, identity := e.headers().Value(core.IDHeader), e.delivery.FirstIdentity; {
-	case id != "":
-		marks = append(marks, fmt.Appendf(prefix, "id %s", id))
-	// Without an ID header, use the transport's identity. Include the payload, because
-	// a recreated stream can reuse identities.
-	case len(identity) > 0:
-		marks = append(marks, append(fmt.Appendf(prefix, "transport %x ", identity), e.payload()...))
-	}
-	return marks
-}
-
-// anyEvent returns the message's CloudEvent, even without the CloudEvents rule.
-func (e *envelope) anyEvent() (event cloudevent.Event, ok bool) {
-	if e.content.isEvent() {
-		return *e.content.event, true
-	}
-	event, _, err := cloudevent.Decode(e.message)
-	return event, err == nil
 }
 
 // callAndCommit calls the handler. If it succeeds, its database changes and its

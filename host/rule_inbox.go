@@ -27,9 +27,11 @@ type InboxOption func(*inboxRules) *problem
 // [HandleReply] go to the outbox in the same transaction.
 //
 // A message is identified by its [core.IDHeader], or else by the transport's own ID. A
-// CloudEvent is also identified by its source and id, with or without [CloudEvents]. A
-// message with no ID fails without reaching the handler; see [InboxID]. While the
-// database is unavailable or all connections are in use, messages wait and use up no
+// CloudEvent is also a duplicate if an earlier one had the same source, id, type, subject and
+// data, with or without [CloudEvents]. A message with no ID fails without reaching the handler;
+// see [InboxID].
+//
+// While the database is unavailable or all connections are in use, messages wait and use up no
 // attempts. A handler fails if it exceeds one of the database's transaction timeouts, or
 // if it loses its connection three times in a row while the database is working.
 //

@@ -111,26 +111,6 @@ func TestInboxTellsIdenticalMessagesFromDuplicates(t *testing.T) {
 	wantLedger(t, pool, "1 default default producer producer transport transport")
 }
 
-func TestInboxKnowsAnEventBySourceAndIDAndSharesMarksWithEarlierReleases(t *testing.T) {
-	t.Parallel()
-	event := func(messageID, source, id, payload string) hosttest.Message {
-		return identified(messageID, payload).With("ce_specversion", "1.0").With("ce_type", "t").With("ce_source", source).With("ce_id", id)
-	}
-	pool := newLedger(t)
-	n := newNode(t, pool).start(book, host.Inbox())
-	// A plain message has only the mark that earlier releases give an event.
-	n.broker.Deliver("orders",
-		event("1", "/a", "x", "first"), event("2", "/a", "x", "resent"), event("3", "/b", "x", "other-source"),
-		hosttest.Text(`{"specversion":"1.0","type":"t","source":"/a","id":"x"}`),
-		identified("1", "first-at-old-replica"), identified("2", "resent-at-old-replica"),
-		identified("4", "old"), event("4", "/a", "y", "old-at-new-replica"))
-	n.service.Wait()
-	wantLedger(t, pool, "first old other-source")
-	if got := n.Health().Endpoints[0].Subscriptions[0].Duplicates; got != 5 {
-		t.Errorf("counted %d duplicates, want 5", got)
-	}
-}
-
 func TestReplayedDeadLetterIsStillADuplicate(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)

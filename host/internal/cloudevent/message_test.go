@@ -92,6 +92,8 @@ func FuzzDecodedEventSurvivesEncoding(f *testing.F) {
 	f.Add("", required+`,"datacontenttype":"application/cloudevents+json","data":{}}`)
 	f.Add("ce_specversion=1.0 ce_id=1 ce-source=/s ce_type=t content-type=text/plain", "x")
 	f.Add("specversion=1.0 id=1 source=/s type=t ce_id=2", "{}")
+	f.Add("ce_specversion=1.0 ce_id=1 ce_source=/s ce_type=t", `{"a": "<&>"}`)
+	f.Add("ce_specversion=1.0 ce_id=1 ce_source=/s ce_type=t content-type=application/json", "null")
 	f.Fuzz(func(t *testing.T, headers, payload string) {
 		m := message(headers, payload)
 		want, data, err := Decode(m)
@@ -111,6 +113,9 @@ func FuzzDecodedEventSurvivesEncoding(f *testing.F) {
 			}
 			if diff := cmp.Diff(want, got); diff != "" || !reformatted && !bytes.Equal(gotData, data) {
 				t.Errorf("got %q, %v, want %q (-want +got):\n%s", gotData, err, data, diff)
+			}
+			if got.DataHash(gotData) != want.DataHash(data) {
+				t.Errorf("%q and %q have different hashes", gotData, data)
 			}
 		}
 	})

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
+)
+
+var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")
+
+// inboxMarks returns the sorted deduplication keys of a message, or nil if it has no ID. Their
+// format is stored in the database and must not change.
+func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
+	prefix := slices.Clip(fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name))
+	if f := om.rules.inbox.id; f != nil {
+		if id := f(e.message); id != "" {
+			return [][]byte{fmt.Appendf(prefix, "id %s", id)}
+		}
+	}
+	// Source and id are not enough, because producers such as Debezium reuse ids. The database may
+	// have marks with only those two. They must not be read or written.
+	if event, data, ok := e.anyEvent(); ok {
+		marks = append(marks, fmt.Appendf(prefix, "event %q %q %q %q %x", event.Source, event.ID, event.Type, event.Subject, event.DataHash(data)))
+	}
+	switch id, identity := e.headers().Value(core.IDHeader), e.delivery.FirstIdentity; {
+	case id != "":
+		marks = append(marks, fmt.Appendf(prefix, "id %s", id))
+	// Without an ID header, use the transport's identity. Include the payload, because
+	// a recreated stream can reuse identities.
+	case len(identity) > 0:
+		marks = append(marks, append(fmt.Appendf(prefix, "transport %x ", identity), e.payload()...))
+	}
+	return marks
+}
+
+// anyEvent returns the message's CloudEvent and its data, even without the CloudEvents rule.
+func (e *envelope) anyEvent() (event cloudevent.Event, data []byte, ok bool) {
+	if e.content.isEvent() {
+		return *e.content.event, e.content.payload(&e.message), true
+	}
+	event, data, err := cloudevent.Decode(e.message)
+	return event, data, err == nil
+}
