@@ -204,3 +204,31 @@ func TestRetryRunsOnceIfItFinishesBeforeItsUnansweredWriteIsRepeated(t *testing.
 		r.expect("[a1!1#1@0s a1!1#2@0s] 1", r.after(time.Minute), r.acked())
 	})
 }
+
+// The journal removes a1 but its reply is lost. The host reloads the held keys, which no longer
+// include a1, and then repeats the removal.
+func TestKeyStaysHeldWhenAnUnansweredRemovalIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), false)
+		var repliesLost atomic.Bool
+		r.wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
+			transact()
+			if c == memjournal.CallWriteLocal && repliesLost.Load() {
+				return errBroken
+			}
+			return nil
+		}).Alone()
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
+		r.send("a1!1", "a2!1")
+		r.expect("[a1!1#1@0s]", r.after(59*time.Second))
+
+		repliesLost.Store(true)
+		r.send("b1!1") // a failed write that adds an entry makes the host reload the held keys
+		r.after(10 * time.Second)
+		repliesLost.Store(false)
+		r.after(5 * time.Second)
+
+		r.send("a3")
+		r.expect("[]", r.after(time.Second))
+	})
+}

@@ -25,8 +25,9 @@ type Queue struct {
 	// Only the feeder's goroutine uses these fields.
 	nextClaim, nextCorrection time.Time
 	busy                      bool // the latest round claimed at least busyPace entries
-	// undercounted means that a failed write may have stored entries that its repeat stores again.
-	// No key is freed until the counts are reloaded.
+	// undercounted means that the counts may be too low, because a failed write may have taken
+	// effect. Its repeat would store an entry twice, or free a key twice. No key is freed until the
+	// counts are reloaded with no such write in the queue.
 	undercounted bool
 
 	// Guarded by the feeder's lock.
@@ -116,12 +117,13 @@ func (q *Queue) loadKeys(ctx context.Context) error {
 	}
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
+	q.keys, q.undercounted = keys, false
 	for _, w := range q.f.writer.Queued() {
 		if w.queue == q {
-			keys.add(w.blocks, 1)
+			q.keys.add(w.blocks, 1)
+			q.undercounted = q.undercounted || w.repeated
 		}
 	}
-	q.keys, q.undercounted = keys, false
 	return nil
 }
 
