@@ -385,6 +385,6 @@ func (b *Broker) void(rs []*record, redeliver bool, reason string) {
 		}
 	}
 	for _, c := range order {
-		c.peer.send(&wire.Frame{Kind: wire.Voided, Sub: c.subID, Items: ids[c], Flag2: redeliver})
+		c.peer.send(&wire.Frame{Kind: wire.Voided, Sub: c.subID, Items: ids[c], Flag: len(c.unsettled) == 0, Flag2: redeliver})
 	}
 }

@@ -245,7 +245,9 @@ func (s *subscription) void(f *wire.Frame) {
 	if len(v.Handles) == 0 {
 		return
 	}
-	if v.Returns && len(s.unsettled) == 0 && s.hasCumulativeAcks() {
+	// Only the broker knows whether any delivery is left, because an ack's result may be on its way.
+	if v.Returns && f.Flag && s.hasCumulativeAcks() {
+		clear(s.unsettled)
 		v = voidAll()
 	}
 	s.voids = append(s.voids, v)

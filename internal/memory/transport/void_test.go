@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -208,6 +209,25 @@ func TestCumulativeHelper(t *testing.T) {
 	}
 	c.ack(s, ds[0])
 	if diff := cmp.Diff([]string{"m1 acked", "m2 acked", "m3 outstanding", "m4 outstanding"}, states(b, "q")); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// The broker has applied the ack of m1, but the plugin has not seen the result when m2 is taken back.
+func TestLogCommitsRedeliveriesAfterAVoidOvertakesAnAcksResult(t *testing.T) {
+	b := broker(t)
+	b.Publish("q", memory.Text("m1"), memory.Text("m2"))
+	c := connect(t, b, settings.Settings{}.With("q", settings.Log()))
+	s := c.subscribe("q")
+	ds := c.receive(s, 2)
+	impatient, cancel := context.WithCancel(c.ctx)
+	cancel()
+	s.Settle(impatient, []pluginapi.Verdict{{Handle: ds[0].Handle, Kind: core.VerdictAck}})
+	waittest.Until(t, "m1 is acked", func() bool { return b.Totals("q").Acked == 1 })
+
+	b.Void("q", true, nil)
+	c.ack(s, c.receive(s, 1)[0])
+	if diff := cmp.Diff([]string{"m1 acked", "m2 acked"}, states(b, "q")); diff != "" {
 		t.Error(diff)
 	}
 }

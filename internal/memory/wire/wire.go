@@ -38,7 +38,7 @@ const (
 const (
 	Welcome  Kind = iota + 64 // Data: session; Flag: the session was resumed
 	Deliver                   // Sub, Items
-	Voided                    // Sub; Items: voided deliveries; Flag2: they will be redelivered
+	Voided                    // Sub; Items: voided deliveries; Flag: none is left unsettled; Flag2: they will be redelivered
 	Report                    // Sub, Fault; Text: position
 	CaughtUp                  // Sub
 	End                       // Sub, Fault
