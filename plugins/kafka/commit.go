@@ -15,16 +15,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-const (
-	// commitInterval is the minimum time between commits. A longer interval would put less load on
-	// the group coordinator, but a crash would redeliver more acked records.
-	commitInterval = 100 * time.Millisecond
-	// commitGrace is how long commits may keep failing before the subscription is reported as
-	// unhealthy. A few failures are normal during a rebalance.
-	commitGrace = 5 * time.Second
-)
+// commitGrace is how long commits may keep failing before the subscription is reported as
+// unhealthy. A few failures are normal during a rebalance.
+const commitGrace = 5 * time.Second
 
-// commitUntil commits acked offsets, at most once per commitInterval, until stop is closed. It
+// commitUntil commits acked offsets, at most once per commit_interval, until stop is closed. It
 // makes a final commit before it returns.
 func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 	commit := func() error {
@@ -32,7 +27,8 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 		defer m.ownership.Unlock()
 		return m.commit(ctx, m.client)
 	}
-	pause := time.NewTimer(commitInterval)
+	interval := time.Duration(m.session.settings.CommitInterval)
+	pause := time.NewTimer(interval)
 	defer pause.Stop()
 	var failingSince time.Time
 	for wake := m.progress; ; {
@@ -62,7 +58,7 @@ func (m *member) commitUntil(ctx context.Context, stop <-chan struct{}) {
 		m.commitErr = problem
 		m.mu.Unlock()
 		wake = nil
-		pause.Reset(commitInterval)
+		pause.Reset(interval)
 	}
 }
 

@@ -123,12 +123,22 @@ func (m *member) confirm(ctx context.Context) (time.Duration, error) {
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
-	session := time.Duration(m.session.settings.SessionTimeout)
+	validFor, err := ownershipAfter(err, time.Duration(m.session.settings.SessionTimeout))
+	if err != nil {
+		return 0, fault("send a heartbeat to group "+m.options.Group, err)
+	}
+	return validFor, nil
+}
+
+// ownershipAfter returns how long a silent member keeps its partitions after a heartbeat that ended
+// with err. A rebalance evicts a member that has not joined again within rebalanceTimeout, even if
+// its session lasts longer.
+func ownershipAfter(err error, session time.Duration) (time.Duration, error) {
 	switch {
 	case err == nil:
 		return min(session, rebalanceTimeout-rejoinTime), nil
 	case errors.Is(err, kerr.RebalanceInProgress): // a handover may have used the rest of the rebalance timeout
 		return min(session, rejoinTime), nil
 	}
-	return 0, fault("send a heartbeat to group "+m.options.Group, err)
+	return 0, err
 }

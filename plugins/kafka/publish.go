@@ -22,15 +22,21 @@ const (
 	publishTimeout = 30 * time.Second
 	// stickyBytes is how much keyless data goes to one partition before the next is chosen.
 	stickyBytes = 64 << 10
+	// minRequestBytes is how much data a request may have even if max_message_size is lower. It
+	// keeps publishing to many partitions fast, and Azure Event Hubs accepts it.
+	minRequestBytes = 1_000_000
+	// requestOverhead is enough for a request's header, with the longest client ID and topic name.
+	requestOverhead = 2 << 10
 )
 
 // destination is what a session remembers about a topic that it publishes to. Only the topic's
 // running round uses it.
 type destination struct {
 	name    string
-	id      [16]byte // the topic's ID at the last successful check
-	checked bool     // the last check succeeded, and no publish has had an unknown outcome since
-	next    link     // continues the latest chain since that check; zero if there was none
+	id      [16]byte    // the topic's ID at the last successful check
+	client  *kgo.Client // the producer's client at that check
+	checked bool        // the last check succeeded, and no publish has had an unknown outcome since
+	next    link        // continues the latest chain since that check; zero if there was none
 }
 
 // publish is a queued record and the callback for its receipt.
@@ -55,6 +61,8 @@ func (s *session) producerOptions() []kgo.Opt {
 	}
 	return []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[s.settings.Compression]), kgo.ProducerBatchMaxBytes(s.settings.MaxMessageSize),
+		// A request has a batch for each partition, and some brokers limit the size of the whole.
+		kgo.BrokerMaxWriteBytes(max(s.settings.MaxMessageSize, minRequestBytes) + requestOverhead),
 		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(stickyBytes, true, true, hasher)),
 		kgo.AllowIdempotentProduceCancellation(), // otherwise a record that was sent never times out
 		kgo.MaxBufferedRecords(math.MaxInt32),    // the host's window is the limit; see responseGate
@@ -72,7 +80,9 @@ func (s *session) largeOptions() []kgo.Opt {
 	if s.settings.Compression == "zstd" {
 		codec = kgo.ZstdCompression()
 	}
-	return append(s.producerOptions(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(maxMessageSize+batchOverhead))
+	const batchBytes = maxMessageSize + batchOverhead
+	return append(s.producerOptions(),
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(batchBytes), kgo.BrokerMaxWriteBytes(batchBytes+requestOverhead))
 }
 
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
@@ -122,9 +132,9 @@ func (d *destination) nextRun(round []publish) int {
 	return len(round)
 }
 
-// openDestination returns a fault if the topic is missing or the user may not write to it. It runs
-// before records are sent, so that they can be reported as definitely not sent. The same error from
-// a produce request would leave their outcome unknown.
+// openDestination returns a fault if the topic is missing, the user may not write to it, or the
+// broker refuses a producer ID. It runs before records are sent, so that they can be reported as
+// definitely not sent. The same error from a produce request would leave their outcome unknown.
 //
 // It remembers only topics that exist, because handlers can publish to any number of others.
 func (s *session) openDestination(name string) (*destination, *core.Fault) {
@@ -137,6 +147,10 @@ func (s *session) openDestination(name string) (*destination, *core.Fault) {
 	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
 	defer cancel()
 	t, err := s.openTopic(ctx, name, kmsg.ACLOperationWrite)
+	var client *kgo.Client
+	if err == nil {
+		client, err = s.producer.open(ctx)
+	}
 	if err != nil {
 		f := fault("publish to "+name, err)
 		// A denial is transient here, because the credentials may be in the middle of a rotation.
@@ -145,10 +159,10 @@ func (s *session) openDestination(name string) (*destination, *core.Fault) {
 	}
 	if known != nil && t.id != known.id {
 		// The topic was recreated. The client cannot publish to it until it forgets the old one.
-		s.client.PurgeTopicsFromProducing(name)
-		s.large.PurgeTopicsFromProducing(name)
+		s.producer.forget(name)
+		s.large.forget(name)
 	}
-	d := &destination{name: name, id: t.id, checked: true}
+	d := &destination{name: name, id: t.id, client: client, checked: true}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.destinations[name] = d
@@ -165,7 +179,7 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 		round = refuseChained(round, publish.chained)
 	}
 	failed := make(map[*kgo.Record]error)
-	for _, result := range s.produceOnce(ctx, round) {
+	for _, result := range s.produceOnce(ctx, d.client, round) {
 		if result.Err != nil {
 			failed[result.Record] = result.Err
 		}
@@ -183,7 +197,7 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 			// broker may have stored an earlier attempt.
 			d.checked, f.Code, f.Transient = false, core.FaultTimeout, true
 			if errors.Is(err, context.DeadlineExceeded) {
-				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas"
+				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas, or max_message_size may exceed the broker's limit on a request"
 			}
 			p.done(p.index, pluginapi.Unknown(f))
 		case len(round) == 1:
@@ -199,16 +213,20 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 }
 
 // produceOnce passes records to the right client, and waits for their results.
-func (s *session) produceOnce(ctx context.Context, round []publish) kgo.ProduceResults {
+func (s *session) produceOnce(ctx context.Context, client *kgo.Client, round []publish) kgo.ProduceResults {
 	records := make([]*kgo.Record, len(round))
 	for i, p := range round {
 		records[i] = p.record
 	}
 	switch {
 	case len(round) == 1 && round[0].large:
-		return s.large.ProduceSync(ctx, records...)
+		large, err := s.large.open(ctx)
+		if err != nil {
+			return kgo.ProduceResults{{Record: records[0], Err: err}}
+		}
+		return large.ProduceSync(ctx, records...)
 	case slices.ContainsFunc(round, publish.chained):
-		return s.gate.produce(ctx, s.client, records)
+		return s.gate.produce(ctx, client, records)
 	}
-	return s.client.ProduceSync(ctx, records...)
+	return client.ProduceSync(ctx, records...)
 }

@@ -35,9 +35,9 @@ const (
 	metadataAge = 10 * time.Second
 )
 
-// session is a connection to a Kafka cluster. It has one client for publishing and admin requests,
-// and one for large records. Each subscription creates another client, because a client can act as
-// only one group member.
+// session is a connection to a Kafka cluster. It has one client for admin requests, one for
+// publishing and one for large records. Each subscription creates another client, because a client
+// can act as only one group member.
 //
 // The clients reconnect by themselves. A session therefore returns only faults, never plain errors,
 // which would make the driver package replace it.
@@ -49,10 +49,11 @@ type session struct {
 	instanceID string
 	lost       *pluginapi.LossCounter
 	client     *kgo.Client
-	gate       responseGate // of client
-	admin      *kadm.Client
-	large      *kgo.Client // publishes the records above max_message_size; see largeOptions
-	pinger     pinger      // used only by Ping
+	admin      *kadm.Client // uses client
+	producer   producer
+	gate       responseGate // of producer
+	large      producer     // publishes the records above max_message_size; see largeOptions
+	pinger     pinger       // used only by Ping
 
 	ctx    context.Context //nolint:containedctx // canceled by Close
 	cancel context.CancelFunc
@@ -78,15 +79,14 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.I
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	hook := new(answerHook)
-	if s.client, err = s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(hook, &s.gate))...); err != nil {
+	if s.client, err = s.newClient(s.ctx, kgo.WithHooks(hook)); err != nil {
 		s.cancel()
 		return nil, err
 	}
-	if s.large, err = s.newClient(s.ctx, s.largeOptions()...); err != nil {
-		s.cancel()
-		s.client.Close()
-		return nil, err
+	s.producer.newClient = func() (*kgo.Client, error) {
+		return s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(&s.gate))...)
 	}
+	s.large.newClient = func() (*kgo.Client, error) { return s.newClient(s.ctx, s.largeOptions()...) }
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
 		_ = s.Close(ctx) // never fails
@@ -160,7 +160,8 @@ func (s *session) connect(ctx context.Context, network, address string) (net.Con
 func (s *session) Close(context.Context) error {
 	s.cancel()
 	s.client.Close()
-	s.large.Close()
+	s.producer.close()
+	s.large.close()
 	s.queue.Close()
 	return nil
 }

@@ -44,6 +44,9 @@ type Settings struct {
 	// SessionTimeout is how long a group waits for a member's heartbeat before it reassigns the
 	// member's partitions.
 	SessionTimeout core.Duration `json:"session_timeout,omitempty" default:"15s" min:"1s" max:"30m" doc:"How long a group waits for a silent member before it reassigns its partitions."`
+	// CommitInterval is the minimum time between commits. A longer one puts less load on the group's
+	// coordinator, but a crash redelivers more acked records.
+	CommitInterval core.Duration `json:"commit_interval,omitempty" default:"100ms" min:"100ms" max:"5s" doc:"The minimum time between commits. Raise it if the broker limits their rate."`
 	// Partitioner selects how keys are mapped to partitions: java matches the Java client, and
 	// librdkafka matches librdkafka.
 	Partitioner string `json:"partitioner,omitempty" default:"java" enum:"java,librdkafka" doc:"The client whose mapping of keys to partitions to use."`
@@ -53,6 +56,8 @@ type Settings struct {
 	// the topics' max.message.bytes. Unless Compression is none, a larger message is compressed and
 	// sent alone, and the broker decides whether it fits. That message uses gzip unless Compression
 	// is zstd. A value above the topic's limit slows publishing.
+	//
+	// The batches of one request total at most this size, or 1,000,000 bytes if that is more.
 	MaxMessageSize int32 `json:"max_message_size,omitempty" default:"1048576" min:"1024" max:"67108864" doc:"The largest published batch in bytes, before compression. It should match the topics' max.message.bytes."`
 }
 

@@ -4,15 +4,16 @@ package kfaketest
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/kafka"
 )
 
 // failProduces answers a produce request with the error that fail returns for its batch, unless that is nil.
@@ -72,9 +73,7 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 		}
 		return nil
 	})
-	conn, err := servicetest.Configure(t, kafka.New(), c.settings(), nil, new(servicetest.Log)).Connect(c.ctx, nil)
-	c.must(err)
-	defer conn.Close(c.ctx)
+	conn := c.connect(c.settings(), new(servicetest.Log))
 	var chains uint64
 	for next := 0; next < total; {
 		chains++
@@ -86,5 +85,30 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 	m := c.join()
 	for n := range total {
 		m.expect(strconv.Itoa(n))
+	}
+}
+
+// The client sends a full batch at once, while it is still taking the rest of a long chain. If it
+// saw the rejection then, it would store that rest without the rejected records.
+func TestBatchThatIsRejectedEarlyFailsTheRestOfALongChain(t *testing.T) {
+	t.Parallel()
+	const chains, length = 3, 50_000
+	c := newCluster(t, 1)
+	conn := c.connect(c.settings(), new(servicetest.Log))
+	messages := slices.Repeat([]pluginapi.Outgoing{servicetest.Message(topic, "small")}, length)
+	halfBatch := make([]byte, 600<<10)
+	messages[1].Message.Payload, messages[2].Message.Payload = halfBatch, halfBatch
+	for chain := range uint64(chains) {
+		for i := range messages {
+			messages[i].Chain, messages[i].ChainIndex = chain+1, uint64(i)
+		}
+		if r := servicetest.Publish(c.ctx, t, conn, messages[0])[0]; r.Status != pluginapi.ReceiptConfirmed {
+			t.Fatal(r.Fault)
+		}
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.TopicAuthorizationFailed})
+		servicetest.Publish(c.ctx, t, conn, messages[1:]...)
+	}
+	if got := c.stored(); got != chains {
+		t.Errorf("got %d records, want only the first of each of the %d chains", got, chains)
 	}
 }

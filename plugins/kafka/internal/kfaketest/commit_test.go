@@ -4,10 +4,13 @@ package kfaketest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
 func TestShutdownCommitsUpToTheFirstUnackedRecordAndLeavesTheGroup(t *testing.T) {
@@ -55,5 +58,26 @@ func TestRebalanceCommitsAcksAndIgnoresLateOnes(t *testing.T) {
 	want[partitionOf(moved)] = 1
 	if got := [2]int64{c.committed(0), c.committed(1)}; got != want {
 		t.Errorf("got the commits %v after %s moved, want %v", got, moved.Scope, want)
+	}
+}
+
+func TestCommitIntervalKeepsToTheRateThatEventHubsAllows(t *testing.T) {
+	t.Parallel()
+	const minGap = time.Second / 4
+	c := newCluster(t, 1)
+	c.produce(0, "a", "b", "c")
+	m := c.joinAs(c.eventHubsSettings(), settings.SubscribeOptions{})
+	var previous time.Time
+	c.ControlKey(kmsg.OffsetCommit.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		if gap := time.Since(previous); gap < minGap {
+			t.Errorf("got two commits within %v", gap)
+		}
+		previous = time.Now()
+		return nil, nil, false
+	})
+	for i, payload := range []string{"a", "b", "c"} {
+		m.ack(m.expect(payload))
+		c.awaitCommit(0, int64(i+1))
 	}
 }

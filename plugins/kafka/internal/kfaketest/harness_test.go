@@ -112,6 +112,24 @@ func (c *cluster) settings() settings.Settings {
 	return settings.Settings{Brokers: c.ListenAddrs()[0], SessionTimeout: core.Duration(sessionTimeout)}
 }
 
+// connect opens a connection of the transport, which ends with the test.
+func (c *cluster) connect(s settings.Settings, log *servicetest.Log) pluginapi.Conn {
+	c.t.Helper()
+	conn, err := servicetest.Configure(c.t, kafka.New(), s, nil, log).Connect(c.ctx, nil)
+	c.must(err)
+	c.t.Cleanup(func() { conn.Close(c.ctx) })
+	return conn
+}
+
+// stored returns the number of records in the topic.
+func (c *cluster) stored() (n int64) {
+	c.t.Helper()
+	ends, err := c.admin.ListEndOffsets(c.ctx, topic)
+	c.must(err)
+	ends.Each(func(end kadm.ListedOffset) { n += end.Offset })
+	return n
+}
+
 // member is a subscription of the transport. The test takes the host's part.
 type member struct {
 	c          *cluster
@@ -130,10 +148,13 @@ func (c *cluster) join() *member {
 
 func (c *cluster) joinWith(o settings.SubscribeOptions) *member {
 	c.t.Helper()
+	return c.joinAs(c.settings(), o)
+}
+
+func (c *cluster) joinAs(s settings.Settings, o settings.SubscribeOptions) *member {
+	c.t.Helper()
 	m := &member{c: c, log: new(servicetest.Log)}
-	conn, err := servicetest.Configure(c.t, kafka.New(), c.settings(), nil, m.log).Connect(c.ctx, nil)
-	c.must(err)
-	c.t.Cleanup(func() { conn.Close(c.ctx) })
+	conn := c.connect(s, m.log)
 	o.Group = group
 	options, err := pluginapi.EncodeOptions(o)
 	c.must(err)
