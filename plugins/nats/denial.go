@@ -34,6 +34,9 @@ func parseDenial(err error) (denial, bool) {
 }
 
 func (d denial) fault() *core.Fault {
+	if strings.HasPrefix(d.subject, ackPrefix) { // omit the rest, which differs for each message
+		return fault(core.FaultDenied, "the user may not publish to %s>, so it cannot ack messages; add the subject to the user's publish permissions", ackPrefix)
+	}
 	action := "subscribe"
 	if d.publish {
 		action = "publish"
@@ -47,12 +50,12 @@ type denials struct{ watchers sync.Map }
 
 type watcher struct {
 	tokens string
-	deny   func(error)
+	deny   func(denial)
 }
 
 // watch calls deny whenever the server denies a matching API subject, until stop is called. A
 // subject matches if it contains the tokens argument, such as "STREAM.NAMES".
-func (d *denials) watch(tokens string, deny func(error)) (stop func()) {
+func (d *denials) watch(tokens string, deny func(denial)) (stop func()) {
 	w := &watcher{"." + tokens + ".", deny}
 	d.watchers.Store(w, nil)
 	return func() { d.watchers.Delete(w) }
@@ -61,7 +64,7 @@ func (d *denials) watch(tokens string, deny func(error)) (stop func()) {
 func (d *denials) notify(denied denial) {
 	for key := range d.watchers.Range {
 		if w := key.(*watcher); strings.Contains(denied.subject+".", w.tokens) {
-			w.deny(denied.fault())
+			w.deny(denied)
 		}
 	}
 }
@@ -72,7 +75,7 @@ func (d *denials) notify(denied denial) {
 func call[T any](ctx context.Context, s *session, tokens string, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer s.denials.watch(tokens, cancel)()
+	defer s.denials.watch(tokens, func(d denial) { cancel(d.fault()) })()
 	result, err := f(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -108,12 +111,19 @@ func (s *session) probe(ctx context.Context, suffix string, send func() error) e
 	if err == nil {
 		err = s.flush(ctx)
 	}
-	if last := s.conn.LastError(); last != earlier { //nolint:errorlint // compare identity, to tell a new error from an earlier one
-		if d, ok := parseDenial(last); ok && strings.HasSuffix(d.subject, suffix) {
-			return d.fault()
-		}
+	if d, ok := s.denialSince(earlier); ok && strings.HasSuffix(d.subject, suffix) {
+		return d.fault()
 	}
 	return err
+}
+
+// denialSince returns the connection's last error if that is a denial, and newer than earlier.
+func (s *session) denialSince(earlier error) (denial, bool) {
+	last := s.conn.LastError()
+	if last == earlier { //nolint:errorlint // compare identity, to tell a new error from an earlier one
+		return denial{}, false
+	}
+	return parseDenial(last)
 }
 
 // checkInbox checks that the user may subscribe to inbox subjects. Without that permission, every

@@ -85,11 +85,18 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if o.Temporary {
 		defer s.deleteTemporary(ctx, info)
 	}
+	from := &origin{stream: info.Stream, name: info.Name, created: info.Created}
+	defer s.denials.watch(info.Stream+"."+info.Name, func(d denial) { // matches the subjects of both pulls and acks
+		s.ackDenials.add(from, d)
+		sub.Fail(d.fault())
+	})()
 	// Check the permission to pull by sending a pull request without a reply subject. The server
 	// checks the permission, and then ignores the request.
 	pull := "CONSUMER.MSG.NEXT." + info.Stream + "." + info.Name
-	defer s.denials.watch(info.Stream+"."+info.Name, sub.Fail)() // matches the subjects of both pulls and acks
 	if err := s.probe(ctx, pull, func() error { return s.conn.Publish(apiPrefix(s.settings)+pull, nil) }); err != nil {
+		return err
+	}
+	if err := s.checkAcks(ctx, from); err != nil {
 		return err
 	}
 
@@ -97,8 +104,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	defer renewer.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &reader{session: s, sub: sub, consumer: consumer, ctx: ctx, largest: int(s.conn.MaxPayload())}
-	r.origin = &origin{stream: info.Stream, name: info.Name, created: info.Created}
+	r := &reader{session: s, sub: sub, consumer: consumer, origin: from, ctx: ctx, largest: int(s.conn.MaxPayload())}
 	defer r.origin.closed.Store(true)
 	stopWatching, err := r.watchAdvisories()
 	if err != nil {

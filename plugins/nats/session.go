@@ -44,10 +44,11 @@ type session struct {
 	ctx  context.Context //nolint:containedctx // canceled when the connection is lost or closed
 	fail context.CancelCauseFunc
 
-	denials   denials
-	deletions deletions
-	publisher publisher
-	quorum    quorum // used only by Ping
+	denials    denials
+	ackDenials *ackDenials
+	deletions  deletions
+	publisher  publisher
+	quorum     quorum // used only by Ping
 }
 
 // dialerFunc adapts a function to nats.CustomDialer.
@@ -55,8 +56,8 @@ type dialerFunc func(network, address string) (net.Conn, error)
 
 func (f dialerFunc) Dial(network, address string) (net.Conn, error) { return f(network, address) }
 
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
-	s := &session{settings: e.Settings, log: e.Logger, instanceID: e.InstanceID}
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings], denied *ackDenials) (driver.Session, error) {
+	s := &session{settings: e.Settings, log: e.Logger, instanceID: e.InstanceID, ackDenials: denied}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.publisher.init(s)
 	if err := s.connect(ctx); err != nil {

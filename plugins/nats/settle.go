@@ -53,6 +53,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	// recreated after the delivery, the ack would remove a different message. For a closed origin,
 	// check first that the same consumer still exists.
 	checked := make(map[*origin]error)
+	earlier := s.conn.LastError()
 	var m nats.Msg
 	errs := make([]error, len(verdicts))
 	for i := range verdicts {
@@ -69,6 +70,10 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	// The client buffers the verdicts. Flush them before reporting success, because a crash would
 	// lose the buffer.
 	flushErr := s.flush(ctx)
+	// Do not report a denial as a failure, because the server may have applied some of the verdicts.
+	if d, ok := s.denialSince(earlier); ok {
+		s.ackDenials.add(verdicts[0].Handle.(*handle).origin, d, verdicts...)
+	}
 	for i, err := range errs {
 		if err == nil {
 			err = flushErr

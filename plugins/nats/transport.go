@@ -4,6 +4,7 @@ package nats
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ const (
 
 // New returns the transport.
 func New() pluginapi.Transport {
+	denied := &ackDenials{byConsumer: make(map[consumerID]ackDenial)}
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		OriginFormat: "stream sequence {uint:8}", // the start of a delivery's identity
@@ -45,7 +47,9 @@ func New() pluginapi.Transport {
 		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
 		CheckDestination:    checkDestination,
-		Dial:                dial,
+		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+			return dial(ctx, e, denied)
+		},
 	}.Transport()
 }
 

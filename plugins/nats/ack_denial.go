@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// ackPrefix starts the subjects of all acks, naks and lease extensions.
+const ackPrefix = "$JS.ACK."
+
+// ackDenials remembers the consumers whose acks the server has denied. Reading from them must not
+// resume until that ends, or their messages would run again after each ack wait. It outlives the
+// sessions, because a reconnect does not restore a permission.
+//
+// Startup cannot check this permission, because the form of an ack's subject depends on the server.
+type ackDenials struct {
+	mu         sync.Mutex
+	byConsumer map[consumerID]ackDenial
+}
+
+// consumerID tells a consumer from an earlier one with the same name.
+type consumerID struct {
+	stream, name string
+	created      int64
+}
+
+type ackDenial struct {
+	subject string // the latest that was denied
+	// acks are the subjects of the acks to send again. The host's window bounds them, because a
+	// denial ends Read.
+	acks []string
+}
+
+func (o *origin) id() consumerID { return consumerID{o.stream, o.name, o.created.UnixNano()} }
+
+// deniesAckOf reports whether d concerns a message of the consumer.
+func (d denial) deniesAckOf(o *origin) bool {
+	return strings.HasPrefix(d.subject, ackPrefix) && strings.Contains(d.subject, "."+o.stream+"."+o.name+".")
+}
+
+// add records d if it concerns a message of the consumer, with the acks among verdicts.
+func (a *ackDenials) add(o *origin, d denial, verdicts ...pluginapi.Verdict) {
+	if !d.deniesAckOf(o) {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	acks := a.byConsumer[o.id()].acks
+	for _, v := range verdicts {
+		if h := v.Handle.(*handle); v.Kind == core.VerdictAck && h.origin.id() == o.id() {
+			acks = append(acks, h.reply)
+		}
+	}
+	a.byConsumer[o.id()] = ackDenial{subject: d.subject, acks: acks}
+}
+
+// subject returns the subject that the server last denied for a consumer, if any.
+func (a *ackDenials) subject(o *origin) (subject string, denied bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	d, denied := a.byConsumer[o.id()]
+	return d.subject, denied
+}
+
+// take forgets a consumer's denial, and returns its acks.
+func (a *ackDenials) take(o *origin) []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	defer delete(a.byConsumer, o.id())
+	return a.byConsumer[o.id()].acks
+}
+
+// checkAcks returns a fault while the server still denies a consumer's acks. Afterwards it sends
+// the denied acks again, so that their messages are not redelivered.
+func (s *session) checkAcks(ctx context.Context, o *origin) error {
+	subject, denied := s.ackDenials.subject(o)
+	if !denied {
+		return nil
+	}
+	if err := s.probeAck(ctx, o, subject); err != nil {
+		return err
+	}
+	for _, ack := range s.ackDenials.take(o) {
+		if err := s.conn.Publish(ack, nil); err != nil { // an empty message is an ack
+			return err
+		}
+	}
+	return s.probeAck(ctx, o, subject) // its answer follows the acks, which a pull could overtake
+}
+
+// probeAck returns a fault if the server denies an ack's subject. It extends that message's lease,
+// which needs the same permission and does no harm.
+func (s *session) probeAck(ctx context.Context, o *origin, subject string) error {
+	const inProgress = "+WPI"
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := call(ctx, s, o.stream+"."+o.name, func(ctx context.Context) (*nats.Msg, error) {
+		return s.conn.RequestWithContext(ctx, subject, []byte(inProgress))
+	})
+	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, context.DeadlineExceeded) {
+		return nil // it was not denied, and an upgraded server may never answer on the old subject
+	}
+	return err
+}
