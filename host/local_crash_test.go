@@ -215,6 +215,23 @@ func TestLastChanceOfAMessageWaitsForRunningHandlers(t *testing.T) {
 	}
 }
 
+func TestSuspectThatHangsStopsOtherHandlersForFiveMinutesAndIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		withMarks(r).accuse("accused")
+		r.start(func(ctx context.Context, m *rawMessage) error {
+			if string(m.Value) == "accused" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}, host.Workers(4), host.MaxAttempts(1))
+		r.send("accused")
+		r.send("later")
+		r.expect("[accused#1@0s later#1@5m0s]", r.after(6*time.Minute))
+		r.expect("1", len(r.log.lines("WARN", "L-CRASH", "must run alone", "subscription=orders")))
+	})
+}
+
 func TestShutdownDoesNotWaitForSuspectsThatHaveNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLocalRig(t, acksOnly(), true)

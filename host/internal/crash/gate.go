@@ -10,13 +10,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
-// maxDrain is how long a message that must run alone waits for running handlers. Without a limit,
-// one handler that hangs would stop the whole host.
-const maxDrain = 5 * time.Minute
+// maxWait is how long a message that must run alone waits for running handlers, and how long the
+// others then wait for it. Without a limit, one handler that hangs would stop the whole host.
+const maxWait = 5 * time.Minute
 
 // gate lets handlers run together, or one of them alone.
 type gate struct {
-	calls atomic.Int64 // handler calls that run together
+	calls atomic.Int64 // handler calls that are running
 	// solo counts the messages that run alone or wait to. While it is not zero, no other call starts.
 	solo atomic.Int64
 	turn chan struct{} // holds a token while a message runs alone
@@ -49,28 +49,36 @@ func (g *gate) enter(ctx context.Context) error {
 	}
 }
 
-// enterAlone waits until no other call is running, and keeps new ones from starting until
-// leaveAlone. It fails if ctx ends first.
-func (g *gate) enterAlone(ctx context.Context) error {
+// enterAlone waits until no other call is running, and keeps new ones from starting until leave is
+// called or maxWait has passed. It fails if ctx ends first.
+func (g *gate) enterAlone(ctx context.Context) (leave func(), err error) {
 	g.solo.Add(1)
 	select {
 	case g.turn <- struct{}{}:
 	case <-ctx.Done():
 		g.solo.Add(-1)
 		g.notify()
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
-	drain, cancel := context.WithTimeout(ctx, maxDrain)
+	drain, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	_ = g.mu.Wait(drain, func() bool { return g.calls.Load() == 0 }) // after maxDrain it runs anyway
+	_ = g.mu.Wait(drain, func() bool { return g.calls.Load() == 0 }) // after maxWait it runs anyway
 	if err := ctx.Err(); err != nil {
-		g.leaveAlone()
-		return err
+		g.admitOthers()
+		return nil, err
 	}
-	return nil
+	g.calls.Add(1) // it may outlast its turn
+	limit := time.AfterFunc(maxWait, g.admitOthers)
+	return func() {
+		g.leave()
+		if limit.Stop() {
+			g.admitOthers()
+		}
+	}, nil
 }
 
-func (g *gate) leaveAlone() {
+// admitOthers ends the turn of the message that runs alone.
+func (g *gate) admitOthers() {
 	<-g.turn
 	g.solo.Add(-1)
 	g.notify()

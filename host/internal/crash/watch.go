@@ -4,15 +4,18 @@ package crash
 
 import (
 	"context"
+	"log/slog"
 	"strconv"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 )
 
 // Watch finds and isolates the suspects of one subscription.
 type Watch struct {
 	g          *Guard
+	at         core.Destination
 	prefix     string
 	partitions partitions
 }
@@ -40,7 +43,7 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 		return nil
 	}
 	return &Watch{
-		g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " ",
+		g: g, at: at, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " ",
 		partitions: partitions{known: make(map[string]*partition)},
 	}
 }
@@ -106,14 +109,14 @@ func (w *Watch) Crashes(ctx context.Context, messageID string) (int, error) {
 func (w *Watch) Enter(ctx context.Context, alone bool) (leave func(), err error) {
 	gate := w.g.gate
 	if alone {
-		leave, err = gate.leaveAlone, gate.enterAlone(ctx)
-	} else {
-		leave, err = gate.leave, gate.enter(ctx)
+		lograte.Log(w.g.log, slog.LevelWarn, core.LogCrash, "a message that may crash the host must run alone; all other handlers wait",
+			"endpoint", w.at.Endpoint, "subscription", w.at.Name)
+		return gate.enterAlone(ctx)
 	}
-	if err != nil {
+	if err := gate.enter(ctx); err != nil {
 		return nil, err
 	}
-	return leave, nil
+	return gate.leave, nil
 }
 
 // Mark writes a mark that adds one to a message's crashes, unless it is deleted.
