@@ -27,9 +27,6 @@ const (
 	// Copies that a broker can drop unnoticed go out at 500 a second, after a burst of 50.
 	rateInterval = 2 * time.Millisecond
 	rateBurst    = 50 * rateInterval
-
-	// crowdedWait is how long a record may wait in a lane while others cannot be claimed.
-	crowdedWait = time.Second
 )
 
 // pacer keeps a backlog of due copies from flooding their destination. It holds the records
@@ -148,10 +145,9 @@ func (p *pacer) scheduleNext() {
 	}
 }
 
-// Crowded implements Loader. Records that a slow or paused handler holds up go to the back of
-// the store's line, so that those for other destinations get their turn.
-func (s *Scheduler) Crowded(endpoint string) {
-	p := &s.pacer
+// releaseWaiting sends the records that a slow or paused handler delays to the back of the store's
+// line.
+func (p *pacer) releaseWaiting(endpoint string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -165,7 +161,7 @@ func (s *Scheduler) Crowded(endpoint string) {
 			}
 			r.Due = now
 			p.paced.Add(-1)
-			p.mu.After(func() { s.o.Store.Release(r) })
+			p.mu.After(func() { p.s.o.Store.Release(r) })
 			return true
 		})
 	}

@@ -217,7 +217,7 @@ func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	case o.Published(), o.Result == core.ResultCut:
 		finish()
 	case saved:
-		s.park(r, o.Fault, finish)
+		s.park(r, cmp.Or(o.Fault, errCrowded), finish)
 	default:
 		r.LogLost(o.Fault)
 		finish()
