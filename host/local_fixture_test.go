@@ -28,6 +28,7 @@ type localRig struct {
 	wrap   host.Journal // replaces the store's journal, if set
 	opts   []host.Option
 	window []host.SubscriptionOption
+	in     *host.Endpoint
 	sub    *host.Subscription
 	began  time.Time
 
@@ -69,7 +70,8 @@ func (r *localRig) declare() *host.Subscription {
 		opts = append(opts, host.WithJournal(r.store.j))
 	}
 	r.service = newService(opts...)
-	r.sub = r.Endpoint("in", r.broker.Plugin(r.source), nil).Subscription("orders", r.window...)
+	r.in = r.Endpoint("in", r.broker.Plugin(r.source), nil)
+	r.sub = r.in.Subscription("orders", r.window...)
 	return r.sub
 }
 

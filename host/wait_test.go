@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+// endlessWait is a way in which messages wait, with a cause that does not end by itself. The table
+// in docs/guides/on-call.md gives the same answers.
+type endlessWait struct {
+	source    func() core.Capabilities // the default is like Kafka
+	noJournal bool
+	rules     []host.Rule
+	begin     func(*waitRig)
+	handle    stuckHandler // for the waiting messages
+	publishes bool         // the handler has finished, and a message for the destination "next" waits
+
+	crowd        int    // how many messages are "very many"; the default is 1,200
+	stops        string // the unrelated messages that one waiting message stops, if any
+	crowdStops   string // the same for very many, if that differs
+	crowdReports string // part of what Health then shows
+	shows        string // what an operator sees of one message
+
+	release func(*waitRig) // gets the message handled or published
+	remove  func(*waitRig) // nil if the message is not in the journal, so only its broker can delete it
+}
+
+const (
+	itsSubscription = "its subscription"
+	itsRetries      = "its subscription's retries"
+)
+
+var endlessWaits = map[string]endlessWait{
+	"retry in the journal": {
+		rules: hourly(host.LocalRetries()), handle: returning(errBroken),
+		shows:   "1 waiting in the journal",
+		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
+	},
+	"retry in memory": {
+		noJournal: true, rules: hourly(host.LocalRetries()), handle: returning(errBroken),
+		crowdStops: itsSubscription, crowdReports: "waiting retries fill the window",
+		shows:   "1 waiting in memory",
+		release: (*waitRig).fixAndRestart,
+	},
+	"retry at the broker": {
+		source: hosttest.NATS, rules: hourly(), handle: returning(errBroken),
+		shows: "nothing", // but see TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts
+	},
+	"delayed copy in the journal": {
+		source: hosttest.Queue, rules: hourly(), handle: returning(errBroken),
+		shows:   "1 waiting in the journal",
+		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
+	},
+	"delayed copy in memory": {
+		source: hosttest.Queue, noJournal: true, rules: hourly(), handle: returning(errBroken),
+		shows: "1 waiting in memory",
+	},
+	"key behind a retry": {
+		rules: hourly(host.ByKey(), host.KeepOrder()), handle: returning(errBroken),
+		shows:   "1 held key; 1 waiting in the journal",
+		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
+	},
+	"key behind a dead letter": {
+		rules:   hourly(host.ByKey(), host.KeepOrder(host.HoldOnDeadLetter()), host.StoreDeadLetters()),
+		handle:  returning(host.DeadLetter(errBroken)),
+		shows:   "1 held key; 1 dead letter",
+		release: (*waitRig).fixAndReplay, remove: (*waitRig).deleteDeadLetter,
+	},
+	"scheduled message": {
+		rules: hourly(host.LocalRetries()), handle: scheduling(time.Hour), publishes: true,
+		shows:   "1 waiting in the journal",
+		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
+	},
+	"scheduled message for a full destination": {
+		rules: hourly(host.LocalRetries()), begin: breaking("full"), handle: scheduling(time.Second), publishes: true,
+		shows:   "stalled by the destination; 1 publishing in the journal",
+		release: (*waitRig).fixCause, remove: (*waitRig).cancelBetweenTries,
+	},
+	"dead letter for a silent destination": {
+		rules: hourly(host.LocalRetries(), deadLetterToNext), begin: breaking("silent"), handle: returning(host.DeadLetter(errBroken)), publishes: true,
+		shows:   "stalled by the destination; 1 publishing in the journal",
+		release: (*waitRig).fixCause, remove: (*waitRig).cancelBetweenTries,
+	},
+	"dead letter for a missing destination": {
+		rules: hourly(host.LocalRetries(), deadLetterToNext), begin: breaking("missing"), handle: returning(host.DeadLetter(errBroken)), publishes: true,
+		shows:   "stalled by the destination; 1 parked in the journal",
+		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
+	},
+	"dead letter for a missing destination, without a journal": {
+		noJournal: true,
+		rules:     hourly(host.LocalRetries(), deadLetterToNext), begin: breaking("missing"), handle: returning(host.DeadLetter(errBroken)), publishes: true,
+		crowdStops: itsSubscription, crowdReports: "stalled by the destination",
+		shows:   "stalled by the destination",
+		release: (*waitRig).fixCause,
+	},
+	"failing journal": {
+		rules: []host.Rule{host.LocalRetries(), host.MaxAttempts(9), every(time.Second)}, begin: fillDisk, handle: returning(errBroken),
+		stops: itsRetries, crowdStops: itsSubscription, crowdReports: "stalled by the journal",
+		shows:   "stalled by the journal",
+		release: (*waitRig).fixCause,
+	},
+	"pause": {
+		rules: hourly(host.LocalRetries()), begin: pause,
+		stops: itsSubscription, crowdReports: "paused",
+		shows:   "paused",
+		release: (*waitRig).fixCause,
+	},
+	"open circuit breaker": {
+		rules:  hourly(host.LocalRetries(), host.CircuitBreaker(host.Circuit{Share: 1, Of: 1, Pause: time.Hour, Longest: time.Hour})),
+		handle: returning(errBroken),
+		stops:  itsSubscription, crowdReports: "its circuit breaker is open",
+		shows: "tripped; its circuit breaker is open; 1 waiting in the journal",
+		release: func(r *waitRig) {
+			r.fixAndRunNow()
+			r.fixAndRestart()
+		},
+		remove: (*waitRig).cancel,
+	},
+	"hung handler": {
+		rules: hourly(host.LocalRetries(), host.Workers(2)), handle: hanging,
+		crowdStops: itsSubscription, crowdReports: "a long handler",
+		shows:   "a long handler",
+		release: (*waitRig).fixAndRestart,
+	},
+	"broker that is down": {
+		rules: hourly(host.LocalRetries()), begin: takeOutDown, handle: scheduling(time.Second), publishes: true,
+		stops: "scheduled messages", crowdReports: "stalled by the broker",
+		shows:   "stalled by the broker; 1 publishing in the journal",
+		release: (*waitRig).fixCause, remove: (*waitRig).cancelBetweenTries,
+	},
+}
+
+var deadLetterToNext = host.DeadLetterTo(dest("out", "next"))
+
+// hourly returns rules that retry after an hour.
+func hourly(more ...host.Rule) []host.Rule {
+	return append(more, host.MaxAttempts(9), every(time.Hour))
+}
+
+type stuckHandler = func(context.Context, *waitRig, *rawMessage) error
+
+func returning(err error) stuckHandler {
+	return func(context.Context, *waitRig, *rawMessage) error { return err }
+}
+
+func scheduling(delay time.Duration) stuckHandler {
+	return func(ctx context.Context, r *waitRig, m *rawMessage) error {
+		_, err := r.next.PublishAsync(ctx, m.Value, host.WithDelay(delay))
+		return err
+	}
+}
+
+func hanging(ctx context.Context, _ *waitRig, _ *rawMessage) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func breaking(kind string) func(*waitRig) {
+	return func(r *waitRig) { r.heal = destinationFaults[kind](r.out) }
+}
+
+func fillDisk(r *waitRig) {
+	r.diskFull.Store(true)
+	r.heal = r.diskFull.heal
+}
+
+func pause(r *waitRig) {
+	r.sub.Pause()
+	r.heal = r.sub.Resume
+}
+
+func takeOutDown(r *waitRig) {
+	r.out.Down()
+	r.heal = r.out.Up
+}
+
+func forEachWait(t *testing.T, applies func(endlessWait) bool, test func(*testing.T, endlessWait)) {
+	for name, w := range endlessWaits {
+		if applies == nil || applies(w) {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(t, w) })
+			})
+		}
+	}
+}
+
+func TestWaitingMessageIsVisibleAndStopsOnlyWhatItMust(t *testing.T) {
+	forEachWait(t, nil, func(t *testing.T, w endlessWait) {
+		r := beginWait(t, w)
+		r.expect(w.shows, r.shown())
+		r.expect(cmp.Or(w.stops, "nothing"), r.stopped())
+	})
+}
+
+func TestManyWaitingMessagesStopOnlyWhatTheyMustAndHealthSaysWhy(t *testing.T) {
+	forEachWait(t, nil, func(t *testing.T, w endlessWait) {
+		r := beginCrowdedWait(t, w)
+		r.expect(cmp.Or(w.crowdStops, w.stops, "nothing"), r.stopped())
+		if got := r.shown(); !strings.Contains(got, w.crowdReports) {
+			t.Errorf("Health shows %q, want %q", got, w.crowdReports)
+		}
+	})
+}
+
+func TestOperatorCanReleaseAWaitingMessage(t *testing.T) {
+	forEachWait(t, func(w endlessWait) bool { return w.release != nil }, func(t *testing.T, w endlessWait) {
+		r := beginWait(t, w)
+		w.release(r)
+		r.after(time.Minute)
+		r.expect("true nothing", r.arrived(), r.shown())
+	})
+}
+
+func TestOperatorCanRemoveAStoredMessage(t *testing.T) {
+	forEachWait(t, func(w endlessWait) bool { return w.remove != nil }, func(t *testing.T, w endlessWait) {
+		r := beginWait(t, w)
+		w.remove(r)
+		r.after(time.Second)
+		r.expect("[] []", r.entries(), r.deadLetters())
+		r.fixAndRestart()
+		r.after(time.Minute)
+		r.expect("nothing", r.shown())
+	})
+}
+
+// No command reaches these retries, but they cannot wait forever.
+func TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts(t *testing.T) {
+	for _, name := range []string{"retry at the broker", "delayed copy in memory"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := endlessWaits[name]
+				w.noJournal, w.rules = true, hourly(deadLetterToNext)
+				r := beginWait(t, w)
+				r.expect("1", len(r.log.lines("L-ERR", "message_id=", errBroken.Error())))
+				r.after(8 * time.Hour)
+				r.expect("1 nothing", len(r.out.Published("next")), r.shown())
+			})
+		})
+	}
+}
+
+func TestUnconfirmedOwnershipStopsOnlySubscriptionsThatKeepOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := newFrozenQueues(), newService()
+		q.source.Order = core.OrderTotal
+		q.unconfirmed.Store(true)
+		in := s.Endpoint("in", host.Plugin{InProcess: q}, nil)
+		host.Handle(in.Subscription("orders"), acks, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2))
+		host.Handle(in.Subscription("other"), acks)
+		s.serve(t)
+		q.put("orders", "1")
+		q.put("other", "1")
+		time.Sleep(time.Minute)
+		if ordered, other := q.verdicts("orders"), q.verdicts("other"); len(ordered) != 0 || len(other) != 1 {
+			t.Errorf("got the verdicts %q and %q, want one for the other subscription only", ordered, other)
+		}
+	})
+}
