@@ -185,6 +185,18 @@ func TestHandoverCancelsHandlersBeforeItsTimeoutOrTheDrainLimit(t *testing.T) {
 	}
 }
 
+func TestMessageThatAHandoverGivesBackReturnsItsCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, func(s *setup) { s.o.Window.Messages = 1 })
+		g.send("p0", "a1 1m deaf")
+		g.handOver("p0", 10*time.Second)
+		g.expectAfter(10*time.Second, "", "a1 release")
+
+		g.send("p1", "b1 1s") // while the handler of a1 still runs
+		g.expectAfter(time.Minute, "a1@1m0s, b1@11s", "b1 ack")
+	})
+}
+
 func TestHandoverForAPauseLetsAHandlerOutlastTheDrainLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, func(s *setup) {

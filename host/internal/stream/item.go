@@ -150,6 +150,7 @@ func (i *Item) GiveBack() {
 		i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 		i.void.Store(uint32(core.VoidReturns))
 		i.revoked = true
+		i.conn.window.refund(i) // the plugin does not wait for the item to be recycled
 	}
 }
 
