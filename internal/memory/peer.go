@@ -33,6 +33,7 @@ type peer struct {
 	unsent          []*wire.Frame
 	writeDelay      time.Duration // pause before writing each frame; set by Client.Slow
 	pendingCommands map[uint64]chan *core.Fault
+	nextLinks       map[*queue]wire.Link // the publish that may continue each queue's chain
 }
 
 func (b *Broker) serve(conn net.Conn) {
@@ -44,7 +45,7 @@ func (b *Broker) serve(conn net.Conn) {
 	}
 	p := &peer{
 		b: b, conn: conn, wake: make(chan struct{}, 1), gone: make(chan struct{}),
-		pendingCommands: map[uint64]chan *core.Fault{},
+		pendingCommands: map[uint64]chan *core.Fault{}, nextLinks: map[*queue]wire.Link{},
 	}
 	b.peers = append(b.peers, p)
 	b.wg.Go(p.read)

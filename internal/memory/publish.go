@@ -25,6 +25,7 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 			b.limitReached = true
 			injected = &PublishFault{Status: PublishRefused, Fault: newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messageCount)}
 		}
+		injected = p.followChain(q, it.Link, injected)
 		if injected != nil {
 			receipt.Kind, receipt.Fault = uint8(injected.Status), injected.Fault
 		}
@@ -53,6 +54,21 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 		p.send(receipts)
 	}
 	b.dispatch()
+}
+
+// followChain returns the fault of a publish, or nil. Like Kafka's plugin, it refuses a chained
+// publish unless the previous one has succeeded on this connection.
+func (p *peer) followChain(q *queue, link wire.Link, injected *PublishFault) *PublishFault {
+	switch {
+	case link.Chain == 0:
+	case link.Index > 0 && link != p.nextLinks[q]:
+		return &PublishFault{Status: PublishRefused, Fault: newFault(core.FaultCanceled, false, "an earlier message of the chain was not confirmed")}
+	case injected != nil:
+		delete(p.nextLinks, q)
+	default:
+		p.nextLinks[q] = wire.Link{Chain: link.Chain, Index: link.Index + 1}
+	}
+	return injected
 }
 
 // store adds a published message to q according to the destination's dedup and

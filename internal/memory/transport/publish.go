@@ -97,6 +97,7 @@ func (b *publishBatch) add(m *pluginapi.Outgoing, headers core.Headers, p core.P
 	it := wire.Item{
 		Kind: uint8(m.Purpose), Name: m.Message.Name, Headers: headers, Payload: m.Message.Payload,
 		Carry: m.Carry, Text: m.DedupID, Dedup: p.Dedups, Dur: m.DeliverAfter, Retain: uint8(p.Retains),
+		Link: wire.Link{Chain: m.Chain, Index: m.ChainIndex},
 	}
 	if !m.Options.IsEmpty() {
 		it.Options = m.Options.JSON()

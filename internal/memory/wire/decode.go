@@ -216,5 +216,6 @@ func (d *decoder) item(it *Item) {
 	it.Text = d.string()
 	it.Dur = time.Duration(d.int())
 	it.Time = d.int()
+	it.Link = Link{Chain: d.uint(), Index: d.uint()}
 	it.Fault = d.fault()
 }

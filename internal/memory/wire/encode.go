@@ -80,6 +80,8 @@ func (it *Item) append(b []byte) []byte {
 	b = appendString(b, it.Text)
 	b = binary.AppendVarint(b, int64(it.Dur))
 	b = binary.AppendVarint(b, it.Time)
+	b = binary.AppendUvarint(b, it.Link.Chain)
+	b = binary.AppendUvarint(b, it.Link.Index)
 	return appendFault(b, it.Fault)
 }
 

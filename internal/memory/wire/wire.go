@@ -96,7 +96,11 @@ type Item struct {
 	Dur      time.Duration
 	Time     int64 // nanoseconds since 1970, 0 = unknown
 	Fault    *core.Fault
+	Link     Link
 }
+
+// Link is the place of a publish in a chain, or zero. See pluginapi.Outgoing.
+type Link struct{ Chain, Index uint64 }
 
 // The statuses of results and receipts.
 const (

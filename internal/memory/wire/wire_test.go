@@ -35,6 +35,7 @@ func full() *wire.Frame {
 			Headers: core.Headers{{Name: "K", Value: []byte("v")}, {Name: "k", Value: nil}, {Name: "e", Value: []byte{}}},
 			Payload: []byte("payload"), Scope: "p0", Identity: []byte{1}, Position: []byte{2}, Carry: []byte{3},
 			Options: []byte("{}"), Text: "reason", Dur: time.Second, Time: 12345, Fault: &core.Fault{Message: "m"},
+			Link: wire.Link{Chain: 4, Index: 1},
 		}, {}},
 	}
 }
