@@ -17,13 +17,18 @@ const (
 	inputQueue   = "orders"
 	deadQueue    = "dead"
 	outputQueue  = "shipped" // forwards and a handler's publishes
+	sideQueue    = "billed"  // a handler's publishes for sideKey
 	eventQueue   = "events"  // from an application's transactions
 	effectQueue  = "effects" // from inbox handlers
 )
 
+// sideKey is the key whose handler publishes to another destination than the others.
+const sideKey = "a"
+
 const (
 	longestBackoff = 2 * time.Second
 	drainLimit     = 20 * time.Second
+	batchWait      = 20 * time.Millisecond
 )
 
 // config is what a user would choose. Its fields are printed after a failure.
@@ -35,20 +40,24 @@ type config struct {
 	Journal    string // shared, alone or none
 	Replicas   int
 
-	Route       string // default, local or copies
+	Route       string // default, local, copies or func
 	Backoff     time.Duration
 	MaxAttempts int
+	MaxElapsed  time.Duration
 	DeadLetters string // none, queue, store or hold
 	Order       string // none, by-key or keep
 	Workers     int
 	Batch       int
 	Window      int
 
-	Output       string // none, forward or publish
+	Output       string // none, forward, publish, template or reply
 	Inbox        bool
 	Outbox       bool
 	OutboxByKey  bool
+	Chains       bool // the transport keeps the order of a chain of publishes, as Kafka's does
 	PublishLimit time.Duration
+
+	rareRules
 }
 
 type source struct {
@@ -100,12 +109,12 @@ func drawConfig(d dice) config {
 		Identities:   d.of("identities").chance(0.8),
 		Journal:      pick(d.of("journal"), "shared", "shared", "shared", "alone", "alone", "none"),
 		Replicas:     pick(d.of("replicas"), 1, 2, 2, 3),
-		Route:        pick(d.of("route"), "default", "default", "local", "copies"),
+		Route:        pick(d.of("route"), "default", "default", "default", "local", "local", "copies", "func"),
 		Backoff:      pick(d.of("backoff"), 0, 100*time.Millisecond, time.Second, longestBackoff),
 		Order:        pick(d.of("order"), "keep", "keep", "keep", "keep", "by-key", "none"),
 		Workers:      pick(d.of("workers"), 1, 2, 4, 8),
 		Window:       pick(d.of("window"), 0, 0, 4, 16),
-		Output:       pick(d.of("output"), "none", "none", "forward", "forward", "publish"),
+		Output:       pick(d.of("output"), "none", "none", "forward", "publish", pick(d.of("rare output"), "forward", "publish", "template", "reply")),
 		DeadLetters:  "none",
 		PublishLimit: time.Minute,
 	}
@@ -121,8 +130,17 @@ func drawConfig(d dice) config {
 	} else {
 		c.Batch = pick(d.of("batch"), 0, 0, 4)
 	}
-	if d.of("limited").chance(0.5) {
-		c.MaxAttempts = d.of("attempts").between(1, 3)
+	if c.Output == "reply" {
+		c.Batch = 0
+	}
+	if d.of("limited").chance(0.55) {
+		limits := pick(d.of("limits"), "attempts", "attempts", "attempts", "time", "both")
+		if limits != "time" {
+			c.MaxAttempts = d.of("attempts").between(1, 3)
+		}
+		if limits != "attempts" {
+			c.MaxElapsed = pick(d.of("elapsed"), 50*time.Millisecond, time.Second, 3*time.Second)
+		}
 		c.DeadLetters = c.drawDeadLetters(d.of("dead letters"))
 	}
 	if c.Journal == "shared" {
@@ -133,6 +151,8 @@ func drawConfig(d dice) config {
 		c.OutboxByKey = d.of("outbox order").chance(0.5)
 		c.PublishLimit = pick(d.of("publish limit"), 300*time.Millisecond, time.Second, time.Minute)
 	}
+	c.Chains = (c.Outbox || c.Inbox) && d.of("chains").chance(0.5)
+	c.rareRules = c.drawRareRules(d.of("rules"))
 	return c
 }
 
@@ -169,25 +189,4 @@ func (c config) subscriptionOptions() []host.SubscriptionOption {
 		return nil
 	}
 	return []host.SubscriptionOption{host.Window(c.Window, 0)}
-}
-
-func (c config) rules(e *host.Endpoint) []host.Rule {
-	rules := []host.Rule{host.Workers(c.Workers)}
-	add := func(applies bool, r host.Rule) {
-		if applies {
-			rules = append(rules, r)
-		}
-	}
-	add(c.Backoff > 0, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
-	add(c.Route == "local", host.LocalRetries())
-	add(c.Route == "copies", host.RetryTo(e.To(inputQueue)))
-	add(c.MaxAttempts > 0, host.MaxAttempts(c.MaxAttempts))
-	add(c.DeadLetters == "queue", host.DeadLetterTo(e.To(deadQueue)))
-	add(c.DeadLetters == "store" || c.DeadLetters == "hold", host.StoreDeadLetters())
-	add(c.Order != "none", host.ByKey())
-	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
-	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
-	add(c.Output == "forward", host.Forward(e.To(outputQueue)))
-	add(c.Inbox, host.Inbox())
-	return rules
 }

@@ -4,7 +4,6 @@ package simulation
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -12,31 +11,44 @@ import (
 
 var destinationFaults = []faultKind{missing, full, slow, leaderless}
 
-// destinations returns the queues that the hosts publish to, apart from their own.
+// destinations returns the queues that messages wait for. That leaves out the hosts' own, and the
+// destination of a reply or a template, whose failure costs an attempt.
 func (c config) destinations() (queues []string) {
 	add := func(applies bool, queue string) {
 		if applies {
 			queues = append(queues, queue)
 		}
 	}
-	add(c.Output != "none", outputQueue)
+	add(c.Output == "forward" || c.Output == "publish", outputQueue)
+	add(c.Output == "publish", sideQueue)
 	add(c.DeadLetters == "queue", deadQueue)
 	add(c.Outbox, eventQueue)
 	add(c.Outbox && c.Inbox, effectQueue)
 	return queues
 }
 
-// breakDestination returns when the fault is over.
-func (w *world) breakDestination(f fault) {
+// outputOf returns the queue that a message's handler publishes or forwards to, or "".
+func (c config) outputOf(name string) string {
+	switch {
+	case c.Output == "none":
+		return ""
+	case c.Output == "publish" && keyOf(name) == sideKey:
+		return sideQueue
+	}
+	return outputQueue
+}
+
+// breakDestination causes a destination's fault, and returns the function that ends it.
+func (w *world) breakDestination(f fault) (repair func()) {
 	if f.kind == slow {
-		w.holdReceipts(f)
-		return
+		return w.delayReceipts(f.queue)
 	}
 	d := w.dice.of("destination").at(int(f.at))
 	answer := memory.PublishFault{
 		Status: memory.PublishRefused,
 		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // transports differ
 	}
+	answer.Only = func(m memory.Message) bool { return d.of(string(m.Payload)).at(int(w.now())).chance(f.share) }
 	switch {
 	case f.kind == missing:
 		answer.Fault.Code = core.FaultNotFound
@@ -48,38 +60,50 @@ func (w *world) breakDestination(f fault) {
 		answer.Fault.Code, answer.Fault.Transient = core.FaultTimeout, true
 		answer.Status, answer.Applied = memory.PublishUnknown, d.of("stores").chance(0.3)
 	}
-	defer w.broker.FailPublishes(f.queue, answer)()
-	time.Sleep(f.length)
+	return w.broker.FailPublishes(f.queue, answer)
 }
 
-// holdReceipts makes a queue store messages without confirming them until the fault ends.
-func (w *world) holdReceipts(f fault) {
-	w.mu.Lock()
-	overlaps := w.slowQueues[f.queue]
-	w.slowQueues[f.queue] = true
-	w.mu.Unlock()
-	if overlaps {
-		return
+// delayReceipts makes a queue store messages without confirming them, until the last of its
+// overlapping faults is repaired.
+func (w *world) delayReceipts(queue string) (repair func()) {
+	w.slowMu.Lock()
+	defer w.slowMu.Unlock()
+	q := w.slowQueues[queue]
+	if q == nil || q.faults == 0 {
+		q = &slowQueue{release: w.broker.HoldReceipts(queue)}
+		w.slowQueues[queue] = q
 	}
-	release := w.broker.HoldReceipts(f.queue)
-	time.Sleep(f.length)
-	release()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.slowQueues[f.queue] = false
+	q.faults++
+	return func() {
+		w.slowMu.Lock()
+		defer w.slowMu.Unlock()
+		q.faults--
+		if q.faults == 0 {
+			q.release()
+		}
+	}
+}
+
+type slowQueue struct {
+	faults  int
+	release func()
 }
 
 // checkDeliveryLimit checks that no wait has used up the source's delivery limit. A real broker
 // would have discarded the message. Other faults cause redeliveries that no host can prevent.
-func (w *world) checkDeliveryLimit() {
+func (w *world) checkDeliveryLimit(x *excuses) {
 	limit := w.source().MaxDeliveries
-	if limit == 0 || !w.onlyWaits() {
+	if limit == 0 {
 		return
 	}
 	for _, m := range w.broker.All(inputQueue) {
+		name := nameIn(m.Payload)
+		if x.isDisrupted(x.lives[name].whole()) {
+			continue
+		}
+		w.tally.add(checkDeliveries, name)
 		if m.Deliveries > limit {
-			name := string(m.Payload)
-			w.lockAndFail(name, fmt.Sprintf("%s was delivered %d times, and the source's limit is %d", name, m.Deliveries, limit))
+			w.fail(name, fmt.Sprintf("%s was delivered %d times, and the source's limit is %d", name, m.Deliveries, limit))
 		}
 	}
 }

@@ -25,6 +25,7 @@ func (w *world) inject(f fault) {
 		w.awaitTrigger(&f)
 	}
 	w.lockAndRecord(history.Event{Kind: history.Note, Text: "FAULT: " + f.String()})
+	defer w.beginFault(f)()
 	switch {
 	case f.kind == rebalance:
 		w.broker.Rebalance(inputQueue)
@@ -33,7 +34,9 @@ func (w *world) inject(f fault) {
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.queue != "":
-		w.breakDestination(f)
+		repair := w.breakDestination(f)
+		time.Sleep(f.length)
+		repair()
 	case slices.Contains(journalFaults, f.kind):
 		time.Sleep(f.length) // callJournal reads the plan
 	default:
@@ -146,7 +149,7 @@ func (p *process) stall(f fault) {
 func (p *process) journalFault(d dice, call memjournal.Call) fault {
 	now := p.w.now()
 	for i, f := range p.w.faults {
-		active := f.at <= now && now < f.at+f.length
+		active := f.queue == "" && f.at <= now && now < f.at+f.length
 		matches := (f.replica == everyReplica || f.replica == p.replica) && (f.calls == nil || slices.Contains(f.calls, call))
 		if active && matches && d.at(i).chance(f.share) {
 			return f

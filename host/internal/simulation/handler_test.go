@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +23,7 @@ const longWait = stallAfter + stallSlack
 
 var (
 	errHandler    = errors.New("the handler failed")
+	errSpecial    = errors.New("the handler failed in a way that has a rule of its own")
 	errWholeBatch = errors.New("the whole batch failed")
 	errDead       = errors.New("the process is dead")
 )
@@ -33,28 +35,48 @@ type handlerRun struct {
 	name   string
 	length time.Duration
 	err    error
+	snooze bool // err is a snooze
+	hangs  bool // it lasts as long as the endless fault
 }
 
 func (p *process) handle(ctx context.Context, m delivery) error {
-	return p.handleBatch(ctx, []delivery{m})[0]
+	err := p.handleBatch(ctx, []delivery{m})[0]
+	if p.w.Special == "panic" && errors.Is(err, errSpecial) {
+		panic(err)
+	}
+	return err
+}
+
+func (p *process) reply(ctx context.Context, m delivery) ([]byte, error) {
+	return m.Value, p.handle(ctx, m)
+}
+
+// handlerOf returns the handler of one type of message.
+func (p *process) handlerOf(kind string) host.Handler[[]byte] {
+	return func(ctx context.Context, m delivery) error {
+		if name := nameIn(m.Value); p.w.byName[name].kind != kind {
+			p.w.lockAndFail(name, name+" went to the handler of type "+kind)
+		}
+		return p.handle(ctx, m)
+	}
 }
 
 // writeEffect adds a message's work to the inbox transaction. The work of a failed run must not commit.
 func (p *process) writeEffect(ctx context.Context, m delivery, result error) error {
-	name := string(m.Value)
+	name, effects := nameIn(m.Value), p.publishers[effectQueue]
 	memjournal.OnCommit(ctx, func() {
 		if result != nil {
 			name += " from a failed run" // the history reports a message that was never published
 		}
 		p.w.lockAndRecord(history.Event{Kind: history.Effect, Process: p.name, Message: name})
-		if p.effects != nil {
+		if effects != nil {
 			p.w.commit("effect-"+name, effectQueue)
 		}
 	})
-	if p.effects == nil {
+	if effects == nil {
 		return result
 	}
-	return cmp.Or(result, p.effects.PublishWith(m, []byte("effect-"+name)))
+	return cmp.Or(result, effects.PublishWith(m, []byte("effect-"+name)))
 }
 
 // handleBatch honours its context. If the process is frozen, it starts at the thaw.
@@ -66,6 +88,12 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 		runs[i] = p.start(ctx, m)
 		length = max(length, runs[i].length)
 	}
+	if runs[0].hangs {
+		select {
+		case <-ctx.Done():
+		case <-p.w.lifted:
+		}
+	}
 	var interruption error
 	if !sleep(ctx, length) {
 		interruption = context.Cause(ctx)
@@ -73,14 +101,14 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	p.awaitThaw()
 	if p.w.failsAsAWhole(runs) {
 		for i := range runs {
-			runs[i].err = errWholeBatch
+			runs[i].err, runs[i].snooze = errWholeBatch, false
 		}
 	}
 	errs := make([]error, len(batch))
 	for i, m := range batch {
 		errs[i] = p.finish(m, runs[i], interruption)
-		if errs[i] == nil && p.output != nil {
-			errs[i] = p.output.PublishWith(m, m.Value)
+		if errs[i] == nil && p.w.Output == "publish" {
+			errs[i] = p.publishers[p.w.outputOf(runs[i].name)].PublishWith(m, m.Value)
 		}
 		if p.w.Inbox {
 			errs[i] = p.writeEffect(ctx, m, errs[i])
@@ -103,7 +131,7 @@ func (w *world) failsAsAWhole(runs []handlerRun) bool {
 
 // start records the start of a run, and draws its length and result.
 func (p *process) start(ctx context.Context, m delivery) handlerRun {
-	w, r := p.w, handlerRun{name: string(m.Value)}
+	w, r := p.w, handlerRun{name: nameIn(m.Value)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.life.Err() != nil {
@@ -115,29 +143,45 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	if ctx.Err() == nil {
 		w.owners.checkStart(p, r.name)
 	}
-	d := w.dice.of("run").of(r.name).at(w.runs[r.name])
+	if deadline, ok := ctx.Deadline(); w.Timeout > 0 && (!ok || time.Until(deadline) > w.Timeout) {
+		w.fail(r.name, fmt.Sprintf("the context of %s does not end within the Timeout", r.name))
+	}
+	if r.name == w.endless.Message && !w.isLifted() {
+		r = w.endless.run()
+	} else {
+		r = w.drawRun(r.name)
+	}
+	if r.hangs {
+		p.hanging++
+	}
+	return r
+}
+
+// drawRun returns a message's latest run. The caller holds w.mu.
+func (w *world) drawRun(name string) handlerRun {
+	r, d := handlerRun{name: name}, w.dice.of("run").of(name).at(w.runs[name])
 	if d.of("takes time").chance(0.8) {
 		r.length = d.of("length").duration(w.load.Longest/30, w.load.Longest)
 	}
-	if w.runs[r.name] > troubledRuns {
+	if w.runs[name] > troubledRuns {
 		return r
 	}
 	if d.of("slow").chance(w.load.Slow) {
 		r.length = d.of("length").duration(time.Second, 16*time.Second)
 	}
-	switch {
-	case d.of("fails").chance(w.load.Failures):
-		r.err = errHandler
-	case d.of("snoozes").chance(w.load.Snoozes):
-		r.err = host.Snooze(d.of("snooze").duration(10*time.Millisecond, longestBackoff), nil)
-	}
-	switch {
-	case w.runs[r.name] > 1:
-	case r.name == w.load.LongRun:
-		r.length = longWait
-	case r.name == w.load.LongDelay:
+	switch fails := d.of("fails").chance(w.load.Failures); {
+	case w.runs[name] == 1 && name == w.load.LongDelay:
 		r.err = host.RetryAfter(longWait, errHandler)
 		w.activeUntil = max(w.activeUntil, w.now()+r.length+longWait)
+	case fails && w.Special != "none" && d.of("special").chance(0.4):
+		r.err = errSpecial
+	case fails:
+		r.err = errHandler
+	case d.of("snoozes").chance(w.load.Snoozes):
+		r.err, r.snooze = host.Snooze(d.of("snooze").duration(10*time.Millisecond, longestBackoff), nil), true
+	}
+	if w.runs[name] == 1 && name == w.load.LongRun {
+		r.length = longWait
 	}
 	return r
 }
@@ -151,19 +195,19 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		return errDead
 	}
 	p.handlers--
+	if r.hangs {
+		p.hanging--
+	}
 	w.activeUntil = max(w.activeUntil, w.now())
-	w.failed[r.name] = w.failed[r.name] || interruption == nil && r.err != nil && !errors.Is(r.err, errWholeBatch)
+	if interruption != nil {
+		r.err, r.snooze = interruption, false
+	}
 	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name}
-	switch {
-	case interruption != nil:
-		r.err, e.Outcome, e.Text = interruption, history.Failed, interruption.Error()
-		w.owners.interrupted = true
-	case errors.Is(r.err, errHandler) && w.discards:
-		e.Outcome = history.Dropped
-	case errors.Is(r.err, errHandler) && m.Last():
-		e.Outcome = history.GaveUp
-	case r.err != nil:
+	if r.err != nil {
 		e.Outcome, e.Text = history.Failed, r.err.Error()
+	}
+	if r.err != nil && (interruption == nil || errors.Is(interruption, context.DeadlineExceeded)) {
+		e.Outcome = w.judgeFailure(m, r)
 	}
 	w.record(e)
 	return r.err

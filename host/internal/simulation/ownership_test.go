@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
@@ -18,31 +17,21 @@ const maxLatency = 5 * time.Millisecond
 // against them.
 // world.mu guards its fields.
 type ownership struct {
-	w           *world
-	places      map[string]place // by message
-	partitions  map[string]*tenure
-	interrupted bool // the host has cancelled a handler
-}
-
-type place struct {
-	partition string
-	offset    int
+	w          *world
+	partitions map[string]*tenure
+	handovers  []*tenure // the tenures that the broker has asked to end
 }
 
 // tenure is the time in which one process owns a partition.
 type tenure struct {
-	owner     string
-	highest   int           // the highest offset that the owner may have started
-	revokedAt time.Duration // zero until the broker asks for a handover
+	owner, partition string
+	highest          int           // the highest offset that the owner had begun when it learned of the handover
+	revokedAt        time.Duration // zero until the broker asks for a handover
+	endedAt          time.Duration // forever while it lasts
+	lateStarts       []message     // the messages that the owner has started after it must have learned of the handover
 }
 
-func newOwnership(w *world) *ownership {
-	o := &ownership{w: w, places: map[string]place{}, partitions: map[string]*tenure{}}
-	for i, m := range w.messages {
-		o.places[m.name()] = place{m.partition, i}
-	}
-	return o
-}
+func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
 
 func (o *ownership) change(c memory.GroupChange) {
 	o.w.mu.Lock()
@@ -50,10 +39,12 @@ func (o *ownership) change(c memory.GroupChange) {
 	o.w.record(history.Event{Kind: history.Note, Process: c.Member, Text: fmt.Sprintf("partition %s %s", c.Partition, c.Step)})
 	switch c.Step {
 	case memory.Assigned:
-		o.partitions[c.Partition] = &tenure{owner: c.Member, highest: -1}
+		o.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, endedAt: forever}
 	case memory.Revoked:
 		o.partitions[c.Partition].revokedAt = o.w.now()
+		o.handovers = append(o.handovers, o.partitions[c.Partition])
 	default:
+		o.partitions[c.Partition].endedAt = o.w.now()
 		delete(o.partitions, c.Partition)
 	}
 }
@@ -61,47 +52,66 @@ func (o *ownership) change(c memory.GroupChange) {
 // checkStart checks the start of a handler. A message from the journal can run anywhere, and a
 // copy has a partition of its own.
 func (o *ownership) checkStart(p *process, name string) {
-	w, at := o.w, o.places[name]
+	w, m := o.w, o.w.byName[name]
 	fromPartition := w.source().group && !w.stored[name] && (w.runs[name] == 1 || w.Order == "keep")
-	t := o.partitions[at.partition]
-	if t == nil || t.owner != p.name {
+	if fromPartition && w.keepsOrder() {
+		w.tally.add(checkOwner, name)
+	}
+	switch t := o.partitions[m.partition]; {
+	case t == nil || t.owner != p.name:
 		if fromPartition && w.keepsOrder() {
-			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, at.partition))
+			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, m.partition))
 		}
-		return
+	case fromPartition && t.revokedAt > 0 && w.now() > o.knownAt(t):
+		t.lateStarts = append(t.lateStarts, m)
+	default:
+		t.highest = max(t.highest, m.offset)
 	}
-	if fromPartition && o.isHandingOver(t) && at.offset > t.highest {
-		w.fail(name, fmt.Sprintf("%s started %s during the handover of partition %s", p.name, name, at.partition))
-	}
-	t.highest = max(t.highest, at.offset)
 }
 
 // checkStore checks that a message enters a shared journal only from the owner of its partition.
+// The owner may have begun that write long before.
 func (o *ownership) checkStore(process, name string) {
-	w, partition := o.w, o.places[name].partition
-	if !w.source().group || !w.keepsOrder() || w.Journal != "shared" {
-		return
-	}
-	if t := o.partitions[partition]; t == nil || t.owner != process {
-		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, partition))
+	w, m := o.w, o.w.byName[name]
+	if t := o.partitions[m.partition]; t != nil && t.owner == process {
+		t.highest = max(t.highest, m.offset)
+	} else if w.source().group && w.keepsOrder() && w.Journal == "shared" {
+		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, m.partition))
 	}
 }
 
-// isHandingOver reports whether the owner must know of a handover, and every message that it had
-// begun by then must have reached a handler. Journal calls can lie between: for a crash mark, for
-// the inbox, or to store a message behind a failed one.
-func (o *ownership) isHandingOver(t *tenure) bool {
-	w := o.w
-	known := t.revokedAt + 2*maxLatency + 3*w.load.JournalLatency
-	return t.revokedAt > 0 && w.now() > known && w.isCalm() && !w.Inbox && w.load.Failures == 0
+// knownAt returns when the owner must know of a handover, and every message that it had begun by
+// then must have reached a handler. A batch, and journal calls for a crash mark or the inbox, can
+// lie between.
+func (o *ownership) knownAt(t *tenure) time.Duration {
+	return t.revokedAt + 2*maxLatency + batchWait + 3*o.w.load.JournalLatency
 }
 
-// mayDuplicate reports whether a message may end twice. Handovers alone cause no duplicates,
-// unless a cumulative ack has to stop at an unfinished message.
-func (o *ownership) mayDuplicate() bool {
+// checkHandovers checks that an owner starts no new message during a handover, except to fill the
+// gaps before one that it has begun.
+func (o *ownership) checkHandovers(x *excuses) {
 	w := o.w
-	waits := w.load.Snoozes > 0 || (w.load.Failures > 0 || w.load.LongDelay != "") && w.Journal == "none"
-	// A dead letter without a receipt is published again, and a group's late member takes over waiting messages.
-	waitsInPlace := w.hasOnly(destinationFaults...) && !w.breaks(deadQueue) && !w.cannotWait() && (!w.source().group || w.Replicas == 1)
-	return !w.isCalm() && !waitsInPlace || w.mayTimeOut() || o.interrupted || waits && w.source().Ack == core.AckCumulative
+	for _, t := range o.handovers {
+		if x.isDisrupted(t.handover()) {
+			continue
+		}
+		highest := t.highest
+		for _, m := range w.messages {
+			// The host can begin a message without a run: if it has no handler, or if the inbox knows it.
+			l := x.lives[m.name()]
+			if m.partition == t.partition && m.at <= o.knownAt(t) && (!m.hasHandler() || w.Inbox && l.began <= o.knownAt(t)) {
+				highest = max(highest, m.offset)
+			}
+		}
+		for _, m := range w.messages[highest+1:] {
+			if m.partition == t.partition && m.at < t.revokedAt && x.lives[m.name()].began > t.revokedAt {
+				w.tally.add(checkHandover, m.name())
+			}
+		}
+		for _, m := range t.lateStarts {
+			if m.offset > highest {
+				w.fail(m.name(), fmt.Sprintf("%s started %s during the handover of partition %s at %v", t.owner, m.name(), t.partition, t.revokedAt))
+			}
+		}
+	}
 }

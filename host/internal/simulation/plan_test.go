@@ -19,7 +19,7 @@ const maxFaults = 8
 
 // A long fault, handler run or retry delay lasts long enough for a stall. Few seeds have one.
 const (
-	longShare    = 0.12
+	longShare    = 0.1
 	shortestLong = 65 * time.Second
 	longestLong  = 4 * time.Minute
 )
@@ -30,6 +30,7 @@ type plan struct {
 	messages []message
 	faults   []fault
 	joins    []time.Duration // when each replica first starts
+	endless  endless
 }
 
 // load describes the handlers and the database. Its fields are printed after a failure.
@@ -43,15 +44,6 @@ type load struct {
 	// The first run of one message may take long, or ask for a long delay.
 	LongRun, LongDelay string
 }
-
-type message struct {
-	at        time.Duration
-	key       string
-	version   int
-	partition string
-}
-
-func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
 
 type faultKind string
 
@@ -92,7 +84,8 @@ type fault struct {
 	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
 	trigger memjournal.Call
 
-	// A journal fault affects a share of these calls, or of all calls if there are none.
+	// A journal fault affects a share of these calls, or of all calls if there are none. A
+	// destination's fault affects a share of the publishes.
 	calls []memjournal.Call
 	share float64
 }
@@ -120,13 +113,16 @@ func (f fault) String() string {
 func replicaName(replica int) string { return string(rune('A' + replica)) }
 
 func drawPlan(d dice, c config) plan {
-	p := plan{messages: drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
+	p := plan{messages: c.drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
 	p.load = load{
 		Longest:        pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
 		Slow:           pick(d.of("slow"), 0, 0.02, 0.06),
 		Failures:       pick(d.of("failures"), 0, 0.1, 0.3, 0.3),
 		Snoozes:        pick(d.of("snoozes"), 0, 0, 0, 0.05),
 		JournalLatency: pick(d.of("journal latency"), 2*time.Millisecond, 20*time.Millisecond, 300*time.Millisecond),
+	}
+	if c.SnoozeTotal > 0 {
+		p.load.Snoozes = pick(d.of("snoozes"), 0.1, 0.4)
 	}
 	for i := 1; i < c.Replicas; i++ {
 		if d.of("joins late").at(i).chance(0.3) {
@@ -143,7 +139,10 @@ func drawPlan(d dice, c config) plan {
 			p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
 		}
 	}
-	if len(kinds) == 0 || d.of("long").chance(longShare) {
+	switch {
+	case d.of("is endless").chance(endlessShare):
+		p.endless = p.drawEndless(d.of("endless"), c)
+	case len(kinds) == 0 || d.of("long").chance(longShare):
 		p.prolong(d.of("prolong"), c)
 	}
 	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
@@ -177,45 +176,12 @@ func (p *plan) hasOnly(kinds ...faultKind) bool {
 	return !slices.ContainsFunc(p.faults, func(f fault) bool { return !slices.Contains(kinds, f.kind) })
 }
 
-// isCalm reports whether rebalances are the only faults.
-func (p *plan) isCalm() bool { return p.hasOnly(rebalance) }
-
 // onlyWaits reports whether the faults only make messages wait. No process or connection fails.
 func (p *plan) onlyWaits() bool { return p.hasOnly(missing, full, slow, leaderless, pause) }
 
 // breaks reports whether a fault affects a destination.
 func (p *plan) breaks(queue string) bool {
-	return queue != "" && slices.ContainsFunc(p.faults, func(f fault) bool { return f.queue == queue })
-}
-
-func (p *plan) lastFaultEnd() (end time.Duration) {
-	for _, f := range p.faults {
-		end = max(end, f.at+triggerWait+f.length)
-	}
-	return end
-}
-
-// drawMessages returns bursts of messages, so that the hosts have some prefetched.
-func drawMessages(d dice) (messages []message) {
-	keys, partitions := d.of("keys").between(1, 6), d.of("partitions").between(1, 4)
-	for burst := range d.of("bursts").between(4, 8) {
-		b := d.at(burst)
-		at := time.Duration(b.of("start").fraction() * float64(loadTime))
-		longestGap := pick(b.of("gap"), time.Millisecond, 20*time.Millisecond, 400*time.Millisecond)
-		for i := range b.of("size").between(2, 12) {
-			at += b.of("gap").at(i).duration(longestGap/20, longestGap)
-			key := b.of("key").at(i).between(0, keys-1)
-			messages = append(messages, message{at: at, key: string(rune('a' + key)), partition: fmt.Sprint("p", key%partitions)})
-		}
-	}
-	slices.SortFunc(messages, func(a, b message) int { return cmp.Compare(a.at, b.at) })
-	versions := make(map[string]int)
-	for i := range messages {
-		m := &messages[i]
-		versions[m.key]++
-		m.version = versions[m.key]
-	}
-	return messages
+	return queue != "" && (p.endless.Queue == queue || slices.ContainsFunc(p.faults, func(f fault) bool { return f.queue == queue }))
 }
 
 // busyMoment returns a time soon after a message, when it is probably in flight.
@@ -231,7 +197,7 @@ func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
 		return nil
 	case d.of("pauses").chance(0.02):
 		return []faultKind{pause}
-	case c.source().group && c.Replicas > 1 && d.of("calm").chance(0.15):
+	case c.source().group && c.Replicas > 1 && d.of("calm").chance(0.2):
 		return []faultKind{rebalance}
 	case len(c.destinations()) > 0 && d.of("destinations").chance(0.25):
 		return []faultKind{pick(d.at(0), destinationFaults...), pick(d.at(1), missing, full, slow, leaderless, pause)}
@@ -286,6 +252,7 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		f.replica = everyReplica
 	case slices.Contains(destinationFaults, kind):
 		f.replica, f.queue = everyReplica, pick(d.of("queue"), c.destinations()...)
+		f.share = pick(d.of("share"), 0.3, 1, 1)
 		if d.of("from the start").chance(0.2) {
 			f.at, f.trigger = 0, ""
 		}

@@ -31,6 +31,7 @@ func (p *process) newPlugin() host.Plugin {
 func (t plugin) Describe() pluginapi.Spec {
 	spec := pluginSpec()
 	spec.Publishing.Drops = t.p.w.source().drops
+	spec.Publishing.Chains = t.p.w.Chains
 	return spec
 }
 

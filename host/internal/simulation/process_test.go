@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	plugins "github.com/longshore-go/longshore/internal/process"
@@ -18,15 +19,16 @@ import (
 
 // process is one run of a host with its plugin.
 type process struct {
-	w       *world
-	name    string
-	replica int
-	dice    dice
-	host    *host.Host
-	journal *memjournal.Journal
-	sub     *host.Subscription
-	output  *host.Publisher[[]byte] // nil unless the handler publishes
-	effects *host.Publisher[[]byte] // nil without an inbox and an outbox
+	w        *world
+	name     string
+	replica  int
+	dice     dice
+	host     *host.Host
+	journal  *memjournal.Journal
+	endpoint *host.Endpoint
+	sub      *host.Subscription
+
+	publishers map[string]*host.Publisher[[]byte] // the handler's, by queue
 
 	life     context.Context // done once the process has exited or was killed
 	die      context.CancelFunc
@@ -38,6 +40,7 @@ type process struct {
 	frozenUntil, cutUntil time.Duration
 	frozen                bool // the history has no Thawed event yet
 	handlers              int  // the number of running handlers
+	hanging               int  // how many of them never return by themselves
 	pauses                int
 	loggedStall           bool
 	cables                []*cable
@@ -63,28 +66,51 @@ func (w *world) newProcess(replica, number int) *process {
 	if w.OutboxByKey {
 		opts = append(opts, host.WithOutboxOrderByKey())
 	}
+	if w.NoDefaults { // a default that would dead-letter healthy messages
+		opts = append(opts, host.WithDefaults(host.Timeout(time.Nanosecond)))
+	}
 	p.host = host.New(opts...)
-	e := p.host.Endpoint(endpointName, p.newPlugin(), nil)
-	rules := w.rules(e)
-	var targets []host.Target
-	if w.Output == "publish" {
-		p.output = host.To[[]byte](p.host, e.To(outputQueue))
-		targets = append(targets, p.output)
+	p.endpoint = p.host.Endpoint(endpointName, p.newPlugin(), nil)
+	p.publishers = make(map[string]*host.Publisher[[]byte])
+	for _, queue := range w.handlerQueues() {
+		p.publishers[queue] = host.To[[]byte](p.host, p.endpoint.To(queue))
 	}
-	if w.Inbox && w.Outbox {
-		p.effects = host.To[[]byte](p.host, e.To(effectQueue))
-		targets = append(targets, p.effects)
+	p.sub = p.endpoint.Subscription(inputQueue, w.subscriptionOptions()...)
+	p.register(p.rules(p.endpoint))
+	return p
+}
+
+// handlerQueues returns the queues that the handler itself publishes to.
+func (c config) handlerQueues() (queues []string) {
+	if c.Output == "publish" {
+		queues = append(queues, outputQueue, sideQueue)
 	}
-	if len(targets) > 0 {
-		rules = append(rules, host.Publishes(targets...))
+	if c.Inbox && c.Outbox {
+		queues = append(queues, effectQueue)
 	}
-	p.sub = e.Subscription(inputQueue, w.subscriptionOptions()...)
-	if w.Batch > 0 {
-		host.HandleBatch(p.sub, w.Batch, 20*time.Millisecond, p.handleBatch, rules...)
-	} else {
+	return queues
+}
+
+func (p *process) targets() (targets []host.Target) {
+	for _, queue := range p.w.handlerQueues() {
+		targets = append(targets, p.publishers[queue])
+	}
+	return targets
+}
+
+func (p *process) register(rules []host.Rule) {
+	switch w := p.w; {
+	case w.Batch > 0:
+		host.HandleBatch(p.sub, w.Batch, batchWait, p.handleBatch, rules...)
+	case w.Output == "reply":
+		host.HandleReply(p.sub, p.reply, rules...)
+	case w.Routing != "none":
+		router := host.HandleTypes(p.sub, rules...)
+		host.On(router, placed, p.handlerOf(placed))
+		host.On(router, paid, p.handlerOf(paid))
+	default:
 		host.Handle(p.sub, p.handle, rules...)
 	}
-	return p
 }
 
 // supervise runs a replica's processes, one after another, until the world ends.
@@ -179,7 +205,11 @@ func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
 	stall := false
+	var cause *core.Fault
 	r.Attrs(func(a slog.Attr) bool {
+		if err, ok := a.Value.Any().(error); ok {
+			cause, _ = errors.AsType[*core.Fault](err)
+		}
 		stall = stall || a.Key == "code" && a.Value.String() == "L-STALL"
 		if *showHistory {
 			text += " " + a.String()
@@ -192,6 +222,9 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	if p.life.Err() == nil {
 		p.loggedStall = p.loggedStall || stall
 		p.w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
+		if cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError {
+			p.w.fail("", p.name+" and its plugin disagree about the protocol: "+cause.Message)
+		}
 	}
 	return nil
 }

@@ -3,13 +3,14 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,7 +21,7 @@ import (
 )
 
 var (
-	firstSeed   = flag.Int("seed", 1, "the first seed")
+	firstSeed   = flag.Int("seed", 1, "the first seed, or 0 for a random one")
 	seeds       = flag.Int("seeds", quickSeeds, "the number of seeds")
 	showHistory = flag.Bool("history", false, "print the whole history of a failed seed, with the hosts' logs")
 )
@@ -37,35 +38,47 @@ func TestSimulation(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the live heap is a few megabytes
 	t.Setenv("GODEBUG", "tracebacklabels=1")
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	first := cmp.Or(*firstSeed, 1+rand.IntN(1e9))
+	fmt.Printf("running %d seeds from SEED=%d\n", *seeds, first)
+	var applied shares
+	for seed := first; seed < first+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			// The label names the seed in the stack trace of a panic.
 			pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
-				synctest.Test(t, func(t *testing.T) { simulate(t, seed) })
+				synctest.Test(t, func(t *testing.T) { applied.add(simulate(t, seed)) })
 			})
 		})
 	}
+	fmt.Print(&applied)
 }
 
-func simulate(t *testing.T, seed int) {
+func simulate(t *testing.T, seed int) *world {
 	d := dice(0).at(seed)
 	c, table := acceptedConfig(t, d)
 	w := newWorld(d, c)
+	w.guarantees = table.Profiles[0].Guarantees
 	w.followPolicy(&table)
 	w.run()
 	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
 
-	events := w.checkedEvents()
+	events, excuses, violations := w.checkHistory()
+	w.checkDeliveryLimit(excuses)
+	w.owners.checkHandovers(excuses)
+	w.tallyHistory(events, excuses)
 	failures := w.problems
-	for _, v := range history.Check(events, w.promises(table.Profiles[0].Guarantees)) {
+	for _, v := range violations {
 		failures = append(failures, v.String())
 	}
-	if len(failures) == 0 {
-		return
+	if len(failures) > 0 {
+		t.Error(w.report(seed, failures, events))
 	}
+	return w
+}
+
+func (w *world) report(seed int, failures []string, events []history.Event) string {
 	var report strings.Builder
 	fmt.Fprintf(&report, "seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, len(failures), seed)
-	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\n", w.config, w.load)
+	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\nendless fault: %+v\n", w.config, w.load, w.endless)
 	for _, f := range w.faults {
 		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
 	}
@@ -76,7 +89,7 @@ func simulate(t *testing.T, seed int) {
 			fmt.Fprintf(&report, "%7d %v\n", i, e)
 		}
 	}
-	t.Error(report.String())
+	return report.String()
 }
 
 // acceptedConfig draws a configuration that the host accepts, and returns it with its explanation.
@@ -93,99 +106,4 @@ func acceptedConfig(t *testing.T, d dice) (config, core.Table) {
 	}
 	t.Fatalf("the host refused every configuration: %v", refusals)
 	return config{}, core.Table{}
-}
-
-// followPolicy adapts the handlers to a policy that cannot retry. It either drops a failed message,
-// or leaves it unacked until a reconnect. The second would stall the run, so no handler fails then.
-func (w *world) followPolicy(table *core.Table) {
-	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
-	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
-	if neverRetries && !w.discards {
-		w.load.Failures = 0
-	}
-}
-
-// promises applies the guarantees to the faults of a run. The broker never loses what it has
-// stored, so each fault that is no mere wait counts as a crash of the host or its plugin.
-func (w *world) promises(guarantees []core.Guarantee) history.Promises {
-	var mayLose []core.Stage
-	for _, g := range guarantees {
-		if g.MayLose && g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker && !w.isCalm() && !w.onlyWaits() {
-			mayLose = append(mayLose, g.Stage)
-		}
-	}
-	return history.Promises{
-		MayLose: func(name string) bool {
-			return w.mayLoseToDestination(name) || slices.Contains(mayLose, core.StageInFlight) || len(mayLose) > 0 && w.runs[name] > 0
-		},
-		MayDuplicate: func(string) bool { return w.owners.mayDuplicate() },
-		KeyOrder:     w.keepsOrder(),
-		Inbox:        w.Inbox,
-		Healthy:      w.isHealthy,
-		Forwards:     w.Output != "none",
-	}
-}
-
-// keepsOrder reports whether the host promises key order. That needs a source that delivers a key
-// in order, to one replica at a time, and replicas that share their stored retries.
-func (w *world) keepsOrder() bool {
-	s := w.source()
-	return w.Order == "keep" && s.Order != core.OrderNone && (s.group || w.Replicas == 1) && !w.mayTimeOut()
-}
-
-// mayTimeOut reports whether a fixed ack timeout may expire. With a journal, a broken destination
-// must not cause that.
-func (w *world) mayTimeOut() bool {
-	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond
-	return w.source().hasFixedAckTimeout() && (w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...))
-}
-
-// cannotWait reports whether a broken destination costs attempts, because the source drops its
-// overflow and there is no journal to wait in.
-func (w *world) cannotWait() bool {
-	return w.source().drops && w.Journal == "none" && w.breaks(outputQueue)
-}
-
-// mayLoseToDestination reports whether a broken destination may lose a message that has neither a
-// journal nor its source to wait in. A refused dead letter is lost then, and a publish with an
-// inconclusive receipt counts as sent.
-func (w *world) mayLoseToDestination(name string) bool {
-	if w.Journal != "none" || w.source().Ack != core.AckNone || w.runs[name] == 0 {
-		return false
-	}
-	inconclusive := slices.ContainsFunc(w.faults, func(f fault) bool { return f.kind == leaderless && f.queue == outputQueue })
-	return inconclusive || w.failed[name] && w.breaks(deadQueue)
-}
-
-// isHealthy reports whether a message has done nothing to earn a dead letter. Without a journal,
-// a source's count also includes deliveries that a crash or a lost connection has interrupted.
-func (w *world) isHealthy(name string) bool {
-	if w.source().Counts == core.CountNative && w.Journal == "none" && !w.onlyWaits() {
-		for _, m := range w.broker.All(inputQueue) {
-			if string(m.Payload) == name && int(m.Deliveries) > w.MaxAttempts {
-				return false
-			}
-		}
-	}
-	return !w.failed[name] && !w.cannotWait()
-}
-
-// checkedEvents returns the history, in which the messages that may be overtaken have no key.
-func (w *world) checkedEvents() []history.Event {
-	// Without identities, the inbox cannot recognise the redelivery of a message that gave up.
-	gaveUp := make(map[string]bool)
-	for _, e := range w.events {
-		if e.Outcome == history.GaveUp || e.Outcome == history.Dropped {
-			gaveUp[e.Message] = true
-		}
-		if e.Kind == history.Effect && gaveUp[e.Message] && !w.Identities {
-			w.excused[e.Message] = true
-		}
-	}
-	for i := range w.events {
-		if e := &w.events[i]; w.excused[e.Message] {
-			e.Key = ""
-		}
-	}
-	return w.events
 }

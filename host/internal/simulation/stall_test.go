@@ -29,6 +29,8 @@ type watcher struct {
 	outputs int             // the result of countOutputs at the latest look
 	movedAt time.Duration   // when something last moved, or had a reason not to
 	failed  bool
+
+	faultsEnded time.Duration // world.faultsEnded at the latest look
 }
 
 // watch runs until the hosts stop, or until it finds a problem.
@@ -45,11 +47,12 @@ func (v *watcher) look() {
 	if !slices.Equal(remains, v.remains) || outputs != v.outputs {
 		v.remains, v.outputs, v.movedAt = remains, outputs, w.now()
 	}
-	if w.now() > w.lastFaultEnd() && w.hasDelayedCopy() { // a parked copy's backoff can outlast its fault
+	processes, delayedCopy := w.processes(), w.hasDelayedCopy()
+	w.mu.Lock()
+	v.faultsEnded = w.faultsEnded
+	if delayedCopy && !w.isBrokenNow() { // a parked copy's backoff can outlast its fault
 		v.movedAt = w.now()
 	}
-	processes := w.processes()
-	w.mu.Lock()
 	v.movedAt = max(v.movedAt, w.activeUntil)
 	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 }) {
 		v.movedAt = w.now()
@@ -62,6 +65,9 @@ func (v *watcher) look() {
 		health := p.host.Health()
 		stalls = append(stalls, health.Stalls...)
 		v.checkReports(p, health.Stalls)
+		if len(health.Endpoints) > 0 && health.Endpoints[0].Subscriptions[0].State == host.SubscriptionTripped {
+			v.movedAt = w.now()
+		}
 		if health.State != host.StateServing || time.Since(health.Since) < stallAfter+stallSlack {
 			v.movedAt = max(v.movedAt, health.Since.Sub(w.began))
 		} else {
@@ -83,7 +89,7 @@ func (v *watcher) look() {
 // countOutputs returns how many messages have been dead-lettered or forwarded. Under cumulative acks,
 // such progress does not show in the source while an earlier message waits. Duplicates do not count.
 func (w *world) countOutputs() (n int) {
-	for _, queue := range []string{deadQueue, outputQueue} {
+	for _, queue := range []string{deadQueue, outputQueue, sideQueue} {
 		distinct := make(map[string]bool)
 		for _, m := range w.broker.Published(queue) {
 			distinct[string(m.Payload)] = true
@@ -93,6 +99,11 @@ func (w *world) countOutputs() (n int) {
 	return n
 }
 
+// isBrokenNow reports whether a fault lasts that a parked copy would meet. The caller holds w.mu.
+func (w *world) isBrokenNow() bool {
+	return slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.queue != "" || s.kind == outage) })
+}
+
 func (w *world) hasDelayedCopy() bool {
 	return slices.ContainsFunc(w.db.Contents().Copies, func(e host.JournalEntry) bool { return e.Due.After(time.Now()) })
 }
@@ -100,6 +111,9 @@ func (w *world) hasDelayedCopy() bool {
 // checkStall checks that a stall is reported, and that the report names a broken destination.
 func (v *watcher) checkStall(stalls []host.Stall, still time.Duration) {
 	w, first := v.w, v.remains[0]
+	w.mu.Lock()
+	w.tally.add(checkStall, "")
+	w.mu.Unlock()
 	named := slices.ContainsFunc(stalls, func(s host.Stall) bool { return w.breaks(s.Destination) })
 	switch {
 	case len(stalls) == 0:
@@ -111,20 +125,23 @@ func (v *watcher) checkStall(stalls []host.Stall, still time.Duration) {
 
 // checkReports checks that the stalls that a process reports are real, and logged.
 func (v *watcher) checkReports(p *process, stalls []host.Stall) {
+	w := v.w
+	w.mu.Lock()
+	logged := p.loggedStall
+	caused := slices.ContainsFunc(w.strikes, func(s *strike) bool {
+		return s.kind != pause && s.kind != rebalance && w.now() >= s.from+stallAfter
+	})
+	if !caused && w.now() > stallAfter {
+		w.tally.add(checkFalseStalls, "")
+	}
+	w.mu.Unlock()
 	if len(stalls) == 0 {
 		return
 	}
-	w := v.w
-	caused := slices.ContainsFunc(w.faults, func(f fault) bool {
-		return f.kind != pause && f.kind != rebalance && w.now() >= f.at+stallAfter
-	})
-	w.mu.Lock()
-	logged := p.loggedStall
-	w.mu.Unlock()
 	switch {
 	case !caused:
 		v.fail("", "%s reports a stall that no fault explains: %+v", p.name, stalls)
-	case len(v.remains) == 0 && w.now() > max(v.movedAt, w.lastFaultEnd())+stallAfter:
+	case len(v.remains) == 0 && w.now() > max(v.movedAt, v.faultsEnded)+stallAfter:
 		v.fail("", "%s still reports a stall after the faults and the work have ended: %+v", p.name, stalls)
 	case !logged && p.life.Err() == nil && p.reportedStall:
 		v.fail("", "%s has not logged its stall: %+v", p.name, stalls)

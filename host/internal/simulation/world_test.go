@@ -32,27 +32,38 @@ const (
 type world struct {
 	config
 	plan
-	dice     dice
-	began    time.Time
-	broker   *memory.Broker
-	db       *memjournal.Database
-	owners   *ownership
-	discards bool                              // the policy drops a message whose handler fails
-	calls    map[memjournal.Call]chan *process // for the faults that wait for a call
-	ending   context.Context                   // done once the hosts should stop for the last time
+	dice   dice
+	began  time.Time
+	broker *memory.Broker
+	db     *memjournal.Database
+	owners *ownership
+	byName map[string]message
+	calls  map[memjournal.Call]chan *process // for the faults that wait for a call
+	lifted chan struct{}                     // closed once there is no endless fault
+	ending context.Context                   // done once the hosts should stop for the last time
+
+	guarantees []core.Guarantee
+	discards   bool // the policy drops a message whose handler fails
+
+	slowMu     sync.Mutex
+	slowQueues map[string]*slowQueue
 
 	mu           sync.Mutex // never held during a call to the broker or the database
 	events       []history.Event
 	simultaneous int      // the number of events at the time of the last
 	problems     []string // what went wrong, apart from the history
+	tally        tally
 	replicas     []replica
 	outages      int
-	slowQueues   map[string]bool
-	activeUntil  time.Duration   // the end of the latest handler run, pause or long retry delay
-	failed       map[string]bool // the messages whose handler has failed or snoozed
-	runs         map[string]int  // handler runs by message
-	stored       map[string]bool // the messages that have been in the journal
-	excused      map[string]bool // the messages that have no place in an order
+	strikes      []*strike
+	faultsEnded  time.Duration        // forever until the last fault has ended
+	activeUntil  time.Duration        // the end of the latest handler run, pause or long retry delay
+	quietUntil   time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
+	runs         map[string]int       // handler runs by message
+	failures     map[string]*failures // of the messages whose handler has failed or snoozed
+	deliveries   map[string]uint32    // the broker's counts, as checkHistory has last read them
+	stored       map[string]bool      // the messages that have been in the journal
+	overtaken    map[string]bool      // the outbox messages that have lost their place in the order
 	commits      int
 }
 
@@ -65,10 +76,14 @@ type replica struct {
 func newWorld(d dice, c config) *world {
 	w := &world{
 		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
-		replicas: make([]replica, c.Replicas), runs: map[string]int{}, stored: map[string]bool{}, excused: map[string]bool{},
-		failed: map[string]bool{}, slowQueues: map[string]bool{},
+		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
+		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
+		slowQueues: map[string]*slowQueue{}, tally: tally{},
 	}
-	w.owners = newOwnership(w)
+	for _, m := range w.messages {
+		w.byName[m.name()] = m
+	}
+	w.owners = &ownership{w: w, partitions: map[string]*tenure{}}
 	w.calls = make(map[memjournal.Call]chan *process)
 	for _, f := range w.faults {
 		w.calls[f.trigger] = make(chan *process)
@@ -155,14 +170,19 @@ func (w *world) run() {
 	for _, f := range w.faults {
 		planned.Go(func() { w.inject(f) })
 	}
+	othersEnded := make(chan struct{})
+	background.Go(func() { w.runEndless(othersEnded) })
 	planned.Wait()
-	w.lockAndRecord(history.Event{Kind: history.Note, Text: "the faults have ended"})
+	close(othersEnded)
+	<-w.lifted
+	w.mu.Lock()
+	w.faultsEnded = w.now()
+	w.record(history.Event{Kind: history.Note, Text: "the faults have ended"})
+	w.mu.Unlock()
 	w.awaitIdle()
 	w.recordRemains()
 	end()
 	background.Wait()
-	w.recordOutputs()
-	w.checkDeliveryLimit()
 	w.broker.Close()
 }
 
@@ -171,9 +191,7 @@ func (w *world) publish() {
 		w.sleepUntil(m.at)
 		name := m.name()
 		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.version, Text: "in " + m.partition})
-		w.broker.Publish(inputQueue, memory.Message{Payload: []byte(name), Scope: m.partition, Headers: core.Headers{
-			{Name: "partition-key", Value: []byte(m.key)}, {Name: core.IDHeader, Value: []byte(name)},
-		}})
+		w.broker.Publish(inputQueue, w.encode(m))
 		if w.Outbox {
 			w.commitEvent("event-"+name, m.key)
 		}
@@ -201,8 +219,6 @@ func (w *world) commit(name, queue string) {
 	w.record(history.Event{Kind: history.Committed, Message: name, Key: queue, Version: w.commits})
 }
 
-func isOutput(name string) bool { return strings.Contains(name, "-") }
-
 // deleteDeadLetters acts as an operator who frees the keys that dead letters hold.
 func (w *world) deleteDeadLetters() {
 	operator := w.db.Open("operator", nil)
@@ -214,7 +230,7 @@ func (w *world) deleteDeadLetters() {
 func (w *world) journalChanged(c memjournal.Change) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	e := history.Event{Kind: history.Note, Process: c.Replica, Message: string(c.Message.Payload), Text: string(c.Action) + " in the journal"}
+	e := history.Event{Kind: history.Note, Process: c.Replica, Message: nameIn(c.Message.Payload), Text: string(c.Action) + " in the journal"}
 	switch {
 	case c.Action == memjournal.DeadLettered:
 		e.Kind, e.Text = history.DeadLettered, ""
@@ -222,7 +238,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 	case isOutput(e.Message):
 		// A stalled relay parks messages after the publish timeout, and others overtake them.
 		e.Text = "parked"
-		w.excused[e.Message] = w.process(c.Replica).hasStalled()
+		w.overtaken[e.Message] = w.process(c.Replica).hasStalled()
 	default:
 		e.Kind, e.Text = history.Stored, ""
 		w.stored[e.Message] = true
@@ -274,7 +290,7 @@ func (w *world) awaitIdle() {
 func (w *world) isBusy(recorded int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.events) > recorded || w.now() < w.activeUntil ||
+	return len(w.events) > recorded || w.now() < max(w.activeUntil, w.quietUntil) ||
 		slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
 }
 
@@ -282,7 +298,7 @@ func (w *world) isBusy(recorded int) bool {
 // host has.
 func (w *world) remains() (events []history.Event) {
 	add := func(payload []byte, where string) {
-		events = append(events, history.Event{Kind: history.Remaining, Message: string(payload), Text: where})
+		events = append(events, history.Event{Kind: history.Remaining, Message: nameIn(payload), Text: where})
 	}
 	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
 		for _, m := range w.broker.All(inputQueue) {
@@ -320,20 +336,21 @@ func (w *world) recordRemains() {
 	}
 }
 
-// recordOutputs reads what the hosts have published.
-func (w *world) recordOutputs() {
-	for _, m := range w.broker.Published(deadQueue) {
-		w.lockAndRecord(history.Event{Kind: history.DeadLettered, Message: string(m.Payload), Text: w.publishTime(m)})
+// outputs returns an event for each message that the hosts have published.
+func (w *world) outputs() (events []history.Event) {
+	add := func(kind history.Kind, queues ...string) {
+		for _, queue := range queues {
+			for _, m := range w.broker.Published(queue) {
+				e := history.Event{Kind: kind, Message: nameIn(m.Payload), At: m.PublishedAt.Sub(w.began)}
+				if kind == history.Arrived {
+					e.ID, _ = m.Header(core.IDHeader)
+				}
+				events = append(events, e)
+			}
+		}
 	}
-	for _, m := range w.broker.Published(outputQueue) {
-		w.lockAndRecord(history.Event{Kind: history.Forwarded, Message: string(m.Payload), Text: w.publishTime(m)})
-	}
-	for _, m := range slices.Concat(w.broker.Published(eventQueue), w.broker.Published(effectQueue)) {
-		id, _ := m.Header(core.IDHeader)
-		w.lockAndRecord(history.Event{Kind: history.Arrived, Message: string(m.Payload), ID: id, Text: w.publishTime(m)})
-	}
-}
-
-func (w *world) publishTime(m memory.Message) string {
-	return fmt.Sprintf("at %v", m.PublishedAt.Sub(w.began).Round(time.Microsecond))
+	add(history.DeadLettered, deadQueue)
+	add(history.Forwarded, outputQueue, sideQueue)
+	add(history.Arrived, eventQueue, effectQueue)
+	return events
 }

@@ -72,7 +72,7 @@ func Check(events []Event, p Promises) []Violation {
 		c.checkArrivals(m)
 		c.checkForward(m)
 		if len(m.letters) > 0 && allows(p.Healthy, m) {
-			c.report(Blamed, m, "was dead-lettered, although its handler never failed")
+			c.report(Blamed, m, "was dead-lettered, although no failure called for that")
 		}
 	}
 	c.checkOutboxOrder()

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	endlessShare = 0.15
+	// endlessInterval is the time between looks at a run whose endless fault lasts.
+	endlessInterval = 30 * time.Second
+	// endlessRun is the length of a run that always fails, and of its snooze. Shorter ones would
+	// only cost CPU time.
+	endlessRun = time.Second
+)
+
+// What the handler of one message does in every run.
+const (
+	fails   = "fails"
+	snoozes = "snoozes"
+	hangs   = "hangs"
+)
+
+// endless is a fault that does not end by itself: a broken destination, or one message's handler.
+// It is lifted only when the unrelated messages have finished, and a host has reported the wait.
+// Its fields are printed after a failure.
+type endless struct {
+	Queue string
+	Kind  faultKind
+	At    time.Duration
+
+	Message string
+	Handler string
+}
+
+func (p *plan) drawEndless(d dice, c config) endless {
+	if len(c.destinations()) > 0 && d.of("destination").chance(0.6) {
+		at := pick(d.of("from the start"), 0, p.busyMoment(d.of("at")))
+		return endless{Queue: pick(d.of("queue"), c.destinations()...), Kind: pick(d.of("kind"), destinationFaults...), At: at}
+	}
+	e := endless{Message: pick(d.of("message"), p.messages...).name(), Handler: pick(d.of("handler"), fails, snoozes, hangs)}
+	if e.Handler == hangs && c.Batch > 0 { // it would take its whole batch with it
+		e.Handler = fails
+	}
+	return e
+}
+
+// run returns a run of the endless fault's message.
+func (e endless) run() handlerRun {
+	switch e.Handler {
+	case hangs:
+		return handlerRun{name: e.Message, hangs: true}
+	case snoozes:
+		return handlerRun{name: e.Message, length: endlessRun, err: host.Snooze(endlessRun, nil), snooze: true}
+	}
+	return handlerRun{name: e.Message, length: endlessRun, err: errHandler}
+}
+
+func (w *world) isLifted() bool {
+	select {
+	case <-w.lifted:
+		return true
+	default:
+		return false
+	}
+}
+
+// runEndless causes the endless fault, if the plan has one. Once the other faults have ended, it
+// waits for the hosts to cope with it, and lifts it.
+func (w *world) runEndless(othersEnded <-chan struct{}) {
+	defer close(w.lifted)
+	e := w.endless
+	if e.Queue == "" && e.Message == "" {
+		return
+	}
+	if e.Queue != "" {
+		w.sleepUntil(e.At)
+		f := fault{kind: e.Kind, queue: e.Queue, at: e.At, share: 1}
+		w.lockAndRecord(history.Event{Kind: history.Note, Text: fmt.Sprintf("ENDLESS FAULT: %s at %s", e.Kind, e.Queue)})
+		defer w.beginFault(f)()
+		defer w.breakDestination(f)()
+	}
+	<-othersEnded
+	deadline := w.now() + settleLimit
+	time.Sleep(stallAfter)
+	for {
+		time.Sleep(endlessInterval)
+		name, problem := w.endlessProblem()
+		if problem == "" {
+			return
+		}
+		if w.now() > deadline {
+			w.lockAndFail(name, problem)
+			return
+		}
+	}
+}
+
+// endlessProblem returns what the hosts have yet to do while the endless fault lasts, and the
+// message that it concerns.
+func (w *world) endlessProblem() (name, problem string) {
+	events, _, violations := w.checkHistory()
+	remains := w.remains()
+	var health []host.Health
+	for _, p := range w.processes() {
+		health = append(health, p.host.Health())
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	waiting := w.waitingForEndless(events)
+	if w.othersCanMove() {
+		for _, v := range violations {
+			if v.Rule == history.Lost && !waiting[v.Message] {
+				return v.Message, v.Message + " does not depend on the endless fault, but has not finished"
+			}
+		}
+		for _, m := range w.messages {
+			if len(waiting) > 0 && !waiting[m.name()] {
+				w.tally.add(checkUnrelated, m.name())
+			}
+		}
+	}
+	for _, v := range violations {
+		remaining := slices.ContainsFunc(remains, func(e history.Event) bool { return e.Message == v.Message })
+		if v.Rule == history.Lost && remaining && w.needsBrokenQueue(v.Message) {
+			return v.Message, w.checkEndlessStall(health)
+		}
+	}
+	return w.endless.Message, w.checkHungHandler(health)
+}
+
+func (w *world) checkEndlessStall(health []host.Health) (problem string) {
+	w.tally.add(checkStall, "")
+	for _, h := range health {
+		if slices.ContainsFunc(h.Stalls, func(s host.Stall) bool { return s.Destination == w.endless.Queue }) {
+			return ""
+		}
+	}
+	return "a message waits for " + w.endless.Queue + ", and no stall names that destination"
+}
+
+func (w *world) checkHungHandler(health []host.Health) (problem string) {
+	if w.Timeout > 0 || !slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current != nil && r.current.hanging > 0 }) {
+		return ""
+	}
+	w.tally.add(checkStall, "")
+	for _, h := range health {
+		if since := h.Endpoints[0].Subscriptions[0].OldestHandler; !since.IsZero() {
+			return ""
+		}
+	}
+	return "a handler hangs, and no host reports it"
+}
+
+// waitingForEndless returns the messages that may wait for as long as the endless fault lasts.
+// Each holds up the other messages of its key.
+func (w *world) waitingForEndless(events []history.Event) map[string]bool {
+	waiting, keys := make(map[string]bool), make(map[string]bool)
+	for _, e := range events {
+		name := e.Message
+		if e.Kind != history.Published && e.Kind != history.Committed {
+			continue
+		}
+		if w.needsBrokenQueue(name) || name == w.endless.Message && !w.mustGiveUp() {
+			waiting[name] = true
+			keys[keyOf(name)] = keys[keyOf(name)] || !isOutput(name) && w.Order != "none"
+		}
+	}
+	for _, m := range w.messages {
+		if keys[m.key] {
+			waiting[m.name()] = true
+		}
+	}
+	return waiting
+}
+
+// needsBrokenQueue reports whether a message is published to the endless fault's destination.
+func (w *world) needsBrokenQueue(name string) bool {
+	switch queue := w.endless.Queue; {
+	case isOutput(name):
+		return queue == eventQueue && strings.HasPrefix(name, "event-") || queue == effectQueue && strings.HasPrefix(name, "effect-")
+	case !w.byName[name].hasHandler():
+		return queue == deadQueue && w.deadLettersUndecodable()
+	case queue == deadQueue:
+		return w.mayHaveGivenUp(name)
+	default:
+		return queue != "" && queue == w.outputOf(name)
+	}
+}
+
+// mustGiveUp reports whether the rules end the retries of the endless fault's message. MaxElapsed
+// needs identities if the broker requeues the message.
+func (w *world) mustGiveUp() bool {
+	attempts := w.MaxAttempts > 0 || w.MaxElapsed > 0 && (w.Identities || w.Order == "keep")
+	switch w.endless.Handler {
+	case hangs:
+		return attempts && w.Timeout > 0
+	case snoozes:
+		return attempts && w.SnoozeTotal > 0
+	}
+	return attempts
+}
+
+// othersCanMove reports whether the endless fault leaves room for unrelated messages. Hung handlers
+// can take all workers, or the only probe of a circuit breaker. Messages that have no journal to
+// wait in can fill a small window.
+func (w *world) othersCanMove() bool {
+	for _, r := range w.replicas {
+		if p := r.current; p != nil && w.Timeout == 0 && p.hanging > 0 && (p.hanging >= w.Workers || w.Breaker) {
+			return false
+		}
+	}
+	hung := w.endless.Handler == hangs && w.Timeout == 0
+	return w.Window == 0 || w.Journal != "none" && !hung && w.endless.Queue != outputQueue && w.endless.Queue != sideQueue
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	forever = time.Duration(math.MaxInt64 / 2)
+	// aftermath is how long the hosts may take to recover from a fault. It covers a journal call
+	// that was in flight, and the delay before its repeat.
+	aftermath = 4 * time.Second
+	// destinationAftermath also covers the delay before a failed publish is repeated.
+	destinationAftermath = aftermath + 5*time.Second
+)
+
+// span is a period of the run, including both ends.
+type span struct{ from, to time.Duration }
+
+func (s span) overlaps(other span) bool { return s.from <= other.to && other.from <= s.to }
+
+// strike is a fault as it has happened, with its aftermath.
+type strike struct {
+	fault
+	span
+}
+
+// beginFault notes that a fault strikes now. The returned function notes its end.
+func (w *world) beginFault(f fault) (end func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := &strike{f, span{w.now(), forever}}
+	w.strikes = append(w.strikes, s)
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		s.to = w.now() + aftermath
+		if f.queue != "" {
+			s.to = w.now() + destinationAftermath
+		}
+	}
+}
+
+// life is the times of one message.
+type life struct {
+	published time.Duration
+	began     time.Duration // its first run or journal entry, or else when it was published
+	safe      time.Duration // when it could first be acked, or forever
+	last      time.Duration // its last event
+}
+
+func (l *life) whole() span { return span{l.published, l.last} }
+
+// excuses decides which guarantees the faults of a run have lifted, for each message. A fault
+// excuses only the messages that were in flight when it struck.
+type excuses struct {
+	w     *world
+	lives map[string]*life
+}
+
+// newExcuses reads a history. The caller holds w.mu while it uses the result.
+func (w *world) newExcuses(events []history.Event) *excuses {
+	x := &excuses{w: w, lives: make(map[string]*life)}
+	for _, m := range w.messages {
+		x.lives[m.name()] = &life{published: m.at, began: forever, safe: forever, last: m.at}
+	}
+	for _, e := range events {
+		l := x.lives[e.Message]
+		if l == nil || e.Kind == history.Published {
+			continue
+		}
+		l.last = max(l.last, e.At)
+		switch {
+		case e.Kind == history.Started, e.Kind == history.Stored:
+			l.began = min(l.began, e.At)
+		case e.At < l.began: // the host has acted on it without a run
+			l.began = l.published
+		}
+		if w.makesSafe(e) {
+			l.safe = min(l.safe, e.At)
+		}
+	}
+	for _, l := range x.lives {
+		if l.began == forever {
+			l.began = l.published
+		}
+	}
+	return x
+}
+
+// makesSafe reports whether the host may ack a message after an event.
+func (w *world) makesSafe(e history.Event) bool {
+	succeeded := e.Kind == history.Finished && e.Outcome == history.Succeeded && !w.Inbox
+	return succeeded || e.Kind == history.Stored || e.Kind == history.Effect || e.Kind == history.DeadLettered
+}
+
+// struck reports whether a matching fault overlaps a period.
+func (x *excuses) struck(during span, matches func(fault) bool) bool {
+	return slices.ContainsFunc(x.w.strikes, func(s *strike) bool { return s.overlaps(during) && matches(s.fault) })
+}
+
+// isDisrupted reports whether a process, a connection or the journal failed during a period.
+func (x *excuses) isDisrupted(during span) bool {
+	return x.struck(during, func(f fault) bool { return f.queue == "" && f.kind != pause && f.kind != rebalance })
+}
+
+func (x *excuses) isBroken(queue string, during span) bool {
+	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
+}
+
+// mayDuplicate reports whether a message may end twice. A dead letter without a receipt is
+// published again.
+func (x *excuses) mayDuplicate(name string) bool {
+	l := x.lives[name]
+	inFlight := span{l.began, l.last}
+	return x.isDisrupted(inFlight) || x.isBroken(deadQueue, inFlight) || x.publishMayCostAttempts(name) || x.mayHaveTimedOut(name) ||
+		slices.ContainsFunc(x.w.owners.handovers, func(h *tenure) bool {
+			return h.partition == x.w.byName[name].partition && h.handover().overlaps(inFlight) && x.mayLeaveGap(h)
+		})
+}
+
+// mayLeaveGap reports whether a handover may have left a message unacked. A cumulative ack then has
+// to stop there, and the next owner repeats what follows.
+func (x *excuses) mayLeaveGap(h *tenure) bool {
+	w, during := x.w, h.handover()
+	waits := func(f fault) bool { return f.kind != rebalance }
+	if during.to-during.from > w.Handover/2 || x.struck(during, waits) {
+		return true
+	}
+	return slices.ContainsFunc(w.messages, func(m message) bool {
+		l, f := x.lives[m.name()], w.failures[m.name()]
+		tripped := w.Breaker && f != nil && f.first <= during.to
+		return tripped || m.partition == h.partition && w.runs[m.name()] > 0 && l.began <= during.to && !x.isSafeBy(m.name(), during)
+	})
+}
+
+// isSafeBy reports whether the owner that hands a message over has finished it. A message that has
+// failed may have been finished by an earlier owner too.
+func (x *excuses) isSafeBy(name string, handover span) bool {
+	l := x.lives[name]
+	failed := x.w.failures[name] != nil
+	return l.safe <= handover.to && (!failed || l.last <= handover.to || x.w.stored[name] && x.w.Journal != "none" && x.w.load.Snoozes == 0)
+}
+
+// mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. With a
+// journal, a broken destination must not cause that.
+func (x *excuses) mayHaveTimedOut(name string) bool {
+	w, l := x.w, x.lives[name]
+	if !w.source().hasFixedAckTimeout() || l.last-l.published < w.source().MaxHold/2 {
+		return false
+	}
+	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond && w.endless.Message == "" && !w.Breaker && w.Rate == 0
+	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
+}
+
+// publishMayCostAttempts reports whether a message's output may have failed its attempts. A reply
+// and a forward with a template do not wait for an answer that is overdue. Other publishes wait,
+// unless the source drops its overflow and there is no journal to wait in.
+func (x *excuses) publishMayCostAttempts(name string) bool {
+	w, l := x.w, x.lives[name]
+	if w.Output == "reply" || w.Output == "template" {
+		return x.isDisrupted(span{l.began, l.last})
+	}
+	return w.source().drops && w.Journal == "none" && x.isBroken(w.outputOf(name), span{l.began, forever})
+}

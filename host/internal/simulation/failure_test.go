@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// failures describes the failed and snoozed runs of one message.
+type failures struct {
+	first time.Duration
+	count int
+	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
+	// A handler cannot always know whether they call for one, because a restart resets some limits.
+	mayBeFinal []int
+}
+
+// followPolicy adapts the handlers to a policy that cannot retry. It either drops a failed message,
+// or leaves it unacked until a reconnect. The second would stall the run, so no handler fails then.
+func (w *world) followPolicy(table *core.Table) {
+	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
+	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
+	if neverRetries && !w.discards {
+		w.load.Failures, w.Timeout = 0, 0
+	}
+	if !neverRetries && !w.discards {
+		return
+	}
+	if w.SnoozeTotal > 0 { // a snooze over the limit is a failure
+		w.load.Snoozes = 0
+	}
+	if w.endless.Handler != hangs {
+		w.endless.Message = ""
+	}
+}
+
+// judgeFailure returns the outcome of the run that is about to be recorded. The caller holds w.mu.
+func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
+	f := w.failures[r.name]
+	if f == nil {
+		f = &failures{first: w.now()}
+		w.failures[r.name] = f
+	}
+	f.count++
+	if r.snooze {
+		w.quietUntil = max(w.quietUntil, w.now()+longestBackoff)
+	}
+	reaction := host.AsRetry
+	if errors.Is(r.err, errSpecial) {
+		reaction = w.Reaction
+	}
+	switch {
+	case errors.Is(r.err, errWholeBatch), r.snooze && !w.limitsSnoozes(r.name):
+		return history.Failed
+	case reaction == host.AsDrop, reaction == host.AsAck, w.discards && !r.snooze:
+		return history.Dropped
+	}
+	final := m.Last() || reaction == host.AsDeadLetter || reaction == host.NeverRetry
+	if final || w.mayHaveElapsed(f) {
+		f.mayBeFinal = append(f.mayBeFinal, len(w.events))
+	}
+	// A snooze may be within its limits, and an inbox batch that times out is halved.
+	if final && !r.snooze && (errors.Is(r.err, errHandler) || !w.Inbox || w.Batch == 0) {
+		return history.GaveUp
+	}
+	return history.Failed
+}
+
+// limitsSnoozes reports whether a message's snooze may count as a failure.
+func (w *world) limitsSnoozes(name string) bool {
+	return w.SnoozeTotal > 0 || name == w.endless.Message || w.source().MaxHold > 0 && !w.source().Extend
+}
+
+// mayHaveElapsed reports whether a failure now may come after MaxElapsed. Journal calls can lie
+// between a handler's return and the host's decision: for the inbox, or for a crash mark.
+func (w *world) mayHaveElapsed(f *failures) bool {
+	delayed := w.Inbox || w.Journal != "none" && len(w.strikes) > 0
+	return w.MaxElapsed > 0 && (w.now()-f.first >= w.MaxElapsed || delayed && f.count > 1)
+}
+
+// mayHaveGivenUp reports whether any failure of a message may have been final.
+func (w *world) mayHaveGivenUp(name string) bool {
+	return w.failures[name] != nil && len(w.failures[name].mayBeFinal) > 0
+}
+
+// markFinalFailures changes the failures that may be final to give-ups, if their message has a
+// dead letter.
+func (w *world) markFinalFailures(events []history.Event) {
+	for _, letter := range events {
+		if f := w.failures[letter.Message]; f != nil && letter.Kind == history.DeadLettered {
+			for _, i := range f.mayBeFinal {
+				events[i].Outcome = history.GaveUp
+			}
+		}
+	}
+}

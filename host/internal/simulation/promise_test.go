@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// promises applies the guarantees that Host.Explain gives to the faults of a run.
+func (x *excuses) promises() history.Promises {
+	w := x.w
+	known := func(may func(string) bool) func(string) bool {
+		return func(name string) bool { return x.lives[name] != nil && may(name) }
+	}
+	return history.Promises{
+		MayLose:      known(x.mayLose),
+		MayDuplicate: known(x.mayDuplicate),
+		Healthy:      known(x.isHealthy),
+		KeyOrder:     w.keepsOrder(),
+		Inbox:        w.Inbox,
+		Forwards:     w.Output != "none",
+	}
+}
+
+// keepsOrder reports whether the host promises key order. That needs a source that delivers a key
+// in order, to one replica at a time, and replicas that share their stored retries.
+func (w *world) keepsOrder() bool {
+	s := w.source()
+	return w.Order == "keep" && s.Order != core.OrderNone && (s.group || w.Replicas == 1)
+}
+
+// mayLose reports whether a message may end without a trace in the history.
+func (x *excuses) mayLose(name string) bool {
+	w := x.w
+	discarded := !w.byName[name].hasHandler() && !w.deadLettersUndecodable()
+	discarded = discarded || w.discards && x.publishMayCostAttempts(name)
+	return discarded || x.mayLoseToCrash(name) || x.mayLoseToDestination(name)
+}
+
+// mayLoseToCrash applies the guarantees. The broker never loses what it has stored, so each
+// disruption counts as a crash of the host or its plugin.
+func (x *excuses) mayLoseToCrash(name string) bool {
+	w := x.w
+	atRisk := slices.ContainsFunc(w.guarantees, func(g core.Guarantee) bool {
+		ours := g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker
+		return g.MayLose && ours && (g.Stage == core.StageInFlight || w.runs[name] > 0 || !w.byName[name].hasHandler())
+	})
+	return atRisk && x.isDisrupted(span{x.lives[name].published, forever})
+}
+
+// mayLoseToDestination reports whether a broken destination may lose a message that has neither a
+// journal nor its source to wait in. A refused dead letter is lost then, and a publish with an
+// inconclusive receipt counts as sent.
+func (x *excuses) mayLoseToDestination(name string) bool {
+	w, later := x.w, span{x.lives[name].began, forever}
+	if w.Journal != "none" || w.source().Ack != core.AckNone {
+		return false
+	}
+	inconclusive := x.struck(later, func(f fault) bool { return f.kind == leaderless && f.queue == w.outputOf(name) })
+	return inconclusive && w.runs[name] > 0 || !x.isHealthy(name) && x.isBroken(deadQueue, later)
+}
+
+// isHealthy reports whether a message has done nothing to earn a dead letter.
+func (x *excuses) isHealthy(name string) bool {
+	w := x.w
+	undecodable := !w.byName[name].hasHandler() && w.deadLettersUndecodable()
+	return !undecodable && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
+}
+
+// isOvercounted reports whether interrupted deliveries have taken the source's count over the attempt
+// limit. Only a journal can correct that.
+func (x *excuses) isOvercounted(name string) bool {
+	w := x.w
+	counted := w.source().Counts == core.CountNative && w.Journal == "none" && w.MaxAttempts > 0
+	return counted && int(w.deliveries[name]) > w.MaxAttempts && (x.isDisrupted(x.lives[name].whole()) || x.mayHaveTimedOut(name))
+}
+
+// excuseOrder removes the keys of the messages that may be overtaken.
+func (x *excuses) excuseOrder(events []history.Event) {
+	w := x.w
+	// Without identities, the inbox cannot recognise the redelivery of a message that gave up.
+	gaveUp, repeated := make(map[string]bool), make(map[string]bool)
+	for _, e := range events {
+		if e.Outcome == history.GaveUp || e.Outcome == history.Dropped {
+			gaveUp[e.Message] = true
+		}
+		if e.Kind == history.Effect && gaveUp[e.Message] && !w.Identities {
+			repeated[e.Message] = true
+		}
+	}
+	for i := range events {
+		e := &events[i]
+		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && x.mayHaveTimedOut(e.Message) {
+			e.Key = ""
+		}
+	}
+}
+
+// checkHistory returns the history so far, the excuses for it, and its violations. The caller does
+// not hold w.mu.
+func (w *world) checkHistory() ([]history.Event, *excuses, []history.Violation) {
+	outputs, deliveries := w.outputs(), make(map[string]uint32)
+	for _, m := range w.broker.All(inputQueue) {
+		deliveries[nameIn(m.Payload)] = max(deliveries[nameIn(m.Payload)], m.Deliveries)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.deliveries = deliveries
+	events := slices.Concat(w.events, outputs)
+	w.markFinalFailures(events)
+	x := w.newExcuses(events)
+	x.excuseOrder(events)
+	return events, x, history.Check(events, x.promises())
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// check is a rule that the simulation checks.
+type check string
+
+const (
+	checkLoss        check = "no message is lost"
+	checkDuplicates  check = "no message ends twice"
+	checkLetters     check = "no dead letter without a cause"
+	checkKeyOrder    check = "key order"
+	checkForwards    check = "forwards arrive"
+	checkInbox       check = "one effect under the inbox"
+	checkOutbox      check = "the outbox sends in order"
+	checkOwner       check = "only a partition's owner runs it"
+	checkHandover    check = "no new start during a handover"
+	checkDeliveries  check = "waits stay within the delivery limit"
+	checkUnrelated   check = "others move during an endless fault"
+	checkStall       check = "a stall or hung handler is reported"
+	checkFalseStalls check = "no stall without a fault"
+)
+
+var checks = []check{
+	checkLoss, checkDuplicates, checkLetters, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
+	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls,
+}
+
+// tally has the messages to which each check has applied in one run. A check of the whole run has
+// the empty name.
+type tally map[check]map[string]bool
+
+func (t tally) add(c check, name string) {
+	if t[c] == nil {
+		t[c] = make(map[string]bool)
+	}
+	t[c][name] = true
+}
+
+// tallyHistory adds the checks of a complete history.
+func (w *world) tallyHistory(events []history.Event, x *excuses) {
+	for _, e := range events {
+		name := e.Message
+		add := func(c check, applies bool) {
+			if applies {
+				w.tally.add(c, name)
+			}
+		}
+		switch e.Kind {
+		case history.Published:
+			handled := w.byName[name].hasHandler()
+			add(checkLoss, !x.mayLose(name))
+			add(checkDuplicates, !x.mayDuplicate(name))
+			add(checkLetters, w.DeadLetters != "none" && x.isHealthy(name))
+			add(checkKeyOrder, handled && w.keepsOrder() && e.Key != "")
+			add(checkForwards, handled && w.Output != "none" && !x.mayLose(name))
+			add(checkInbox, handled && w.Inbox)
+		case history.Committed:
+			_, name, _ = strings.Cut(name, "-")
+			add(checkOutbox, e.Key != "")
+		default:
+		}
+	}
+}
+
+// shares sums up the tallies of many runs.
+type shares struct {
+	seeds, messages int
+	byCheck         map[check]share
+}
+
+type share struct{ seeds, messages int }
+
+func (s *shares) add(w *world) {
+	if s.byCheck == nil {
+		s.byCheck = make(map[check]share)
+	}
+	s.seeds++
+	s.messages += len(w.messages)
+	for c, names := range w.tally {
+		sum := s.byCheck[c]
+		sum.seeds++
+		if !names[""] {
+			sum.messages += len(names)
+		}
+		s.byCheck[c] = sum
+	}
+}
+
+// String returns a table of the share of seeds, and of all their messages, to which each check has applied.
+func (s *shares) String() string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "Check\tOf %d seeds\tOf %d messages\n", s.seeds, s.messages)
+	percent := func(n, all int) string { return fmt.Sprintf("%5.1f%%", 100*float64(n)/float64(all)) }
+	for _, c := range checks {
+		sum, messages := s.byCheck[c], ""
+		if sum.messages > 0 {
+			messages = percent(sum.messages, s.messages)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", c, percent(sum.seeds, s.seeds), messages)
+	}
+	table.Flush()
+	return text.String()
+}
