@@ -31,8 +31,8 @@ import (
 // bin is the directory that holds today's CLI and plugins.
 var bin string
 
-// transports are the plugins in bin. The integration tier adds Pulsar, which is slow to link.
-var transports = []string{"file", "mqtt", "pipe", "zmq"}
+// transports are the plugins in bin.
+var transports = []string{"file", "kafka", "mqtt", "nats", "pipe", "pulsar", "rabbitmq", "zmq"}
 
 func TestMain(m *testing.M) {
 	programs := []string{"./cmd/longshore"}
@@ -89,9 +89,6 @@ func TestServiceFilesLoadWithEverySubscription(t *testing.T) {
 		Name     string `json:"subscription" yaml:"name"`
 	}
 	each(t, "services/*.yaml", func(t *testing.T, path string) {
-		if filepath.Base(path) == "pulsar.yaml" && !slices.Contains(transports, "pulsar") {
-			t.Skip("runs in the integration tier")
-		}
 		var want struct{ Subscriptions []subscription }
 		if err := yaml.Unmarshal(read(t, path), &want); err != nil {
 			t.Fatal(err)

@@ -28,7 +28,7 @@ func TestPostgreSQLJournalsListAndRunTheirStoredWork(t *testing.T) {
 }
 
 func checkPostgres(t *testing.T, server *postgres.Server, release string) {
-	url := restore(t, server, release)
+	url := restore(t, server, filepath.Join(release, "postgres.sql"))
 	listing := filepath.Join(release, "postgres.json")
 	wantListing(t, url, listing)
 	j := openPostgres(t, postgres.Pool(t, url))
@@ -70,13 +70,13 @@ func (s *shop) handlePayments() *host.Subscription {
 }
 
 // restore loads a release's dump into a new database, and returns its URL.
-func restore(t *testing.T, server *postgres.Server, release string) string {
+func restore(t *testing.T, server *postgres.Server, dump string) string {
 	t.Helper()
 	url := server.Database(t)
 	conn, err := pgx.Connect(t.Context(), url)
 	check(t, err)
 	defer conn.Close(t.Context())
-	_, err = conn.Exec(t.Context(), string(read(t, filepath.Join(release, "postgres.sql"))))
+	_, err = conn.Exec(t.Context(), string(read(t, dump)))
 	check(t, err)
 	return url
 }

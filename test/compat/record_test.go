@@ -42,14 +42,19 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 	check(t, os.Mkdir(release, 0o755))
 	recordStream(t, release)
 	recordReport(t, release)
+	recordDescriptions(t, release)
+	writeJSON(t, filepath.Join(release, "kafka.json"), newKafkaCluster(t).leaveCommits())
 	t.Run("SQLite", func(t *testing.T) {
 		recordSQLite(t, release)
 		checkSQLite(t, release)
+		checkExport(t, release)
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
 		server := postgres.New(t, "fsync=off")
 		recordPostgres(t, server, release)
 		checkPostgres(t, server, release)
+		recordInbox(t, server, release)
+		checkInbox(t, server, release)
 	})
 }
 
@@ -85,6 +90,14 @@ func recordReport(t *testing.T, release string) {
 		"--run", "^(describe|unsettled)/", "--card", filepath.Join(release, "report.json"))
 }
 
+func recordDescriptions(t *testing.T, release string) {
+	dir := filepath.Join(release, "describe")
+	check(t, os.Mkdir(dir, 0o755))
+	for _, name := range transports {
+		write(t, filepath.Join(dir, name+".json"), describe(t, name))
+	}
+}
+
 func recordSQLite(t *testing.T, release string) {
 	path := filepath.Join(t.TempDir(), "sqlite.db")
 	j, admin := openSQLite(t, path)
@@ -95,6 +108,7 @@ func recordSQLite(t *testing.T, release string) {
 	check(t, j.Close()) // the last writer moves the write-ahead log into the file
 	write(t, filepath.Join(release, "sqlite.db"), read(t, path))
 	recordListing(t, path, commands, filepath.Join(release, "sqlite.json"))
+	write(t, filepath.Join(release, "export.jsonl"), inspect(t, path, "dlq export"))
 }
 
 func recordPostgres(t *testing.T, server *postgres.Server, release string) {
@@ -128,15 +142,37 @@ func recordPostgres(t *testing.T, server *postgres.Server, release string) {
 	}))
 	commands := s.listingCommands()
 	check(t, j.Close(ctx))
+	recordDump(t, url, filepath.Join(release, "postgres.sql"))
+	recordListing(t, url, commands, filepath.Join(release, "postgres.json"))
+}
 
-	dump := exec.CommandContext(ctx, "pg_dump", "--inserts", "--no-owner", "--no-privileges", url)
+// recordInbox stores a journal that has an inbox mark of every kind.
+func recordInbox(t *testing.T, server *postgres.Server, release string) {
+	url := server.Database(t)
+	j := openPostgres(t, postgres.Pool(t, url))
+	s := newShop(t, j, j.Admin())
+	s.handleWithInboxes()
+	s.result = func(payload string) error {
+		if payload == "refused" {
+			return host.DeadLetter(errOutOfStock)
+		}
+		return nil
+	}
+	service := hosttest.Start(t, s.host)
+	s.deliverMarked()
+	check(t, service.Stop())
+	check(t, j.Close(t.Context()))
+	recordDump(t, url, filepath.Join(release, "inbox.sql"))
+}
+
+func recordDump(t *testing.T, url, file string) {
+	dump := exec.CommandContext(t.Context(), "pg_dump", "--inserts", "--no-owner", "--no-privileges", url)
 	dump.Stderr = t.Output()
 	script, err := dump.Output()
 	if err != nil {
 		t.Fatalf("run pg_dump: %v; put the bin directory of PostgreSQL on PATH", err)
 	}
-	write(t, filepath.Join(release, "postgres.sql"), nonPortable.ReplaceAll(script, nil))
-	recordListing(t, url, commands, filepath.Join(release, "postgres.json"))
+	write(t, file, nonPortable.ReplaceAll(script, nil))
 }
 
 // leaveWork runs the shop with failing handlers, and stops it with work of every kind in
@@ -218,7 +254,12 @@ func recordListing(t *testing.T, location string, commands []string, file string
 	for _, command := range commands {
 		listing[command] = inspect(t, location, command)
 	}
-	content, err := json.MarshalIndent(listing, "", "\t")
+	writeJSON(t, file, listing)
+}
+
+func writeJSON(t *testing.T, file string, value any) {
+	t.Helper()
+	content, err := json.MarshalIndent(value, "", "\t")
 	check(t, err)
 	write(t, file, append(content, '\n'))
 }

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package compat_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+)
+
+// The inbox looks a mark up by inserting it. So this test also shows that a replica of an earlier
+// release finds the marks of today's code.
+func TestInboxMarksStillSkipTheirMessages(t *testing.T) {
+	server := postgres.New(t, "fsync=off")
+	each(t, "releases/*/inbox.sql", func(t *testing.T, path string) {
+		checkInbox(t, server, filepath.Dir(path))
+	})
+}
+
+// handleWithInboxes adds a subscription for each kind of inbox mark.
+func (s *shop) handleWithInboxes() {
+	handle := func(name string, rules ...host.Rule) {
+		host.Handle(s.bus.Subscription(name), s.handle, append(rules, host.MaxAttempts(1), host.StoreDeadLetters())...)
+	}
+	retention := host.InboxRetention(century)
+	orderID := host.InboxID(func(m core.Message) string { return m.Headers.Value("order") })
+	handle("id", host.Inbox(retention))
+	handle("inbox-id", host.Inbox(retention, orderID))
+	handle("event", host.Inbox(retention))
+	handle("transport", host.Inbox(retention))
+	handle("gave-up", host.Inbox(retention), host.Workers(2), host.ByKey(), host.KeepOrder())
+}
+
+// deliverMarked delivers the messages whose marks are stored. They must be a broker's first
+// messages, in this order, because their numbers are their transport identities.
+func (s *shop) deliverMarked() {
+	s.deliver("transport", sample("no ID"))
+	s.deliver("gave-up", sample("refused").With("partition-key", "carol"))
+	s.deliver("event", sampleEvent("event without a message ID", "1"))
+	s.deliver("event", sampleEvent("event", "2").With(core.IDHeader, "message 1"))
+	s.deliver("id", sample("payment").With(core.IDHeader, "message 2"))
+	s.deliver("inbox-id", sample("order").With("order", "7").With(core.IDHeader, "message 3"))
+}
+
+func checkInbox(t *testing.T, server *postgres.Server, release string) {
+	j := openPostgres(t, postgres.Pool(t, restore(t, server, filepath.Join(release, "inbox.sql"))))
+	s := newShop(t, j, j.Admin())
+	s.handleWithInboxes()
+	hosttest.Start(t, s.host)
+
+	s.deliverMarked()
+	for _, group := range []string{"transport", "carol", "event", "id", "inbox-id"} {
+		s.wantCalls(group)
+	}
+	if letters := s.deadLetters(); len(letters) == 0 || string(letters[0].Message.Payload) != "refused" {
+		t.Errorf("got the dead letters %v, want the refused message", letters)
+	}
+
+	// These duplicates have nothing but the ID in common with the first messages.
+	s.deliver("id", sample("duplicate").With(core.IDHeader, "message 2"))
+	s.deliver("inbox-id", sample("duplicate").With("order", "7").With(core.IDHeader, "message 4"))
+	s.deliver("event", sampleEvent("duplicate", "3").With(core.IDHeader, "message 1"))
+
+	// These messages are new, although they have the same payloads.
+	s.deliver("transport", sample("no ID"))
+	s.wantCalls("transport", "no ID, attempt 1")
+	s.deliver("gave-up", sample("refused").With("partition-key", "carol"))
+	s.wantCalls("carol", "refused, attempt 1")
+	s.deliver("event", sampleEvent("event", "4").With(core.IDHeader, "message 5"))
+	s.wantCalls("event", "event, attempt 1")
+	s.deliver("id", sample("payment").With(core.IDHeader, "message 6"))
+	s.wantCalls("id", "payment, attempt 1")
+	s.deliver("inbox-id", sample("order").With("order", "8").With(core.IDHeader, "message 3"))
+	s.wantCalls("inbox-id", "order, attempt 1")
+}
+
+func sampleEvent(data, id string) hosttest.Message {
+	return sample(data).With("ce_specversion", "1.0").With("ce_type", "sale").With("ce_source", "/till").With("ce_id", id)
+}
