@@ -11,17 +11,17 @@ func (w *Window) admit() {
 	if w.conn == nil {
 		return
 	}
-	if w.outage.parked.first != nil {
-		w.unpark()
+	if w.outage.suspended.first != nil {
+		w.resume()
 	}
 	for _, d := range w.destinations {
-		w.admitHeld(d)
+		w.admitDeferred(d)
 	}
 	w.admitFrom(&w.copies, w.limit(KindCopy))
 	w.admitFrom(&w.others, w.limit(KindApplication))
 	for _, d := range w.destinations { // admitFrom may have added to their queues
 		w.admitQueued(d)
-		w.admitHeld(d)
+		w.admitDeferred(d)
 	}
 }
 
@@ -38,9 +38,9 @@ func (w *Window) limit(k Kind) usage {
 func (w *Window) admitFrom(q *queue, limit usage) {
 	for p := q.first; p != nil; p = q.first {
 		switch d := w.destinationOf(p); {
-		case d != nil && d.holds(p):
+		case d != nil && d.defers(p):
 			q.remove(p)
-			d.held.insert(p)
+			d.deferred.insert(p)
 		case d != nil && d.slow:
 			q.remove(p)
 			d.queued.insert(p)
@@ -57,9 +57,9 @@ func (w *Window) admitFrom(q *queue, limit usage) {
 func (w *Window) admitQueued(d *destination) {
 	for p := d.queued.first; p != nil; p = d.queued.first {
 		switch {
-		case d.holds(p):
+		case d.defers(p):
 			d.queued.remove(p)
-			d.held.insert(p)
+			d.deferred.insert(p)
 		case d.used.below(w.limit(p.Kind)):
 			d.queued.remove(p)
 			w.write(p, &d.used)

@@ -102,8 +102,8 @@ func (c *conn) awaitReader(err error) {
 	<-c.ended
 }
 
-// written ends the writer's use of a batch and returns the receipts that were held
-// back for it: a receiver may reuse a message's memory once it has the receipt.
+// written ends the writer's use of a batch and returns the receipts that had to
+// wait for it: a receiver may reuse a message's memory once it has the receipt.
 func (c *conn) written(batch []*Item, answers []answer) []answer {
 	w := c.w
 	w.mu.Lock()
@@ -202,7 +202,7 @@ func (c *conn) detach(cause error) {
 	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
 		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer answers it
 			delete(c.sent, id)
-			if r := lostReceipt(cause); !w.park(p, r) {
+			if r := lostReceipt(cause); !w.suspend(p, r) {
 				w.fail(p, r)
 			}
 		}
@@ -219,7 +219,7 @@ func (c *conn) detach(cause error) {
 	for _, d := range w.destinations {
 		w.endSlow(d)
 	}
-	w.parkQueued()
+	w.suspendQueued()
 	w.refuseAll(&w.others)
 }
 

@@ -17,8 +17,8 @@ type Delayer interface {
 	Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt))
 }
 
-// delayed holds the publishes on their way to the Delayer. They have their own window,
-// so that a failing journal does not hold up other publishes.
+// delayed has the publishes on their way to the Delayer. They have their own window,
+// so that a failing journal does not delay other publishes.
 type delayed struct {
 	queued, storing queue
 	messages        int // in storing

@@ -69,7 +69,7 @@ func (d *destination) failure() (since time.Time, err error) {
 	return time.Time{}, nil
 }
 
-func (d *destination) idle() bool { return !d.holding() && !d.slow }
+func (d *destination) idle() bool { return !d.deferring() && !d.slow }
 
 // Failing returns the failing destinations, sorted by name.
 func (w *Window) Failing() []Failure {
@@ -78,7 +78,7 @@ func (w *Window) Failing() []Failure {
 	var all []Failure
 	for _, d := range w.destinations {
 		if since, err := d.failure(); err != nil {
-			waiting := d.held.len() + d.queued.len() + d.used.messages
+			waiting := d.deferred.len() + d.queued.len() + d.used.messages
 			all = append(all, Failure{Name: d.name, Err: err, Since: since, Latest: d.updated, Waiting: waiting, Copy: d.ofCopy})
 		}
 	}
@@ -93,7 +93,7 @@ func (w *Window) FailingSince(name string) (since time.Time) {
 	defer w.mu.Unlock()
 	if d := w.destinations[name]; d != nil {
 		since, _ = d.failure()
-		if d.holding() {
+		if d.deferring() {
 			since = d.refusingSince
 		}
 	}

@@ -18,12 +18,12 @@ const (
 	linkLag = 100 * time.Millisecond
 )
 
-// outage holds the publishes that wait for the plugin to restart or reconnect.
+// outage has the publishes that wait for the plugin to restart or reconnect.
 //
 // A disconnected plugin may still take messages, as a fan-out without peers does. So it gets
 // them one at a time, until it fails one for lack of a connection.
 type outage struct {
-	parked       queue // in the order of Send
+	suspended    queue // in the order of Send
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
 	lag          *time.Timer // nil unless it is running
@@ -41,7 +41,7 @@ func (w *Window) SetConnected(up bool) {
 	case !up:
 		w.beginOutage()
 		o.disconnected = true
-		w.parkQueued()
+		w.suspendQueued()
 	}
 	w.admit()
 }
@@ -69,9 +69,9 @@ func (w *Window) StopWaiting(p *Item) (stuck bool) {
 	}
 	d := w.destinationOf(p)
 	switch {
-	case p.list == &w.outage.parked:
+	case p.list == &w.outage.suspended:
 		w.fail(p, refusal(w.downFault))
-	case d != nil && p.list == &d.held:
+	case d != nil && p.list == &d.deferred:
 		w.fail(p, refusal(cmp.Or(d.fault, w.downFault)))
 	default:
 		return w.outage.disconnected || d != nil && d.silent()
@@ -107,21 +107,21 @@ func (w *Window) endOutage() {
 // waitingQueue returns where p waits for the connection. It keeps its place among the publishes
 // that wait for its destination.
 func (w *Window) waitingQueue(p *Item) *queue {
-	if d := w.destinationOf(p); d != nil && d.holds(p) {
-		return &d.held
+	if d := w.destinationOf(p); d != nil && d.defers(p) {
+		return &d.deferred
 	}
-	return &w.outage.parked
+	return &w.outage.suspended
 }
 
 func (w *Window) refuseWaiting() {
-	w.refuseAll(&w.outage.parked)
+	w.refuseAll(&w.outage.suspended)
 	for _, d := range w.destinations {
-		w.refuseAll(&d.held)
+		w.refuseAll(&d.deferred)
 	}
 }
 
-// parkQueued makes the queued publishes that can wait do so.
-func (w *Window) parkQueued() {
+// suspendQueued makes the queued publishes that can wait do so.
+func (w *Window) suspendQueued() {
 	for p := w.others.first; p != nil; {
 		next := p.next
 		if p.Waits && w.ended() == nil {
@@ -132,8 +132,8 @@ func (w *Window) parkQueued() {
 	}
 }
 
-// park keeps a sent publish for another try if an outage explains its receipt.
-func (w *Window) park(p *Item, r frame.Receipt) bool {
+// suspend keeps a sent publish for another try if an outage explains its receipt.
+func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 	o := &w.outage
 	if !p.Waits || r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
 		return false
@@ -150,7 +150,7 @@ func (w *Window) park(p *Item, r frame.Receipt) bool {
 	} else {
 		w.beginOutage()
 		o.lag = time.AfterFunc(linkLag, w.endLag)
-		w.parkQueued()
+		w.suspendQueued()
 	}
 	q := w.waitingQueue(p)
 	w.unlink(p)
@@ -166,19 +166,19 @@ func (w *Window) endLag() {
 	w.admit()
 }
 
-// unpark queues the parked publishes that may be sent now, ahead of the others.
-func (w *Window) unpark() {
+// resume queues the suspended publishes that may be sent now, ahead of the others.
+func (w *Window) resume() {
 	switch o := &w.outage; {
 	case !w.interrupted():
-		for p := o.parked.last; p != nil; p = o.parked.last {
-			o.parked.remove(p)
-			if q := w.waitingQueue(p); q != &o.parked {
+		for p := o.suspended.last; p != nil; p = o.suspended.last {
+			o.suspended.remove(p)
+			if q := w.waitingQueue(p); q != &o.suspended {
 				q.insert(p)
 			} else {
 				w.others.unshift(p)
 			}
 		}
 	case o.lag == nil && !o.stalled:
-		w.admitFrom(&o.parked, usage{1, w.o.Bytes})
+		w.admitFrom(&o.suspended, usage{1, w.o.Bytes})
 	}
 }

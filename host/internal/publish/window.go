@@ -54,7 +54,7 @@ type Options struct {
 // use.
 //
 // Its queues are bounded by their producers: every publish belongs to a waiting
-// caller, to a delivery that holds credit, or to the copy scheduler's quota.
+// caller, to a delivery that uses credit, or to the copy scheduler's quota.
 type Window struct {
 	o           Options
 	created     time.Time
@@ -370,7 +370,7 @@ func (w *Window) complete(p *Item, r frame.Receipt) answer {
 // answer appends the receipt of a sent publish, unless that waits to be sent again.
 func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
 	w.noteReceipt(p, r)
-	if w.park(p, r) || w.hold(p, r) {
+	if w.suspend(p, r) || w.deferRefused(p, r) {
 		return answers
 	}
 	return append(answers, w.complete(p, r))

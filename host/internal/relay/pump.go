@@ -170,7 +170,7 @@ func (p *pump) round() (time.Duration, error) {
 }
 
 // widthOf returns how many messages a lane may have in flight. The lanes share a part of the
-// window, so that a backlog does not hold up the service's other publishes. One message is enough
+// window, so that a backlog does not delay the service's other publishes. One message is enough
 // to find out whether a failing destination works again.
 func (p *pump) widthOf(lane int64) int {
 	if p.resting[lane] != nil {
