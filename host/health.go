@@ -117,6 +117,7 @@ type EndpointHealth struct {
 	Panic string `json:"panic,omitempty"`
 	// Failing lists the destinations that do not accept messages, by name. One stays listed until
 	// it accepts a message, or is not used for some minutes. It does not change [Health.Ready].
+	// If more than 64 are failing, some may be left out.
 	Failing []FailingDestination `json:"failing,omitempty"`
 }
 
@@ -126,6 +127,9 @@ type FailingDestination struct {
 	Reason  string    `json:"reason"` // the latest error
 	Since   time.Time `json:"since"`
 	Waiting int       `json:"waiting"` // publishes that wait for it in memory
+	// OutboxID names the message that the rest of its outbox waits behind, such as "outbox-17".
+	// The longshore retries commands and the admin API take this ID.
+	OutboxID string `json:"outbox_id,omitempty"`
 }
 
 // EndpointState is the status of an endpoint.

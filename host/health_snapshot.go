@@ -143,6 +143,7 @@ func (a *attachedEndpoint) health(host Health) EndpointHealth {
 	for _, f := range a.window.Failing() {
 		out.Failing = append(out.Failing, FailingDestination{
 			Name: stall.Name(f.Name), Reason: errtext.OneLine(f.Err.Error(), errtext.Long), Since: f.Since, Waiting: f.Waiting,
+			OutboxID: f.OutboxID,
 		})
 	}
 	for _, s := range a.subs {

@@ -14,8 +14,8 @@ import (
 
 // How long after a refused publish its work counts as waiting.
 const (
-	// stillTried is longer than the delays of the outbox and of snoozed handlers, and too short
-	// for one refusal to be a stall.
+	// stillTried is longer than the delays of snoozed handlers, and too short for one refusal to
+	// be a stall.
 	stillTried = 45 * time.Second
 	// copyStillTried covers the minute for which a message goes back to its broker after its copy
 	// or dead letter was refused.
@@ -89,10 +89,16 @@ func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) 
 		if f.Copy {
 			reason, tried = "a dead letter or retry copy cannot be published", copyStillTried
 		}
-		if f.Waiting > 0 {
+		switch {
+		case f.OutboxID != "":
+			reason = "messages wait in the outbox"
+		case f.Waiting > 0:
 			reason = stall.Messages(f.Waiting) + " to be published"
-		} else if !untried && time.Since(f.Latest) >= tried {
+		case !f.Awaited && !untried && time.Since(f.Latest) >= tried:
 			continue
+		}
+		if f.Unlisted > 0 {
+			reason += fmt.Sprintf(" (%d more failing destinations are not listed)", f.Unlisted)
 		}
 		waits = append(waits, stall.Wait{
 			Place: stall.Place{Endpoint: a.config.name, Destination: f.Name}, Check: "failing",

@@ -18,23 +18,32 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// laneCursors holds, by endpoint, the lane after which the next read starts.
+// laneCursors has, by endpoint, the lane after which the next read starts.
 type laneCursors struct{ sync.Map }
 
-// readLanes selects the first messages of several lanes. It skips from lane to lane in
-// the index, so a long lane does not slow down the others. It always reads a lane from
-// its start, because IDs can commit out of order.
-const readLanes = `
+// firstMessages follows a relation l of lanes, and selects the first messages of each. It always
+// reads a lane from its start, because IDs can commit out of order. The parameters are the service,
+// the endpoint, and the limits of a lane in messages and bytes.
+const firstMessages = `, LATERAL (
+	SELECT id, due, message, sum(octet_length(message)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - octet_length(message) AS before
+	FROM (SELECT id, due, message FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane ORDER BY id LIMIT $3) first
+) m WHERE before < $4 ORDER BY l.lane, m.id`
+
+// readNextLanes reads up to $7 lanes after $5 that are not in $6. It skips from lane to lane in the
+// index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses a hash table,
+// which matters when thousands of lanes are failing.
+const readNextLanes = `
 WITH RECURSIVE lanes (lane) AS (
-	SELECT $3::bigint
+	SELECT $5::bigint
 	UNION ALL
 	SELECT (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane > l.lane ORDER BY lane LIMIT 1)
 	FROM lanes l WHERE l.lane IS NOT NULL
 )
-SELECT l.lane, m.id, m.due, m.message FROM (SELECT lane FROM lanes WHERE lane > $3 AND lane <> ALL($4) LIMIT $5) l, LATERAL (
-	SELECT id, due, message, sum(octet_length(message)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - octet_length(message) AS before
-	FROM (SELECT id, due, message FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane ORDER BY id LIMIT $6) first
-) m WHERE before < $7 ORDER BY l.lane, m.id`
+SELECT l.lane, m.id, m.due, m.message
+FROM (SELECT lane FROM lanes WHERE lane > $5 AND lane NOT IN (SELECT unnest((SELECT $6::bigint[]))) LIMIT $7) l` + firstMessages
+
+// readGivenLanes reads the lanes in $5.
+const readGivenLanes = "SELECT l.lane, m.id, m.due, m.message FROM unnest($5::bigint[]) l (lane)" + firstMessages
 
 // awaitOutboxOnStandby keeps the relay from publishing the messages of a transaction that a failover
 // could still undo. Its parameters are the service and the endpoint.
@@ -42,11 +51,28 @@ var awaitOutboxOnStandby = awaitStandbyIf("(SELECT lane FROM longshore.outbox WH
 
 // ReadOutbox implements shared.Outbox.
 func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
-	d := s.j.db
 	cursor, resumed := s.j.cursors.LoadAndDelete(endpoint)
 	if !resumed {
 		cursor = int64(-1)
 	}
+	lanes, err = s.readLanes(ctx, endpoint, readNextLanes, cursor, append([]int64{}, busy...), n)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(lanes) == n {
+		s.j.cursors.Store(endpoint, lanes[n-1][0].Lane)
+	}
+	return lanes, resumed || len(lanes) == n, nil
+}
+
+// ReadOutboxLanes implements shared.Outbox.
+func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
+	return s.readLanes(ctx, endpoint, readGivenLanes, lanes)
+}
+
+// readLanes runs a query that ends in firstMessages. selection is its further parameters.
+func (s sharedStore) readLanes(ctx context.Context, endpoint, query string, selection ...any) (lanes [][]shared.Outgoing, err error) {
+	d := s.j.db
 	var (
 		lane, id int64
 		due      *int64
@@ -54,8 +80,8 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	)
 	err = d.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, shared.MaxLaneMessages, shared.MaxLaneBytes}
-		queueEach(b, readLanes, args, []any{&lane, &id, &due, &message}, func() {
+		args := append([]any{d.service, []byte(endpoint), shared.MaxLaneMessages, shared.MaxLaneBytes}, selection...)
+		queueEach(b, query, args, []any{&lane, &id, &due, &message}, func() {
 			if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
 				lanes = append(lanes, nil)
 			}
@@ -69,12 +95,9 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 		b.Queue(awaitOutboxOnStandby, d.service, []byte(endpoint))
 	})
 	if err != nil {
-		return nil, false, d.wrapError(err)
+		return nil, d.wrapError(err)
 	}
-	if len(lanes) == n {
-		s.j.cursors.Store(endpoint, lane)
-	}
-	return lanes, resumed || len(lanes) == n, nil
+	return lanes, nil
 }
 
 // decodeOutgoing decodes an outbox row. A damaged message gets its raw bytes as the

@@ -87,11 +87,15 @@ func (r *Record) LogUnrouted() {
 		"message_id", r.Out.Message.ID(), "attempt", r.Attempt, "destination", r.Destination().String())
 }
 
-func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault, more ...any) {
-	lograte.Log(r.Sender.Log, level, code, text, append([]any{
+func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault) {
+	lograte.Log(r.Sender.Log, level, code, text, r.failureAttrs(f)...)
+}
+
+func (r *Record) failureAttrs(f *core.Fault) []any {
+	return []any{
 		"message_id", r.Out.Message.ID(), "generation", r.Generation, "delivery", r.Delivery, "attempt", r.Attempt,
 		"destination", r.Destination().String(), "error", errtext.Fault(f),
-	}, more...)...)
+	}
 }
 
 // LogLost logs that the record could not be published and that nothing else has it.
@@ -105,7 +109,7 @@ type Sender struct {
 	Subscription string
 	Log          *slog.Logger
 
-	unrouted *lograte.Limiter
+	unrouted, parks *lograte.Limiter
 
 	// Guarded by the scheduler's lock.
 	used    usage

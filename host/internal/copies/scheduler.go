@@ -26,6 +26,9 @@ import (
 // dueBatch is how many records start before the clock's other alarms get a turn.
 const dueBatch = 256
 
+// parkLogBurst is how many parked copies of a subscription are logged in one second.
+const parkLogBurst = 10
+
 // Options configure a Scheduler.
 type Options struct {
 	Logger *slog.Logger
@@ -96,6 +99,7 @@ func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
 		s.senders[key] = &Sender{
 			Endpoint: endpoint, Subscription: subscription, Log: log,
 			unrouted: lograte.NewLimiter(log, s.o.Clock, core.LogUnrouted, 1),
+			parks:    lograte.NewLimiter(log, s.o.Clock, core.LogCopy, parkLogBurst),
 		}
 	}
 	return s.senders[key]
@@ -194,6 +198,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	t := &publish.Task{
 		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
+		TakesTurns: s.Offloads() || deadline.IsZero(), // otherwise fewer tries could lose the message
 		// A store that tries again can keep the message until its reader is back.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
@@ -236,7 +241,7 @@ func (s *Scheduler) remove(r *Record, then func()) {
 
 // park ignores a failure, since the saved row is still there.
 func (s *Scheduler) park(r *Record, f *core.Fault, then func()) {
-	r.logFailure(slog.LevelWarn, core.LogCopy, "copy could not be published", f, "then", core.ActPark.String())
+	r.Sender.parks.Warn("copy could not be published", append(r.failureAttrs(f), "then", core.ActPark.String())...)
 	s.o.Store.Park(r, errtext.Fault(f), func(error) { then() })
 }
 

@@ -132,6 +132,7 @@ func (s *Scheduler) reportLost() []Count {
 		n := o.lost
 		o.lost = 0
 		s.mu.After(o.unrouted.Flush)
+		s.mu.After(o.parks.Flush)
 		if n > 0 {
 			s.mu.After(func() { o.LogAbandoned(n) })
 		}

@@ -55,6 +55,10 @@ func (w watchedShared) ReadOutbox(ctx context.Context, endpoint string, busy []i
 	return lanes, more, err
 }
 
+func (w watchedShared) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
+	return query(w.calls.readOutbox, func() ([][]shared.Outgoing, error) { return w.Store.ReadOutboxLanes(ctx, endpoint, lanes) })
+}
+
 func (w watchedShared) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
 	err := w.calls.settleOutbox.do(func() error { return w.Store.SettleOutbox(ctx, done) })
 	if err == nil {

@@ -18,10 +18,30 @@ import (
 // ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
 // lane gets its turn.
 func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
-	lanes, err = query(ctx, j, CallReadOutbox, func() (lanes [][]shared.Outgoing) {
+	skipped := setOf(busy)
+	lanes, err = j.readLanes(ctx, endpoint, n, func(lane int64) bool { return !skipped[lane] })
+	return lanes, len(lanes) == n, err
+}
+
+// ReadOutboxLanes implements [shared.Outbox].
+func (j *Journal) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
+	return j.readLanes(ctx, endpoint, len(lanes), func(lane int64) bool { return slices.Contains(lanes, lane) })
+}
+
+func setOf(lanes []int64) map[int64]bool {
+	set := make(map[int64]bool, len(lanes))
+	for _, lane := range lanes {
+		set[lane] = true
+	}
+	return set
+}
+
+// readLanes returns the first messages of up to n wanted lanes.
+func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted func(lane int64) bool) ([][]shared.Outgoing, error) {
+	return query(ctx, j, CallReadOutbox, func() (lanes [][]shared.Outgoing) {
 		for i := range j.db.outbox {
 			o := &j.db.outbox[i]
-			if o.Endpoint != endpoint || slices.Contains(busy, o.Lane) {
+			if o.Endpoint != endpoint || !wanted(o.Lane) {
 				continue
 			}
 			at := slices.IndexFunc(lanes, func(lane []shared.Outgoing) bool { return lane[0].Lane == o.Lane })
@@ -34,7 +54,6 @@ func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64,
 		}
 		return lanes
 	})
-	return lanes, len(lanes) == n, err
 }
 
 // SettleOutbox implements [shared.Outbox].

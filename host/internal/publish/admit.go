@@ -14,12 +14,12 @@ func (w *Window) admit() {
 	if w.outage.suspended.first != nil {
 		w.resume()
 	}
-	for _, d := range w.destinations {
+	for d := range w.queueing {
 		w.admitDeferred(d)
 	}
 	w.admitFrom(&w.copies, w.limit(KindCopy))
 	w.admitFrom(&w.others, w.limit(KindApplication))
-	for _, d := range w.destinations { // admitFrom may have added to their queues
+	for d := range w.queueing { // admitFrom may have added to their queues
 		w.admitQueued(d)
 		w.admitDeferred(d)
 	}
@@ -40,7 +40,7 @@ func (w *Window) admitFrom(q *queue, limit usage) {
 		switch d := w.destinationOf(p); {
 		case d != nil && d.defers(p):
 			q.remove(p)
-			d.deferred.insert(p)
+			w.deferredQueue(d).insert(p)
 		case d != nil && d.slow:
 			q.remove(p)
 			d.queued.insert(p)
@@ -59,7 +59,7 @@ func (w *Window) admitQueued(d *destination) {
 		switch {
 		case d.defers(p):
 			d.queued.remove(p)
-			d.deferred.insert(p)
+			w.deferredQueue(d).insert(p)
 		case d.used.below(w.limit(p.Kind)):
 			d.queued.remove(p)
 			w.write(p, &d.used)

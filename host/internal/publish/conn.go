@@ -216,7 +216,7 @@ func (c *conn) detach(cause error) {
 			w.others.unshift(p)
 		}
 	}
-	for _, d := range w.destinations {
+	for d := range w.queueing {
 		w.endSlow(d)
 	}
 	w.suspendQueued()

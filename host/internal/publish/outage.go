@@ -108,14 +108,14 @@ func (w *Window) endOutage() {
 // that wait for its destination.
 func (w *Window) waitingQueue(p *Item) *queue {
 	if d := w.destinationOf(p); d != nil && d.defers(p) {
-		return &d.deferred
+		return w.deferredQueue(d)
 	}
 	return &w.outage.suspended
 }
 
 func (w *Window) refuseWaiting() {
 	w.refuseAll(&w.outage.suspended)
-	for _, d := range w.destinations {
+	for d := range w.queueing {
 		w.refuseAll(&d.deferred)
 	}
 }

@@ -16,15 +16,17 @@ import (
 // That lasts until all that were waiting at the last refusal are confirmed.
 type refusals struct {
 	fault         *core.Fault // of the last refusal; nil once a message is accepted
-	refusingSince time.Time
-	refusedID     string // of the message that the others wait behind, in case it is the cause
-	deferred      queue  // in the order of Send
-	probe         *Item  // the deferred publish that is in flight
-	lastDeferred  uint64 // the seq of the last publish that is sent alone
+	firstRefused  time.Time   // since the last accepted message; only valid with fault
+	refusingSince time.Time   // like firstRefused, but it stays while deferred publishes drain
+	refusedID     string      // of the message that the others wait behind, in case it is the cause
+	deferred      queue       // in the order of Send
+	probe         *Item       // the deferred publish that is in flight
+	lastDeferred  uint64      // the seq of the last publish that is sent alone
 
 	delays  backoff.Sequence
 	retryAt time.Time
-	timer   *time.Timer // nil unless it is running
+	turn    *turn // requested for the next probe; nil once it has come
+	mayTry  bool  // that turn has come
 }
 
 func newRefusals() refusals {
@@ -42,6 +44,9 @@ func (r *refusals) defers(p *Item) bool {
 // refuse notes that the destination has refused p. lastSeq is that of the window's newest publish.
 func (r *refusals) refuse(p *Item, f *core.Fault, lastSeq uint64) {
 	first := r.fault == nil
+	if first {
+		r.firstRefused = time.Now()
+	}
 	if first && !r.deferring() {
 		r.refusingSince = time.Now()
 	}
@@ -54,12 +59,23 @@ func (r *refusals) refuse(p *Item, f *core.Fault, lastSeq uint64) {
 	}
 }
 
-func (r *refusals) accept() {
-	r.fault, r.refusedID, r.retryAt = nil, "", time.Time{}
-	r.delays.Reset()
+// The remaining methods need the lock.
+
+// accept notes that the destination has confirmed p.
+func (w *Window) accept(d *destination, p *Item) {
+	if d.fault != nil && p == d.probe {
+		w.turns.succeeded(d.family)
+	}
+	w.turns.cancel(d.turn)
+	d.fault, d.refusedID, d.turn, d.mayTry = nil, "", nil, false
+	d.delays.Reset()
 }
 
-// The remaining methods need the lock.
+// deferredQueue returns d.deferred, to add a publish to it.
+func (w *Window) deferredQueue(d *destination) *queue {
+	w.queueing[d] = struct{}{}
+	return &d.deferred
+}
 
 // deferRefused keeps a sent publish for another try if its destination is to blame for its receipt.
 func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
@@ -75,7 +91,7 @@ func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
 	}
 	w.unlink(p)
 	p.stage = stageQueued
-	d.deferred.insert(p)
+	w.deferredQueue(d).insert(p)
 	return true
 }
 
@@ -85,21 +101,27 @@ func (w *Window) admitDeferred(d *destination) {
 	if p == nil || d.probe != nil || w.interrupted() {
 		return
 	}
-	switch wait := time.Until(d.retryAt); {
+	switch {
 	case d.fault == nil && p.seq > d.lastDeferred:
 		w.others.merge(&d.deferred)
-	case wait <= 0:
+	case d.fault == nil || d.mayTry:
 		d.deferred.remove(p)
-		d.probe = p
+		d.probe, d.mayTry = p, false
 		w.write(p, &d.used)
-	case d.timer == nil:
-		d.timer = time.AfterFunc(wait, func() { w.onRetryDue(d) })
+	case d.turn == nil:
+		w.requestTurn(d)
 	}
 }
 
-func (w *Window) onRetryDue(d *destination) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	d.timer = nil
-	w.admit()
+func (w *Window) requestTurn(d *destination) {
+	var t *turn
+	t = w.turns.request(d.family, time.Until(d.retryAt), func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if d.turn == t {
+			d.turn, d.mayTry = nil, true
+			w.admit()
+		}
+	})
+	d.turn = t
 }

@@ -34,7 +34,10 @@ func (w *Window) sweep() {
 	defer w.mu.Unlock()
 	w.sweeper = nil
 	slow := w.findSlow()
-	for name, d := range w.destinations {
+	for _, d := range w.destinations {
+		if !d.queueing() {
+			delete(w.queueing, d)
+		}
 		switch {
 		case d.slow && !slow[d]:
 			w.endSlow(d)
@@ -43,7 +46,7 @@ func (w *Window) sweep() {
 		case d.silent():
 			w.logFailure(d)
 		case d.idle() && time.Now().After(d.expires):
-			delete(w.destinations, name)
+			w.forget(d)
 		}
 	}
 	w.admit()
@@ -67,7 +70,7 @@ func (w *Window) findSlow() map[*destination]bool {
 		return slow
 	}
 	room := maxSlow
-	for _, d := range w.destinations {
+	for d := range w.queueing {
 		if d.slow {
 			room--
 		}
@@ -81,6 +84,7 @@ func (w *Window) findSlow() map[*destination]bool {
 		d = w.track(p)
 		if !known {
 			d.slow, d.answeredAt = true, time.Now().Add(-sweepInterval)
+			w.queueing[d] = struct{}{}
 			room--
 		}
 		slow[d] = true

@@ -50,6 +50,9 @@ type Task struct {
 	// LeaveOutages ends the task at the first failure that is not the message's fault, which
 	// includes a missing receipt. The caller waits for the outage to end.
 	LeaveOutages bool
+	// TakesTurns counts the retries to a failing destination against the endpoint's limit. The task
+	// may then reach its deadline after one try, so its failure must not lose the message.
+	TakesTurns bool
 	// Done is called exactly once, with no lock held. It must not block.
 	Done func(Outcome)
 
@@ -59,6 +62,7 @@ type Task struct {
 	due       time.Time // of the alarm; zero if it is not set
 	tries     uint64
 	current   *Item
+	waiter    *Waiter     // nil until it takes a turn
 	interrupt core.Result // ResultDone if not interrupted
 	outcome   Outcome
 	expected  bool // it is in Window.Retries
@@ -70,14 +74,16 @@ type Outcome struct {
 	Fault    *core.Fault // of the last try
 	Unrouted bool        // confirmed, but the destination has no reader
 	Outage   bool        // the task has left an outage; see Task.LeaveOutages
+	Blame    Blame       // for Fault; only valid with Outage
 	Resent   int         // inconclusive receipts before Result
 }
 
 type taskState uint8
 
 const (
-	taskIdle    taskState = iota // before the first try, or between tries
-	taskSending                  // awaiting a receipt
+	taskIdle         taskState = iota // before the first try, or between tries
+	taskAwaitingTurn                  // between tries; see Task.TakesTurns
+	taskSending                       // awaiting a receipt
 	taskDone
 )
 
@@ -89,7 +95,7 @@ func (t *Task) Start() {
 	switch {
 	case t.state == taskDone:
 	case t.Deadline.IsZero():
-		t.backOff()
+		t.backOff(false)
 	default:
 		t.try()
 	}
@@ -101,7 +107,7 @@ func (t *Task) Interrupt(r core.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.interrupt = r
-	if t.state == taskIdle || t.state == taskSending && t.Window.Cancel(t.current) {
+	if t.state == taskIdle || t.state == taskAwaitingTurn || t.state == taskSending && t.Window.Cancel(t.current) {
 		t.finish(r)
 	}
 }
@@ -156,23 +162,36 @@ func (t *Task) onReceipt(r frame.Receipt) {
 	case r.Status == frame.ReceiptConfirmed:
 		t.outcome.Unrouted = r.Unrouted
 		t.finish(core.ResultDone)
-	case t.LeaveOutages && t.Window.Blame(r) != BlameMessage:
-		t.outcome.Outage = true
+	case t.leavesOutage(r):
 		t.finish(core.ResultTransient)
 	case t.Deadline.IsZero(), refused && r.Fault != nil && r.Fault.Transient:
-		t.backOff()
+		t.backOff(t.takesTurn(r))
 	case refused:
 		t.finish(core.ResultRefused)
 	case !t.ResendUnknown:
 		t.finish(core.ResultUnknown)
 	default:
 		t.outcome.Resent++
-		t.backOff()
+		t.backOff(t.takesTurn(r))
 	}
 }
 
+// leavesOutage reports whether a failure ends the task as an outage, and notes that in its outcome.
+func (t *Task) leavesOutage(r frame.Receipt) bool {
+	if t.LeaveOutages {
+		t.outcome.Blame = t.Window.Blame(r)
+		t.outcome.Outage = t.outcome.Blame != BlameMessage
+	}
+	return t.outcome.Outage
+}
+
+// takesTurn reports whether the try after a failure must wait for its turn.
+func (t *Task) takesTurn(r frame.Receipt) bool {
+	return t.TakesTurns && t.Window != nil && t.Window.Blame(r) == BlameDestination
+}
+
 // backOff schedules the next try. The last one comes shortly before the deadline.
-func (t *Task) backOff() {
+func (t *Task) backOff(takeTurn bool) {
 	if t.interrupt != core.ResultDone {
 		t.finish(t.interrupt)
 		return
@@ -193,7 +212,31 @@ func (t *Task) backOff() {
 			return
 		}
 	}
-	t.enter(taskIdle, next)
+	switch {
+	case takeTurn && t.Deadline.IsZero():
+		t.awaitTurn(next, time.Time{})
+	case takeTurn && next.Before(t.Deadline.Add(-MinTry)):
+		t.awaitTurn(next, t.Deadline.Add(-MinTry))
+	default:
+		t.enter(taskIdle, next)
+	}
+}
+
+// awaitTurn tries again at the first turn after from. It gives up at until, unless that is zero.
+func (t *Task) awaitTurn(from, until time.Time) {
+	if t.waiter == nil {
+		t.waiter = t.Window.NewWaiter(t.Message.Message.Name, t.onTurn)
+	}
+	t.enter(taskAwaitingTurn, until)
+	t.waiter.Retry(time.Until(from))
+}
+
+func (t *Task) onTurn() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.state == taskAwaitingTurn {
+		t.try()
+	}
 }
 
 func (t *Task) fire() {
@@ -203,6 +246,8 @@ func (t *Task) fire() {
 	case t.due.IsZero() || time.Now().Before(t.due): // moved while it was firing
 	case t.state == taskIdle:
 		t.try()
+	case t.state == taskAwaitingTurn:
+		t.finish(core.ResultTransient)
 	default:
 		t.onTimeout()
 	}
@@ -212,14 +257,14 @@ func (t *Task) fire() {
 // fault is the better explanation.
 func (t *Task) onTimeout() {
 	unsent := t.Window.Cancel(t.current)
+	r := TimeoutReceipt(unsent)
 	if !unsent || t.outcome.Fault == nil {
-		t.outcome.Fault = TimeoutReceipt(unsent).Fault
+		t.outcome.Fault = r.Fault
 	}
-	t.outcome.Outage = t.LeaveOutages
 	switch {
 	case t.Deadline.IsZero():
-		t.backOff()
-	case unsent || t.ResendUnknown:
+		t.backOff(t.takesTurn(r))
+	case t.leavesOutage(r) || unsent || t.ResendUnknown:
 		t.finish(core.ResultTransient)
 	default:
 		t.finish(core.ResultUnknown)
@@ -240,6 +285,9 @@ func (t *Task) finish(r core.Result) {
 	t.outcome.Result = r
 	if sent := r == core.ResultDone && !t.outcome.Unrouted || r == core.ResultUnknown; t.expected && !sent {
 		t.Window.retries.Remove(expected.KeyOf(t.Message.Message.Payload))
+	}
+	if t.waiter != nil {
+		t.mu.After(func() { t.waiter.End(r == core.ResultDone) })
 	}
 	t.mu.After(func() { t.Done(t.outcome) })
 }

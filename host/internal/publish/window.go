@@ -62,6 +62,7 @@ type Window struct {
 	downFault   *core.Fault
 	closedFault *core.Fault
 	retries     expected.Set
+	turns       turns
 
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
@@ -73,8 +74,12 @@ type Window struct {
 	lastSeq      uint64
 	used         usage
 	destinations map[string]*destination
-	sweeper      *time.Timer // nil unless it is running
-	counts       Counts
+	// queueing includes each destination that has publishes in its own queues. Only those are
+	// visited for each publish, because thousands of others may be failing.
+	queueing map[*destination]struct{}
+	warnings warnings
+	sweeper  *time.Timer // nil unless it is running
+	counts   Counts
 }
 
 // answer is a receipt to deliver once the lock is released.
@@ -88,7 +93,8 @@ func New(o Options) *Window {
 	o.Messages, o.Bytes = cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Window{
-		o: o, created: time.Now(), outage: outage{began: time.Now()}, destinations: make(map[string]*destination),
+		o: o, created: time.Now(), outage: outage{began: time.Now()}, turns: turns{lines: make(map[string]*line)},
+		destinations: make(map[string]*destination), queueing: make(map[*destination]struct{}),
 		downFault:   &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf("endpoint %q is down", o.Endpoint)},
 		closedFault: &core.Fault{Code: core.FaultClosed, Message: fmt.Sprintf("endpoint %q has ended", o.Endpoint)},
 	}
@@ -215,7 +221,7 @@ func (w *Window) Awaited() int {
 		}
 	}
 	queues := []*queue{&w.others, &w.delayed.queued, &w.delayed.storing}
-	for _, d := range w.destinations {
+	for d := range w.queueing {
 		queues = append(queues, &d.queued)
 	}
 	for _, q := range queues {
@@ -298,8 +304,9 @@ func (w *Window) Close() {
 	stop(w.outage.lag)
 	stop(w.sweeper)
 	for _, d := range w.destinations {
-		stop(d.timer)
+		w.turns.cancel(d.turn)
 	}
+	w.turns.close()
 	w.closeDelayed()
 	w.mu.Unlock()
 	w.goroutines.Wait()

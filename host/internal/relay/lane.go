@@ -3,13 +3,11 @@
 package relay
 
 import (
-	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
@@ -27,9 +25,10 @@ type lane struct {
 	id    int64
 	width int // how many messages may be in flight
 
-	mu    sync.Mutex
-	done  []shared.Outgoing
-	waits bool
+	mu      sync.Mutex
+	done    []shared.Outgoing
+	blocked *shared.Outgoing // see result
+	outage  publish.Outcome
 }
 
 func (l *lane) publish(messages []shared.Outgoing) result {
@@ -50,7 +49,7 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 	default:
 		l.publishSerially(pending)
 	}
-	return result{lane: l.id, done: l.done, waits: l.waits, backlog: isLargeRead(messages)}
+	return result{lane: l.id, done: l.done, blocked: l.blocked, outage: l.outage, backlog: isLargeRead(messages)}
 }
 
 // isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
@@ -67,6 +66,10 @@ func isLargeRead(messages []shared.Outgoing) bool {
 // in its turn, or it could overtake a message that waits for an outage to end.
 func isDelayed(m *shared.Outgoing) bool { return m.Due.After(time.Now()) }
 
+// stopsLane reports whether a message that was not published stays in the outbox, with the later
+// ones behind it. Window.Blame decides what is an outage.
+func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
+
 // publishSerially has one message in flight.
 func (l *lane) publishSerially(messages []*shared.Outgoing) {
 	for _, m := range messages {
@@ -77,8 +80,8 @@ func (l *lane) publishSerially(messages []*shared.Outgoing) {
 		switch o := l.p.send(m)[0]; {
 		case o.Result == core.ResultDone:
 			l.finish(m, time.Time{})
-		case o.Result == core.ResultCut, o.Outage:
-			l.stop(o)
+		case stopsLane(o):
+			l.stop(m, o)
 			return
 		default:
 			l.park(m, o.Fault)
@@ -125,9 +128,9 @@ func (l *lane) publishChains(messages []*shared.Outgoing) {
 			switch {
 			case o.Result == core.ResultDone:
 				l.finish(chain[i], time.Time{})
-			case o.Result == core.ResultCut, o.Outage:
+			case stopsLane(o):
 				// The later messages are repeated with this one, so that it does not arrive last.
-				l.stop(o)
+				l.stop(chain[i], o)
 				return
 			default:
 				refused = append(refused, chain[i])
@@ -151,7 +154,7 @@ func (l *lane) park(m *shared.Outgoing, cause *core.Fault) {
 	m.Reason = errtext.Fault(cause)
 	l.finish(m, time.Now().Add(parkDelay))
 	to := core.Destination{Endpoint: l.p.Name, Name: m.Out.Message.Name}
-	lograte.Log(l.p.r.Log, slog.LevelWarn, core.LogCopy, "outbox message could not be published",
+	l.p.r.parks.Warn("outbox message could not be published",
 		"message_id", m.Out.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
 }
 
@@ -163,9 +166,11 @@ func (l *lane) finish(m *shared.Outgoing, due time.Time) {
 	l.done = append(l.done, *m)
 }
 
-// stop notes why messages stay in the outbox.
-func (l *lane) stop(o publish.Outcome) {
+// stop notes why m stays in the outbox.
+func (l *lane) stop(m *shared.Outgoing, o publish.Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.waits = l.waits || o.Outage
+	if o.Outage && (l.blocked == nil || m.ID < l.blocked.ID) {
+		l.blocked, l.outage = m, o
+	}
 }

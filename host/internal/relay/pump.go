@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 const (
@@ -26,13 +26,11 @@ const (
 	stopTimeout = 5 * time.Second
 	// maxLanes is how many destinations of an endpoint are published side by side.
 	maxLanes = 64
-	// maxResting bounds the lanes that wait for their destination. Further ones are tried again
-	// each time that their turn comes.
-	maxResting = 1024
+	// maxRetried is how many of those may be failing ones, which can take long to fail again.
+	maxRetried = maxLanes - maxLanes/4
+	// pollPerRest is added to pollInterval for each resting lane, because a read must skip them all.
+	pollPerRest = 50 * time.Microsecond
 )
-
-// restDelays spaces out the tries of a lane whose destination is failing.
-var restDelays = backoff.Sequence{First: 100 * time.Millisecond, Limit: 5 * time.Second, Jitter: 0.25}
 
 // pump relays one endpoint. Each lane that it reads has a goroutine.
 type pump struct {
@@ -46,25 +44,23 @@ type pump struct {
 	busy     map[int64]struct{} // lanes that are being published or recorded
 	finished []int64            // of those, the ones to record
 	done     []shared.Outgoing  // their messages
-	resting  map[int64]*rest
+	resting  rests
 	nextRead time.Time // zero if messages are probably waiting
-}
-
-// rest is the wait of a lane for its destination. It leaves the lane's place to another one.
-type rest struct {
-	delays backoff.Sequence
-	until  time.Time
 }
 
 type result struct {
 	lane    int64
 	done    []shared.Outgoing
-	waits   bool // an outage has stopped the lane
-	backlog bool // the lane probably has more messages
+	blocked *shared.Outgoing // the oldest message that an outage has stopped, or nil
+	outage  publish.Outcome  // of that message
+	backlog bool             // the lane probably has more messages
 }
 
 func newPump(r *Relay, e Endpoint) *pump {
-	return &pump{Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{}), resting: make(map[int64]*rest)}
+	return &pump{
+		Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{}),
+		resting: rests{window: e.Window, lanes: make(map[int64]*rest)},
+	}
 }
 
 // leads reports whether this replica is the endpoint's relay.
@@ -76,6 +72,7 @@ func (p *pump) leads() bool {
 func (p *pump) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	defer p.resting.clear()
 	stop := p.r.running.Done()
 	for {
 		wait, err := p.round()
@@ -106,32 +103,10 @@ func (p *pump) run() {
 
 func (p *pump) note(r result) {
 	p.finished, p.done = append(p.finished, r.lane), append(p.done, r.done...)
-	if r.backlog {
+	if r.backlog && r.blocked == nil {
 		p.nextRead = time.Time{}
 	}
-	if len(r.done) > 0 {
-		delete(p.resting, r.lane)
-	}
-	if r.waits && p.resting[r.lane] == nil && len(p.resting) < maxResting {
-		p.resting[r.lane] = &rest{delays: restDelays}
-	}
-	if rest := p.resting[r.lane]; rest != nil {
-		rest.until = time.Now().Add(rest.delays.Next())
-	}
-}
-
-// skippedLanes returns the lanes that must not be read now.
-func (p *pump) skippedLanes() []int64 {
-	lanes := slices.Collect(maps.Keys(p.busy))
-	for lane, rest := range p.resting {
-		switch over := time.Since(rest.until); {
-		case over < 0:
-			lanes = append(lanes, lane)
-		case over > time.Minute: // it has not been read since, so it is empty
-			delete(p.resting, lane)
-		}
-	}
-	return lanes
+	p.resting.note(r)
 }
 
 // round records the finished lanes, starts new ones, and returns when to look again.
@@ -147,14 +122,67 @@ func (p *pump) round() (time.Duration, error) {
 		delete(p.busy, lane)
 	}
 	p.finished, p.done = nil, nil
-	if down, _ := p.Window.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
+	if !p.leads() {
+		p.resting.clear() // the next relay reports them
 		return idleInterval, nil
 	}
-	if wait := time.Until(p.nextRead); wait > 0 {
-		return wait, nil
+	if down, _ := p.Window.Outage(); down {
+		return idleInterval, nil
 	}
-	p.nextRead = time.Now().Add(pollInterval)
-	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, p.skippedLanes(), maxLanes-len(p.busy))
+	if err := p.retryLanes(ctx); err != nil {
+		return 0, err
+	}
+	if len(p.busy) == maxLanes {
+		return idleInterval, nil
+	}
+	var err error
+	if !time.Now().Before(p.nextRead) {
+		err = p.findLanes(ctx)
+	}
+	return min(time.Until(p.nextRead), pollInterval), err
+}
+
+// retryLanes starts the resting lanes whose turn has come.
+func (p *pump) retryLanes(ctx context.Context) error {
+	room := maxRetried
+	for lane := range p.busy {
+		if p.resting.has(lane) {
+			room--
+		}
+	}
+	due := p.resting.takeDue(min(room, maxLanes-len(p.busy)))
+	if len(due) == 0 {
+		return nil
+	}
+	lanes, err := p.r.Store.ReadOutboxLanes(ctx, p.Name, due)
+	if err != nil {
+		for _, lane := range due {
+			p.resting.putBack(lane)
+		}
+		return err
+	}
+	p.start(lanes)
+	for _, lane := range due {
+		if _, started := p.busy[lane]; !started { // an operator has removed its messages
+			p.resting.end(lane, true)
+		}
+	}
+	return nil
+}
+
+// findLanes starts lanes that are neither busy nor resting.
+func (p *pump) findLanes(ctx context.Context) error {
+	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, maxLanes-len(p.busy))
+	p.start(lanes)
+	p.nextRead = time.Time{}
+	if !more {
+		p.nextRead = time.Now().Add(pollInterval + time.Duration(p.resting.len())*pollPerRest)
+	}
+	return err
+}
+
+func (p *pump) start(lanes [][]shared.Outgoing) {
 	for _, messages := range lanes {
 		p.busy[messages[0].Lane] = struct{}{}
 	}
@@ -162,18 +190,13 @@ func (p *pump) round() (time.Duration, error) {
 		l := &lane{p: p, id: messages[0].Lane, width: p.widthOf(messages[0].Lane)}
 		p.r.goroutines.Go(func() { p.results <- l.publish(messages) })
 	}
-	if more {
-		p.nextRead = time.Time{}
-		return 0, err
-	}
-	return pollInterval, err
 }
 
 // widthOf returns how many messages a lane may have in flight. The lanes share a part of the
 // window, so that a backlog does not delay the service's other publishes. One message is enough
 // to find out whether a failing destination works again.
 func (p *pump) widthOf(lane int64) int {
-	if p.resting[lane] != nil {
+	if p.resting.has(lane) {
 		return 1
 	}
 	return max(p.Window.Reserved()/len(p.busy), 1)

@@ -18,10 +18,14 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
+
+// parkLogBurst is how many parked messages are logged in one second.
+const parkLogBurst = 10
 
 // Endpoint is where a relay publishes.
 type Endpoint struct {
@@ -46,13 +50,14 @@ type Relay struct {
 	stop, close   context.CancelFunc
 	goroutines    sync.WaitGroup
 	pumps         []*pump
+	parks         *lograte.Limiter
 	expected      atomic.Pointer[time.Time]
 }
 
 // New returns a relay that has not started.
 func New(o Options) *Relay {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
-	r := &Relay{Options: o}
+	r := &Relay{Options: o, parks: lograte.NewLimiter(o.Log, o.Clock, core.LogCopy, parkLogBurst)}
 	r.open, r.close = context.WithCancel(context.Background())
 	r.running, r.stop = context.WithCancel(r.open)
 	r.expected.Store(new(time.Time))
@@ -120,5 +125,6 @@ func (r *Relay) Close() {
 	if r != nil {
 		r.close()
 		r.goroutines.Wait()
+		r.parks.Flush()
 	}
 }

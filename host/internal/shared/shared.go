@@ -121,6 +121,8 @@ type Outbox interface {
 	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
 	// may have missed others. Successive calls take the lanes in turn.
 	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]Outgoing, more bool, err error)
+	// ReadOutboxLanes returns the first messages of the given lanes, except those that are empty.
+	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]Outgoing, error)
 	// SettleOutbox deletes messages. Those with a Due time become ordinary copies.
 	SettleOutbox(ctx context.Context, done []Outgoing) error
 }

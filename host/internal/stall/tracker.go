@@ -94,6 +94,7 @@ func (t *Tracker) Update(waits []Wait) {
 		return
 	}
 	streaks, stalled := make(map[check]streak), make(map[Place]Stall)
+	var places []Place // of stalled, in the order of the waits
 	for _, w := range waits {
 		id := check{w.Place, w.Check}
 		s, ok := t.streaks[id]
@@ -103,12 +104,24 @@ func (t *Tracker) Update(waits []Wait) {
 			s = streak{progress: w.Progress, since: time.Now()}
 		}
 		streaks[id] = s
-		if _, reported := stalled[w.Place]; s.samples >= Samples && !reported && len(stalled) < maxStalls {
+		if _, reported := stalled[w.Place]; s.samples >= Samples && !reported {
 			stalled[w.Place] = t.describe(&w, s.since)
+			places = append(places, w.Place)
 		}
 	}
+	t.limit(stalled, places)
 	t.streaks = streaks
 	t.replace(stalled)
+}
+
+// limit removes the stalls beyond maxStalls. The order of the waits may vary, so it prefers the
+// places that are already reported. Otherwise each sample would log different ones.
+func (t *Tracker) limit(stalled map[Place]Stall, places []Place) {
+	for _, place := range slices.Backward(places) {
+		if _, reported := t.stalled[place]; !reported && len(stalled) > maxStalls {
+			delete(stalled, place)
+		}
+	}
 }
 
 // Stalls returns the current stalls, oldest first. It is safe for concurrent use. The caller must

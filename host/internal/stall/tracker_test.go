@@ -5,6 +5,7 @@ package stall_test
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,5 +25,21 @@ func TestReportsAreBounded(t *testing.T) {
 	got := tracker.Stalls()
 	if text := got[0].Destination + got[0].Reason; len(got) != 100 || len(text) > 2000 || strings.Contains(text, "\n") {
 		t.Errorf("got %d stalls such as %+v, want 100 with short lines", len(got), got[0])
+	}
+}
+
+func TestReportedStallsStayTheSameWhenThereAreTooMany(t *testing.T) {
+	var waits []stall.Wait
+	for i := range 500 {
+		waits = append(waits, stall.Wait{Place: stall.Place{Destination: fmt.Sprint(i)}})
+	}
+	var log strings.Builder
+	tracker := stall.Tracker{Log: slog.New(slog.NewTextHandler(&log, nil))}
+	for range 2 * stall.Samples {
+		slices.Reverse(waits)
+		tracker.Update(waits)
+	}
+	if got := strings.Count(log.String(), "\n"); got != 100 {
+		t.Errorf("logged %d lines, want one for each of 100 stalls", got)
 	}
 }

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import (
+	"container/list"
+	"regexp"
+	"sync"
+	"time"
+)
+
+const (
+	// turnInterval allows an endpoint 25 retries a second. That is enough to try more than 100
+	// failing destinations every 5 seconds.
+	turnInterval = 40 * time.Millisecond
+	// turnBurst is how many retries may start at once after a quiet time.
+	turnBurst = 100
+	// turnsPerSuccess is how many more retries a successful one starts. The rate therefore doubles
+	// with each round trip once the cause of the failures has ended.
+	turnsPerSuccess = 2
+)
+
+var wordWithDigit = regexp.MustCompile(`[[:alpha:]]*[0-9][[:alnum:]]*`)
+
+// familyOf returns what names such as orders.17 and orders.a4f have in common. A family tends to
+// fail and recover together. A wrong guess only changes the order of retries and reports.
+func familyOf(destination string) string {
+	return wordWithDigit.ReplaceAllLiteralString(destination, "*")
+}
+
+// turns limits the rate at which an endpoint's failing destinations are tried again, however many
+// there are. The families take turns, so that thousands of similar names do not delay another one.
+// It is safe for concurrent use, and calls nothing while it is locked.
+type turns struct {
+	mu     sync.Mutex
+	lines  map[string]*line // by family; none is empty
+	order  list.List        // of the lines, starting with the next to be served
+	next   time.Time        // when the rate allows another turn
+	timer  *time.Timer      // nil unless it is running
+	closed bool
+}
+
+// line is the due turns of one family, oldest first.
+type line struct {
+	turns list.List
+	place *list.Element // in turns.order
+}
+
+// turn is a request for one retry.
+type turn struct {
+	family string
+	wake   func()
+	delay  *time.Timer   // nil once the turn is due or cancelled
+	place  *list.Element // nil unless it is in its line
+}
+
+// request calls wake on another goroutine, after the delay and once the rate allows it.
+func (ts *turns) request(family string, delay time.Duration, wake func()) *turn {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := &turn{family: family, wake: wake}
+	t.delay = time.AfterFunc(delay, func() { ts.onDue(t) })
+	return t
+}
+
+// cancel withdraws t, which may be nil. Its wake function may already be running.
+func (ts *turns) cancel(t *turn) {
+	if t == nil {
+		return
+	}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	stop(t.delay)
+	t.delay = nil
+	if t.place != nil {
+		ts.remove(t)
+	}
+}
+
+// succeeded notes that a retry has succeeded, and starts more of its family.
+func (ts *turns) succeeded(family string) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for range turnsPerSuccess {
+		if l := ts.lines[family]; l != nil {
+			ts.grantFirst(l)
+		}
+	}
+}
+
+// close ends the limit, so that each waiting retry learns that the window is closed.
+func (ts *turns) close() {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.closed = true
+	stop(ts.timer)
+	ts.grant()
+}
+
+func (ts *turns) onDue(t *turn) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if t.delay == nil {
+		return
+	}
+	l := ts.lines[t.family]
+	if l == nil {
+		l = new(line)
+		l.place = ts.order.PushBack(l)
+		ts.lines[t.family] = l
+	}
+	t.delay, t.place = nil, l.turns.PushBack(t)
+	ts.grant()
+}
+
+func (ts *turns) onTimer() {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.timer = nil
+	ts.grant()
+}
+
+// The remaining methods need the lock.
+
+// grant starts as many turns as the rate allows.
+func (ts *turns) grant() {
+	now := time.Now()
+	if earliest := now.Add(-turnBurst * turnInterval); ts.next.Before(earliest) {
+		ts.next = earliest
+	}
+	for ts.order.Len() > 0 && (ts.closed || !ts.next.After(now)) {
+		l := ts.order.Front().Value.(*line)
+		ts.order.MoveToBack(l.place)
+		ts.grantFirst(l)
+		ts.next = ts.next.Add(turnInterval)
+	}
+	if ts.order.Len() > 0 && ts.timer == nil {
+		ts.timer = time.AfterFunc(ts.next.Sub(now), ts.onTimer)
+	}
+}
+
+func (ts *turns) grantFirst(l *line) {
+	t := l.turns.Front().Value.(*turn)
+	ts.remove(t)
+	go t.wake()
+}
+
+func (ts *turns) remove(t *turn) {
+	l := ts.lines[t.family]
+	l.turns.Remove(t.place)
+	t.place = nil
+	if l.turns.Len() == 0 {
+		ts.order.Remove(l.place)
+		delete(ts.lines, t.family)
+	}
+}
