@@ -61,8 +61,7 @@ type servedSubscription struct {
 
 	forwardOptions []byte
 	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
-	disconnects    disconnectCounts
-	duplicates     atomic.Uint64 // skipped by the inbox
+	inbox          inboxState
 	registry       registryWatch
 
 	consumer            *engine.Consumer

@@ -4,161 +4,132 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/guard"
 )
 
-const (
-	// inboxTimeout limits the wait for an inbox transaction, which may be blocked by an
-	// outage, a full pool or a duplicate that is being handled. After the timeout the
-	// message is snoozed, which frees its worker.
-	inboxTimeout = 30 * time.Second
-	inboxPause   = 250 * time.Millisecond
-)
+// inboxMember is a message in a group that shares an inbox transaction. The group is a batch, a
+// part of one, or a single message.
+type inboxMember struct {
+	delivery  *settlement.Delivery
+	received  core.Message // before a handler could change it
+	content   *content
+	marks     [][]byte
+	e         *envelope // nil once a handler call has used it
+	conflicts int       // transactions that it lost to a conflict while it ran alone
+	result    settlement.HandlerResult
+	finished  bool // result is set
+}
 
-// runInInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
-func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
-	marks := om.inboxMarks(e)
-	if len(marks) == 0 {
-		*result = om.classify(ctx, e.delivery, errNoInboxID)
-		return
+func (m *inboxMember) finish(result settlement.HandlerResult) { m.result, m.finished = result, true }
+
+func unfinishedMembers(group []*inboxMember) []*inboxMember {
+	return slices.DeleteFunc(slices.Clone(group), func(m *inboxMember) bool { return m.finished })
+}
+
+// inboxHandler is the part of the inbox that depends on the handler's type.
+type inboxHandler interface {
+	// decodeMember gives m a new Message, so that nothing carries over from a call that was rolled
+	// back. It finishes m if that fails.
+	decodeMember(ctx context.Context, m *inboxMember)
+	// callMembers calls the handler. It returns nil, or one error for each member.
+	callMembers(ctx context.Context, members []*inboxMember) []error
+}
+
+// inboxRunner runs groups of messages in inbox transactions.
+type inboxRunner struct {
+	*outcomeMapper
+	handler inboxHandler
+}
+
+// handleInInbox handles a single message as a group of one.
+func (r *runner[T]) handleInInbox(ctx context.Context, d *settlement.Delivery, c *content) settlement.HandlerResult {
+	inbox := inboxRunner{&r.outcomeMapper, r}
+	m := inbox.newMember(ctx, d, c)
+	if !m.finished {
+		inbox.finishAll(ctx, []*inboxMember{m})
 	}
-	gaveUp := om.gaveUpMark(e.delivery)
-	tx, err := om.beginInbox(ctx, marks, gaveUp)
-	if err == nil {
-		defer tx.Rollback() // runs after a panic too
-	}
-	switch {
+	return m.result
+}
+
+func (r *runner[T]) decodeMember(ctx context.Context, m *inboxMember) {
+	d := m.delivery
+	d.Message = m.received
+	message := r.newMessage(d, m.content)
+	var err error
+	switch p := guard.Call(func() { err = r.decodeValue(ctx, message) }); {
+	case p != nil:
+		m.finish(r.panicked(ctx, d, (*PanicError)(p)))
 	case err != nil:
-	case slices.ContainsFunc(marks, tx.Found):
-		if err = om.commitDuplicates(ctx, tx); err == nil {
-			*result = om.ackDuplicate()
-		}
-	case gaveUp != nil && tx.Found(gaveUp):
-		*result = NeverRetry.handlerResult(core.CauseError, errGaveUpBefore)
+		m.finish(r.decodeFailed(ctx, d, err))
 	default:
-		err = om.callAndCommit(ctx, tx, e, result, handler)
-	}
-	if err = om.blameDisconnects(ctx, e.delivery, marks[0], err); err != nil {
-		*result = om.inboxFailure(ctx, e.delivery, err)
+		m.e = &message.e
 	}
 }
 
-// inboxFailure returns the outcome of an error from a handler or its transaction.
-func (om *outcomeMapper) inboxFailure(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
-	if errors.Is(err, shared.ErrUnavailable) {
-		return om.outageResult(ctx, d, err)
+func (r *runner[T]) callMembers(ctx context.Context, members []*inboxMember) []error {
+	if err := r.run(ctx, members[0].e.self.(*Message[T])); err != nil {
+		return []error{err}
 	}
-	return om.classify(ctx, d, err)
+	return nil
 }
 
-// commitDuplicates commits a transaction in which no handler has run, so any failure is an outage.
-func (om *outcomeMapper) commitDuplicates(ctx context.Context, tx shared.InboxTx) error {
-	err := om.commitInbox(ctx, tx, nil)
-	if err == nil || isDatabaseOutage(err) {
-		return err
+// newMember decodes and identifies a delivery. The member is finished if either fails.
+func (r inboxRunner) newMember(ctx context.Context, d *settlement.Delivery, c *content) *inboxMember {
+	m := &inboxMember{delivery: d, received: d.Message, content: c}
+	r.handler.decodeMember(ctx, m)
+	if m.finished {
+		return m
 	}
-	return fmt.Errorf("%w: %s", shared.ErrUnavailable, err.Error()) // must not match shared.ErrDisconnected
+	switch p := guard.Call(func() { m.marks = r.inboxMarks(m.e) }); {
+	case p != nil: // from InboxID
+		m.finish(r.panicked(ctx, d, (*PanicError)(p)))
+	case len(m.marks) == 0:
+		m.finish(r.classify(ctx, d, errNoInboxID))
+	}
+	return m
 }
 
-// isDatabaseOutage reports whether err is a failure that no handler can have caused.
-func isDatabaseOutage(err error) bool {
-	return errors.Is(err, shared.ErrUnavailable) && !errors.Is(err, shared.ErrDisconnected)
-}
-
-func (om *outcomeMapper) ackDuplicate() settlement.HandlerResult {
-	om.served.duplicates.Add(1)
-	return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-}
-
-// beginInbox starts an inbox transaction. During an outage it keeps trying until inboxTimeout.
-func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, lookUp []byte) (shared.InboxTx, error) {
-	r := om.served.endpoint.run
-	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
-	defer cancel()
-	for {
-		tx, err := r.opts.journal.BeginInbox(ctx, marks, lookUp, om.rules.inbox.retention)
-		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
-			return tx, err
-		}
-		time.Sleep(inboxPause)
-	}
-}
-
-// callAndCommit calls the handler. If it succeeds, its database changes and its
-// outgoing messages are committed together.
-func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
-	if e.guard != nil {
-		e.guard.inbox = tx
-	}
-	if err := handler(tx.Context(ctx)); err != nil {
-		return abortInbox(tx, err)
-	}
-	messages, err := om.ackToOutbox(e, result)
-	if err != nil || result.Outcome.Kind != core.OutcomeAck {
-		return err
-	}
-	return om.commitInbox(ctx, tx, messages)
-}
-
-// ackToOutbox is like fillAck, but returns the messages to publish instead of adding them to result.
-func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResult) ([]shared.Outgoing, error) {
-	om.fillAck(e, result)
-	messages := make([]shared.Outgoing, len(result.Publishes))
-	for i, p := range result.Publishes {
-		m := &messages[i]
-		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: p.DedupID, Options: p.Options}
-		m.Out.Message.Name = p.To.Name
-		ensureID(&m.Out.Message, e.headers().Value(core.IDHeader))
-		if p.WithCarry {
-			m.Out.Carry = e.delivery.Carry
-		}
-		if p.DeliverAfter > 0 {
-			m.Due = time.Now().Add(p.DeliverAfter)
-		}
-		if fault := m.Out.Check(); fault != nil {
-			return nil, notSentError(p.To, fault)
+// finishAll gives each member an outcome.
+func (r inboxRunner) finishAll(ctx context.Context, group []*inboxMember) {
+	outage := r.finishGroup(ctx, group)
+	for _, m := range group {
+		if !m.finished {
+			r.served.inbox.disconnects.reset(m.marks[0])
+			m.finish(r.outageResult(ctx, m.delivery, outage))
 		}
 	}
-	result.Publishes, result.Failed = nil, nil
-	return messages, nil
 }
 
-func (om *outcomeMapper) commitInbox(ctx context.Context, tx shared.InboxTx, messages []shared.Outgoing) error {
-	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
-	defer cancel()
-	if len(messages) > 0 {
-		defer om.served.endpoint.run.durable.ExpectOutbox()
-	}
-	return tx.Commit(ctx, messages)
-}
-
-// abortInbox rolls back after the handler has returned err. If the transaction had already ended,
-// it adds the reason, which is the likely cause of err.
-func abortInbox(tx shared.InboxTx, err error) error {
-	ended := tx.Abort()
-	if explicit, _ := outcomeIn(err); ended == nil || explicit != nil {
+// finishGroup gives each member an outcome, unless the database fails or ctx ends. After a
+// rollback, it runs the members that have no outcome yet in two halves. That finds a message that
+// breaks its whole batch, and apart from conflicts no message runs more than 1 + log2(n) times,
+// rounded up.
+func (r inboxRunner) finishGroup(ctx context.Context, group []*inboxMember) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// The driver closes the connection when the context of a query ends.
-	if errors.Is(ended, shared.ErrDisconnected) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
+	for _, m := range group {
+		if m.e == nil {
+			r.handler.decodeMember(ctx, m)
+		}
+	}
+	group = unfinishedMembers(group)
+	if len(group) == 0 {
+		return nil
+	}
+	if err := r.transact(ctx, group); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w; the handler returned: %w", ended, err)
-}
-
-// savepoint returns a function that undoes the database work of a failed handler call, because
-// middleware may call the handler again or ignore its error.
-func (e *envelope) savepoint(ctx context.Context) (undo func(), err error) {
-	if e.guard == nil || e.guard.inbox == nil {
-		return func() {}, nil
+	rest := unfinishedMembers(group)
+	if len(rest) == 0 {
+		return nil
 	}
-	return e.guard.inbox.Savepoint(ctx)
+	if err := r.finishGroup(ctx, rest[:len(rest)/2]); err != nil {
+		return err
+	}
+	return r.finishGroup(ctx, rest[len(rest)/2:])
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 var errGaveUpBefore = errors.New("the message was redelivered after it had been given up, and later messages of its key may have run since")
@@ -35,12 +34,7 @@ func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delive
 	if mark == nil {
 		return
 	}
-	tx, err := om.beginInbox(ctx, [][]byte{mark}, nil)
-	if tx != nil {
-		defer tx.Rollback()
-		err = om.commitInbox(ctx, tx, nil)
-	}
-	if errors.Is(err, shared.ErrUnavailable) || err != nil && ctx.Err() != nil {
+	if err := om.commitMark(ctx, mark); err != nil {
 		*result = om.outageResult(ctx, d, err)
 	}
 }

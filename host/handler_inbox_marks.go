@@ -3,12 +3,14 @@
 package host
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")
@@ -45,4 +47,31 @@ func (e *envelope) anyEvent() (event cloudevent.Event, data []byte, ok bool) {
 	}
 	event, data, err := cloudevent.Decode(e.message)
 	return event, data, err == nil
+}
+
+// sortedMarks returns a group's distinct marks in the order in which all replicas lock them.
+func sortedMarks(group []*inboxMember) (marks [][]byte) {
+	for _, m := range group {
+		marks = append(marks, m.marks...)
+	}
+	slices.SortFunc(marks, bytes.Compare)
+	return slices.CompactFunc(marks, bytes.Equal)
+}
+
+// withoutDuplicates returns the members that share no mark with the inbox or an earlier member.
+func withoutDuplicates(group []*inboxMember, tx shared.InboxTx) (fresh []*inboxMember) {
+	seen := make(map[string]bool, len(group))
+	for _, m := range group {
+		duplicate := false
+		for _, mark := range m.marks {
+			duplicate = duplicate || seen[string(mark)] || tx.Found(mark)
+			if len(group) > 1 { // a mark may contain a whole payload, so avoid the copy
+				seen[string(mark)] = true
+			}
+		}
+		if !duplicate {
+			fresh = append(fresh, m)
+		}
+	}
+	return fresh
 }

@@ -139,11 +139,13 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) settleme
 
 // handleContent decodes a delivery and calls the handler.
 func (r *runner[T]) handleContent(ctx context.Context, d *settlement.Delivery, c *content) (result settlement.HandlerResult) {
+	if r.rules.inbox != nil {
+		result = r.handleInInbox(ctx, d, c)
+		r.markIfGivenUp(ctx, d, &result)
+		return result
+	}
 	m := r.newMessage(d, c)
 	r.call(ctx, m, &result)
-	if r.rules.inbox != nil {
-		r.markIfGivenUp(ctx, d, &result)
-	}
 	// After a panic, user code may still refer to m, so it is not reused.
 	if result.Outcome.Cause != core.CausePanic {
 		r.release(m)
@@ -184,10 +186,6 @@ func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.
 func (r *runner[T]) decodeAndRun(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	if err := r.decodeValue(ctx, m); err != nil {
 		*result = r.decodeFailed(ctx, m.e.delivery, err)
-		return
-	}
-	if r.rules.inbox != nil {
-		r.runInInbox(ctx, &m.e, result, func(ctx context.Context) error { return r.run(ctx, m) })
 		return
 	}
 	if err := r.run(ctx, m); err != nil {

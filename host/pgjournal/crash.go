@@ -10,17 +10,20 @@ import (
 )
 
 // silentAfter is how long a replica may miss heartbeats before the others look for a message that
-// crashed it. It is shorter than a broker usually takes to hand over that replica's messages.
+// crashed it. It is shorter than a broker usually takes to reassign that replica's messages.
 const silentAfter = 3 * heartbeatInterval
 
 // CrashMarks implements [localretry.Store]. It returns the marks of this replica and of
 // crashed replicas. A key's count is the highest stored count, or the number of crashed
 // replicas with that key if that is higher.
 func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
-	rows, _ := j.db.pool.Query(ctx, `SELECT key, greatest(max(count), count(crashed)) FROM longshore.crash_marks
-		WHERE service = $1 AND (crashed IS NOT NULL OR replica = $2) GROUP BY key`, j.db.service, j.replica.view.Load().Lease.Owner)
 	marks := make(map[string]int)
-	return marks, j.db.wrapError(scanCounts(rows, marks))
+	err := j.db.transact(ctx, 0, func(b *pgx.Batch) {
+		b.Queue(`SELECT key, greatest(max(count), count(crashed)) FROM longshore.crash_marks
+			WHERE service = $1 AND (crashed IS NOT NULL OR replica = $2) GROUP BY key`, j.db.service, j.replica.view.Load().Lease.Owner).
+			Query(func(rows pgx.Rows) error { return scanCounts(rows, marks) })
+	})
+	return marks, j.db.wrapError(err)
 }
 
 // SetCrashMark implements [localretry.Store].

@@ -27,7 +27,7 @@ const (
 // database holds the journal's own connections, for one service.
 type database struct {
 	pool    *pool
-	inbox   *pool // runs handlers' statements, so it has the application's size and query mode
+	inbox   *inboxPool // runs handlers' statements, so it has the application's size and query mode
 	primary primaryFinder
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
@@ -52,10 +52,13 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	if d.pool, err = newPrimaryPool(ctx, c, &d.primary); err != nil {
 		return nil, err
 	}
-	if d.inbox, err = newPrimaryPool(ctx, withSessionSetup(from.Config()), &d.primary); err != nil {
+	inbox, err := newPrimaryPool(ctx, withSessionSetup(from.Config()), &d.primary)
+	if err != nil {
 		d.pool.close()
 		return nil, err
 	}
+	d.inbox = newInboxPool(inbox)
+	d.pool.makeRoom = d.inbox.giveWay
 	return d, nil
 }
 

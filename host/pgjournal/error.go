@@ -23,12 +23,15 @@ var fixBySQLState = map[string]string{
 	"25006": "connect to the primary server",
 	"55000": `if a table lacks a replica identity, run "longshore journal migrate"`,
 	"53100": "free some disk space on the server",
-	"53300": "raise max_connections, or use PgBouncer",
+	"53300": connectionLimitFix,
 	"26000": namedStatementsFix,
 	"42P05": namedStatementsFix,
 }
 
-const namedStatementsFix = "behind PgBouncer, add default_query_exec_mode=cache_describe to the pool's URL"
+const (
+	connectionLimitFix = "raise max_connections or the CONNECTION LIMIT of the role or database, or use PgBouncer"
+	namedStatementsFix = "behind PgBouncer, add default_query_exec_mode=cache_describe to the pool's URL"
+)
 
 // wrapError adds the database's address to err, without credentials. It also suggests a
 // fix if one is known.
@@ -97,6 +100,16 @@ func isReadOnly(err error) bool {
 func isDeallocated(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && e.Code == "26000"
+}
+
+// isConflict reports whether e is a serialization failure or a deadlock.
+func isConflict(e *pgconn.PgError) bool { return e.Code == "40001" || e.Code == "40P01" }
+
+// isTooManyConnections reports whether err is the refusal of a connection, because the server, the
+// database or the role has reached its limit.
+func isTooManyConnections(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "53300"
 }
 
 // isDenied reports whether err is a refusal for lack of a privilege.

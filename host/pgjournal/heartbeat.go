@@ -134,6 +134,7 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 	if err == nil {
 		d.updateSkew(now, sent)
 		r.followServer(serverStarted)
+		view.Shortage = d.inbox.takeShortage()
 	}
 	return view, err
 }

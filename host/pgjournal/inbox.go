@@ -9,9 +9,16 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+const (
+	// lockTimeout limits the wait for marks that another transaction has locked, because the wait
+	// occupies a worker and a connection. The client enforces it, which costs no statement.
+	lockTimeout = 3 * time.Second
+	// timePerMark extends lockTimeout, so that a large batch has time to insert its marks.
+	timePerMark = 100 * time.Microsecond
 )
 
 type inboxKey struct{}
@@ -45,11 +52,14 @@ func (s sharedStore) InboxLimit() int {
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, retention time.Duration) (shared.InboxTx, error) {
 	tx, err := s.beginInbox(ctx, marks, lookUp, retention)
-	if err != nil {
-		// The handler has not run yet, so even a refusal such as a lock timeout is not its fault.
-		return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
+	switch {
+	case err == nil:
+		return tx, nil
+	case errors.Is(err, shared.ErrLocked):
+		return nil, unavailableError{err}
 	}
-	return tx, nil
+	// The handler has not run yet, so even a refusal such as a lock timeout is not its fault.
+	return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
 }
 
 // beginInbox takes one round trip.
@@ -58,49 +68,60 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
 		return nil, errLeaseExpired
 	}
-	conn, err := s.acquireForInbox(ctx)
+	conn, err := d.inbox.acquire(ctx, s.j.replica.healthy)
 	if err != nil {
 		return nil, err
 	}
 	t := &inboxTx{db: d, replica: s.j.replica, conn: conn, raw: conn.Conn().PgConn(), found: make(map[string]bool, len(marks))}
-	hashes := make([][]byte, len(marks))
-	for i, mark := range marks {
-		hashes[i] = d.inboxMark(mark)
-		t.found[string(hashes[i])] = true // until insertMarks returns it
-	}
-
+	forgetConflict(t.raw)
 	var b pgx.Batch
-	b.BeginTx(pgx.TxOptions{})
+	t.queueBegin(&b, lookUp)
+	t.queueMarks(&b, marks, lease.Owner, retention)
+
+	wait := lockTimeout + time.Duration(len(marks))*timePerMark
+	limited, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	results := conn.Conn().SendBatch(limited, &b)
+	t.handler = handlerTx{Tx: results.Tx(), conn: conn.Conn()}
+	err = d.inbox.check(conn.Conn(), results.Close())
+	if err == nil {
+		return t, nil
+	}
+	t.Rollback()
+	if limited.Err() != nil && ctx.Err() == nil && t.databaseAnswers() {
+		return nil, fmt.Errorf("%w for over %v, probably by the handler of a duplicate: if that handler is stuck, restart its replica, and add a Timeout rule",
+			shared.ErrLocked, wait.Round(time.Second))
+	}
+	return nil, err
+}
+
+// queueBegin adds the statements that look up a mark, unless it is nil, and begin the transaction.
+// The handler's transaction has the database's default isolation level. If that is serializable,
+// a read of the inbox in it would conflict with the inserts of all the others.
+func (t *inboxTx) queueBegin(b *pgx.Batch, lookUp []byte) {
+	if lookUp == nil {
+		b.BeginTx(pgx.TxOptions{})
+	} else {
+		var row []byte
+		b.BeginTx(pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
+		queueEach(b, selectMark, []any{t.db.inboxMark(lookUp)}, []any{&row}, func() { t.found[string(row)] = true })
+		b.Queue("COMMIT")
+		b.Queue("BEGIN")
+	}
 	if !hasSessionKeepalives(t.raw) {
 		b.Queue(setKeepalives, true)
 	}
-	var row []byte
-	args := []any{lockReplica, int32(lease.Owner), hashes, d.service, retention.Microseconds()}
-	queueEach(&b, insertMarks, args, []any{&row}, func() { delete(t.found, string(row)) })
-	if lookUp != nil {
-		queueEach(&b, selectMark, []any{d.inboxMark(lookUp)}, []any{&row}, func() { t.found[string(row)] = true })
-	}
-	results := conn.Conn().SendBatch(ctx, &b)
-	t.handler = handlerTx{Tx: results.Tx(), conn: conn.Conn()}
-	if err := d.inbox.check(conn.Conn(), results.Close()); err != nil {
-		t.Rollback()
-		return nil, err
-	}
-	return t, nil
 }
 
-// acquireForInbox returns a connection. If the wait for one ends while the database is working and
-// other transactions have them all, the error matches shared.ErrPoolFull.
-func (s sharedStore) acquireForInbox(ctx context.Context) (*pgxpool.Conn, error) {
-	pool := s.j.db.inbox
-	conn, err := pool.Acquire(ctx)
-	if err == nil || ctx.Err() == nil || !s.j.replica.healthy() {
-		return conn, err
+func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retention time.Duration) {
+	hashes := make([][]byte, len(marks))
+	for i, mark := range marks {
+		hashes[i] = t.db.inboxMark(mark)
+		t.found[string(hashes[i])] = true // until insertMarks returns it
 	}
-	if stat := pool.Stat(); stat.AcquiredConns() == stat.MaxConns() {
-		return nil, fmt.Errorf("%w (%d): raise pool_max_conns, or lower Workers", shared.ErrPoolFull, stat.MaxConns())
-	}
-	return nil, err
+	var row []byte
+	args := []any{lockReplica, int32(owner), hashes, t.db.service, retention.Microseconds()}
+	queueEach(b, insertMarks, args, []any{&row}, func() { delete(t.found, string(row)) })
 }
 
 // insertMarks inserts inbox marks and returns the new ones. It locks the existing ones. A lock is

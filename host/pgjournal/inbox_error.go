@@ -22,16 +22,22 @@ var timeoutBySQLState = map[string]string{
 	"25P04": "transaction_timeout",
 }
 
-// timeoutKey is the key in a connection's custom data for the error from timeoutBySQLState.
-const timeoutKey = "longshore.timeout"
+// The keys in a connection's custom data under which noticeTxErrors records errors.
+const (
+	timeoutKey  = "longshore.timeout"
+	conflictKey = "longshore.conflict"
+)
 
-// noticeTimeouts makes a connection record that it has exceeded a transaction timeout. Only one
-// statement gets the server's error, and the handler may not pass it on.
-func noticeTimeouts(c *pgconn.Config) {
+// noticeTxErrors makes a connection record that it has exceeded a transaction timeout, or has met
+// a conflict. Only one statement gets the server's error, and the handler may not pass it on.
+func noticeTxErrors(c *pgconn.Config) {
 	onError := c.OnPgError
 	c.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) (keepOpen bool) {
 		if timeoutBySQLState[e.Code] != "" && e.SeverityUnlocalized == "FATAL" {
 			conn.CustomData()[timeoutKey] = e
+		}
+		if isConflict(e) {
+			conn.CustomData()[conflictKey] = e
 		}
 		return onError == nil || onError(conn, e)
 	}
@@ -44,8 +50,16 @@ func exceededTimeout(conn *pgconn.PgConn) *pgconn.PgError {
 	return e
 }
 
+// metConflict returns the serialization failure or deadlock of conn's transaction, or nil.
+func metConflict(conn *pgconn.PgConn) *pgconn.PgError {
+	e, _ := conn.CustomData()[conflictKey].(*pgconn.PgError)
+	return e
+}
+
+func forgetConflict(conn *pgconn.PgConn) { delete(conn.CustomData(), conflictKey) }
+
 // explain wraps the error of a step so that the host can tell a failure of the handler from one of
-// the database. The transaction must still hold its connection.
+// the database. The transaction must still have its connection.
 func (t *inboxTx) explain(step string, err error) error {
 	if err == nil {
 		return nil
@@ -53,11 +67,13 @@ func (t *inboxTx) explain(step string, err error) error {
 	if e := exceededTimeout(t.raw); e != nil {
 		return fmt.Errorf("the database ended the inbox transaction: %w: make the handler faster, or raise %s", e, timeoutBySQLState[e.Code])
 	}
-	switch {
+	switch conflict := metConflict(t.raw); {
+	case !isUnavailable(err) && conflict != nil:
+		return fmt.Errorf("%w: %w", shared.ErrConflict, conflict)
 	case !isUnavailable(err):
 		return fmt.Errorf("%s inbox transaction: %w", step, t.db.wrapError(err))
 	case t.raw.IsClosed() && t.databaseAnswers():
-		return disconnectedError{fmt.Errorf("%s inbox transaction: %w", step, t.db.wrapError(err))}
+		return disconnectedError{unavailableError{fmt.Errorf("%s inbox transaction: %w", step, t.db.wrapError(err))}}
 	}
 	return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, t.db.wrapError(err))
 }
@@ -65,13 +81,16 @@ func (t *inboxTx) explain(step string, err error) error {
 func (t *inboxTx) databaseAnswers() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
-	return t.replica.healthy() && t.db.pool.Ping(ctx) == nil
+	return t.replica.healthy() && t.db.pool.ping(ctx) == nil
 }
 
-// disconnectedError is the loss of one connection to a working database. Its text does not say
-// that the database is unavailable.
+// unavailableError matches shared.ErrUnavailable, but its text does not blame the database, which
+// still answers.
+type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() []error { return []error{shared.ErrUnavailable, e.error} }
+
+// disconnectedError is the loss of one connection to a working database.
 type disconnectedError struct{ error }
 
-func (e disconnectedError) Unwrap() []error {
-	return []error{shared.ErrUnavailable, shared.ErrDisconnected, e.error}
-}
+func (e disconnectedError) Unwrap() []error { return []error{shared.ErrDisconnected, e.error} }

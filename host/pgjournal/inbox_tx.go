@@ -51,11 +51,11 @@ func (h *handlerTx) close() {
 	h.Tx = pgx.FailedBatchResults(&b, pgx.ErrTxClosed).Tx()
 }
 
-// inboxTx holds its connection until Commit has succeeded, or until Abort or Rollback.
+// inboxTx keeps its connection until Commit has succeeded, or until Abort or Rollback.
 type inboxTx struct {
 	db      *database
 	replica *replica
-	conn    *pgxpool.Conn
+	conn    *pgxpool.Conn  // nil once it is released
 	raw     *pgconn.PgConn // of conn
 	handler handlerTx
 	found   map[string]bool // by hash
@@ -89,8 +89,13 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 	if err := t.db.inbox.check(t.conn.Conn(), t.commit(ctx, messages)); err != nil {
 		return t.explain("commit", err)
 	}
-	t.conn.Release()
+	t.release()
 	return nil
+}
+
+func (t *inboxTx) release() {
+	t.db.inbox.release(t.conn)
+	t.conn = nil
 }
 
 // commit takes one round trip, or two if there are messages and pgx must end the transaction itself.
@@ -119,19 +124,27 @@ func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error 
 }
 
 func (t *inboxTx) Abort() error {
-	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
-	defer cancel()
-	defer t.conn.Release()
-	err := t.handler.Tx.Rollback(ctx)
-	if err == nil || !isUnavailable(err) && exceededTimeout(t.raw) == nil {
-		return nil
+	defer t.release()
+	err := t.rollBack()
+	if isUnavailable(err) || exceededTimeout(t.raw) != nil {
+		return t.explain("roll back", err)
 	}
-	return t.explain("roll back", err)
+	if conflict := metConflict(t.raw); conflict != nil {
+		return t.explain("roll back", conflict)
+	}
+	return nil
 }
 
 func (t *inboxTx) Rollback() {
+	if t.conn == nil {
+		return
+	}
+	defer t.release()
+	_ = t.rollBack() // a failure closes the connection, which also rolls back
+}
+
+func (t *inboxTx) rollBack() error {
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
-	defer t.conn.Release()
-	_ = t.handler.Tx.Rollback(ctx) // a failure closes the connection, which also rolls back
+	return t.handler.Tx.Rollback(ctx)
 }

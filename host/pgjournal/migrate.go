@@ -88,7 +88,7 @@ func (d *database) checkServer(ctx context.Context) error {
 		version int
 		now     time.Time
 	)
-	if err := d.pool.Ping(ctx); err != nil { // connect first, so that the time to connect does not distort the clock comparison
+	if err := d.pool.ping(ctx); err != nil { // connect first, so that the time to connect does not distort the clock comparison
 		return err
 	}
 	sent := time.Now()

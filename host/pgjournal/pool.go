@@ -10,19 +10,26 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// closeTimeout is how long connections may take to close gracefully.
-const closeTimeout = 500 * time.Millisecond
+const (
+	// closeTimeout is how long connections may take to close gracefully.
+	closeTimeout = 500 * time.Millisecond
+	// roomTimeout is how long the journal waits for inboxes to close connections, after the server
+	// has refused one. Those of other replicas notice within heartbeatInterval.
+	roomTimeout = 5 * time.Second
+	roomPause   = 100 * time.Millisecond
+)
 
 // pool is a connection pool that can follow a failover. That needs hooks, which cannot be
 // added to the pool that the application passes to Open.
 type pool struct {
 	*pgxpool.Pool
-	sockets sockets
+	sockets  sockets
+	makeRoom func() // called by use when the server has too many connections
 }
 
 // newPrimaryPool returns a pool that connects only to the primary. It changes c.
 func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinder) (_ *pool, err error) {
-	p := new(pool)
+	p := &pool{makeRoom: func() {}}
 	c.MinConns, c.MinIdleConns = 0, 0
 	beforeConnect := c.BeforeConnect
 	c.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
@@ -34,7 +41,7 @@ func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinde
 		finder.configure(&conn.Config)
 		p.sockets.track(&conn.Config)
 		noticeCancelledWaits(&conn.Config)
-		noticeTimeouts(&conn.Config)
+		noticeTxErrors(&conn.Config)
 		return nil
 	}
 	p.Pool, err = pgxpool.NewWithConfig(ctx, c)
@@ -43,9 +50,32 @@ func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinde
 
 // use calls f with a connection. It fails if f has committed without the standby's confirmation.
 func (p *pool) use(ctx context.Context, f func(*pgx.Conn) error) error {
-	return p.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
-		return p.check(conn.Conn(), f(conn.Conn()))
-	})
+	conn, err := p.awaitRoom(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Release()
+	return p.check(conn.Conn(), f(conn.Conn()))
+}
+
+// awaitRoom returns a connection. While the server has too many, it tries again until roomTimeout.
+func (p *pool) awaitRoom(ctx context.Context) (*pgxpool.Conn, error) {
+	began := time.Now()
+	conn, err := p.Acquire(ctx)
+	for isTooManyConnections(err) && time.Since(began) < roomTimeout {
+		p.makeRoom()
+		time.Sleep(roomPause)
+		refusal := err
+		conn, err = p.Acquire(ctx)
+		if err != nil && ctx.Err() != nil {
+			return nil, refusal
+		}
+	}
+	return conn, err
+}
+
+func (p *pool) ping(ctx context.Context) error {
+	return p.use(ctx, func(conn *pgx.Conn) error { return conn.Ping(ctx) })
 }
 
 // check returns the result of the latest statements on conn, given their error.

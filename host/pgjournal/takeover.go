@@ -24,6 +24,7 @@ func (r *replica) maintain(ctx context.Context) {
 	if !r.stable.Load() {
 		return
 	}
+	r.db.limitInbox(ctx)
 	r.db.endStalledWrite(ctx)
 	_ = r.takeOver(ctx)
 	for deleted, start := int64(purgeBatch), time.Now(); deleted == purgeBatch && time.Since(start) < heartbeatInterval/2; {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/crash"
@@ -28,6 +29,7 @@ type membership struct {
 	joined        bool
 	previous      shared.View // only onHeartbeat uses it
 	orphans       *orphan.Log // likewise
+	shortageAt    time.Time   // likewise; when a shortage was last logged
 }
 
 func (m *membership) addEndpoint(name string) {
@@ -73,6 +75,7 @@ func (m *membership) onHeartbeat(current *shared.View) {
 	if current.Err == nil {
 		m.logDepartures(current)
 		m.logOrphanedOutbox(current)
+		m.logShortage(current)
 	}
 	m.previous = *current
 	m.guard.OnHeartbeat()
@@ -98,5 +101,13 @@ func (m *membership) logDepartures(current *shared.View) {
 		if !live && replica.ID != m.previous.Lease.Owner {
 			m.log.Info("replica has left or is silent", "replica", replica.Name)
 		}
+	}
+}
+
+// logShortage logs once a minute that the inbox gets fewer connections than it needs.
+func (m *membership) logShortage(current *shared.View) {
+	if current.Shortage != nil && time.Since(m.shortageAt) >= time.Minute {
+		m.shortageAt = time.Now()
+		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "inbox handlers wait for database connections", "error", current.Shortage)
 	}
 }

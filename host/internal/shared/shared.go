@@ -24,6 +24,14 @@ var ErrUnavailable = errors.New("the database is unavailable")
 // although the database still answers. The handler may have caused that.
 var ErrDisconnected = errors.New("the inbox transaction lost its connection")
 
+// ErrLocked accompanies ErrUnavailable if BeginInbox has stopped waiting for another transaction
+// although the database still answers. Other marks may be free.
+var ErrLocked = errors.New("the message's inbox row has been locked")
+
+// ErrConflict marks an inbox transaction that the database has rolled back because of a
+// serialization failure or a deadlock. It may succeed if it runs again.
+var ErrConflict = errors.New("the inbox transaction conflicted with another")
+
 // Journal is implemented by a host.Journal that replicas share.
 type Journal interface{ Shared() Store }
 
@@ -35,7 +43,8 @@ type Store interface {
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts or locks marks, in order. It waits for any other
 	// transaction with one of them, so the marks must be distinct and sorted to prevent deadlocks.
-	// It only reads the mark lookUp, which may be nil. All errors match ErrUnavailable.
+	// It only reads the mark lookUp, which may be nil, and may do so before that wait.
+	// All errors match ErrUnavailable.
 	BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, retention time.Duration) (InboxTx, error)
 	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
 	InboxLimit() int
@@ -81,7 +90,10 @@ type View struct {
 	// three heartbeats. A key's count is its highest stored count, or the number of those replicas
 	// that have it if that is higher. It shows what to look out for; CrashCount decides.
 	Crashes map[string]int
-	Err     error // why the latest heartbeat failed; the other fields are then older
+	// Shortage is set if inbox handlers have waited since the previous heartbeat, because the
+	// database has too few connections.
+	Shortage error
+	Err      error // why the latest heartbeat failed; the other fields are then older
 }
 
 // Lease is a replica's right to its claims.
@@ -149,8 +161,8 @@ type InboxTx interface {
 	Failed() bool
 	// Commit adds messages to the outbox and commits.
 	Commit(ctx context.Context, messages []Outgoing) error
-	// Abort rolls back after a handler has failed. If the transaction had already ended, it
-	// returns the reason.
+	// Abort rolls back after a handler has failed. If the transaction had already ended or had
+	// met a conflict, it returns the reason.
 	Abort() error
 	// Rollback must follow a failed Commit. It does nothing after a successful one, or after Abort.
 	Rollback()

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+)
+
+// maxDisconnected bounds the messages in a disconnectCounts. An entry stays if its message
+// does not return, for example after a rebalance.
+const maxDisconnected = 4096
+
+// inboxState is what the inbox transactions of a subscription share. The zero value is ready to use.
+type inboxState struct {
+	duplicates  atomic.Uint64 // skipped messages
+	disconnects disconnectCounts
+
+	splitLog, lockLog, disconnectLog, conflictLog inboxLog
+}
+
+// inboxLog limits one kind of warning to a line a second.
+type inboxLog struct {
+	mu       sync.Mutex
+	loggedAt time.Time
+	events   int // since loggedAt
+}
+
+// due counts an event. It returns how many events a line stands for, or 0 if it is too early for one.
+func (l *inboxLog) due() (events int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events++
+	if time.Since(l.loggedAt) < time.Second {
+		return 0
+	}
+	events = l.events
+	l.loggedAt, l.events = time.Now(), 0
+	return events
+}
+
+// warn logs a failure that costs no attempt, unless the handler was cancelled.
+func (r inboxRunner) warn(ctx context.Context, log *inboxLog, text string, attrs ...any) {
+	if ctx.Err() != nil {
+		return
+	}
+	if events := log.due(); events > 0 {
+		lograte.Log(r.served.endpoint.log.With("subscription", r.subscription.name), slog.LevelWarn, core.LogJournal, text, append(attrs, "since", events)...)
+	}
+}
+
+// disconnectCounts counts the lost connections of inbox transactions, by the hash of their mark.
+// The zero value is ready to use.
+type disconnectCounts struct {
+	mu     sync.Mutex
+	counts map[[sha256.Size]byte]int
+}
+
+func (c *disconnectCounts) increment(mark []byte) int {
+	key := sha256.Sum256(mark)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil || len(c.counts) >= maxDisconnected {
+		c.counts = make(map[[sha256.Size]byte]int)
+	}
+	c.counts[key]++
+	return c.counts[key]
+}
+
+func (c *disconnectCounts) reset(mark []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.counts) > 0 {
+		delete(c.counts, sha256.Sum256(mark))
+	}
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// inboxPool has the connections of inbox transactions. Once the server has run out of connections,
+// it uses fewer than its size, so that the journal and new replicas can connect.
+type inboxPool struct {
+	*pool
+	slots  chan struct{} // has an element for each connection in use, and for each withdrawn slot
+	waited atomic.Bool   // a transaction found no free slot since takeShortage
+
+	mu        sync.Mutex
+	limit     int // at least 1
+	withdrawn int // grows to cap(slots) - limit as transactions end
+}
+
+func newInboxPool(p *pool) *inboxPool {
+	size := int(p.Stat().MaxConns())
+	return &inboxPool{pool: p, slots: make(chan struct{}, size), limit: size}
+}
+
+// acquire returns a connection, which must be passed to release. If ctx ends while the database is
+// healthy and other transactions have them all, the error matches shared.ErrPoolFull.
+func (p *inboxPool) acquire(ctx context.Context, healthy func() bool) (*pgxpool.Conn, error) {
+	if err := p.takeSlot(ctx); err != nil {
+		if !healthy() || p.Stat().ConstructingConns() > 0 {
+			return nil, err
+		}
+		if shortage := p.shortage(); shortage != nil {
+			return nil, fmt.Errorf("%w: %w", shared.ErrPoolFull, shortage)
+		}
+		return nil, fmt.Errorf("%w (%d): raise pool_max_conns, or lower Workers", shared.ErrPoolFull, cap(p.slots))
+	}
+	conn, err := p.Acquire(ctx)
+	if err != nil && !p.withdrawSlot() {
+		<-p.slots
+	}
+	if isTooManyConnections(err) {
+		p.waited.Store(true)
+		p.giveWay()
+	}
+	return conn, err
+}
+
+func (p *inboxPool) release(conn *pgxpool.Conn) {
+	if p.withdrawSlot() {
+		discard(conn)
+		return
+	}
+	conn.Release()
+	<-p.slots
+}
+
+func (p *inboxPool) takeSlot(ctx context.Context) error {
+	select {
+	case p.slots <- struct{}{}:
+		return nil
+	default:
+	}
+	p.waited.Store(true)
+	select {
+	case p.slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// withdrawSlot takes the caller's slot out of use if there are more than the limit allows.
+func (p *inboxPool) withdrawSlot() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	surplus := p.withdrawn < cap(p.slots)-p.limit
+	if surplus {
+		p.withdrawn++
+	}
+	return surplus
+}
+
+// discard closes a connection instead of leaving it in its pool.
+func discard(conn *pgxpool.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	_ = conn.Conn().Close(ctx) // the socket is closed even after an error
+	conn.Release()
+}
+
+// setLimit changes how many connections may be open. Those in use close when their transactions end.
+func (p *inboxPool) setLimit(limit int) {
+	limit = min(max(limit, 1), cap(p.slots))
+	p.resizeSlots(limit)
+	surplus := p.open() - limit
+	if surplus <= 0 {
+		return
+	}
+	for i, conn := range p.AcquireAllIdle(context.Background()) {
+		if i < surplus {
+			discard(conn)
+		} else {
+			conn.Release()
+		}
+	}
+}
+
+func (p *inboxPool) resizeSlots(limit int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.limit = limit
+	for ; p.withdrawn > cap(p.slots)-limit; p.withdrawn-- {
+		<-p.slots
+	}
+	for ; p.withdrawn < cap(p.slots)-limit; p.withdrawn++ {
+		select {
+		case p.slots <- struct{}{}:
+		default:
+			return
+		}
+	}
+}
+
+func (p *inboxPool) currentLimit() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.limit
+}
+
+func (p *inboxPool) isLimited() bool { return p.currentLimit() < cap(p.slots) }
+
+func (p *inboxPool) open() int {
+	stat := p.Stat()
+	return int(stat.TotalConns() - stat.ConstructingConns())
+}
+
+// shortage returns the reason for a limit below the pool's size, or nil.
+func (p *inboxPool) shortage() error {
+	if !p.isLimited() {
+		return nil
+	}
+	return fmt.Errorf("the database is short of connections, so the inbox uses only %d of its %d: %s", p.currentLimit(), cap(p.slots), connectionLimitFix)
+}
+
+// takeShortage is like shortage, but returns nil unless a transaction has waited since its last call.
+func (p *inboxPool) takeShortage() error {
+	if !p.waited.Swap(false) {
+		return nil
+	}
+	return p.shortage()
+}

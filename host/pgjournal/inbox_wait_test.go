@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+func acked(n *node) uint64 { return n.Health().Endpoints[0].Subscriptions[0].Counters.Acked }
+
+// limitedRole returns a superuser's pool, and a pool of 16 for a new role that owns the ledger.
+func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, role string) {
+	admin = newLedger(t)
+	role = "role_of_" + admin.Config().ConnConfig.Database
+	execute(t, admin, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'x' CONNECTION LIMIT %[2]d;
+		GRANT CREATE ON DATABASE %[3]s TO %[1]s; ALTER TABLE ledger OWNER TO %[1]s`, role, connections, admin.Config().ConnConfig.Database))
+	url := strings.Replace(admin.Config().ConnString(), "postgres@", role+":x@", 1)
+	return admin, postgres.Pool(t, url+"&pool_max_conns=16"), role
+}
+
+// busyNode is a replica with 16 inbox workers that never run out of messages.
+type busyNode struct {
+	*node
+	running, most atomic.Int32 // handlers
+	unready       atomic.Pointer[string]
+}
+
+func startBusyNode(t *testing.T, pool *pgxpool.Pool, name string) *busyNode {
+	n := &busyNode{node: newNode(t, pool)}
+	var sent atomic.Int64
+	send := func() { n.broker.Deliver("orders", identified(fmt.Sprint(name, sent.Add(1)), "x")) }
+	n.start(func(ctx context.Context, _ *rawMessage) error {
+		if running := n.running.Add(1); running > n.most.Load() {
+			n.most.Store(running)
+		}
+		defer n.running.Add(-1)
+		if t.Context().Err() != nil {
+			return nil
+		}
+		if h := n.Health(); !h.Ready {
+			n.unready.Store(&h.Reason)
+		}
+		send()
+		return errorOf(InboxTx(ctx).Exec(ctx, "SELECT pg_sleep(0.1)"))
+	}, host.Inbox(), host.Workers(16), host.MaxAttempts(1), host.StoreDeadLetters())
+	for range 32 {
+		send()
+	}
+	return n
+}
+
+// expectSteady waits until the replica has handled messages during three more heartbeats.
+func (n *busyNode) expectSteady() {
+	n.t.Helper()
+	for range 3 {
+		before, at := acked(n.node), n.journal.Shared().View().At
+		n.until("it has made progress", func(host.Health) bool {
+			view := n.journal.Shared().View()
+			succeed(n.t, view.Err)
+			return acked(n.node) > before && view.At != at
+		})
+	}
+	if reason := n.unready.Load(); reason != nil {
+		n.t.Errorf("it was unready: %s", *reason)
+	}
+}
+
+func TestInboxGivesWayWhenTheRoleRunsOutOfConnections(t *testing.T) {
+	t.Parallel()
+	admin, pool, role := limitedRole(t, 14)
+	a := startBusyNode(t, pool, "a")
+	waittest.Until(t, "the cause is logged", func() bool { return len(a.log.Lines("WARN", "short of connections", "CONNECTION LIMIT")) > 0 })
+	a.journal.db.pool.Reset() // the journal's connections reach the end of their lifetime
+	a.expectSteady()
+
+	b := startBusyNode(t, pool, "b")
+	b.expectSteady()
+	a.expectSteady()
+
+	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT -1")
+	waittest.Until(t, "all workers run again", func() bool { return a.most.Load() == 16 })
+}
+
+func TestInboxMakesRoomForAReplicaThatTheServerRefuses(t *testing.T) {
+	t.Parallel()
+	admin, pool, role := limitedRole(t, -1)
+	a := startBusyNode(t, pool, "a")
+	waittest.Until(t, "all workers run", func() bool { return a.most.Load() == 16 })
+	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // a has all that it needs, so it is never refused
+	startBusyNode(t, pool, "b").expectSteady()
+	a.expectSteady()
+}
+
+func TestMessageWhoseDuplicateIsStuckWaitsAloneUntilThatReplicaStops(t *testing.T) {
+	t.Parallel()
+	for kind, register := range singleAndBatch {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			pool := newLedger(t)
+			started := make(chan struct{})
+			stuck := newNode(t, pool, host.WithDrainLimit(time.Millisecond)).start(func(ctx context.Context, _ *rawMessage) error {
+				close(started)
+				<-ctx.Done()
+				return ctx.Err()
+			}, host.Inbox())
+			stuck.broker.Deliver("orders", identified("twin", "stuck"))
+			waittest.Receive(t, started)
+
+			n := newNode(t, pool)
+			register(n, book, host.Inbox(), host.MaxAttempts(1), host.StoreDeadLetters())
+			n.start(nil).broker.Deliver("orders", identified("twin", "twin"), identified("1", "other"))
+			n.awaitAcked(1)
+			wantLedger(t, pool, "other")
+			if len(n.log.Lines("WARN", "message_id=twin", "inbox row has been locked", "restart its replica")) == 0 {
+				t.Error("the log does not name the waiting message")
+			}
+
+			stuck.service.Stop()
+			n.awaitAcked(2)
+			wantLedger(t, pool, "other twin")
+		})
+	}
+}
+
+func TestFullPoolStopsOnlyInboxHandlersUntilAConnectionIsFree(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, poolOfSize(t, 1))
+	var seen calls
+	n.broker.Source("audit", hosttest.Session())
+	host.Handle(n.bus.Subscription("audit"), failOnce(&seen), host.LocalRetries())
+	n.start(func(_ context.Context, m *rawMessage) error {
+		seen.add("%s", m.Value)
+		return nil
+	}, host.Inbox(), host.MaxAttempts(1), host.StoreDeadLetters())
+	stuck, err := n.journal.Shared().BeginInbox(t.Context(), [][]byte{[]byte("stuck")}, nil, time.Hour)
+	succeed(t, err)
+	defer stuck.Rollback()
+
+	n.broker.Deliver("orders", identified("1", "order"))
+	n.broker.Deliver("audit", hosttest.Text("retried"))
+	seen.await(t, "retried")
+	stuck.Rollback()
+	seen.await(t, "retried", "order")
+}
