@@ -4,8 +4,10 @@ package conform
 
 import (
 	"encoding/json"
+	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/redact"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -26,39 +28,59 @@ func checkSettings(d *transportpb.DescribeResponse, settings []byte) error {
 // secretKeyword is the JSON Schema keyword that marks a secret.
 const secretKeyword = "writeOnly"
 
-// redact replaces the secrets in object, and the passwords in its URLs, in place.
-func redact(object, schema map[string]any) {
-	properties, _ := schema["properties"].(map[string]any)
-	for name, value := range object {
-		s, ok := properties[name].(map[string]any)
-		if !ok {
-			s, _ = schema["additionalProperties"].(map[string]any)
-		}
-		if hidden, _ := s[secretKeyword].(bool); hidden {
-			object[name] = core.NewSecret("").String()
-			continue
-		}
-		object[name] = redactValue(value, s)
+// redactValue replaces the secrets in a setting's value, and whatever else may be one, in place.
+// schemas are the parts of s that may describe the value.
+func (s jsonSchema) redactValue(name string, value any, schemas []any) any {
+	nodes := s.alternatives(schemas)
+	if slices.ContainsFunc(nodes, isSecret) {
+		return core.NewSecret("").String()
 	}
-}
-
-func redactValue(value any, schema map[string]any) any {
 	switch v := value.(type) {
 	case string:
-		return core.RedactURL(v)
+		return redact.Setting(name, v)
 	case map[string]any:
-		redact(v, schema)
-	case []any:
-		items, _ := schema["items"].(map[string]any)
-		for i := range v {
-			if hidden, _ := items[secretKeyword].(bool); hidden {
-				v[i] = core.NewSecret("").String()
-			} else {
-				v[i] = redactValue(v[i], items)
+		for member := range v {
+			var inner []any
+			for _, node := range nodes {
+				property, declared := s.properties(node)[member]
+				if !declared {
+					property = node["additionalProperties"]
+				}
+				inner = append(inner, property)
 			}
+			v[member] = s.redactValue(member, v[member], inner)
+		}
+	case []any:
+		var inner []any
+		for _, node := range nodes {
+			inner = append(inner, node["items"])
+		}
+		for i := range v {
+			v[i] = s.redactValue(name, v[i], inner)
 		}
 	}
 	return value
+}
+
+// alternatives returns schemas, and all that they refer to or combine. Generators put an optional
+// secret in anyOf, for example.
+func (s jsonSchema) alternatives(schemas []any) (nodes []map[string]any) {
+	const maxNodes = 1000 // references may form a cycle
+	for i := 0; i < len(schemas) && len(nodes) < maxNodes; i++ {
+		node, ok := schemas[i].(map[string]any)
+		if !ok {
+			continue
+		}
+		nodes = append(nodes, node)
+		if node["$ref"] != nil {
+			schemas = append(slices.Clip(schemas), s.resolve(node))
+		}
+		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
+			branches, _ := node[keyword].([]any)
+			schemas = append(slices.Clip(schemas), branches...)
+		}
+	}
+	return nodes
 }
 
 // redactedObject converts v to a JSON object with its secrets redacted.
@@ -74,9 +96,7 @@ func redactedObject(v any, schema []byte) (map[string]any, error) {
 	if err := json.Unmarshal(raw, &object); err != nil {
 		return nil, err
 	}
-	var s map[string]any
-	if len(schema) > 0 && json.Unmarshal(schema, &s) == nil {
-		redact(object, s)
-	}
+	s := parseSchema(schema)
+	s.redactValue("", object, []any{s.root})
 	return object, nil
 }

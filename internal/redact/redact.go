@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package redact identifies message headers that should be hidden in output.
+// Package redact identifies the message headers and settings that should be hidden in output.
 package redact
 
 import (

@@ -10,6 +10,7 @@ package credential
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -24,7 +25,8 @@ const maxFileSize = 16 << 20
 // ReadFile returns the content of a token or password file, without a byte order mark
 // or trailing blank lines. UTF-16 text is converted to UTF-8. An empty file is an error.
 // The setting argument names the setting that holds the path. Errors are of type
-// [*core.Fault], and report that setting as invalid.
+// [*core.Fault], and report that setting as invalid. They quote the path of a missing file
+// only if it starts with an existing directory, because it may be the secret itself.
 func ReadFile(setting, path string) ([]byte, error) {
 	data, err := readRegular(path)
 	if err != nil {
@@ -40,10 +42,13 @@ func ReadFile(setting, path string) ([]byte, error) {
 // readRegular reads a regular file. It refuses pipes and devices, which could block or
 // never end.
 func readRegular(path string) ([]byte, error) {
-	if strings.Contains(path, "-----BEGIN") { // fail early, because the usual error would quote the path and so reveal the key
+	if strings.Contains(path, "-----BEGIN") {
 		return nil, errors.New("is the content of a PEM file instead of its path")
 	}
 	info, err := os.Stat(path)
+	if e, ok := errors.AsType[*fs.PathError](err); ok && !startsWithDirectory(path) {
+		return nil, fmt.Errorf("%w (the value is not shown, in case it is the credential instead of its path)", e.Err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +56,17 @@ func readRegular(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxFileSize>>20)
 	}
 	return os.ReadFile(path)
+}
+
+// startsWithDirectory reports whether the first name in path, such as run in /run/secrets/token,
+// is an existing directory. A token or password practically never starts like that.
+func startsWithDirectory(path string) bool {
+	first, _, _ := strings.Cut(strings.TrimLeft(path, "./"), "/")
+	if first == "" {
+		return false
+	}
+	info, err := os.Stat(path[:strings.Index(path, first)] + first)
+	return err == nil && info.IsDir()
 }
 
 func invalid(setting, message, fix string) *core.Fault {

@@ -73,3 +73,26 @@ func TestReadFileRemovesWhatEditorsAdd(t *testing.T) {
 		}
 	}
 }
+
+func TestReadFileQuotesOnlyAValueThatIsSurelyAPath(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := os.Mkdir("secrets", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for value, want := range map[string]bool{
+		"eyJhbGciOiJub25lIn0.e30.":         false,
+		strings.Repeat("eyJhbGci", 1000):   false,
+		"/9j4Qk/c2VjcmV0+==":               false,
+		`{"client_secret":"a/b"}`:          false,
+		"./hunter2":                        false,
+		"secrets/missing":                  true,
+		"./secrets/missing":                true,
+		filepath.Join(dir, "no", "volume"): true,
+	} {
+		_, err := credential.ReadFile("token_file", value)
+		if err == nil || strings.Contains(err.Error(), value) != want {
+			t.Errorf("%.40q: got %.200v, want an error that quotes the value: %v", value, err, want)
+		}
+	}
+}

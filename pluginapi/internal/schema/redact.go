@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/redact"
 )
 
-// Redact returns the JSON object raw with a placeholder for each secret and each URL
-// password. Unknown fields are also replaced, because they may hold secrets. If raw
+// Redact returns the JSON object raw with a placeholder for each secret, login and
+// credential file. Unknown fields are also replaced, because they may hold secrets. If raw
 // cannot be parsed, Redact returns only the placeholder.
 func (t *Type) Redact(raw []byte) string {
 	placeholder := core.NewSecret("?").String()
@@ -17,25 +18,25 @@ func (t *Type) Redact(raw []byte) string {
 	if len(diags) > 0 {
 		return placeholder
 	}
-	b, err := json.Marshal(t.redact(v, placeholder))
+	b, err := json.Marshal(t.redact("", v, placeholder))
 	if err != nil {
 		return placeholder
 	}
 	return string(b)
 }
 
-func (t *Type) redact(v any, placeholder string) any {
+func (t *Type) redact(setting string, v any, placeholder string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for name, inner := range v {
-			out[name] = t.memberType(name).redact(inner, placeholder)
+			out[name] = t.memberType(name).redact(name, inner, placeholder)
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, inner := range v {
-			out[i] = t.elemType().redact(inner, placeholder)
+			out[i] = t.elemType().redact(setting, inner, placeholder)
 		}
 		return out
 	case nil:
@@ -44,7 +45,7 @@ func (t *Type) redact(v any, placeholder string) any {
 		if t == nil || t.Kind == Secret || t.Kind == Custom || v != "" && !t.isSafeToLog() {
 			return placeholder
 		}
-		return core.RedactURL(v)
+		return redact.Setting(setting, v)
 	default:
 		if t == nil || t.Kind == Secret {
 			return placeholder

@@ -6,22 +6,17 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/userinfo"
 )
 
-// URL is a broker address that hides its password when printed or logged. Convert it
+// URL is a broker address that hides its login when printed or logged. Convert it
 // to a string to get the full text.
 type URL string
 
-// String returns the URL with its password redacted.
+// String returns the URL with its login redacted. Some brokers take a token as the user name.
 func (u URL) String() string {
-	const scheme = "://"
-	if s := string(u); strings.Contains(s, scheme) {
-		return core.RedactURL(s)
-	}
-	return core.RedactURL(scheme + string(u))[len(scheme):]
+	return userinfo.Redact(string(u), "mqtt", "mqtts", "tcp", "ssl", "tls", "ws", "wss")
 }
 
 // GoString is the same as String.

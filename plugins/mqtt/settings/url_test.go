@@ -12,12 +12,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-func TestURLHidesPassword(t *testing.T) {
+func TestURLHidesItsLogin(t *testing.T) {
 	for in, want := range map[settings.URL]string{
-		"mqtt://ann@broker:1883":    "mqtt://ann@broker:1883",
-		"mqtt://ann:hunter2@broker": "mqtt://ann:[redacted]@broker",
-		"ann:hunter2@broker":        "ann:[redacted]@broker",
-		"":                          "",
+		"mqtt://hunter2@broker:1883": "mqtt://[redacted]@broker:1883",
+		"mqtt://ann:hunter2@broker":  "mqtt://[redacted]@broker",
+		"ann:hunter2@broker":         "[redacted]@broker",
+		"":                           "",
 	} {
 		var log bytes.Buffer
 		slog.New(slog.NewTextHandler(&log, nil)).Info("x", "url", in)

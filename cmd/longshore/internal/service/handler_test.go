@@ -356,7 +356,7 @@ func TestUnusableHTTPCredentialsAreNamedAtStartup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for fields, want := range map[string]string{
-		"token_file: missing": "http.token_file: stat missing: no such file",
+		"token_file: missing": "http.token_file: no such file",
 		"token_file: token":   "http.token_file: token does not hold one token",
 		"tls_ca: token":       "http.tls_ca: token contains no certificate",
 		"tls_cert: token":     "http.tls_key: is required with tls_cert",

@@ -121,6 +121,13 @@ func TestABadTokenFileFailsStartup(t *testing.T) {
 	expectFault(t, b.connect(t), core.FaultDenied, "the broker refused the token (invalid_token)")
 }
 
+func TestATokenInPlaceOfItsPathIsNotPrinted(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t, "OAUTHBEARER", func([]byte) (string, error) { return refusal, nil })
+	b.settings.TokenFile = "eyJhbGciOiJub25lIn0." + secret + "."
+	expectFault(t, b.connect(t), core.FaultInvalid, "instead of its path")
+}
+
 // Publishing needs a new connection, which has to log in.
 func TestARevokedTokenIsReplacedBeforeItsExpiry(t *testing.T) {
 	t.Parallel()

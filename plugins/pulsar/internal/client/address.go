@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/plugins/internal/userinfo"
 )
 
 // The schemes of service URLs, and the ports where a host names none.
@@ -30,7 +32,7 @@ type Address struct {
 
 // AddressError says why a service URL cannot be used. It shows no user information.
 type AddressError struct {
-	Text   string // the URL without user information
+	Text   string // the URL with its login and query redacted
 	Reason string
 	Fix    string
 }
@@ -48,7 +50,7 @@ const example = "write pulsar://host:6650, or pulsar+ssl://host:6651 for TLS"
 // are separated by commas, as in pulsar://a:6650,b:6650. Errors are *AddressError.
 func ParseURL(text string) (Address, error) {
 	refuse := func(reason, fix string) (Address, error) {
-		return Address{}, &AddressError{Text: shown(text), Reason: reason, Fix: fix}
+		return Address{}, &AddressError{Text: userinfo.Redact(text, schemePlain, schemeTLS, "http", "https"), Reason: reason, Fix: fix}
 	}
 	scheme, rest, found := strings.Cut(text, "://")
 	if !found {
@@ -78,19 +80,6 @@ func ParseURL(text string) (Address, error) {
 	return a, nil
 }
 
-// shown removes user information from a URL.
-func shown(text string) string {
-	i := strings.LastIndexByte(text, '@')
-	if i < 0 {
-		return text
-	}
-	scheme, _, found := strings.Cut(text[:i], "://")
-	if !found || strings.Contains(scheme, "@") {
-		return text[i+1:]
-	}
-	return scheme + "://" + text[i+1:]
-}
-
 // schemeReason explains an unsupported scheme.
 func schemeReason(scheme string) string {
 	switch strings.ToLower(scheme) {
@@ -99,7 +88,7 @@ func schemeReason(scheme string) string {
 	case "":
 		return "its scheme is empty"
 	}
-	if strings.Contains(scheme, "@") { // the cut was within a password
+	if strings.ContainsAny(scheme, "@:") { // the cut was within a password
 		return "it has no scheme"
 	}
 	return fmt.Sprintf("the scheme %q is not supported", scheme)

@@ -19,33 +19,34 @@ func TestParseURL(t *testing.T) {
 		want string // the URL with all ports
 		bad  string // part of the refusal
 	}{
-		"plain":             {url: "pulsar://localhost", want: "pulsar://localhost:6650"},
-		"TLS":               {url: "pulsar+ssl://broker.example", want: "pulsar+ssl://broker.example:6651"},
-		"port":              {url: "pulsar://10.0.0.1:7000", want: "pulsar://10.0.0.1:7000"},
-		"slash at the end":  {url: "PULSAR://localhost:1/", want: "pulsar://localhost:1"},
-		"several hosts":     {url: "pulsar://a:1,b,[::1]:3", want: "pulsar://a:1,b:6650,[::1]:3"},
-		"IPv6":              {url: "pulsar+ssl://[fe80::1]", want: "pulsar+ssl://[fe80::1]:6651"},
-		"no scheme":         {url: "localhost:6650", bad: "has no scheme"},
-		"administration":    {url: "http://localhost:8080", bad: "binary protocol"},
-		"another scheme":    {url: "mqtt://localhost", bad: `"mqtt" is not supported`},
-		"empty scheme":      {url: "://localhost", bad: "scheme is empty"},
-		"no host":           {url: "pulsar://", bad: "host is missing"},
-		"empty host":        {url: "pulsar://a,,b", bad: "host is missing"},
-		"no port":           {url: "pulsar://a:", bad: "port is missing"},
-		"port out of range": {url: "pulsar://a:65536", bad: "not a port"},
-		"port 0":            {url: "pulsar://a:0", bad: "not a port"},
-		"IPv6 without []":   {url: "pulsar://::1:6650", bad: "more than one colon"},
-		"bracket open":      {url: "pulsar://[::1", bad: "bracket is not closed"},
-		"name in brackets":  {url: "pulsar://[a]:1", bad: "not a host"},
-		"semicolon":         {url: "pulsar://a;b", bad: "not a host"},
-		"path":              {url: "pulsar://a/b", bad: "path, query or fragment"},
-		"query":             {url: "pulsar://a?b=c", bad: "path, query or fragment"},
-		"user":              {url: "pulsar://secret@a", bad: "set token"},
-		"user, no scheme":   {url: "secret@a", bad: "has no scheme"},
-		"user and scheme":   {url: "http://secret:secret@a", bad: "binary protocol"},
-		"scheme in it":      {url: "secret@x://a", bad: "has no scheme"},
-		"@ in a path":       {url: "pulsar://a/secret@b", bad: "set token"},
-		"too many hosts":    {url: many, bad: "over the limit of 64"},
+		"plain":              {url: "pulsar://localhost", want: "pulsar://localhost:6650"},
+		"TLS":                {url: "pulsar+ssl://broker.example", want: "pulsar+ssl://broker.example:6651"},
+		"port":               {url: "pulsar://10.0.0.1:7000", want: "pulsar://10.0.0.1:7000"},
+		"slash at the end":   {url: "PULSAR://localhost:1/", want: "pulsar://localhost:1"},
+		"several hosts":      {url: "pulsar://a:1,b,[::1]:3", want: "pulsar://a:1,b:6650,[::1]:3"},
+		"IPv6":               {url: "pulsar+ssl://[fe80::1]", want: "pulsar+ssl://[fe80::1]:6651"},
+		"no scheme":          {url: "localhost:6650", bad: "has no scheme"},
+		"administration":     {url: "http://localhost:8080", bad: "binary protocol"},
+		"another scheme":     {url: "mqtt://localhost", bad: `"mqtt" is not supported`},
+		"empty scheme":       {url: "://localhost", bad: "scheme is empty"},
+		"no host":            {url: "pulsar://", bad: "host is missing"},
+		"empty host":         {url: "pulsar://a,,b", bad: "host is missing"},
+		"no port":            {url: "pulsar://a:", bad: "port is missing"},
+		"port out of range":  {url: "pulsar://a:65536", bad: "not a port"},
+		"port 0":             {url: "pulsar://a:0", bad: "not a port"},
+		"IPv6 without []":    {url: "pulsar://::1:6650", bad: "more than one colon"},
+		"bracket open":       {url: "pulsar://[::1", bad: "bracket is not closed"},
+		"name in brackets":   {url: "pulsar://[a]:1", bad: "not a host"},
+		"semicolon":          {url: "pulsar://a;b", bad: "not a host"},
+		"path":               {url: "pulsar://a/b", bad: "path, query or fragment"},
+		"query":              {url: "pulsar://a?token=secret", bad: "path, query or fragment"},
+		"user":               {url: "pulsar://secret@a", bad: "set token"},
+		"user, no scheme":    {url: "secret@a", bad: "has no scheme"},
+		"user and scheme":    {url: "http://secret:secret@a", bad: "binary protocol"},
+		"scheme in it":       {url: "secret@x://a", bad: "has no scheme"},
+		"scheme in password": {url: "ann:secret://x@a", bad: "has no scheme"},
+		"@ in a path":        {url: "pulsar://a/secret@b", bad: "set token"},
+		"too many hosts":     {url: many, bad: "over the limit of 64"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, err := ParseURL(tt.url)
@@ -72,7 +73,7 @@ func FuzzParseURL(f *testing.F) {
 		a, err := ParseURL(text)
 		if err != nil {
 			e, ok := errors.AsType[*AddressError](err)
-			if !ok || strings.Contains(e.Text, "@") {
+			if !ok || strings.Count(e.Text, "@") != strings.Count(e.Text, "[redacted]@") {
 				t.Fatalf("%q is refused with %v, shown as %q", text, err, e.Text)
 			}
 			return

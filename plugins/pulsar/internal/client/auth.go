@@ -122,7 +122,8 @@ func (t *tokenSource) token() (string, error) {
 		return string(token), nil
 	}
 	t.forget() // the provider may be stuck
-	text := oneLine(redact(err.Error(), key.Secret))
+	_, query, _ := strings.Cut(string(t.settings.IssuerURL), "?")
+	text := oneLine(redact(err.Error(), query, key.Secret))
 	f := settingFault(core.FaultDenied, "get an OAuth2 token: "+text, "oauth2", "check the issuer, the client credentials and the audience")
 	rejections := []string{"invalid_", "unauthorized_client", "access_denied"} // RFC 6749 error codes
 	if !slices.ContainsFunc(rejections, func(code string) bool { return strings.Contains(text, code) }) {

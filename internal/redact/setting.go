@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package redact
+
+import (
+	"regexp"
+	"strings"
+)
+
+const placeholder = "[redacted]"
+
+var (
+	// fileSetting matches the names of settings that take the path of a credential. Users sometimes
+	// give the credential itself instead.
+	fileSetting = regexp.MustCompile(`^tls_(key|cert)$|(key|token|secret|password|credentials)_file$`)
+	scheme      = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+]*://`)
+)
+
+// Setting returns the part of a setting's value that is safe to show, although its schema does not
+// mark it as a secret. It hides the paths of credentials, and the logins and queries of addresses.
+func Setting(name, value string) string {
+	if value != "" && fileSetting.MatchString(name) || strings.Contains(value, "-----BEGIN") {
+		return placeholder
+	}
+	return address(value)
+}
+
+// address hides everything up to the last @, because a user name may be a token, a password may
+// contain any character, and a list may have several logins. The scheme is optional.
+func address(text string) string {
+	prefix := scheme.FindString(text)
+	rest := text[len(prefix):]
+	at, query := strings.LastIndexByte(rest, '@'), strings.IndexByte(rest, '?')
+	switch {
+	case query >= 0 && query < at: // either may be part of the other
+		return prefix + placeholder
+	case query >= 0 && prefix != "":
+		rest = rest[:query+1] + placeholder
+	}
+	if at > 0 {
+		rest = placeholder + rest[at:]
+	}
+	return prefix + rest
+}
