@@ -29,12 +29,12 @@ func (r *reader) extendBuffered(ctx context.Context) {
 }
 
 // extensions returns a verdict that extends the lease for each buffered delivery.
-func (buf *receiveBuffer) extensions(hold time.Duration) []pluginapi.Verdict {
+func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdict {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	verdicts := make([]pluginapi.Verdict, len(buf.next.Deliveries))
 	for i, d := range buf.next.Deliveries {
-		verdicts[i] = pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictExtend, Hold: hold}
+		verdicts[i] = pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictExtend, Hold: leaseTime}
 	}
 	return verdicts
 }

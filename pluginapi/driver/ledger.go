@@ -14,7 +14,7 @@ import (
 // it.
 type ledger struct {
 	cumulative bool
-	hold       time.Duration // length of a new lease; 0 without leases
+	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 
 	scopes     map[string]*scope   // scopes that have unsettled deliveries, by name
@@ -58,7 +58,7 @@ type lease struct {
 func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
 	l := ledger{cumulative: caps.Ack == core.AckCumulative, onExpiry: onExpiry, scopes: make(map[string]*scope)}
 	if caps.Unsettled == core.UnsettledOnTimeout {
-		l.hold, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
+		l.leaseTime, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
 	}
 	return l
 }
@@ -93,10 +93,10 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 		d.Handle = &entries[i]
 	}
 	l.unsettled += len(deliveries)
-	if l.hold == 0 {
+	if l.leaseTime == 0 {
 		return
 	}
-	shared := l.newLease(l.hold)
+	shared := l.newLease(l.leaseTime)
 	for i := range entries {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))

@@ -261,7 +261,7 @@ func (buf *receiveBuffer) revoke(scope string) {
 	buf.awaitSettle()
 }
 
-// handOver withholds the buffered and future deliveries of scopes until they are revoked, and
+// handOver drops the buffered and future deliveries of scopes until they are revoked, and
 // waits for the host to finish the others.
 func (buf *receiveBuffer) handOver(ctx context.Context, sub *Subscription, scopes []string) error {
 	if buf.caps.Unsettled == core.UnsettledLost { // no other consumer would get the messages that the host skips

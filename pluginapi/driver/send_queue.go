@@ -5,7 +5,7 @@ package driver
 import "sync"
 
 // SendQueue keeps a queue for each destination, for a client whose publishes block. [Session.Send]
-// adds messages and returns at once, so a blocked destination does not hold up the others. K
+// adds messages and returns at once, so a blocked destination does not delay the others. K
 // identifies a destination, and T is a message with its receipt callback.
 //
 // The host's publish window limits the number of queued messages. An idle destination takes no

@@ -100,15 +100,15 @@ func (o *output) open(ctx context.Context) error {
 // often hold it only briefly. Examples are a reader that creates the file, a one-off
 // publisher and the plugin of a killed host.
 func (o *output) openWriter(ctx context.Context) (w *writer.Writer, err error) {
-	var held *segment.LockedError
+	var locked *segment.LockedError
 	retryWhileLocked(ctx, func() bool {
 		w, err = writer.Open(ctx, o.path, o.options)
-		held, _ = errors.AsType[*segment.LockedError](err)
-		return held != nil && *held != o.lastLockHolder
+		locked, _ = errors.AsType[*segment.LockedError](err)
+		return locked != nil && *locked != o.lastLockHolder
 	})
 	o.lastLockHolder = segment.LockedError{}
-	if held != nil {
-		o.lastLockHolder = *held
+	if locked != nil {
+		o.lastLockHolder = *locked
 	}
 	return w, err
 }

@@ -43,7 +43,7 @@ func refuseChained(round []publish, broken func(publish) bool) []publish {
 	})
 }
 
-// responseGate is a client hook that holds back brokers' responses while a chain is being buffered.
+// responseGate is a client hook that delays brokers' responses while a chain is being buffered.
 // The client takes records one by one. If the first ones failed before it had the last ones, those
 // would be stored ahead of them. Buffering must therefore never wait for a response.
 type responseGate struct{ buffering sync.RWMutex }

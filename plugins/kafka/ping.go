@@ -21,9 +21,9 @@ import (
 const (
 	// maxPinged is how many brokers each ping asks, so that its cost does not grow with the cluster.
 	maxPinged = 5
-	// fenceTime is how long a cluster may keep listing a dead broker. By default, a controller with
+	// delistTime is how long a cluster may keep listing a dead broker. By default, a controller with
 	// a quorum removes one after nine seconds.
-	fenceTime = 15 * time.Second
+	delistTime = 15 * time.Second
 )
 
 // pinger checks that the cluster answers.
@@ -35,7 +35,7 @@ type pinger struct {
 	silentSince time.Time                     // since when half of the brokers are silent; zero if fewer are
 }
 
-// Ping returns a fault if no broker answers, or if half of them have not answered for fenceTime.
+// Ping returns a fault if no broker answers, or if half of them have not answered for delistTime.
 func (s *session) Ping(ctx context.Context) error {
 	p := &s.pinger
 	asked := len(p.listed)
@@ -55,7 +55,7 @@ func (s *session) Ping(ctx context.Context) error {
 		return nil
 	}
 	p.silentSince = cmp.Or(p.silentSince, time.Now())
-	if time.Since(p.silentSince) < fenceTime {
+	if time.Since(p.silentSince) < delistTime {
 		return nil
 	}
 	return &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf(

@@ -146,7 +146,7 @@ func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.
 // the oldest remaining offset and reports the loss. Checking here detects the loss even if no
 // further record arrives.
 func (m *member) skipExpired(ctx context.Context, commits map[int32]kgo.Offset) {
-	// One silent broker must not hold up the other partitions. If the lookup fails, the loss is
+	// One silent broker must not delay the other partitions. If the lookup fails, the loss is
 	// detected when the next record arrives.
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

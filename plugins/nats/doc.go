@@ -35,5 +35,5 @@
 // messages.
 //
 // Forwarded messages wait while their stream is missing, full, sealed, forbidden or leaderless. A
-// message above the stream's max_msg_size or max_bytes fails without holding up the others.
+// message above the stream's max_msg_size or max_bytes fails without delaying the others.
 package nats

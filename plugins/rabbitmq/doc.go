@@ -48,7 +48,7 @@
 //
 // The plugin can check a queue's type only if its name is under about 140 bytes, and an exchange's
 // type only with the configure permission. If it knows that an exchange routes by headers, an
-// unroutable message fails without holding up the others. On LavinMQ it cannot check types, so it
+// unroutable message fails without delaying the others. On LavinMQ it cannot check types, so it
 // does not refuse a stream.
 //
 // If a change of leader interrupts a change of the prefetch, the plugin reconnects after 25

@@ -75,7 +75,7 @@ func (c *consumer) regulate(ctx context.Context) {
 // messages.
 //
 // The broker ignores prefetch changes for an existing consumer, so resize replaces the AMQP consumer.
-// Messages stay in order, because it holds back acks until the old consumer has reached its prefetch
+// Messages stay in order, because it delays acks until the old consumer has reached its prefetch
 // limit and receives no more.
 func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
 	overdue := time.AfterFunc(resizeTimeout, c.abandonConnection)

@@ -154,7 +154,7 @@ func (s *sender) awaitOldest() {
 }
 
 // routesByHeaders reports whether the exchange is a headers exchange. An unroutable message is then
-// at fault itself, and must not make the host hold back the exchange's other messages.
+// at fault itself, and must not make the host delay the exchange's other messages.
 func (s *sender) routesByHeaders() bool {
 	if s.byHeaders == nil {
 		s.byHeaders = new(s.session.publishing.isHeadersExchange(s.target.exchange))

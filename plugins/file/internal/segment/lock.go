@@ -70,7 +70,7 @@ func AcquireLock(path, owner string) (*Lock, error) {
 	}
 	for {
 		l, err := tryAcquire(real, owner)
-		if _, held := errors.AsType[*LockedError](err); held {
+		if _, locked := errors.AsType[*LockedError](err); locked {
 			return nil, err // the error already includes the path
 		}
 		if err != nil {
@@ -131,9 +131,9 @@ func flock(f *os.File, path string) error {
 	if !errors.Is(err, unix.EWOULDBLOCK) {
 		return err
 	}
-	held := &LockedError{Path: path}
-	held.PID, held.Owner = readHolder(f)
-	return held
+	locked := &LockedError{Path: path}
+	locked.PID, locked.Owner = readHolder(f)
+	return locked
 }
 
 // checkUnwritableLockFile handles a lock file that this user cannot write. It returns a
@@ -143,8 +143,8 @@ func checkUnwritableLockFile(path, name string) error {
 	if err == nil {
 		err = errors.Join(flock(f, path), f.Close()) // Close releases the lock if flock acquired it
 	}
-	if held, ok := errors.AsType[*LockedError](err); ok {
-		return held
+	if locked, ok := errors.AsType[*LockedError](err); ok {
+		return locked
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 	if len(routes) == 0 {
 		in.warnings.count(unmatched, p.Topic)
 		if e != nil {
-			in.ack(e) // or it would hold its slot forever
+			in.ack(e) // or it would keep its slot forever
 		}
 	}
 	for _, rt := range routes {
@@ -82,7 +82,7 @@ func (in *Intake) Pubrel(l Link, id uint16) {
 		return
 	}
 	e := in.ids[id]
-	if e == nil || e.qos != 2 || e.state == stateHeld {
+	if e == nil || e.qos != 2 || e.state == stateUnsettled {
 		// An earlier process received it, or the PUBREL is repeated.
 		in.send(packet.Ack{Type: packets.PUBCOMP, ID: id, Code: packet.CodeIDNotFound})
 		return

@@ -23,9 +23,9 @@ type entry struct {
 type state uint8
 
 const (
-	stateHeld     state = iota // queued or in flight
-	stateSettled               // all receivers have acked, but the ack is not sent yet
-	stateReceived              // PUBREC is sent and PUBREL is due
+	stateUnsettled state = iota // queued or in flight
+	stateSettled                // all receivers have acked, but the ack is not sent yet
+	stateReceived               // PUBREC is sent and PUBREL is due
 )
 
 // handle is one subscription's delivery of a packet.

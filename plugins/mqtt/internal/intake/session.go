@@ -38,7 +38,7 @@ func (in *Intake) Up(l Link, s Session) {
 		switch e := in.ids[id]; {
 		case !s.Present:
 			in.void(e, fateGone)
-		case e.state == stateHeld && (e.qos == 1 || e.released):
+		case e.state == stateUnsettled && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
 		default:
 			in.voidFollowers(e, fateReturns)

@@ -78,7 +78,7 @@ func (in *Intake) ack(e *entry) {
 	for len(in.order) > 0 {
 		oldest := in.order[0]
 		current := in.ids[oldest.id] == oldest // else void, or a follower
-		if oldest.follows || current && oldest.state == stateHeld {
+		if oldest.follows || current && oldest.state == stateUnsettled {
 			return
 		}
 		in.order = in.order[1:] // first, because sendAck may ack a follower

@@ -23,7 +23,7 @@ const (
 	weakScore    = 1 // a bad network could explain it too
 	// blameWindow defines "right after".
 	blameWindow = 2 * time.Second
-	// isolationTimeout is how long an unanswered message holds up the others.
+	// isolationTimeout is how long an unanswered message delays the others.
 	isolationTimeout = 5 * time.Second
 	// blockTime is how long identical messages are refused afterwards. It is longer for
 	// copies, which the host keeps retrying.

@@ -38,8 +38,8 @@ func (p *Pub) makeRoom(size int) bool {
 // exceedsTotal reports whether another size bytes would exceed Config.TotalBytes. A
 // single message of any size is allowed.
 func (p *Pub) exceedsTotal(size int) bool {
-	held := p.config.Memory.Held()
-	return held > 0 && held+int64(size) > p.config.TotalBytes
+	used := p.config.Memory.Used()
+	return used > 0 && used+int64(size) > p.config.TotalBytes
 }
 
 // furthestBehind returns the eligible subscriber with the oldest queued message, or

@@ -44,7 +44,7 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 				t.Fatalf("the one that reads has %d, %v, want %d", number(m.Payload), err, i)
 			}
 			synctest.Wait() // its queue knows of it too
-			held = max(held, memory.Held())
+			held = max(held, memory.Used())
 			if i >= (stops-1)*each {
 				n, _ := pub.subscribers[stops].peer.Out.Depth()
 				newest = max(newest, n)
@@ -56,8 +56,8 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 		if m.HeapInuse > before.HeapInuse {
 			most = m.HeapInuse - before.HeapInuse
 		}
-		if limit := int64(total + 2*size); held > limit || memory.Held() > limit {
-			t.Errorf("%d KiB wait, %d now", held>>10, memory.Held()>>10)
+		if limit := int64(total + 2*size); held > limit || memory.Used() > limit {
+			t.Errorf("%d KiB wait, %d now", held>>10, memory.Used()>>10)
 		}
 		if most > 2*total {
 			t.Errorf("%d MiB of heap", most>>20)
@@ -71,7 +71,7 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 		pub.Close(t.Context())
 		detach(pub)
 		reader.conn.Reader().Close()
-		if n := memory.Held(); n != 0 {
+		if n := memory.Used(); n != 0 {
 			t.Errorf("%d bytes are held after the end", n)
 		}
 	})
@@ -122,7 +122,7 @@ func TestPubClosesThoseThatStopWithin(t *testing.T) {
 		publish(&core.Message{Name: "events", Payload: []byte("last")})
 		pub.Close(t.Context())
 		detach(pub)
-		if n := memory.Held(); n != 0 {
+		if n := memory.Used(); n != 0 {
 			t.Errorf("%d bytes are held after the end", n)
 		}
 		if errors.Is(errStalledMidMessage, peering.ErrDisconnected) {

@@ -110,7 +110,7 @@ func (q *Queue) takeUnsent() []Unsent {
 	}
 	q.waiting.truncate(0)
 	q.bytes, q.firstWritten, q.inFlight, q.commands = 0, 0, 0, nil
-	q.updateHeldBytes()
+	q.updateUsedBytes()
 	q.trimMemory()
 	q.mu.Unlock()
 	for _, refuse := range refusals {
@@ -175,7 +175,7 @@ func (q *Queue) DropShared() int {
 	}
 	n := q.waiting.len() - keep
 	q.waiting.truncate(keep)
-	q.updateHeldBytes()
+	q.updateUsedBytes()
 	return n
 }
 

@@ -32,12 +32,12 @@ const maxSharedCopy = 2 << 10
 type Memory struct {
 	chunks sync.Pool // of *chunk
 	shared [numClasses]sync.Pool
-	held   atomic.Int64
+	used   atomic.Int64
 }
 
-// Held returns the bytes used by queued shared messages. It counts each shared buffer
+// Used returns the bytes used by queued shared messages. It counts each shared buffer
 // once, plus the copies and entry overhead in every queue.
-func (m *Memory) Held() int64 { return m.held.Load() }
+func (m *Memory) Used() int64 { return m.used.Load() }
 
 // chunk holds consecutive encoded messages. It is reused once all of them have left the
 // queue.
@@ -79,7 +79,7 @@ func (m *Memory) NewShared(size int, encode func(dst []byte) []byte) *Shared {
 	s := m.getShared(size)
 	s.bytes = encode(s.bytes[:0])
 	s.refs.Store(1)
-	m.held.Add(int64(cap(s.bytes)))
+	m.used.Add(int64(cap(s.bytes)))
 	return s
 }
 
@@ -120,7 +120,7 @@ func (s *Shared) Release() {
 	if s.refs.Add(-1) > 0 {
 		return
 	}
-	s.memory.held.Add(-int64(cap(s.bytes)))
+	s.memory.used.Add(-int64(cap(s.bytes)))
 	class, capacity := classOf(cap(s.bytes))
 	if class < 0 || capacity != cap(s.bytes) {
 		return

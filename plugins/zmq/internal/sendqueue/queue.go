@@ -101,7 +101,7 @@ type Queue struct {
 	ended        bool
 	cause        error // why the queue ended
 	lost         int   // shared messages that were not fully written
-	freedBytes   int64 // bytes that release has freed and updateHeldBytes has not yet subtracted
+	freedBytes   int64 // bytes that release has freed and updateUsedBytes has not yet subtracted
 
 	aborted chan struct{} // closed by Abort
 	done    chan struct{} // closed when the writer exits
@@ -187,7 +187,7 @@ func (q *Queue) PushShared(s *Shared, t Ticket) bool {
 		s.retain()
 		e.shared, e.tail = s, s.bytes
 	}
-	q.memory.held.Add(e.memoryCost())
+	q.memory.used.Add(e.memoryCost())
 	q.enqueue(e)
 	return true
 }

@@ -218,7 +218,7 @@ func (q *Queue) advance(n int) {
 	if q.overHalf && q.fitsInHalf(0) {
 		q.overHalf, onRoom = false, q.onRoom
 	}
-	q.updateHeldBytes()
+	q.updateUsedBytes()
 	q.mu.Unlock()
 	q.confirmWritten()
 	if onRoom != nil {
@@ -226,12 +226,12 @@ func (q *Queue) advance(n int) {
 	}
 }
 
-// updateHeldBytes subtracts q.freedBytes from the total that Memory.Held reports. All
+// updateUsedBytes subtracts q.freedBytes from the total that Memory.Used reports. All
 // queues share that counter, so it is updated once per group of released messages. q.mu
 // must be held.
-func (q *Queue) updateHeldBytes() {
+func (q *Queue) updateUsedBytes() {
 	if q.freedBytes != 0 {
-		q.memory.held.Add(-q.freedBytes)
+		q.memory.used.Add(-q.freedBytes)
 		q.freedBytes = 0
 	}
 }

@@ -41,19 +41,19 @@ type Budget struct {
 	limit int64
 
 	mu      sync.Mutex
-	held    int64
-	holders []*claim      // oldest first
+	used    int64
+	claims  []*claim      // oldest first
 	changed chan struct{} // closed when memory is released; nil while no reader waits
 }
 
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Held returns how many bytes are in use.
-func (b *Budget) Held() int64 {
+// Used returns how many bytes are in use.
+func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.held
+	return b.used
 }
 
 // BudgetOptions connects a reader to a shared Budget.
@@ -115,7 +115,7 @@ func (c *claim) Acquire(n int64) error {
 func (b *Budget) restartClocks() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, c := range b.holders {
+	for _, c := range b.claims {
 		c.readStart, c.readTime = time.Now(), 0
 	}
 }
@@ -125,17 +125,17 @@ func (b *Budget) restartClocks() {
 func (b *Budget) tryAcquire(c *claim, n int64) (changed <-chan struct{}, disconnect func(error)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	first := len(b.holders) == 0 || b.holders[0] == c
-	if !first && b.held-c.bytes+n > b.limit {
+	first := len(b.claims) == 0 || b.claims[0] == c
+	if !first && b.used-c.bytes+n > b.limit {
 		if b.changed == nil {
 			b.changed = make(chan struct{})
 		}
 		return b.changed, b.findSlowPeer()
 	}
 	if c.bytes == 0 {
-		b.holders = append(b.holders, c)
+		b.claims = append(b.claims, c)
 	}
-	b.held += n - c.bytes
+	b.used += n - c.bytes
 	c.bytes = n
 	return nil, nil
 }
@@ -143,7 +143,7 @@ func (b *Budget) tryAcquire(c *claim, n int64) (changed <-chan struct{}, disconn
 // findSlowPeer returns the Disconnect function of the first holder that is too slow, or
 // nil. b.mu must be held.
 func (b *Budget) findSlowPeer() func(error) {
-	for _, c := range b.holders {
+	for _, c := range b.claims {
 		if !c.reading {
 			continue // this reader is waiting for the budget or the subscription, so its peer is not at fault
 		}
@@ -179,8 +179,8 @@ func (c *claim) Release() {
 	b := c.Budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.held -= c.bytes
-	b.holders = slices.DeleteFunc(b.holders, func(x *claim) bool { return x == c })
+	b.used -= c.bytes
+	b.claims = slices.DeleteFunc(b.claims, func(x *claim) bool { return x == c })
 	c.bytes, c.readTime, c.reading = 0, 0, false
 	if b.changed != nil {
 		close(b.changed)

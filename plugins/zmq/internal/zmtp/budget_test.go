@@ -73,7 +73,7 @@ func TestBudgetWaits(t *testing.T) {
 		second.send(large(3*mib, 3*mib))
 		small.send(frames(strings.Repeat("x", 100<<10)))
 		synctest.Wait()
-		if held := b.Held(); held < 3*mib || held > 4*mib+9 {
+		if held := b.Used(); held < 3*mib || held > 4*mib+9 {
 			t.Errorf("%d bytes are held", held)
 		}
 		if got := <-small.got; got != 100<<10 {
@@ -91,7 +91,7 @@ func TestBudgetWaits(t *testing.T) {
 			s.peer.Close()
 			<-s.err
 		}
-		if held := b.Held(); held != 0 {
+		if held := b.Used(); held != 0 {
 			t.Errorf("%d bytes are held at the end", held)
 		}
 	})

@@ -73,7 +73,7 @@ func (g *handshakeGuard) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// peerFirstTimeout is how long we hold back output so that the peer can speak first. No
+// peerFirstTimeout is how long we delay output so that the peer can speak first. No
 // known peer waits for us to speak first, but RFC 23 allows it, so the wait must end.
 const peerFirstTimeout = 200 * time.Millisecond
 
@@ -108,7 +108,7 @@ func (g *handshakeGuard) flushAll() error {
 }
 
 // peerReader reads from the peer. If the peer is silent for peerFirstTimeout, it sends
-// the output that was held back, in case the peer is waiting for it.
+// the delayed output, in case the peer is waiting for it.
 type peerReader struct{ *handshakeGuard }
 
 // Read implements io.Reader.
