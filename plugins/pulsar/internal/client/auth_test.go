@@ -14,7 +14,7 @@ import (
 )
 
 func TestTokenErrorsHideTheQueryOfTheIssuer(t *testing.T) {
-	server := httptest.NewServer(http.NotFoundHandler())
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer server.Close()
 	tokens := tokenSource{ctx: t.Context(), timeout: waittest.Timeout, settings: &settings.OAuth2{
 		IssuerURL: settings.URL(server.URL + "?key=hunter2"), ClientID: "shop", ClientSecret: core.NewSecret("other"),
