@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fate decides what happens to a message that could not be finished: it is retried, it
+// waits without using an attempt, or it is given up. [Decide] is the only place that knows those
+// rules. core.Decide turns a retry or a give-up into steps for the transport.
+//
+// The package is separate from core so that its names are not public API.
+package fate
+
+import "time"
+
+// Rules are the settings of a subscription that Decide reads.
+type Rules struct {
+	MaxAttempts    uint32        // 0 for no limit
+	MaxElapsed     time.Duration // since the first failure; 0 for no limit
+	DeadLetter     bool          // there is a destination for dead letters
+	MaxSnoozes     int
+	MaxSnoozeTime  time.Duration
+	PublishTimeout time.Duration
+	Journal        bool // a journal keeps local retries
+}
+
+// Origin is where a delivery comes from.
+type Origin uint8
+
+// The origins.
+const (
+	FromBroker  Origin = iota
+	FromJournal        // it is a stored retry
+	FromReplay         // it is a stored dead letter
+)
+
+// Source is what the source of a delivery can do.
+type Source struct {
+	Origin        Origin
+	Redelivers    bool          // it redelivers the message if that gets no verdict
+	DropsOverflow bool          // it discards new messages if the host is slow to take them
+	AckTimeout    time.Duration // 0 if there is none, or if the host extends it
+	MaxDeliveries uint32        // it discards a message after this many; 0 for no limit
+	OwnAddress    bool          // a message can be published to this subscription alone
+}
+
+// Blame is the cause of a failure.
+type Blame uint8
+
+// The causes. The last three are outages, which are no fault of the message.
+const (
+	BlameMessage     Blame = iota // another attempt may succeed
+	BlamePermanent                // the handler or an OnError rule has ruled out another attempt
+	BlameNobody                   // the handler has asked for a snooze
+	BlameDestination              // a destination accepts nothing, although its broker is reachable
+	BlameConnection               // the broker of a destination is unreachable
+	BlameDependency               // a database or schema registry fails, or a destination is slow
+)
+
+// Case describes one failure.
+type Case struct {
+	Blame      Blame
+	Attempt    uint64        // from 1; 0 if unknown
+	Elapsed    time.Duration // since the message first failed
+	Age        time.Duration // since this delivery arrived
+	Deliveries uint32        // the source's own count
+
+	Delay      time.Duration // that the handler has asked for, with BlameNobody
+	Snoozes    int
+	SnoozeTime time.Duration // the total of those snoozes
+
+	Outage   time.Duration // how long the outage has lasted, if that is known
+	Handled  bool          // the handler has succeeded, so only its publishes are left
+	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
+	Renewing bool          // the publish that waits is that of WaitInQueue
+	Probe    bool          // it tests an open circuit breaker, and would stay unacked after failing
+}
+
+// Action is what happens to the message.
+type Action uint8
+
+// The actions. Those from Snooze on use no attempt.
+const (
+	None          Action = iota // nothing has failed; Decide never returns it
+	Retry                       // use an attempt
+	GiveUp                      // dead-letter, reject or drop it
+	Snooze                      // wait unacked, within the snooze limits
+	WaitUnacked                 // wait unacked for an outage to end
+	WaitInJournal               // store it and ack it, or return it to the journal
+	WaitInQueue                 // publish it to its own address and ack it, which restarts the source's count
+	WaitAtSource                // send no verdict, so that the source redelivers it
+)
+
+// Waits reports whether the message waits without using an attempt.
+func (a Action) Waits() bool { return a >= Snooze }
+
+// Reason says why a message is given up.
+type Reason uint8
+
+// The reasons.
+const (
+	NotGivenUp   Reason = iota
+	NeverRetried        // the failure is permanent, or it is that of a replay that no limit would end
+	TimeLimit
+	AttemptLimit
+	NoRetries // the policy has a dead-letter destination and no limit, so it dead-letters every failure
+)
+
+// Fate is the result of Decide.
+type Fate struct {
+	Action Action
+	Reason Reason        // with GiveUp
+	Delay  time.Duration // until the next try, if the message waits
+	// Refuge is where the message must wait once its outage has lasted for Patience. It is None if
+	// the message stays unacked however long the outage lasts.
+	Refuge   Action
+	Patience time.Duration
+	// Urgent means that the source loses or repeats messages if they stay unacked for long.
+	Urgent bool
+}
+
+// Decide returns the fate of a message after a failure. It is a pure function.
+func Decide(r *Rules, s *Source, c *Case) Fate {
+	if f := wait(r, s, c); f.Action.Waits() {
+		return f
+	}
+	if c.Probe && c.Blame != BlamePermanent && nearDeliveryLimit(s, c) {
+		// The ack timeouts of a long outage would otherwise make the source discard the message.
+		return Fate{Action: WaitInQueue}
+	}
+	if reason := giveUp(r, s, c); reason != NotGivenUp {
+		return Fate{Action: GiveUp, Reason: reason}
+	}
+	return Fate{Action: Retry}
+}
+
+// IsLast reports whether an attempt reaches the attempt limit.
+func (r *Rules) IsLast(attempt uint64) bool {
+	return r.MaxAttempts > 0 && attempt >= uint64(r.MaxAttempts)
+}
+
+// Limited reports whether the attempts are limited in number or time.
+func (r *Rules) Limited() bool { return r.MaxAttempts > 0 || r.MaxElapsed > 0 }
+
+func giveUp(r *Rules, s *Source, c *Case) Reason {
+	switch {
+	case c.Blame == BlamePermanent:
+		return NeverRetried
+	case r.MaxElapsed > 0 && c.Elapsed >= r.MaxElapsed:
+		return TimeLimit
+	case r.IsLast(c.Attempt):
+		return AttemptLimit
+	case r.Limited():
+		return NotGivenUp
+	case r.DeadLetter:
+		return NoRetries
+	case s.Origin == FromReplay:
+		return NeverRetried
+	}
+	return NotGivenUp
+}

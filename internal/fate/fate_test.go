@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fate
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+var (
+	plain      = Rules{MaxAttempts: 3, MaxSnoozes: 2, MaxSnoozeTime: time.Hour, PublishTimeout: time.Minute}
+	journaled  = Rules{MaxAttempts: 3, MaxSnoozes: 2, MaxSnoozeTime: time.Hour, PublishTimeout: time.Minute, Journal: true}
+	queue      = Source{Redelivers: true}
+	timedQueue = Source{Redelivers: true, AckTimeout: 20 * time.Second, MaxDeliveries: 10, OwnAddress: true}
+	lossy      = Source{DropsOverflow: true}
+	storedItem = Source{Origin: FromJournal, Redelivers: true}
+	replay     = Source{Origin: FromReplay, Redelivers: true}
+)
+
+func TestFailureIsRetriedUntilALimitGivesItUp(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rules  Rules
+		source Source
+		c      Case
+		want   Reason
+	}{
+		"below the attempt limit":   {plain, queue, Case{Attempt: 2}, NotGivenUp},
+		"at the attempt limit":      {plain, queue, Case{Attempt: 3}, AttemptLimit},
+		"unknown attempt":           {plain, queue, Case{}, NotGivenUp},
+		"permanent failure":         {plain, queue, Case{Attempt: 1, Blame: BlamePermanent}, NeverRetried},
+		"within the time limit":     {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour - 1}, NotGivenUp},
+		"at the time limit":         {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour}, TimeLimit},
+		"no limit":                  {Rules{}, queue, Case{Attempt: 1000}, NotGivenUp},
+		"dead letters and no limit": {Rules{DeadLetter: true}, queue, Case{Attempt: 1}, NoRetries},
+		"replay without a limit":    {Rules{}, replay, Case{Attempt: 1}, NeverRetried},
+		"too many snoozes":          {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Snoozes: 2}, NotGivenUp},
+		"and on the last attempt":   {plain, queue, Case{Attempt: 3, Blame: BlameNobody, Snoozes: 2}, AttemptLimit},
+		"snoozed for too long":      {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Delay: 1, SnoozeTime: time.Hour}, NotGivenUp},
+		"snooze past ack timeout":   {plain, timedQueue, Case{Attempt: 1, Blame: BlameNobody, Delay: 10 * time.Second, Age: 10 * time.Second}, NotGivenUp},
+		"publish that cannot wait":  {plain, lossy, Case{Attempt: 1, Blame: BlameDestination, Handled: true}, NotGivenUp},
+		"shutdown with no refuge":   {plain, Source{}, Case{Attempt: 3, Blame: BlameConnection, Leaving: true}, AttemptLimit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := Fate{Action: Retry}
+			if tt.want != NotGivenUp {
+				want = Fate{Action: GiveUp, Reason: tt.want}
+			}
+			if got := Decide(&tt.rules, &tt.source, &tt.c); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+func TestWhereAMessageWaits(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rules  Rules
+		source Source
+		c      Case
+		want   Action
+	}{
+		"snooze":                        {plain, queue, Case{Blame: BlameNobody, Snoozes: 1}, Snooze},
+		"snooze at shutdown":            {plain, queue, Case{Blame: BlameNobody, Snoozes: 2, Leaving: true}, WaitAtSource},
+		"short outage":                  {journaled, queue, Case{Blame: BlameDestination, Outage: time.Minute - 1, Age: time.Hour}, WaitUnacked},
+		"destination down for a minute": {journaled, queue, Case{Blame: BlameDestination, Outage: time.Minute}, WaitInJournal},
+		"without a journal":             {plain, queue, Case{Blame: BlameDestination, Outage: time.Hour}, WaitUnacked},
+		"broker unreachable":            {journaled, queue, Case{Blame: BlameConnection, Outage: time.Hour}, WaitUnacked},
+		"database down":                 {journaled, queue, Case{Blame: BlameDependency, Age: time.Hour}, WaitUnacked},
+		"early in an ack timeout":       {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5*time.Second - 1}, WaitUnacked},
+		"a quarter of an ack timeout":   {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5 * time.Second}, WaitInJournal},
+		"far from the delivery limit":   {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 7}, WaitUnacked},
+		"near the delivery limit":       {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8}, WaitInQueue},
+		"already going to its queue":    {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8, Renewing: true}, WaitUnacked},
+		"probe near the delivery limit": {plain, timedQueue, Case{Probe: true, Deliveries: 8}, WaitInQueue},
+		"lossy source":                  {journaled, lossy, Case{Blame: BlameDependency}, WaitInJournal},
+		"publish on a lossy source":     {journaled, lossy, Case{Blame: BlameConnection, Handled: true}, WaitUnacked},
+		"after a second":                {journaled, lossy, Case{Blame: BlameConnection, Handled: true, Outage: time.Second}, WaitInJournal},
+		"lossy source and no journal":   {plain, lossy, Case{Blame: BlameDependency}, Snooze},
+		"shutdown without redelivery":   {journaled, Source{}, Case{Blame: BlameConnection, Handled: true, Leaving: true}, WaitInJournal},
+		"stored publish":                {journaled, storedItem, Case{Blame: BlameDestination, Handled: true}, WaitInJournal},
+		"stored retry, database down":   {journaled, storedItem, Case{Blame: BlameDependency}, WaitUnacked},
+		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Outage: time.Hour}, WaitUnacked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.c.Attempt = 3 // the last, so that any attempt would give the message up
+			if got := Decide(&tt.rules, &tt.source, &tt.c); got.Action != tt.want {
+				t.Errorf("got %+v, want the action %d", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestOutageUsesNoAttemptIfThereIsAJournal(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rules, source, c := rapid.Make[Rules]().Draw(t, "rules"), rapid.Make[Source]().Draw(t, "source"), rapid.Make[Case]().Draw(t, "case")
+		rules.Journal = true
+		source.Origin = rapid.SampledFrom([]Origin{FromBroker, FromJournal, FromReplay}).Draw(t, "origin")
+		source.Redelivers = source.Redelivers || source.Origin != FromBroker
+		c.Blame = rapid.SampledFrom([]Blame{BlameDestination, BlameConnection, BlameDependency}).Draw(t, "blame")
+		if got := Decide(&rules, &source, &c); !got.Action.Waits() || got.Action == Snooze {
+			t.Errorf("got %+v, want a wait without a limit", got)
+		}
+	})
+}
