@@ -37,6 +37,7 @@ linters:
           allow:
             - $gostd
             - github.com/longshore-go/longshore/core
+            - github.com/longshore-go/longshore/internal/fate
         plugins:
           files: ["**/plugins/**/*.go", "!$test"]
           list-mode: lax

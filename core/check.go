@@ -181,7 +181,7 @@ func (c *checker) checkDestinations() {
 
 // checkUnusedDelays warns of retry delays in a policy that never retries.
 func (c *checker) checkUnusedDelays() {
-	if !c.policy.DeadLetter || c.policy.hasLimit() || c.declared.Cap {
+	if !c.policy.neverRetries() || c.declared.Cap {
 		return
 	}
 	check := func(option string, hasDelay bool) {
@@ -223,7 +223,7 @@ func (c *checker) checkCopies(source *Capabilities) {
 // checkBackoff checks that the source can delay a retry by the Backoff's maximum delay.
 func (c *checker) checkBackoff(source *Capabilities) {
 	longest := c.declared.LongestBackoff
-	if longest <= 0 || !c.policy.hasLimit() && c.policy.DeadLetter {
+	if longest <= 0 || c.policy.neverRetries() {
 		return // skip the check: there is no delay, or the first failure is dead-lettered without a retry
 	}
 	sourceCounts := source.Counts == CountNative
@@ -267,7 +267,7 @@ func (c *checker) checkRetries(source *Capabilities) {
 	case c.policy.Empty():
 		c.addWarning("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
 			"set LocalRetries, MaxAttempts, DeadLetterTo or Backoff")
-	case source.Counts == CountNative && c.policy.MaxAttempts != 1 && (c.policy.hasLimit() || !c.policy.DeadLetter):
+	case source.Counts == CountNative && c.policy.MaxAttempts != 1 && !c.policy.neverRetries():
 		c.addWarning("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
 			"set DeadLetterTo, and remove MaxAttempts or set it to 1")
 	}
@@ -282,7 +282,7 @@ func (c *checker) checkDeliveryLimit(source *Capabilities) {
 	case p.MaxAttempts > limit:
 		c.addError("MaxAttempts", fmt.Sprintf("%d is more than the broker allows: it discards a message after %d deliveries", p.MaxAttempts, limit),
 			fmt.Sprintf(fix, limit))
-	case p.MaxAttempts == 0 && (p.Elapsed || !p.DeadLetter) && source.Reject != RejectDeadLetters:
+	case p.MaxAttempts == 0 && !p.neverRetries() && source.Reject != RejectDeadLetters:
 		c.addError("MaxAttempts", fmt.Sprintf("the broker discards a message that keeps failing after %d deliveries", limit), fmt.Sprintf(fix, limit))
 	}
 }

@@ -10,7 +10,7 @@ import (
 // checkAckTimeout checks that local retries without a journal fit in an ack timeout that cannot be
 // extended. The message stays unacked through all of its attempts.
 func (c *checker) checkAckTimeout(source *Capabilities) {
-	if !c.retry.Local || c.retry.Store || source.MaxHold == 0 || source.Extend || c.policy.DeadLetter && !c.policy.hasLimit() {
+	if !c.retry.Local || c.retry.Store || source.MaxHold == 0 || source.Extend || c.policy.neverRetries() {
 		return
 	}
 	const fix = "add a journal, so that retries wait there, or raise the transport's ack timeout"

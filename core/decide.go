@@ -2,7 +2,12 @@
 
 package core
 
-import "time"
+import (
+	"math"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/fate"
+)
 
 // Number returns the attempt number, starting at 1, or 0 if it is unknown. If the
 // source counts deliveries, Number returns that count. Otherwise the number is known
@@ -83,18 +88,32 @@ func (pl *planner) planOutcome() {
 	}
 }
 
-// retry plans the steps for a retry outcome. It checks the attempt limit first. A
-// policy with a dead-letter destination and no limit dead-letters every failure.
+// fateOf returns the fate of a message whose outcome is a retry.
+func fateOf(p *Policy, c *Case) fate.Fate {
+	rules := fate.Rules{MaxAttempts: p.MaxAttempts, DeadLetter: p.DeadLetter}
+	if p.Elapsed {
+		rules.MaxElapsed = math.MaxInt64 // c.Spent says whether it has passed
+	}
+	failure := fate.Case{Attempt: c.Attempt.Number(c.Source, c.Retry.State != RouteNone)}
+	if c.Spent {
+		failure.Blame = fate.BlamePermanent
+	}
+	return fate.Decide(&rules, &fate.Source{}, &failure)
+}
+
+// neverRetries reports whether the policy dead-letters every failure.
+func (p *Policy) neverRetries() bool { return fateOf(p, &Case{}).Reason == fate.NoRetries }
+
+// retry plans the steps for a retry outcome.
 func (pl *planner) retry() {
 	p, c := pl.policy, pl.c
 	hasRetryRoute := c.Retry.State != RouteNone
-	n := c.Attempt.Number(c.Source, hasRetryRoute)
 	delayed := c.Outcome.Kind == OutcomeRetryAfter || p.Backoff
-	switch {
-	case c.Spent, p.MaxAttempts > 0 && n >= uint64(p.MaxAttempts):
-		pl.planAttemptsExhausted()
-	case !p.hasLimit() && p.DeadLetter:
+	switch f := fateOf(p, c); {
+	case f.Reason == fate.NoRetries:
 		pl.deadLetter()
+	case f.Action == fate.GiveUp:
+		pl.planAttemptsExhausted()
 	case p.Local && c.Retry.Local:
 		pl.localRetry(pl.localDelay(delayed))
 	case delayed:

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package core defines longshore's shared types and decides how messages are
-// settled. It uses only the standard library, does no I/O and starts no
-// goroutines.
+// settled. It needs no other module, does no I/O and starts no goroutines.
 //
 // # For services
 //

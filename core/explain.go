@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Explain describes how each handler outcome is settled under p, for each of a source's
@@ -82,7 +84,7 @@ func (e *explainer) rows() []Row {
 		var outcomeRows []Row
 		classes := e.attemptClasses()
 		for _, c := range classes {
-			if e.source.Counts == CountNative && e.policy.MaxAttempts > 0 && c.attempt.Native > e.policy.MaxAttempts {
+			if !Admit(e.policy, &Case{Source: *e.source, Attempt: c.attempt}) {
 				continue // skip this class: the handler does not run over the attempt limit
 			}
 			outcomeRows = mergeRow(outcomeRows, e.row(result, c), func(r *Row) *string { return &r.Attempt })
@@ -170,13 +172,14 @@ func (e *explainer) attemptClasses() []attemptClass {
 // decide returns the case and plan for one outcome and attempt class. It also returns
 // the labels to use for the plan's destinations, counts and delays when it is printed.
 func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan, Names) {
-	if result.outcome.Kind != OutcomeRetry || e.policy.DeadLetter && !e.policy.hasLimit() {
-		class.minDelay = 0 // drop the minimum delay, which applies only to retries that request no delay
-	}
 	c := Case{
 		Source: *e.source, Retry: *e.retry, Dead: *e.dead, Attempt: class.attempt,
-		Outcome: result.outcome, Floor: class.minDelay, Spent: result.lastAttempt || class.timeUp, Journal: e.declared.Journal,
+		Outcome: result.outcome, Spent: result.lastAttempt || class.timeUp, Journal: e.declared.Journal,
 	}
+	if result.outcome.Kind != OutcomeRetry || fateOf(e.policy, &c).Action == fate.GiveUp {
+		class.minDelay = 0 // drop the minimum delay, which applies only to retries that request no delay
+	}
+	c.Floor = class.minDelay
 	var plan Plan
 	Decide(e.policy, &c, &plan)
 	names := Names{

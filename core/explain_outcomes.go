@@ -119,39 +119,3 @@ func joinDelays(a, b string) string {
 		return "retry-after d >= " + from
 	}
 }
-
-// snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. Such a
-// delivery waits unacked, and the host sends nothing to the source.
-func (e *explainer) snoozeRows() []Row {
-	if e.declared.Snooze.Times <= 0 {
-		return nil
-	}
-	const d = time.Second
-	name := "snooze d"
-	if e.source.MaxHold > 0 && !e.source.Extend {
-		name += " < " + shortDuration(e.source.MaxHold)
-	}
-	names := Names{Delay: func(time.Duration) string { return "d" }}
-	c := Case{Source: *e.source, Retry: *e.retry, Dead: *e.dead, Outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, Journal: e.declared.Journal}
-	path := Path{{Step: Step{Do: ActHold, Delay: d}}}
-	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
-	if e.source.MaxHold > 0 && !e.source.Extend {
-		limits += ", or if the ack timeout would expire first"
-	}
-	order := "later messages overtake it"
-	switch {
-	case e.declared.KeepOrder:
-		order = "later messages with the same key wait for it"
-	case e.source.Order == OrderNone:
-		order = "unordered"
-	}
-	return []Row{{
-		Outcome: name,
-		Attempt: "any",
-		Plan:    path.Text(names) + "; run the handler again",
-		Order:   order,
-		Ends:    Fate(path, len(path), PartyNobody, &c),
-		Notes:   []string{"a snooze does not count as an attempt; it is treated as retry-after d " + limits},
-		Steps:   crashEffectsByStep(path, &c, names),
-	}}
-}

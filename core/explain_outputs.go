@@ -36,24 +36,6 @@ func (e *explainer) outputs() []output {
 	return out
 }
 
-// describeOutage says where forwards and queued publishes wait while their destination fails.
-func (e *explainer) describeOutage() string {
-	d := e.declared
-	if d.Inbox || d.Forward.State != RouteOpen && len(d.Publishes) == 0 {
-		return ""
-	}
-	ackTimeout := e.source.MaxHold > 0 && !e.source.Extend
-	switch {
-	case d.BatchJournal && (d.DropsOverflow || ackTimeout):
-		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
-	case d.DropsOverflow:
-		return "A failing destination uses attempts, and a lost connection makes the source drop new messages; add a journal."
-	case ackTimeout:
-		return "If a fixed destination fails, messages wait unacked and are redelivered every " + shortDuration(e.source.MaxHold) + "; add a journal."
-	}
-	return "If a fixed destination fails, intake waits and no attempt is used."
-}
-
 // prependOutputs adds the handler's outputs to r, the row for an ack. Each output is
 // modeled as a copy, because the original must survive until the output is confirmed.
 // The crash results of all outputs are combined.

@@ -86,7 +86,7 @@ func (e *explainer) describeRetries() string {
 		return "republished copies, because the transport " + e.reasonForCopies() + "; " + counter
 	case path.has(ActRequeue):
 		return "native nacks, because the transport can requeue; " + counter
-	case e.policy.DeadLetter && !e.policy.hasLimit():
+	case e.policy.neverRetries():
 		return "none, because a dead-letter destination is set without an attempt limit"
 	case e.retry.State == RouteRefused:
 		return "none, because the retry destination was refused"

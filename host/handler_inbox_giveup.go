@@ -24,27 +24,13 @@ func (om *outcomeMapper) gaveUpMark(d *settlement.Delivery) []byte {
 	return append(fmt.Appendf(nil, "%q %q gave up %x ", om.subscription.endpoint.name, om.subscription.name, d.Identity), d.Message.Payload...)
 }
 
-// markIfGivenUp commits the gaveUpMark of a message whose result ends its retries. During an outage
-// it snoozes the message instead.
-func (om *outcomeMapper) markIfGivenUp(ctx context.Context, d *settlement.Delivery, result *settlement.HandlerResult) {
-	if !givesUp(d, result) {
-		return
-	}
+// markGivenUp commits the gaveUpMark of a message that is about to be given up with the outcome o.
+// It fails only if the message must wait for the database.
+func (om *outcomeMapper) markGivenUp(ctx context.Context, d *settlement.Delivery, o core.Outcome) error {
+	retried := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
 	mark := om.gaveUpMark(d)
-	if mark == nil {
-		return
+	if mark == nil || o.Cause == core.CauseUndecodable && !retried { // that would only fail again
+		return nil
 	}
-	if err := om.commitMark(ctx, mark); err != nil {
-		*result = om.outageResult(ctx, d, err)
-	}
-}
-
-func givesUp(d *settlement.Delivery, result *settlement.HandlerResult) bool {
-	switch result.Outcome.Kind {
-	case core.OutcomeDrop, core.OutcomeDeadLetter:
-		return result.Outcome.Cause != core.CauseUndecodable // that would only fail again
-	case core.OutcomeRetry, core.OutcomeRetryAfter:
-		return !result.Snooze && (result.Spent || d.Last)
-	}
-	return false
+	return om.commitMark(ctx, mark)
 }

@@ -68,6 +68,9 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 	result.Err = guard.Printable(result.Err)
 	if explicit == nil && (om.isPublishOutage(err) || errors.Is(err, schemacodec.ErrUnavailable)) {
 		result.Snooze, result.Outage = true, true
+		if failed, ok := errors.AsType[*PublishError](err); ok {
+			result.Awaits = &failed.To
+		}
 	}
 	return om.applyBackoff(d, result)
 }

@@ -19,6 +19,8 @@ type handlerRunner interface {
 	bind(s *servedSubscription)
 	handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 	exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
+	// markGivenUp implements dispatch.Config.GivingUp.
+	markGivenUp(ctx context.Context, d *settlement.Delivery, o core.Outcome) error
 	// batch returns the batch configuration, or nil unless HandleBatch registered the
 	// handler.
 	batch() *dispatch.Batch
@@ -140,9 +142,7 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) settleme
 // handleContent decodes a delivery and calls the handler.
 func (r *runner[T]) handleContent(ctx context.Context, d *settlement.Delivery, c *content) (result settlement.HandlerResult) {
 	if r.rules.inbox != nil {
-		result = r.handleInInbox(ctx, d, c)
-		r.markIfGivenUp(ctx, d, &result)
-		return result
+		return r.handleInInbox(ctx, d, c)
 	}
 	m := r.newMessage(d, c)
 	r.call(ctx, m, &result)

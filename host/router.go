@@ -185,11 +185,7 @@ func (r *router) typeFailed(ctx context.Context, d *settlement.Delivery, err err
 	if explicit, panicked := outcomeIn(err); explicit == nil && panicked == nil {
 		return r.decodeFailed(ctx, d, err)
 	}
-	result := r.classify(ctx, d, err)
-	if r.rules.inbox != nil {
-		r.markIfGivenUp(ctx, d, &result)
-	}
-	return result
+	return r.classify(ctx, d, err)
 }
 
 // metricType returns a type for metrics. Messages must not be able to create series. r may be nil.

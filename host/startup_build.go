@@ -89,11 +89,15 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Config = dispatch.Config{
 		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
 		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),
-		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime, KeepOrder: rules.keepOrder,
+		KeepOrder: rules.keepOrder,
+	}
+	if rules.inbox != nil && rules.keepOrder {
+		o.GivingUp = s.config.handler.runner.markGivenUp
 	}
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collectFor,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
+		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime,
 		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil, DropsOverflow: s.declared.DropsOverflow,
 		OriginFormat:   s.endpoint.spec.GetOriginFormat(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,

@@ -16,8 +16,8 @@ import (
 func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (found []Finding) {
 	var hold time.Duration // the shortest ack deadline that cannot be extended, or 0
 	for i := range profiles {
-		if c := &profiles[i]; c.MaxHold > 0 && !stream.Extends(c) && (hold == 0 || c.MaxHold < hold) {
-			hold = c.MaxHold
+		if timeout := stream.AckTimeout(&profiles[i]); timeout > 0 && (hold == 0 || timeout < hold) {
+			hold = timeout
 		}
 	}
 	if hold == 0 {

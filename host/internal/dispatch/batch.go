@@ -199,7 +199,7 @@ func (w *worker) settleBatch() {
 		if w.interrupted(r) {
 			d.putBack(m.job, m.s, 0)
 			d.executor.Put(m.s)
-		} else if d.settle(m.job, m.s, r) {
+		} else if w.settleJob(m.job, m.s, r) {
 			d.executor.Put(m.s)
 		}
 	}

@@ -107,16 +107,6 @@ func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
 	}
 }
 
-// markOutage treats a failed probe as an outage, so that a message near the broker's delivery limit
-// is republished. Otherwise the ack timeouts of a long outage would make the broker discard it.
-func markOutage(s *settlement.Settlement, r *settlement.HandlerResult) {
-	if failed, _ := isFailure(r); failed {
-		reported := *r      // keeps r from escaping to the heap
-		s.Report(&reported) // Settle would report the republishing as a success
-		r.Outage = true
-	}
-}
-
 func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,7 +128,7 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 		d.mu.After(func() { log.Info("circuit breaker has closed; consumption resumes") })
 	}
 	b.enter(next)
-	d.updateCredit()
+	d.UpdateCredit()
 }
 
 func (d *Dispatcher) halfOpen() {
@@ -146,6 +136,6 @@ func (d *Dispatcher) halfOpen() {
 	defer d.mu.Unlock()
 	if !d.closed() {
 		d.breaker.enter(CircuitHalfOpen)
-		d.updateCredit()
+		d.UpdateCredit()
 	}
 }

@@ -27,6 +27,9 @@ type Config struct {
 	Handle Handler
 	// Exited gives the result when Handle calls runtime.Goexit. The default is a retry.
 	Exited Handler
+	// GivingUp, if set, is called on the worker before a message is given up. If it fails, the
+	// message waits as in an outage instead.
+	GivingUp func(ctx context.Context, d *settlement.Delivery, o core.Outcome) error
 	// Batch, if set, replaces Handle.
 	Batch *Batch
 	// Workers is how many deliveries or batches run at a time. The default is 1.
@@ -45,9 +48,6 @@ type Config struct {
 	Rate    float64 // deliveries per second that Pace allows
 	Circuit *Circuit
 	Paused  bool
-	// SnoozeLimit and SnoozeTotal bound how often and how long one delivery is snoozed.
-	SnoozeLimit int
-	SnoozeTotal time.Duration
 }
 
 // Dispatcher holds the deliveries of one subscription that no handler has started.
@@ -109,7 +109,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 func (d *Dispatcher) SetPaused(on bool) {
 	if d.paused != on {
 		d.paused = on
-		d.updateCredit()
+		d.UpdateCredit()
 	}
 }
 
@@ -178,7 +178,7 @@ func (d *Dispatcher) Wake() {
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
 	// A handover does not wait for a pause to end.
-	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.held()) {
+	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
 		return false
 	}
 	var extra jobExtra
@@ -189,9 +189,10 @@ func (d *Dispatcher) discard(j job) bool {
 	return true
 }
 
-func (d *Dispatcher) updateCredit() {
+// UpdateCredit implements settlement.Dispatcher.
+func (d *Dispatcher) UpdateCredit() {
 	d.resize()
-	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen)
+	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen || d.executor.BacklogFull() != "")
 	d.Sweep(nil)
 	d.Wake()
 }
@@ -206,11 +207,11 @@ func (d *Dispatcher) suspended() bool {
 	if phase := d.executor.Phase(); phase != settlement.Running {
 		return phase >= settlement.Cancelled
 	}
-	return d.held()
+	return d.stopped()
 }
 
-// held reports whether something other than shutdown keeps handlers from being called.
-func (d *Dispatcher) held() bool {
+// stopped reports whether something other than shutdown keeps handlers from being called.
+func (d *Dispatcher) stopped() bool {
 	return d.paused || d.halted || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
 }
 
@@ -245,10 +246,10 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 		d.queue.offer(j.key)
 		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}
-	if !j.diverted {
+	if !j.diverted && !j.item.Handled() {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
 		d.breaker.startProbe(s)
-		j.outwaits = s.Probe != 0 && d.retriesInPlace
+		j.probesUnacked = s.Probe != 0 && d.retriesInPlace
 	}
 	return j, true
 }

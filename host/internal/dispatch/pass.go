@@ -32,7 +32,7 @@ func (q *queue) nextToPass(k *key) int {
 		return -1
 	}
 	i += k.backlog.head
-	if c := k.backlog.items[i].item.Caps; q.newFirst || c.MaxHold > 0 && !stream.Extends(c) {
+	if q.newFirst || stream.AckTimeout(k.backlog.items[i].item.Caps) > 0 {
 		return i
 	}
 	return -1

@@ -31,8 +31,8 @@ type job struct {
 	ownsKey bool
 	// diverted means that the job goes to the journal unhandled, behind an earlier one of its key.
 	diverted bool
-	// outwaits means that the job is a probe of the circuit breaker, and stays unacked if it fails.
-	outwaits bool
+	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
+	probesUnacked bool
 }
 
 type jobExtra struct {

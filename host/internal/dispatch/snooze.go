@@ -6,10 +6,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // snooze is a delivery that runs again later. It keeps its credit, and under Config.KeepOrder
@@ -20,39 +19,16 @@ type snooze struct {
 	alarm clock.Alarm
 }
 
-// snooze postpones a delivery, which leaves s unused. It returns false if the result
-// must be settled as a retry instead. The caller does not hold the lock.
-func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult) bool {
-	j.extra = cmp.Or(j.extra, new(jobExtra))
-	delay, outwaits := max(r.Outcome.After, 0), r.Outage && s.MayOutwait()
-	if r.Outage {
-		delay = outageDelay(j.item)
-	}
-	// Shutdown ends the wait at once, so the limits must not turn it into an attempt.
-	yields := !d.running() && d.executor.Phase() < settlement.Cancelled && j.item.Void() == core.VoidLive && j.item.Returns()
-	switch {
-	case yields:
-	case r.Outage && (!d.running() || s.MustLeaveSource()), !outwaits && !d.maySnooze(j, delay):
-		return false
-	}
+// snooze postpones a delivery whose fate is to wait unacked, which leaves s unused. The caller does
+// not hold the lock.
+func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult, f fate.Fate) {
 	s.Report(&r)
-	if !d.running() && j.item.Returns() {
-		s.Yield(&r)
-		return true
-	}
-	if !outwaits {
+	if f.Action == fate.Snooze {
+		j.extra = cmp.Or(j.extra, new(jobExtra))
 		j.extra.snoozes++
-		j.extra.snoozedFor += delay
+		j.extra.snoozedFor += f.Delay
 	}
-	d.putBack(j, s, delay)
-	return true
-}
-
-// outageDelay returns how long a delivery waits before its handler tries a failing destination
-// or database again. The delay grows with the wait so far.
-func outageDelay(item *stream.Item) time.Duration {
-	const least, most, share = time.Second, 15 * time.Second, 10
-	return min(max(time.Since(item.Received)/share, least), most)
+	d.putBack(j, s, f.Delay)
 }
 
 // putBack queues a started delivery again without counting an attempt, which leaves s unused.
@@ -94,15 +70,6 @@ func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
 		d.retrying++
 	}
 	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
-}
-
-func (d *Dispatcher) maySnooze(j job, delay time.Duration) bool {
-	if j.extra.snoozes >= d.c.SnoozeLimit || delay > d.c.SnoozeTotal-j.extra.snoozedFor ||
-		j.item.Void() == core.VoidReturns || d.executor.Phase() >= settlement.Cancelled {
-		return false
-	}
-	c := j.item.Caps
-	return c.MaxHold <= 0 || stream.Extends(c) || delay <= settlement.UsableHold(c)-time.Since(j.item.Received)
 }
 
 func (d *Dispatcher) endSnooze(z *snooze) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // ErrExited is the error of a handler that did not return.
@@ -142,7 +143,7 @@ func (w *worker) sleep() {
 // open prepares the current delivery and reports whether its handler may run.
 func (w *worker) open() (run bool) {
 	if x := w.job.extra; x != nil {
-		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes = x.keyErr, x.snoozes
+		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes, w.s.SnoozeTime = x.keyErr, x.snoozes, x.snoozedFor
 	}
 	if w.s.Open() {
 		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
@@ -174,19 +175,23 @@ func (w *worker) finishCall(r *settlement.HandlerResult) {
 
 func (w *worker) settle(r *settlement.HandlerResult) {
 	w.endIsolation()
-	if !w.d.settle(w.job, w.s, r) {
+	if !w.settleJob(w.job, w.s, r) {
 		w.s = w.d.executor.Get()
 	}
 }
 
-// settle snoozes a delivery or settles it, and reports whether s is unused again. The caller does
-// not hold the lock.
-func (d *Dispatcher) settle(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
-	if r.Snooze && d.snooze(j, s, *r) {
-		return true
+// settleJob follows a delivery's fate, and reports whether s is unused again. The caller does not
+// hold the lock.
+func (w *worker) settleJob(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
+	f := s.Decide(r, j.probesUnacked)
+	if givingUp := w.d.c.GivingUp; f.Action == fate.GiveUp && givingUp != nil {
+		if err := givingUp(w.ctx, &s.Delivery, r.Outcome); err != nil {
+			f = s.Postpone(r, err)
+		}
 	}
-	if j.outwaits {
-		markOutage(s, r)
+	if f.Action == fate.Snooze || f.Action == fate.WaitUnacked {
+		w.d.snooze(j, s, *r, f)
+		return true
 	}
 	return s.Settle(r)
 }

@@ -74,6 +74,7 @@ type State struct {
 	Paused     bool
 	Seeking    bool
 	Circuit    dispatch.CircuitState
+	Backlogged bool      // see settlement.Executor.BacklogFull
 	Regained   time.Time // when withheld credit was last restored
 	InWork     uint64
 	Reporting  bool   // see settlement.Executor.Reporting
@@ -84,11 +85,13 @@ type State struct {
 // Delays describes work that takes long without being stalled.
 type Delays struct {
 	OldestHandler time.Time // see dispatch.Dispatcher.OldestHandler
-	Blocked       string    // see stall.Intake.Blocked
+	Blocked       string    // see settlement.Executor.BacklogFull and stall.Intake.Blocked
 }
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
-func (s *State) Withheld() bool { return s.Paused || s.Seeking || s.Circuit == dispatch.CircuitOpen }
+func (s *State) Withheld() bool {
+	return s.Paused || s.Seeking || s.Circuit == dispatch.CircuitOpen || s.Backlogged
+}
 
 // NewConsumer returns a consumer with no stream attached. It starts no goroutine.
 func NewConsumer(o Options) *Consumer {
@@ -195,6 +198,7 @@ func (c *Consumer) State() State {
 		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+		Backlogged: c.executor.BacklogFull() != "",
 	}
 }
 
@@ -202,7 +206,7 @@ func (c *Consumer) State() State {
 func (c *Consumer) Delays() Delays {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Delays{OldestHandler: c.dispatcher.OldestHandler(), Blocked: c.progress.intake.Blocked()}
+	return Delays{OldestHandler: c.dispatcher.OldestHandler(), Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked())}
 }
 
 func (c *Consumer) locked(f func()) {

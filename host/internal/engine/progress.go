@@ -44,6 +44,7 @@ func (c *Consumer) Sample(around Surroundings) []stall.Wait {
 		first = c.ownershipWaits(&flow, &counters)
 		last = append(c.verdictWaits(&flow, &counters), c.queueWaits(&counters)...)
 	}
+	first = append(first, c.backlogWaits()...)
 	last = append(last, c.intakeWaits(&flow, &counters, around)...)
 	last = append(last, c.retryWaits(&flow)...)
 	c.mu.Unlock()
@@ -80,6 +81,21 @@ func (c *Consumer) ownershipWaits(flow *stream.Flow, n *settlement.Counters) []s
 	}
 	w.Reason = fmt.Sprintf("%s until the %s confirms that this replica still owns the keys", stall.Messages(flow.Unsettled), w.For)
 	return []stall.Wait{w}
+}
+
+// backlogWaits reports the messages that wait in the journal for a failing destination.
+func (c *Consumer) backlogWaits() (waits []stall.Wait) {
+	for _, b := range c.executor.Backlogs() {
+		reason := fmt.Sprintf("%s in the journal for a publish from subscription %s", stall.Messages(b.Messages), c.o.Subscription)
+		if b.Messages >= settlement.MaxBacklog && c.executor.BacklogFull() != "" {
+			reason += ", which has stopped reading"
+		}
+		waits = append(waits, stall.Wait{
+			Place: stall.Place{Endpoint: b.To.Endpoint, Destination: b.To.Name}, Check: fmt.Sprint(c.place(), "backlog"),
+			For: stall.Destination, Reason: stall.Because(reason, c.o.PublishWindows(b.To.Endpoint).Cause(b.To.Name)),
+		})
+	}
+	return waits
 }
 
 func (c *Consumer) verdictWaits(flow *stream.Flow, n *settlement.Counters) []stall.Wait {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stall"
 )
@@ -51,7 +50,9 @@ func (w *pendingWatch) sample(c *Consumer, pending []settlement.Pending, finishe
 		if window := c.o.PublishWindows(g.to.Endpoint); window != nil {
 			g.successes = window.Counts().Confirmed
 			outage, _ = window.Outage()
-			g.explain(window.Failing())
+			if g.err == nil {
+				g.err = window.Cause(g.to.Name)
+			}
 		}
 		if before := earlier[g.groupKey]; before != nil {
 			g.moves = before.moves
@@ -99,15 +100,6 @@ func (g *pendingGroup) add(firstSeen uint64, f *core.Fault) {
 		g.oldest = cohort{sample: firstSeen, size: 1}
 	case firstSeen == g.oldest.sample:
 		g.oldest.size++
-	}
-}
-
-// explain takes the group's error from its destination, unless it has one.
-func (g *pendingGroup) explain(failing []publish.Failure) {
-	for _, f := range failing {
-		if g.err == nil && f.Name == g.to.Name {
-			g.err = f.Err
-		}
 	}
 }
 

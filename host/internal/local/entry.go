@@ -33,10 +33,10 @@ func orderKey(key string) string {
 
 // NewEntry returns the journal entry for a delivery. The entry shares no memory with d. key is
 // the delivery's ordering key, or "" if order is not kept.
-func NewEntry(d *frame.Delivery, past *stream.Past, key string) localretry.Entry {
+func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Duration) localretry.Entry {
 	m := d.Message
 	m.Headers = m.Headers.Without(core.JournalHeader)
-	e := localretry.Entry{Message: m.Clone(), OrderKey: orderKey(key)}
+	e := localretry.Entry{Message: m.Clone(), OrderKey: orderKey(key), Due: time.Now().Add(delay)}
 	setPast(&e, d, past)
 	return e
 }
@@ -65,6 +65,9 @@ func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 		b = protowire.AppendBytes(b, past.Publishes)
 	}
 	e.Attempts, e.History, e.State = past.Attempts, past.History, b
+	if !past.Due.IsZero() {
+		e.Due = past.Due
+	}
 }
 
 // restore rebuilds the delivery that NewEntry stored. Fields that State lacks are left empty.

@@ -23,7 +23,7 @@ func TestStateKeepsItsStoredFormat(t *testing.T) {
 		Undecodable: &core.Fault{Code: core.FaultInvalid, Message: "bad"},
 	}
 	past := &stream.Past{Attempts: 2, FirstFailure: time.Unix(0, 9), Span: "span"}
-	if got := string(NewEntry(&d, past, "").State); got != storedState {
+	if got := string(NewEntry(&d, past, "", 0).State); got != storedState {
 		t.Errorf("state = %q, want %q", got, storedState)
 	}
 	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x04sent\x05later")})
@@ -38,7 +38,7 @@ func FuzzState(f *testing.F) {
 	f.Add([]byte("\xff"))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		d, past := restore(&localretry.Entry{State: state})
-		e := NewEntry(&d, past, "")
+		e := NewEntry(&d, past, "", 0)
 		again, pastAgain := restore(&e)
 		if diff := cmp.Diff([]any{d, past}, []any{again, pastAgain}); diff != "" {
 			t.Error(diff)

@@ -21,14 +21,14 @@ import (
 
 // newCopy builds the retry copy or dead letter of a step. It shares no memory with the
 // delivery.
-func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *copies.Record {
-	e, route, m := s.e, s.decision.route(), s.Delivery.Message
+func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record {
+	e, route, m := p.e, p.decision.route(), p.Delivery.Message
 	purpose := transportpb.Purpose_PURPOSE_RETRY
 	if step.To == core.TargetDead {
 		purpose = transportpb.Purpose_PURPOSE_DEAD_LETTER
 		var cause *core.DeadLetter
 		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
-			cause = newCause(s, firstFailure)
+			cause = p.newCause(firstFailure)
 		} else if e.o.MaxElapsed > 0 {
 			// On its own, the dead letter's reader would take it for a failure of theirs.
 			m.Headers = m.Headers.Without(core.FirstFailureHeader)
@@ -43,43 +43,43 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *copies.Rec
 	m.Name = route.To.Name
 	r := &copies.Record{
 		Sender: e.Sender, Endpoint: route.To.Endpoint, Retains: route.Caps.Retains,
-		Out:        frame.Outgoing{Message: m.Clone(), Purpose: uint8(purpose), Carry: bytes.Clone(s.item.Delivery().Carry)},
-		Generation: s.run.generation, Delivery: s.run.id, Attempt: s.Delivery.Number,
+		Out:        frame.Outgoing{Message: m.Clone(), Purpose: uint8(purpose), Carry: bytes.Clone(p.item.Delivery().Carry)},
+		Generation: p.run.generation, Delivery: p.run.id, Attempt: p.Delivery.Number,
 	}
 	if route.Caps.Dedups {
-		r.Out.DedupID = e.ids.next(&s.Delivery, step.To, route.To)
+		r.Out.DedupID = e.ids.next(&p.Delivery, step.To, route.To)
 	}
 	if e.o.Copies.Offloads() {
-		r.Key = journalKey(s, r.Destination(), r.Out.Message.Payload)
+		r.Key = p.journalKey(r.Destination(), r.Out.Message.Payload)
 	}
 	return r
 }
 
 // journalKey returns copies.Record.Key, or "" if a redelivery cannot be recognised. It
 // covers the payload because a replaced stream can reuse identities.
-func journalKey(s *Settlement, to core.Destination, payload []byte) string {
+func (a *attempt) journalKey(to core.Destination, payload []byte) string {
 	var identity string
 	switch {
-	case s.ticket != nil:
-		identity = s.ticket.Row()
-	case len(s.Delivery.Identity) > 0 && s.item.Returns():
-		identity = string(s.Delivery.Identity)
+	case a.ticket != nil:
+		identity = a.ticket.Row()
+	case len(a.Delivery.Identity) > 0 && a.item.Returns():
+		identity = string(a.Delivery.Identity)
 	default:
 		return ""
 	}
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", s.e.Sender.Endpoint, s.e.Sender.Subscription, identity, to, s.Delivery.Attempt.Copies) // hashes do not fail
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", a.e.Sender.Endpoint, a.e.Sender.Subscription, identity, to, a.Delivery.Attempt.Copies) // hashes do not fail
 	h.Write(payload)
 	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
 	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
 }
 
-func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {
+func (p planner) newCause(firstFailure time.Time) *core.DeadLetter {
 	d := &core.DeadLetter{
-		Endpoint: s.e.Sender.Endpoint, Subscription: s.e.Sender.Subscription, Type: s.Delivery.Type,
-		Attempts: s.Delivery.Number, Time: time.Now(), Stack: s.run.result.Stack, FirstFailure: firstFailure,
+		Endpoint: p.e.Sender.Endpoint, Subscription: p.e.Sender.Subscription, Type: p.Delivery.Type,
+		Attempts: p.Delivery.Number, Time: time.Now(), Stack: p.run.result.Stack, FirstFailure: firstFailure,
 	}
-	if err := s.run.result.Err; err != nil {
+	if err := p.run.result.Err; err != nil {
 		d.Error, d.Reason = errtext.TypeName(err), err.Error()
 	}
 	return d

@@ -2,6 +2,12 @@
 
 package settlement
 
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/copies"
+)
+
 // Result is how a delivery ended.
 type Result uint8
 
@@ -62,4 +68,36 @@ func (e *Executor) Counters() Counters {
 		InWork: source.Received - t.ended, Waiting: t.waiting, Lost: t.lost,
 		Failed: source.Failed, Reports: source.Reports,
 	}
+}
+
+// Reporting reports whether a counted delivery is still on its way to Options.Finished.
+// The caller holds the lock.
+func (e *Executor) Reporting() bool { return e.tally.reporting > 0 }
+
+// report calls Options.Finished. It releases the caller's lock meanwhile.
+func (e *Executor) report(f *Finished, result Result, isLost bool) {
+	e.tally.reporting++
+	e.Lock.Unlock()
+	f.Result, f.Lost, f.Took = result, isLost, time.Since(f.Delivery.Received)
+	e.o.Finished(f)
+	e.Lock.Lock()
+	e.tally.reporting--
+}
+
+// onRetryDone counts a delivery whose copy has left the scheduler.
+func (e *Executor) onRetryDone(summary *Finished, o copies.Outcome) {
+	result, isLost := ResultDropped, true
+	if o.Published() {
+		result, isLost = ResultRetried, o.Unrouted
+	} else if o.Kept {
+		result, isLost = ResultParked, false
+	}
+	e.Lock.Lock()
+	e.tally.waiting--
+	e.tally.add(result, isLost)
+	e.notifyIfIdle()
+	if summary != nil {
+		e.report(summary, result, isLost)
+	}
+	e.Lock.Unlock()
 }

@@ -4,7 +4,6 @@ package settlement
 
 import (
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -15,41 +14,41 @@ var errCrashes = fmt.Errorf("the host crashed %d times while it was handling thi
 
 // Isolate follows Open. It marks a message that may crash the host, and waits while a message must
 // run alone. The caller calls leave, unless it is nil, when the handler has returned. If run is
-// false the handler must not run, and the caller settles an empty result.
+// false the handler must not run, and the caller passes an empty result to Decide.
 //
 // For the member of a batch, leave is nil unless the message must run alone.
-func (s *Settlement) Isolate(inBatch bool) (leave func(), run bool) {
-	watch := s.e.o.Crashes
+func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
+	watch := a.e.o.Crashes
 	if !watch.Active() {
 		return nil, true
 	}
 	var crashes int
 	var err error
-	suspect := s.suspect(watch) && watch.CanMark()
+	suspect := a.suspect(watch) && watch.CanMark()
 	if suspect {
-		crashes, err = watch.Crashes(s.e.running, s.Delivery.ID())
+		crashes, err = watch.Crashes(a.e.running, a.Delivery.ID())
 	}
 	if crashes >= crash.Limit {
-		s.run.effects |= crashed
+		a.admission = crashing
 		return nil, false
 	}
 	alone := crashes == crash.Limit-1
 	if err == nil {
-		leave, err = watch.Enter(s.e.running, alone)
+		leave, err = watch.Enter(a.e.running, alone)
 	}
 	// The waits can be long, so the message may belong to another replica by now.
-	run = (err == nil || !s.item.Returns()) && s.item.Void() != core.VoidReturns && !s.takenOver()
+	run = (err == nil || !a.item.Returns()) && a.item.Void() != core.VoidReturns && !a.takenOver()
 	if run && suspect && err == nil {
-		s.mark = watch.Mark(s.Delivery.ID(), crashes)
-		run = !s.takenOver()
+		a.mark = watch.Mark(a.Delivery.ID(), crashes)
+		run = !a.takenOver()
 	}
 	if !run {
-		s.run.effects |= interrupted | yielded
+		a.admission = withdrawn
 	}
 	switch {
 	case leave == nil:
 	case alone: // the next message must not start while a crash would count against this one
-		return s.unmarkBefore(leave), run
+		return a.unmarkBefore(leave), run
 	case inBatch: // a batch can gather for long, so EnterBatch counts its call instead
 		leave()
 		return nil, run
@@ -58,9 +57,9 @@ func (s *Settlement) Isolate(inBatch bool) (leave func(), run bool) {
 }
 
 // unmarkBefore returns a function that deletes the delivery's mark and then calls leave.
-func (s *Settlement) unmarkBefore(leave func()) func() {
-	mark := s.mark
-	s.mark = crash.Mark{}
+func (a *attempt) unmarkBefore(leave func()) func() {
+	mark := a.mark
+	a.mark = crash.Mark{}
 	return func() {
 		mark.Delete()
 		leave()
@@ -77,35 +76,23 @@ func (e *Executor) EnterBatch() (leave func()) {
 }
 
 // takenOver reports whether another replica may have claimed the delivery since this one did.
-func (s *Settlement) takenOver() bool {
-	return s.stored() && s.item.Local.LeasedUntil != nil && !time.Now().Before(s.item.Local.LeasedUntil())
+func (a *attempt) takenOver() bool {
+	return a.stored() && a.item.Local.LeasedUntil != nil && !time.Now().Before(a.item.Local.LeasedUntil())
 }
 
 // suspect reports whether a host that crashed may have been handling the message. A broker can
 // return it much later, so a count over the limit makes it a suspect at any time.
-func (s *Settlement) suspect(watch *crash.Watch) bool {
-	if !s.item.Returns() && s.ticket == nil || s.replayed() { // replays count their own crashes
+func (a *attempt) suspect(watch *crash.Watch) bool {
+	if !a.item.Returns() && a.ticket == nil || a.replayed() { // replays count their own crashes
 		return false
 	}
-	count, limit := s.item.Delivery().Attempt, s.e.o.Policy.MaxAttempts
-	if s.stored() && s.item.Local.Recovered || limit > 0 && count > limit {
+	count, limit := a.item.Delivery().Attempt, a.e.o.Policy.MaxAttempts
+	if a.stored() && a.item.Local.Recovered || limit > 0 && count > limit {
 		return true
 	}
 	d := crash.Delivery{
-		Scope: s.Delivery.Scope, Received: s.item.Received, Stored: s.stored(),
-		Redelivered: s.fromPlugin() && count > 1, Unsettled: s.item.Caps.Unsettled,
+		Scope: a.Delivery.Scope, Received: a.item.Received, Stored: a.stored(),
+		Redelivered: a.fromPlugin() && count > 1, Unsettled: a.item.Caps.Unsettled,
 	}
-	return watch.Suspect(d) || watch.AnyMarked() && watch.Marked(s.Delivery.ID())
-}
-
-// crashPolicy prepares the dead letter of a message that crashes the host, and returns its
-// policy. Without a dead-letter destination the message goes to the store, so it is never lost.
-func (s *Settlement) crashPolicy() *core.Policy {
-	d := &s.decision
-	if d.Dead.State != core.RouteOpen {
-		d.Dead, d.profile = StoreRoute(), nil
-	}
-	s.Delivery.ID()
-	s.e.log.line(slog.LevelError, core.LogCrash, &s.Delivery, d, &s.run)
-	return &core.Policy{DeadLetter: true}
+	return watch.Suspect(d) || watch.AnyMarked() && watch.Marked(a.Delivery.ID())
 }

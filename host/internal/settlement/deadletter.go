@@ -41,8 +41,8 @@ func AppendAttempt(history []dlq.Attempt, a dlq.Attempt) []dlq.Attempt {
 
 // noteFailure remembers a failed attempt, and returns the message's history. If the plan stores
 // a dead letter, it builds the record.
-func (s *Settlement) noteFailure() []dlq.Attempt {
-	e, d, in := s.e, &s.decision, &s.Delivery
+func (p planner) noteFailure() []dlq.Attempt {
+	e, d, in := p.e, p.decision, &p.Delivery
 	ran := d.plan.Notes&core.NoteOverCap == 0
 	// A rule can ack a panic or an undecodable message, but that is no success.
 	succeeded := d.Outcome.Kind == core.OutcomeAck && d.Outcome.Cause != core.CausePanic && d.Outcome.Cause != core.CauseUndecodable
@@ -51,26 +51,26 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 	}
 	l := &dlq.Letter{Time: time.Now().UTC(), Error: "the handler's result was " + d.Outcome.Kind.String()}
 	l.Type = in.shortType()
-	if r := &s.run.result; r.Err != nil {
+	if r := &p.run.result; r.Err != nil {
 		l.Error, l.ErrorType = strings.Clone(errtext.Truncate(r.Err.Error(), core.MaxReasonBytes)), errtext.TypeName(r.Err)
 		l.Stack = errtext.Truncate(r.Stack, core.MaxStackBytes)
 	}
-	if s.replayed() {
-		s.item.Local.Letter = l
+	if p.replayed() {
+		p.item.Local.Letter = l
 		return nil
 	}
 	attempt := dlq.Attempt{Number: in.Number, Time: l.Time, Error: l.Error}
-	if past := s.item.Past; past != nil {
+	if past := p.item.Past; past != nil {
 		l.History = past.History
 	}
-	if s.retriesLocally() {
+	if p.retriesLocally() {
 		return AppendAttempt(l.History, attempt)
 	}
 	l.Endpoint, l.Subscription, l.MessageID, l.Attempts = e.Sender.Endpoint, e.Sender.Subscription, strings.Clone(in.ID()), in.Number
 	key := []byte(l.MessageID)
 	switch {
 	case e.o.Collect != nil:
-	case s.item.Past != nil:
+	case p.item.Past != nil:
 		l.History = AppendAttempt(l.History, attempt)
 	case ran:
 		l.History = e.attempts.update(key, func(h []dlq.Attempt) []dlq.Attempt {
@@ -85,36 +85,36 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 		l.Error, l.Attempts = "redelivered after the last attempt, probably because of a crash or an ack timeout", uint64(e.o.Policy.MaxAttempts)
 	}
 	if d.copyStep() != nil && d.route().Store {
-		s.run.copy = newLetterRecord(s, l)
+		p.run.copy = p.newLetterRecord(l)
 	}
 	return l.History
 }
 
 // newLetterRecord completes l with the message. The result shares no memory with the delivery.
-func newLetterRecord(s *Settlement, l *dlq.Letter) *copies.Record {
-	l.Message, l.Carry, l.Unreadable = s.Delivery.Message.Clone(), bytes.Clone(s.item.Delivery().Carry), s.Delivery.Undecodable != nil
-	if s.e.o.Inbox {
-		l.Identity = bytes.Clone(s.Delivery.Identity)
+func (p planner) newLetterRecord(l *dlq.Letter) *copies.Record {
+	l.Message, l.Carry, l.Unreadable = p.Delivery.Message.Clone(), bytes.Clone(p.item.Delivery().Carry), p.Delivery.Undecodable != nil
+	if p.e.o.Inbox {
+		l.Identity = bytes.Clone(p.Delivery.Identity)
 	}
-	if from := s.e.o.Collect; from != nil {
+	if from := p.e.o.Collect; from != nil {
 		readCause(l, *from)
 	} else {
-		l.Origin = s.origin()
+		l.Origin = p.origin()
 	}
 	l.Message.Headers = l.Message.Headers.Without(core.CountHeader, core.FirstFailureHeader)
-	r := &copies.Record{Sender: s.e.Sender, Out: frame.Outgoing{Message: l.Message}, Letter: l}
-	l.Key = journalKey(s, r.Destination(), l.Message.Payload)
+	r := &copies.Record{Sender: p.e.Sender, Out: frame.Outgoing{Message: l.Message}, Letter: l}
+	l.Key = p.journalKey(r.Destination(), l.Message.Payload)
 	return r
 }
 
 // origin describes where the broker had the message. A stored retry keeps the position and the
 // identity of its first delivery.
-func (s *Settlement) origin() string {
-	place := s.Delivery.Position
+func (p planner) origin() string {
+	place := p.Delivery.Position
 	if len(place) == 0 {
-		place = s.Delivery.Identity
+		place = p.Delivery.Identity
 	}
-	return strings.Clone(errtext.OneLine(origin.Describe(s.e.o.OriginFormat, place), errtext.Short))
+	return strings.Clone(errtext.OneLine(origin.Describe(p.e.o.OriginFormat, place), errtext.Short))
 }
 
 // letterOf returns the dead letter of a record from newLetterRecord.

@@ -1,17 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package settlement executes plans. It turns a handler's result into a core.Plan and
-// carries out the steps: verdicts, copies, journal writes and log lines.
+// Package settlement carries out what happens to a message after its handler. It asks fate.Decide
+// whether a failed message is retried, waits or is given up, has core.Decide make a plan, and runs
+// the steps: verdicts, copies, journal writes and log lines.
 //
 // A Settlement starts on a worker. At the first step that has to wait it detaches from
 // the worker, and whichever goroutine ends the wait runs the next steps. No goroutine
-// is parked per message, so no step may block.
+// waits for a message, so no step may block.
+//
+// The work is divided among these types:
+//
+//   - attempt knows the delivery, and gathers the facts for its fate.
+//   - planner makes the plan, and run records its progress.
+//   - waiter has the current wait. Each kind of wait is a type in a file wait_*.go.
+//   - mover takes a message to where it waits out an outage.
+//   - ending counts the delivery and releases it.
 package settlement
 
 import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +35,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Options describe how one subscription settles its deliveries.
@@ -46,6 +57,9 @@ type Options struct {
 	// MaxElapsedAt is where the user declared it.
 	MaxElapsed   time.Duration
 	MaxElapsedAt string
+	// SnoozeLimit and SnoozeTotal bound how often and how long one delivery is snoozed.
+	SnoozeLimit int
+	SnoozeTotal time.Duration
 	// Floor caps the growing minimum delay of unlimited requeues; the default is 1 s.
 	// NoFloor turns that delay off.
 	Floor   time.Duration
@@ -101,6 +115,8 @@ type Dispatcher interface {
 	Sweep(mark func(*stream.Item))
 	// Wake reports that Executor.Congested has ended.
 	Wake()
+	// UpdateCredit reports that Executor.BacklogFull has changed.
+	UpdateCredit()
 }
 
 // Executor runs the settlements of one subscription.
@@ -113,6 +129,7 @@ type Executor struct {
 	Dispatcher Dispatcher
 
 	o        Options
+	rules    fate.Rules
 	log      logger
 	history  history
 	attempts recent[[]dlq.Attempt] // by message ID, for the dead-letter store
@@ -129,16 +146,20 @@ type Executor struct {
 	tally     tally
 	abandoned Abandoned
 	ownership ownershipWatch
+	outages   outageWatch
+	backlogs  backlogs
 }
 
 // NewExecutor returns an executor. It starts no goroutine.
 func NewExecutor(env Env, o Options) *Executor {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
-	e := &Executor{Env: env, o: o, log: newLogger(env.Sender, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	e := &Executor{Env: env, o: o, rules: o.rules(), log: newLogger(env.Sender, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
 	e.running, e.stop = context.WithCancel(context.Background())
 	e.history.o, e.history.log = &e.o, env.Sender.Log
 	e.attempts.limit = maxHistories
 	e.ownership.alarm.Fire = e.onOwnershipAlarm
+	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
+	e.backlogs = backlogs{e: e, all: make(map[core.Destination]*backlog)}
 	return e
 }
 
@@ -146,8 +167,8 @@ func NewExecutor(env Env, o Options) *Executor {
 func (e *Executor) Get() *Settlement {
 	s, ok := e.pool.Get().(*Settlement)
 	if !ok {
-		s = &Settlement{e: e}
-		s.wait.alarm.Fire = s.onAlarm
+		s = &Settlement{attempt: attempt{e: e}}
+		s.waiter.s, s.waiter.alarm.Fire = s, s.waiter.onAlarm
 	}
 	return s
 }
@@ -178,6 +199,26 @@ func (e *Executor) Redeem(item *stream.Item) *copies.Ticket {
 // FlushLogs logs suppressed lines.
 func (e *Executor) FlushLogs() { e.log.flush() }
 
+// DropsOverflow returns Options.DropsOverflow.
+func (e *Executor) DropsOverflow() bool { return e.o.DropsOverflow }
+
+// halt calls Dispatcher.Halt. The caller does not hold the lock.
+func (e *Executor) halt() {
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.Dispatcher.Halt()
+}
+
+// fail reports that a plan stops the host.
+func (e *Executor) fail(err error) {
+	if err == nil {
+		err = errors.New("the handler asked for it")
+	}
+	if e.o.Failed != nil {
+		e.failed.Do(func() { e.o.Failed(err) })
+	}
+}
+
 // deactivate removes s from the active settlements. The lock is held.
 func (e *Executor) deactivate(s *Settlement) {
 	n := len(e.active) - 1
@@ -189,7 +230,7 @@ func (e *Executor) deactivate(s *Settlement) {
 	e.active = e.active[:n]
 	if s.OwnsKey {
 		s.OwnsKey = false
-		e.Dispatcher.ReleaseKey(s.Key, s.detached)
+		e.Dispatcher.ReleaseKey(s.Key, s.waiter.detached)
 	}
 	if probe := s.Probe; probe != 0 {
 		s.Probe = 0

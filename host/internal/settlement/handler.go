@@ -76,7 +76,7 @@ type HandlerResult struct {
 	// for a plugin that is down or disconnected, and for a fixed destination that is failing.
 	Publishes []Publish
 	// Failed returns the result that applies when a publish is not confirmed. err is a
-	// *PublishError. If Failed is nil the delivery is retried.
+	// *PublishError. If Failed is nil the delivery is retried. Its result must not be a snooze.
 	Failed func(d *Delivery, err error) HandlerResult
 	// Spent treats a retry as if the attempt limit were reached.
 	Spent bool
@@ -86,8 +86,16 @@ type HandlerResult struct {
 	// Outage, with Snooze, means that a destination, a connection or the database made the
 	// handler fail. The snooze then has a backoff of its own and no limit, but shutdown ends it.
 	Outage bool
+	// Awaits is the destination of the publish that has failed in such an outage, if one has.
+	Awaits *core.Destination
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
+}
+
+func (r *HandlerResult) succeeded() bool { return r.Outcome.Kind == core.OutcomeAck && r.Err == nil }
+
+func (r *HandlerResult) asksForRetry() bool {
+	return r.Outcome.Kind == core.OutcomeRetry || r.Outcome.Kind == core.OutcomeRetryAfter
 }
 
 // Publish is a message that a HandlerResult depends on. It may point into the delivery.

@@ -35,10 +35,10 @@ type history struct {
 	warned        sync.Once
 }
 
-// minDelay returns core.Case.Floor for a delivery, and counts its return.
+// minDelay returns core.Case.Floor for a delivery that is retried, and counts its return.
 func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 	p := &h.o.Policy
-	if h.o.NoFloor || p.MaxAttempts > 0 || p.DeadLetter && !p.Elapsed || p.Backoff || c.Outcome.Kind != core.OutcomeRetry ||
+	if h.o.NoFloor || p.MaxAttempts > 0 || p.Backoff || c.Outcome.Kind != core.OutcomeRetry ||
 		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != core.VoidLive) {
 		return 0
 	}
@@ -69,33 +69,49 @@ func (h *history) countReturn(d *Delivery, c *decision) {
 	}
 }
 
-// applyMaxElapsed sets c.Spent when Options.MaxElapsed has passed. It returns the time
-// of the message's first failure, or zero if that is unknown or not needed.
-func (h *history) applyMaxElapsed(d *Delivery, c *core.Case, past *stream.Past) time.Time {
+// firstFailure returns when a message first failed, or zero if that is unknown or not needed.
+func (h *history) firstFailure(d *Delivery, past *stream.Past) time.Time {
 	if h.o.MaxElapsed <= 0 {
 		return time.Time{}
 	}
-	now := time.Now()
 	first, known := d.Message.Headers.FirstFailure()
 	switch {
 	case known:
 	case past != nil:
-		first, known = past.FirstFailure, !past.FirstFailure.IsZero()
+		first = past.FirstFailure
 	default:
-		first, known = h.firstFailures.get(d.Identity)
+		first, _ = h.firstFailures.get(d.Identity)
 	}
-	if first.After(now) { // another host's clock is ahead
-		first = now
+	if now := time.Now(); first.After(now) { // another host's clock is ahead
+		return now
 	}
+	return first
+}
+
+// elapsed returns fate.Case.Elapsed.
+func (h *history) elapsed(d *Delivery, past *stream.Past) time.Duration {
+	first := h.firstFailure(d, past)
+	if first.IsZero() {
+		return 0
+	}
+	return time.Since(first)
+}
+
+// noteOutcome remembers a message's first failure, and forgets it once the message is done. It
+// returns what firstFailure does from now on.
+func (h *history) noteOutcome(d *Delivery, c *core.Case, past *stream.Past) time.Time {
+	if h.o.MaxElapsed <= 0 {
+		return time.Time{}
+	}
+	first := h.firstFailure(d, past)
 	switch c.Outcome.Kind {
 	case core.OutcomeRetry, core.OutcomeRetryAfter:
-		if !known {
-			first = now
+		if first.IsZero() {
+			first = time.Now()
 			if past == nil && !h.o.Policy.Local {
-				h.noteFirstFailure(d, c, now)
+				h.noteFirstFailure(d, c, first)
 			}
 		}
-		c.Spent = c.Spent || now.Sub(first) >= h.o.MaxElapsed
 	case core.OutcomeLeave, core.OutcomeFailFast:
 	default:
 		h.firstFailures.forget(d.Identity)

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // logger writes the log steps of plans.
@@ -130,9 +131,9 @@ func describe(code core.LogCode, c *decision, r *run) (string, []any) {
 		}
 		return "reply could not be published", append(attrs, "error", h.Err)
 	case core.LogCapDead:
-		return whyLast(c, h) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
+		return whyLast(c.fate.Reason) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
 	case core.LogCapReject:
-		return whyLast(c, h) + ", no dead letter is declared", nil
+		return whyLast(c.fate.Reason) + ", no dead letter is declared", nil
 	case core.LogCrash:
 		return "message crashes the host, going to the dead letter", []any{"dead_letter", c.Dead.To.String(), "error", h.Err}
 	case core.LogDelay:
@@ -163,11 +164,11 @@ func outcomeName(h *HandlerResult) string {
 	return h.Outcome.Kind.String()
 }
 
-func whyLast(c *decision, h *HandlerResult) string {
-	switch {
-	case h.Spent:
+func whyLast(reason fate.Reason) string {
+	switch reason {
+	case fate.NeverRetried:
 		return "never retried"
-	case c.Spent:
+	case fate.TimeLimit:
 		return "time for attempts used up"
 	default:
 		return "attempts used up"

@@ -32,21 +32,21 @@ type ownershipWatch struct {
 }
 
 // Run notes that a handler is about to get the delivery. cancel cancels that handler.
-func (s *Settlement) Run(cancel func(cause error)) {
-	s.cancel = cancel
-	if until, limited := s.item.OwnedUntil(); limited {
-		s.e.watchOwnership(until)
+func (a *attempt) Run(cancel func(cause error)) {
+	a.cancel = cancel
+	if until, limited := a.item.OwnedUntil(); limited {
+		a.e.watchOwnership(until)
 	}
 }
 
 // CancelIfReassigned calls the function that was passed to Run, if that is due. It does not wait
 // for the timer, which after a freeze may fire later than the worker wakes.
-func (s *Settlement) CancelIfReassigned() {
-	s.e.Lock.Lock()
-	defer s.e.Lock.Unlock()
-	if err := s.reassigned(); err != nil && s.cancel != nil {
-		s.cancel(err)
-		s.cancel = nil
+func (a *attempt) CancelIfReassigned() {
+	a.e.Lock.Lock()
+	defer a.e.Lock.Unlock()
+	if err := a.reassigned(); err != nil && a.cancel != nil {
+		a.cancel(err)
+		a.cancel = nil
 	}
 }
 
@@ -72,8 +72,8 @@ func (e *Executor) StopReassigned() {
 	for _, s := range e.active {
 		switch {
 		case s.item == nil:
-		case s.detached:
-			s.stopWaitIfReassigned()
+		case s.waiter.detached:
+			s.waiter.notify(reassigning)
 		case s.cancel != nil:
 			if err := s.reassigned(); err != nil {
 				s.cancel(err)
@@ -92,30 +92,15 @@ func (e *Executor) StopReassigned() {
 
 // reassigned returns why the delivery's handler must be cancelled. If there is no reason yet, it
 // returns nil and keeps watching.
-func (s *Settlement) reassigned() error {
-	switch until, limited := s.item.OwnedUntil(); {
-	case s.item.Overdue():
+func (a *attempt) reassigned() error {
+	switch until, limited := a.item.OwnedUntil(); {
+	case a.item.Overdue():
 		return errHandoverTimeout
 	case !limited:
 	case time.Now().Before(until):
-		s.e.watchOwnership(until)
+		a.e.watchOwnership(until)
 	default:
 		return errOwnershipEnded
 	}
 	return nil
-}
-
-// stopWaitIfReassigned ends a wait that must not outlast a handover, or the ownership of the key.
-func (s *Settlement) stopWaitIfReassigned() {
-	switch item, w := s.item, &s.wait; {
-	case w.fence != nil && (item.Overdue() || item.Void() == core.VoidReturns):
-		w.fence.Withdraw()
-	case w.fence != nil && item.Void() == core.VoidGone:
-		w.fence.Lift()
-	case w.kind == waitSends:
-		w.sends.releaseIfReassigned()
-	case !item.Leaving():
-	case w.kind == waitHold, w.kind == waitCopy && (item.Overdue() || s.run.step.Do == core.ActKeep):
-		s.interrupt(core.ResultCut)
-	}
 }

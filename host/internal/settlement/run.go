@@ -6,6 +6,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -14,44 +15,78 @@ type run struct {
 	result         HandlerResult
 	generation, id uint64 // of the delivery, for the log
 	routeErr       error  // why Options.RetryFunc gave no destination
+	purpose        purpose
+	cloned         bool // the Delivery no longer points into the frame
 
-	cursor  core.Cursor
-	step    core.Step
-	effects effects
-	fault   *core.Fault      // of the last receipt, answer or journal write
-	final   frame.VerdictRun // sent by finish, without awaiting the answer
-	trace   []core.Done      // only for Options.Observe
+	planned      bool
+	cursor       core.Cursor
+	step         core.Step
+	verdict      core.Action // the one that went through, or core.ActNone
+	interruption interruption
+	fault        *core.Fault      // of the last receipt, answer or journal write
+	final        frame.VerdictRun // sent by finish, without awaiting the answer
+	trace        []core.Done      // only for Options.Observe
 
 	copy     *copies.Record
+	copied   copyState
+	saved    bool  // the journal has the copy or local retry, whatever its state
+	unrouted bool  // the copy went to a destination without readers
 	reserved int64 // of the scheduler's quota
 }
 
-// effects is the set of things that have happened to a delivery.
-type effects uint32
+// purpose says what a run is for.
+type purpose uint8
 
 const (
-	planned      effects = 1 << iota
-	cloned               // Delivery no longer points into the frame
-	settled              // a verdict went through
-	released             // that verdict was a release
-	requeued             // that verdict was a requeue
-	republished          // a retry copy went out
-	deadLettered         // a dead letter went out
-	unrouted             // to a destination without readers
-	saved                // the journal has the copy
-	parked               // the journal has it as unpublishable
-	lost                 // logged as L-LOST
-	stale                // the broker took the delivery back
-	interrupted          // by shutdown
-	yielded              // left to the broker without a verdict
-	diverted             // it goes to the journal at no cost, behind an earlier message of its key or through an outage
-	renewed              // an outage has made it go back to its source as a new message
-	crashed              // it is known to crash the host
-
-	published = republished | deadLettered
+	settling  purpose = iota // it carries out the handler's result
+	diverting                // it stores the message at no cost, behind an earlier one of its key or through an outage
+	renewing                 // it puts the message back in its queue as a new one, because of an outage
 )
 
-func (e effects) has(anyOf effects) bool { return e&anyOf != 0 }
+// copyState says what has become of a retry copy or dead letter. A higher state replaces a lower one.
+type copyState uint8
+
+const (
+	copyUnsent copyState = iota
+	copyLost             // logged as L-LOST
+	copyParked           // the journal has it as unpublishable
+	copyRetried
+	copyDeadLettered
+)
+
+// interruption says why a run did not reach its end. A higher one replaces a lower one.
+type interruption uint8
+
+const (
+	uninterrupted interruption = iota
+	cutOff                     // shutdown or a handover ended a step, so the delivery is released
+	yielded                    // the delivery is left to the broker without a verdict
+	stale                      // the broker took the delivery back
+)
+
+func (i interruption) byHost() bool { return i == cutOff || i == yielded }
+
+func (r *run) begin(item *stream.Item, result *HandlerResult) {
+	r.result, r.generation, r.id = *result, item.Generation(), item.ID
+}
+
+// start positions the run before the first step of its plan.
+func (r *run) start(plan *core.Plan) { r.planned, r.cursor = true, plan.Start() }
+
+func (r *run) interrupt(i interruption) { r.interruption = max(r.interruption, i) }
+
+func (r *run) noteCopy(state copyState) { r.copied = max(r.copied, state) }
+
+// notePublished notes that the copy of the current step has gone out.
+func (r *run) notePublished() {
+	if r.step.To == core.TargetDead {
+		r.noteCopy(copyDeadLettered)
+	} else {
+		r.noteCopy(copyRetried)
+	}
+}
+
+func (r *run) published() bool { return r.copied >= copyRetried }
 
 // record notes the result of the current step.
 func (r *run) record(result core.Result, trace bool) {
@@ -60,13 +95,13 @@ func (r *run) record(result core.Result, trace bool) {
 	}
 	switch {
 	case result == core.ResultCut:
-		r.effects |= interrupted
+		r.interrupt(cutOff)
 	case result == core.ResultStaleReturns:
-		r.effects |= stale
+		r.interrupt(stale)
 	case result == core.ResultDone,
 		result == core.ResultStaleGone && r.step.Do != core.ActRequeue,
 		result == core.ResultUnknown && !r.step.Again: // counted as sent
-		r.effects |= effectOf(r.step)
+		r.noteSuccess()
 	}
 }
 
@@ -79,56 +114,44 @@ func (r *run) recordResends(n int, trace bool) {
 	}
 }
 
-func effectOf(step core.Step) effects {
-	switch step.Do {
-	case core.ActAck, core.ActReject:
-		return settled
-	case core.ActRelease:
-		return settled | released
-	case core.ActRequeue:
-		return settled | requeued
+func (r *run) noteSuccess() {
+	switch r.step.Do {
+	case core.ActAck, core.ActReject, core.ActRelease, core.ActRequeue:
+		r.verdict = r.step.Do
 	case core.ActPublish:
-		return publishedTo(step.To)
+		r.notePublished()
 	case core.ActStore:
-		return saved
+		r.saved = true
 	case core.ActPark:
-		return parked
+		r.noteCopy(copyParked)
 	case core.ActLog:
-		if step.Code == core.LogLost {
-			return lost
+		if r.step.Code == core.LogLost {
+			r.noteCopy(copyLost)
 		}
 	}
-	return 0
-}
-
-func publishedTo(t core.Target) effects {
-	if t == core.TargetDead {
-		return deadLettered
-	}
-	return republished
 }
 
 // classify returns how the delivery ended and whether its message is lost. returns says
 // whether the broker redelivers it.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
-	switch e := r.effects; {
-	case e.has(saved) && d.route().Local, e.has(renewed) && e.has(settled):
+	switch {
+	case r.saved && d.route().Local, r.purpose == renewing && r.verdict != core.ActNone:
 		return ResultRetried, false
-	case e.has(deadLettered), e.has(saved) && d.route().Store:
-		return ResultDeadLettered, e.has(unrouted)
-	case e.has(republished):
-		return ResultRetried, e.has(unrouted)
-	case e.has(parked):
+	case r.copied == copyDeadLettered, r.saved && d.route().Store:
+		return ResultDeadLettered, r.unrouted
+	case r.copied == copyRetried:
+		return ResultRetried, r.unrouted
+	case r.copied == copyParked:
 		return ResultParked, false
-	case e.has(lost):
+	case r.copied == copyLost:
 		return ResultDropped, true
-	case e.has(stale), e.has(planned) && d.Void == core.VoidReturns:
+	case r.interruption == stale, r.planned && d.Void == core.VoidReturns:
 		return ResultStale, false
-	case e.has(interrupted) && e.has(saved):
+	case r.interruption.byHost() && r.saved:
 		return ResultParked, false
-	case e.has(interrupted) && !returns:
+	case r.interruption.byHost() && !returns:
 		return ResultDropped, true
-	case e.has(requeued):
+	case r.verdict == core.ActRequeue:
 		return ResultRetried, false
 	case !r.conclusive(d):
 		return ResultReleased, false
@@ -136,7 +159,7 @@ func (r *run) classify(d *decision, returns bool) (Result, bool) {
 		return ResultDropped, false
 	case d.Outcome.Kind == core.OutcomeAck:
 		return ResultAcked, false
-	case e.has(released) && d.Source.Unsettled != core.UnsettledLost:
+	case r.verdict == core.ActRelease && d.Source.Unsettled != core.UnsettledLost:
 		return ResultReleased, false
 	default:
 		return ResultDropped, false
@@ -147,10 +170,10 @@ func (r *run) classify(d *decision, returns bool) (Result, bool) {
 // to the broker.
 func (r *run) conclusive(d *decision) bool {
 	left := d.Outcome.Kind == core.OutcomeLeave || d.Outcome.Kind == core.OutcomeFailFast
-	if r.effects.has(stale|interrupted|requeued) || left && d.plan.Notes&core.NoteOverCap == 0 {
+	if r.interruption != uninterrupted || r.verdict == core.ActRequeue || left && d.plan.Notes&core.NoteOverCap == 0 {
 		return false
 	}
-	return r.effects.has(settled) || d.Void == core.VoidGone
+	return r.verdict != core.ActNone || d.Void == core.VoidGone
 }
 
 // rejectReason returns the one-line reason that goes with a reject.

@@ -3,13 +3,11 @@
 package settlement
 
 import (
-	"time"
+	"cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/crash"
-	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -17,11 +15,12 @@ import (
 //
 //  1. Begin gives it an item, and Open prepares the Delivery.
 //  2. The caller runs the handler.
-//  3. Settle executes the result. Suspend or Yield end it without one.
+//  3. Decide returns the message's fate.
+//  4. Settle carries that out. If the message waits unacked instead, the caller calls Suspend.
 //
 // One goroutine owns it at a time. Others may only end its wait, with the lock held.
 type Settlement struct {
-	Delivery Delivery
+	attempt
 	// Probe, if not 0, is passed to Executor.OnResult.
 	Probe uint64
 	// Key is the delivery's ordering key. If OwnsKey is set, the settlement passes it to
@@ -29,19 +28,10 @@ type Settlement struct {
 	Key     string
 	OwnsKey bool
 
-	e           *Executor
-	item        *stream.Item      // nil once its verdict is answered; written with the lock held
-	index       int               // in Executor.active
-	detached    bool              // no worker owns it any more
-	cancel      func(cause error) // cancels its handler; nil before Run, and once it was called
-	ticket      *copies.Ticket
-	mark        crash.Mark
-	deliveries  uint32 // the broker's count, uncorrected
-	lastAttempt bool   // by the broker's count; see correctCount
-
+	index    int // in Executor.active
 	decision decision
 	run      run
-	wait     wait
+	waiter   waiter
 }
 
 var plainAck = core.Outcome{Kind: core.OutcomeAck}
@@ -49,107 +39,134 @@ var plainAck = core.Outcome{Kind: core.OutcomeAck}
 // Begin assigns an item to an unused settlement. The caller holds the lock.
 func (s *Settlement) Begin(item *stream.Item) {
 	item.Begin()
-	s.item, s.index, s.lastAttempt = item, len(s.e.active), false
-	s.cancel = nil
+	s.item, s.caps = item, item.Caps
+	s.cancel, s.corrected, s.SnoozeTime = nil, false, 0
+	s.index = len(s.e.active)
 	s.e.active = append(s.e.active, s)
 }
 
 // Open fills in Delivery. It returns false if the handler must not run, because the broker's count
-// is over the attempt limit or because it has already succeeded. The caller then settles an empty
-// result.
+// is over the attempt limit or because it has already succeeded. The caller then passes an empty
+// result to Decide.
 func (s *Settlement) Open() bool {
-	e, d, in := s.e, &s.Delivery, s.item.Delivery()
-	d.Message, d.Scope, d.Identity, d.Position = in.Message, in.Scope, in.Identity, in.Position
-	d.Received, s.deliveries = s.item.Received, in.Attempt
-	if s.replayed() {
-		d.MessageID = s.item.Local.MessageID // an edited dead letter keeps its ID
+	if s.decision.profile != s.caps {
+		s.decision.setProfile(s.e, s.caps)
 	}
-	if e.o.Inbox {
-		d.FirstIdentity, d.Carry, d.Replayed = in.Identity, in.Carry, s.replayed()
-		if s.replayed() && s.item.Local.Identity != nil {
-			d.FirstIdentity = s.item.Local.Identity
-		}
+	s.read()
+	s.count(&s.decision.Case)
+	switch {
+	case s.item.Handled():
+		s.admission = handled
+	case !core.Admit(&s.e.o.Policy, &s.decision.Case):
+		s.admission = overLimit
+	default:
+		s.admission = admitted
 	}
-	if in.Undecodable != nil {
-		d.Undecodable = errtext.SanitizeFault(in.Undecodable)
-	}
-	if in.PublishedAt != 0 {
-		d.Published = time.Unix(0, in.PublishedAt)
-	}
-	if s.decision.profile != s.item.Caps {
-		s.decision.setProfile(e, s.item.Caps)
-	}
-	c, policy := &s.decision.Case, &e.o.Policy
-	if c.Source.Counts == core.CountNative {
-		d.Attempt.Native = in.Attempt
-	} else if policy.Backoff {
-		d.Returned, _ = e.history.returns.get(d.Identity)
-	}
-	var badCount bool
-	if h := d.Message.Headers; len(h) > 0 {
-		d.Attempt.Copies, badCount = h.Count()
-		if h.Has(core.JournalHeader) {
-			s.ticket = e.Redeem(s.item)
-			d.Message.Headers = h.Without(core.JournalHeader)
-		}
-	}
-	e.history.recallSpan(d)
-	if past := s.item.Past; past != nil {
-		s.recallPast(past)
-	} else if c.Source.Counts == core.CountNative && s.fromPlugin() {
-		s.correctCount()
-	}
-	c.Attempt = d.Attempt
-	d.Number = d.Attempt.Number(c.Source, c.Retry.State != core.RouteNone)
-	d.Last = policy.MaxAttempts > 0 && d.Number >= uint64(policy.MaxAttempts)
-	if badCount {
-		e.log.badCount(d)
-	}
-	return core.Admit(policy, c) && !s.hasStoredPublishes()
+	return s.admission == admitted
 }
 
-// Settle executes a handler's result as far as it can without waiting. It reports
-// whether s is unused again. If not, s has detached and the caller must not touch it.
+// Decide returns the fate of the message, which Settle then follows. It fills in r if no handler
+// has run. probe is fate.Case.Probe.
+func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
+	d := &s.decision
+	switch {
+	case s.admission == withdrawn, s.admission == handled && s.takenOver():
+		d.fate = fate.Fate{Action: fate.WaitAtSource}
+		return d.fate
+	case s.admission == handled:
+		*r = storedResult(s.item.Past.Publishes)
+	case s.admission == crashing:
+		*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDeadLetter}, Err: errCrashes}
+	case r.succeeded():
+		d.fate = fate.Fate{}
+		return d.fate
+	}
+	d.fate, d.outage = s.fateOfResult(r, probe)
+	kept := d.fate.Action == fate.WaitInJournal || d.fate.Action == fate.WaitAtSource
+	if s.e.Phase() >= Cancelled && s.admission != overLimit && !r.succeeded() && !kept {
+		// The handler probably failed because shutdown cancelled it, which is no verdict.
+		*r, d.fate = HandlerResult{}, fate.Fate{}
+		s.e.noteCancelled(s.item)
+	}
+	return d.fate
+}
+
+// Postpone replaces the fate that Decide has returned, because an outage keeps the caller from
+// preparing for it. It replaces r too.
+func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
+	*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter}, Err: cause, Snooze: true, Outage: true}
+	s.decision.fate, s.decision.outage = s.fateOfResult(r, false)
+	return s.decision.fate
+}
+
+// Settle carries out the message's fate as far as it can without waiting. It reports whether s is
+// unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
-	if s.hasStoredPublishes() {
-		if s.takenOver() {
-			s.Yield(r)
-			return true
-		}
-		r = s.storedResult()
-	}
-	if r.Outage && s.leavesSource() {
-		s.run.result, s.run.generation, s.run.id = *r, s.item.Generation(), s.item.ID
-		return s.leaveSource(nil)
-	}
-	if len(r.Publishes) == 0 || s.item.Void() != core.VoidLive { // otherwise that depends on the publishes
-		s.noteLastAttempt(!r.Outage && (r.Err != nil || r.Outcome.Kind != core.OutcomeAck))
+	waits := s.decision.fate.Action.Waits()
+	if !waits && (len(r.Publishes) == 0 || s.item.Void() != core.VoidLive) { // otherwise that depends on the publishes
+		s.noteLastAttempt(!r.succeeded())
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
 		s.ack()
 		return true
 	}
-	if s.run.effects.has(yielded) {
-		return s.finish()
-	}
-	s.run.result, s.run.generation, s.run.id = *r, s.item.Generation(), s.item.ID
-	if s.run.effects.has(crashed) {
-		s.run.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDeadLetter}, Err: errCrashes}
-	}
-	if s.e.Phase() >= Cancelled && (r.Err != nil || r.Outcome.Kind != core.OutcomeAck) {
-		// The handler probably failed because shutdown cancelled it, which is no verdict.
-		s.run.result = HandlerResult{}
-		s.e.Lock.Lock()
-		s.e.abandoned.Cancelled++
-		s.e.abandoned.name(s.item)
-		s.e.Lock.Unlock()
-	}
-	if len(s.run.result.Publishes) > 0 {
+	s.run.begin(s.item, r)
+	switch {
+	case waits:
+		if r.Err != nil || r.Snooze {
+			s.Report(&s.run.result)
+		}
+		return mover{s}.move(nil)
+	case len(r.Publishes) > 0:
 		sendAll(s)
 		return false
 	}
 	return s.execute()
+}
+
+// Divert stores a delivery whose key is blocked, without running its handler. Its result is
+// that of Settle.
+func (s *Settlement) Divert() (reusable bool) {
+	s.Open()
+	s.run.begin(s.item, &HandlerResult{})
+	past := new(stream.Past)
+	if s.caps.Counts == core.CountNone {
+		past.Attempts = s.Delivery.Attempt.Copies
+	}
+	return mover{s}.store(past)
+}
+
+// Report passes a result to Executor.OnResult. Settle does that itself.
+func (s *Settlement) Report(r *HandlerResult) {
+	probe := s.Probe
+	if s.e.OnResult != nil {
+		s.Probe = 0
+		s.e.OnResult(probe, r)
+	}
+}
+
+// Suspend undoes Begin: the item is the caller's again, and s is unused. The caller
+// holds the lock.
+func (s *Settlement) Suspend() {
+	s.mark.DeleteLater()
+	s.item, s.ticket, s.Delivery = nil, nil, Delivery{}
+	s.e.deactivate(s)
+}
+
+// Identify returns a function that computes the ID of the message that a handler is running, and
+// that needs no lock. It returns nil if the handler has returned. The caller holds the lock.
+func (s *Settlement) Identify() func() string {
+	if s.item == nil || s.waiter.detached {
+		return nil
+	}
+	var stored string
+	if s.replayed() {
+		stored = s.item.Local.MessageID
+	}
+	m := s.item.Delivery().Message
+	s.item.PinFrame()
+	return func() string { return cmp.Or(stored, m.ID()) }
 }
 
 func (s *Settlement) needsNoPlan(r *HandlerResult) bool {
@@ -175,36 +192,77 @@ func (s *Settlement) ack() {
 	s.Delivery = Delivery{}
 }
 
-// Report passes a result to Executor.OnResult. Settle does that itself.
-func (s *Settlement) Report(r *HandlerResult) {
-	probe := s.Probe
-	if s.e.OnResult != nil {
-		s.Probe = 0
-		s.e.OnResult(probe, r)
+// execute makes the plan for the run's result, and starts it. It returns what Settle does.
+func (s *Settlement) execute() bool {
+	s.Report(&s.run.result)
+	planner{&s.attempt, &s.decision, &s.run}.plan()
+	return s.advance(core.ResultDone)
+}
+
+// resume continues the plan after a wait.
+func (s *Settlement) resume(r core.Result) {
+	s.run.record(r, s.e.o.Observe != nil)
+	s.advance(r)
+}
+
+// advance runs steps until the plan ends or a step waits. A waiting step calls resume
+// later, so nothing may touch s after starting one.
+func (s *Settlement) advance(r core.Result) (reusable bool) {
+	for {
+		step, ok := s.run.cursor.Next(r)
+		if !ok {
+			return ending{s}.finish()
+		}
+		s.run.step, r = step, core.ResultDone
+		var waits bool
+		switch step.Do {
+		case core.ActLog:
+			s.e.log.step(&s.Delivery, &s.decision, &s.run)
+		case core.ActAck, core.ActRequeue, core.ActReject, core.ActRelease:
+			waits = sendVerdict(s)
+		case core.ActHold:
+			waits = startDelay(s)
+		case core.ActPublish, core.ActKeep:
+			waits = publishCopy(s)
+		case core.ActStore, core.ActPark, core.ActForget:
+			waits = writeJournal(s)
+		case core.ActRedeliver:
+			return ending{s}.redeliver()
+		case core.ActPublishLater:
+			return ending{s}.scheduleCopy()
+		case core.ActStop:
+			// The next message of the key must not overtake this one, and no handover can pass it.
+			if s.OwnsKey || s.caps.Unsettled == core.UnsettledOnRebalance {
+				s.e.halt()
+			}
+			s.e.fail(s.run.result.Err)
+		}
+		if waits {
+			return false
+		}
+		s.run.record(r, s.e.o.Observe != nil)
 	}
 }
 
-// Suspend undoes Begin: the item is the caller's again, and s is unused. The caller
-// holds the lock.
-func (s *Settlement) Suspend() {
-	s.mark.DeleteLater()
-	s.item, s.ticket, s.Delivery = nil, nil, Delivery{}
-	s.e.deactivate(s)
-}
+// offloaded reports whether the copy is in a store that publishes it by itself.
+func (s *Settlement) offloaded() bool { return s.run.saved && s.e.o.Copies.Offloads() }
 
-// Yield leaves a snoozed delivery to the broker at shutdown. It sends no verdict, so
-// no attempt is counted. Afterwards s is unused.
-func (s *Settlement) Yield(r *HandlerResult) {
-	s.mark.Delete()
-	s.run.result = *r
-	s.run.effects |= interrupted | yielded
-	s.finish()
-}
-
-// recycleItem gives the item back to the stream. The lock is held.
-func (s *Settlement) recycleItem() {
-	if s.item != nil {
-		s.item.Recycle()
-		s.item = nil
+// dropBorrowed clears everything that points into the frame.
+func (s *Settlement) dropBorrowed() {
+	if !s.run.cloned {
+		s.Delivery.dropData()
 	}
+	s.run.result.Publishes, s.run.result.Failed = nil, nil
+}
+
+// reset makes s unused. A detached settlement goes to the pool; any other stays with
+// its worker.
+func (s *Settlement) reset() (reusable bool) {
+	s.Delivery, s.run, s.ticket = Delivery{}, run{}, nil
+	if !s.waiter.detached {
+		return true
+	}
+	s.waiter.detached = false
+	s.e.Put(s)
+	return false
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The methods in this file need the lock, except Phase.
+// The methods in this file need the lock, except Phase and noteCancelled.
 
 // MaxNamed is how many deliveries Abandoned names.
 const MaxNamed = 16
@@ -58,13 +58,17 @@ func (e *Executor) Enter(p Phase) {
 	e.stop()
 	e.phase.Store(uint32(p))
 	for _, s := range e.active {
-		if p == Closed {
-			s.abandon()
-		} else {
-			s.drain()
-		}
+		s.waiter.notifyOf(p)
 	}
 	e.Lock.Notify()
+}
+
+// noteCancelled counts a handler that shutdown has cancelled, and that has not succeeded.
+func (e *Executor) noteCancelled(item *stream.Item) {
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.abandoned.Cancelled++
+	e.abandoned.name(item)
 }
 
 // Abandon gives up on all active settlements and returns what shutdown has cut off.
@@ -74,9 +78,9 @@ func (e *Executor) Abandon() Abandoned {
 	e.abandoned = Abandoned{Lost: a.Lost}
 	a.Endpoint, a.Subscription = e.Sender.Endpoint, e.Sender.Subscription
 	for _, s := range e.active {
-		if s.detached {
+		if s.waiter.detached {
 			a.Settlements++
-			s.abandon()
+			s.waiter.notify(abandoned)
 		} else if s.item != nil {
 			a.Handlers++
 			a.name(s.item)
@@ -112,9 +116,9 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 // lets a counting broker tell it from one that a handler has seen. seen means that a
 // handler has snoozed the item, or was cancelled.
 func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
-	result, effect := ResultReleased, interrupted|yielded
+	result, why := ResultReleased, yielded
 	if item.Void() == core.VoidReturns {
-		result, effect = ResultStale, stale
+		result, why = ResultStale, stale
 	} else if !item.Returns() && e.Phase() != Closed {
 		e.abandoned.Unhandled++
 		e.abandoned.name(item)
@@ -132,7 +136,7 @@ func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 	s.Begin(item)
 	e.Lock.After(func() {
 		s.Open()
-		s.Delivery.Snoozes, s.run.effects = snoozes, effect
-		s.finish()
+		s.Delivery.Snoozes, s.run.interruption = snoozes, why
+		ending{s}.finish()
 	})
 }

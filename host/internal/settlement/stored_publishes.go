@@ -13,20 +13,14 @@ import (
 
 var errDamagedPublishes = errors.New("the publishes that waited in the journal are damaged")
 
-// hasStoredPublishes reports whether the delivery comes from the journal after its handler has
-// succeeded.
-func (s *Settlement) hasStoredPublishes() bool {
-	return s.item.Past != nil && len(s.item.Past.Publishes) > 0
-}
-
-// storedResult returns what is left to do for such a delivery. If that fails, the next attempt runs
-// the handler.
-func (s *Settlement) storedResult() *HandlerResult {
-	publishes, ok := decodePublishes(s.item.Past.Publishes)
+// storedResult returns what is left to do for a delivery that comes from the journal after its
+// handler has succeeded. If that fails, the next attempt runs the handler.
+func storedResult(stored []byte) HandlerResult {
+	publishes, ok := decodePublishes(stored)
 	if !ok {
-		return &HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: errDamagedPublishes}
+		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: errDamagedPublishes}
 	}
-	return &HandlerResult{Outcome: plainAck, Publishes: publishes}
+	return HandlerResult{Outcome: plainAck, Publishes: publishes}
 }
 
 // encodePublishes returns a stored format. Each publish has four varints (purpose, carry, delay and

@@ -33,17 +33,17 @@ func (h *history) recallSpan(d *Delivery) {
 
 // passSpan leaves the span of a failed attempt where the next one finds it: in the copy's
 // headers, or else in the history. Tracing must not push a copy over its destination's limits.
-func (s *Settlement) passSpan() {
-	d := &s.Delivery
+func (p planner) passSpan() {
+	d := &p.Delivery
 	span := d.Span()
 	switch {
-	case span == "", s.retriesLocally():
-	case s.run.copy != nil:
-		m := &s.run.copy.Out.Message
+	case span == "", p.retriesLocally():
+	case p.run.copy != nil:
+		m := &p.run.copy.Out.Message
 		m.Headers = m.Headers.Without(core.FailedSpanHeader)
-		AddIfFits(m, s.decision.route().Caps, core.Header{Name: core.FailedSpanHeader, Value: []byte(span)})
+		AddIfFits(m, p.decision.route().Caps, core.Header{Name: core.FailedSpanHeader, Value: []byte(span)})
 	case len(d.Identity) > 0:
-		s.e.history.spans.update(d.Identity, func(string) string { return span })
+		p.e.history.spans.update(d.Identity, func(string) string { return span })
 	}
 }
 

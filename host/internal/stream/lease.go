@@ -27,8 +27,17 @@ type leases struct {
 	watchedOnly bool
 }
 
-// Extends reports whether the host keeps extending the leases of such deliveries.
-func Extends(c *core.Capabilities) bool { return c.Extend && c.MaxHold >= minLease }
+// extends reports whether the host keeps extending the leases of such deliveries.
+func extends(c *core.Capabilities) bool { return c.Extend && c.MaxHold >= minLease }
+
+// AckTimeout returns how long such a delivery can stay unacked, or 0 if there is no limit that the
+// host does not extend.
+func AckTimeout(c *core.Capabilities) time.Duration {
+	if extends(c) {
+		return 0
+	}
+	return c.MaxHold
+}
 
 // extension stays below MaxHold, which is an exclusive limit.
 func extension(c *core.Capabilities) time.Duration { return c.MaxHold - c.MaxHold/10 }

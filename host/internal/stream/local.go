@@ -49,7 +49,13 @@ type Past struct {
 	History      []dlq.Attempt
 	// Publishes, if set, means that the handler has succeeded. Only these messages are left to send.
 	Publishes []byte
+	// Due, if set, replaces the delay of the journal entry that is about to be written. Entries with
+	// the same Due keep their order.
+	Due time.Time
 }
+
+// Handled reports whether the delivery comes from the journal after its handler has succeeded.
+func (i *Item) Handled() bool { return i.Past != nil && len(i.Past.Publishes) > 0 }
 
 // Line links local retries of one ordering key that were injected together.
 type Line struct {

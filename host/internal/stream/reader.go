@@ -140,7 +140,7 @@ func (c *conn) admit(f *frame.Deliveries, index int, now time.Time) *Item {
 	i.weight = uint64(frame.Weight(&d.Message))
 	c.lastID = d.ID
 	c.window.add(i)
-	if Extends(i.Caps) {
+	if extends(i.Caps) {
 		i.extendAt = extension(i.Caps) / 2
 		s.extendBy(now.Add(i.extendAt))
 	}

@@ -6,56 +6,74 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// complete executes the handler's result, or its replacement if a publish failed.
+// complete executes the handler's result if all publishes are confirmed, and otherwise the fate
+// that follows from their failure.
 func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()
-	if len(unsent) == 0 {
-		if s.needsNoPlan(&r.result) && !r.effects.has(renewed) {
-			s.ack()
-			s.reset()
-		} else {
-			s.execute()
-		}
-		return
+	switch {
+	case len(unsent) > 0:
+		d.fail(unsent, outage)
+	case s.needsNoPlan(&r.result) && r.purpose != renewing:
+		s.ack()
+		s.reset()
+	default:
+		s.execute()
 	}
+}
+
+// fail handles the publishes that were not confirmed. outage means that all of them were still
+// waiting for an outage to end.
+func (d *sends) fail(unsent []int, outage bool) {
+	s, r := d.s, &d.s.run
 	if !outage {
 		s.noteLastAttempt(true)
 	}
 	s.e.Lock.Lock()
-	reassigned, handover := d.reassigned, s.item.Leaving()
+	state, handover := d.state, s.item.Leaving()
 	s.e.Lock.Unlock()
-	returning := s.item.Returns() && (s.leaving() || reassigned)
-	if outage && !returning && s.leavesSource() {
+	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && d.all[unsent[0]].cutShort(s.e.Phase())
+	switch {
+	case cutShort, outage && (s.leaving() || state == sendsReassigned):
+		s.decision.outage = noPublishOutage
+		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
+	case !outage || state != sendsMoving:
+		s.decision.fate = fate.Fate{}
+	}
+	switch s.decision.fate.Action {
+	case fate.WaitInJournal, fate.WaitInQueue:
 		publishes := make([]Publish, len(unsent))
 		for n, i := range unsent {
 			publishes[n] = r.result.Publishes[i]
 		}
-		s.leaveSource(publishes)
+		mover{s}.move(publishes)
+	case fate.WaitAtSource:
+		r.result = d.failedResult(unsent[0])
+		d.leaveToSource(cutShort || s.e.Phase() >= Draining, handover)
+	default:
+		r.result = d.failedResult(unsent[0])
+		s.decision.fate, _ = s.fateOfResult(&r.result, false)
+		s.execute()
+	}
+}
+
+// leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or a doubt
+// about who owns its key.
+func (d *sends) leaveToSource(shutdown, handover bool) {
+	switch s := d.s; {
+	case s.item.Void() == core.VoidReturns:
+	case shutdown:
+		s.e.halt() // or the next message of its key could overtake it
+	case !handover && s.fromPlugin(): // the source may yet confirm that this replica owns the message
+		ending{s}.requeue(0)
 		return
 	}
-	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && d.all[unsent[0]].cutShort(s.e.Phase())
-	r.result = d.failedResult(unsent[0])
-	switch {
-	case !cutShort && (!outage || !returning):
-		s.execute()
-	case s.item.Void() == core.VoidReturns:
-		r.effects |= stale
-		s.Yield(&r.result)
-	case cutShort || s.e.Phase() >= Draining:
-		s.e.Lock.Lock()
-		s.e.Dispatcher.Halt() // or the next message of its key could overtake it
-		s.e.Lock.Unlock()
-		s.Yield(&r.result)
-	case handover || !s.fromPlugin():
-		s.Yield(&r.result)
-	default: // the source may yet confirm that this replica owns the message
-		s.requeue(0)
-	}
+	ending{d.s}.yield()
 }
 
 // unsent returns the indexes of the publishes that failed. outage means that all of them were
@@ -77,10 +95,10 @@ func (d *sends) unsent() (failed []int, outage bool) {
 		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
 			s.item.PinFrame()
 		}
-		if maybeSent && s.assumesSent() {
+		if maybeSent && d.assumesSent() {
 			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
 				"generation", s.run.generation, "delivery", s.run.id, "attempt", s.Delivery.Number,
-				"destination", s.run.result.Publishes[i].To.String(), "error", errtext.Fault(one.receipt.Fault))
+				"destination", one.to.String(), "error", errtext.Fault(one.receipt.Fault))
 			continue
 		}
 		failed = append(failed, i)
@@ -97,7 +115,7 @@ func (d *sends) failedResult(i int) HandlerResult {
 		To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: one.receipt.Status != frame.ReceiptRefused || one.Resent(),
 		Fault: one.receipt.Fault, Down: one.window != nil && one.window.Down(one.receipt),
 	}
-	s.run.effects &^= renewed
+	s.run.purpose = settling
 	switch {
 	case s.run.result.Failed != nil:
 		return s.run.result.Failed(&s.Delivery, failure)

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/fate"
+)
+
+// ackTimeout returns the source's ack timeout if the host cannot extend it, and otherwise 0.
+func (e *explainer) ackTimeout() time.Duration {
+	if e.source.Extend {
+		return 0
+	}
+	return e.source.MaxHold
+}
+
+// waitFor returns what the host does with a first delivery after a failure that is no fault of
+// its message.
+func (e *explainer) waitFor(c fate.Case) fate.Fate {
+	d := e.declared
+	rules := fate.Rules{MaxSnoozes: d.Snooze.Times, MaxSnoozeTime: math.MaxInt64, PublishTimeout: math.MaxInt64, Journal: d.BatchJournal}
+	source := fate.Source{Redelivers: e.source.Unsettled != UnsettledLost, DropsOverflow: d.DropsOverflow, AckTimeout: e.ackTimeout()}
+	return fate.Decide(&rules, &source, &c)
+}
+
+// describeOutage says where forwards and queued publishes wait while their destination fails.
+func (e *explainer) describeOutage() string {
+	d := e.declared
+	if d.Inbox || d.Forward.State != RouteOpen && len(d.Publishes) == 0 {
+		return ""
+	}
+	switch f := e.waitFor(fate.Case{Blame: fate.BlameDestination, Handled: true, Outage: math.MaxInt64}); {
+	case f.Action == fate.WaitInJournal && f.Urgent:
+		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
+	case f.Action == fate.WaitInJournal:
+		return "If a fixed destination fails for " + shortDuration(f.Patience) + ", publishes wait in the journal and use no attempt."
+	case !f.Action.Waits():
+		return "A failing destination uses attempts, and a lost connection makes the source drop new messages; add a journal."
+	case e.ackTimeout() > 0:
+		return "If a fixed destination fails, messages wait unacked and are redelivered every " + shortDuration(e.ackTimeout()) + "; add a journal."
+	}
+	return "If a fixed destination fails, intake waits and no attempt is used."
+}
+
+// snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. Such a
+// delivery waits unacked, and the host sends nothing to the source.
+func (e *explainer) snoozeRows() []Row {
+	if e.waitFor(fate.Case{Blame: fate.BlameNobody}).Action != fate.Snooze {
+		return nil
+	}
+	const d = time.Second
+	name := "snooze d"
+	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
+	if e.waitFor(fate.Case{Blame: fate.BlameNobody, Delay: e.source.MaxHold}).Action != fate.Snooze {
+		name += " < " + shortDuration(e.source.MaxHold)
+		limits += ", or if the ack timeout would expire first"
+	}
+	names := Names{Delay: func(time.Duration) string { return "d" }}
+	c := Case{Source: *e.source, Retry: *e.retry, Dead: *e.dead, Outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, Journal: e.declared.Journal}
+	path := Path{{Step: Step{Do: ActHold, Delay: d}}}
+	order := "later messages overtake it"
+	switch {
+	case e.declared.KeepOrder:
+		order = "later messages with the same key wait for it"
+	case e.source.Order == OrderNone:
+		order = "unordered"
+	}
+	return []Row{{
+		Outcome: name,
+		Attempt: "any",
+		Plan:    path.Text(names) + "; run the handler again",
+		Order:   order,
+		Ends:    Fate(path, len(path), PartyNobody, &c),
+		Notes:   []string{"a snooze does not count as an attempt; it is treated as retry-after d " + limits},
+		Steps:   crashEffectsByStep(path, &c, names),
+	}}
+}

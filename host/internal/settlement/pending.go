@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import "github.com/longshore-go/longshore/core"
+
+// Awaited is what a settlement can wait for, other than a delay.
+type Awaited uint8
+
+// The values of Awaited.
+const (
+	AwaitsPublish    Awaited = iota // the receipt of a handler's publish
+	AwaitsCopy                      // the publish of a retry copy
+	AwaitsDeadLetter                // the publish of a dead letter
+	AwaitsAnswer                    // the answer to a verdict
+	AwaitsJournal                   // a journal write
+)
+
+// Pending is one thing that a settlement waits for.
+type Pending struct {
+	ID    WaitID
+	For   Awaited
+	To    core.Destination // of a publish
+	Fault *core.Fault      // of the latest try, if that is known
+}
+
+// WaitID identifies one wait of one settlement.
+type WaitID struct {
+	s     *Settlement
+	token uint64
+}
+
+// Pending lists what the settlements wait for. The caller does not hold the lock.
+func (e *Executor) Pending() []Pending {
+	var all []Pending
+	add := func(p Pending) { all = append(all, p) }
+	e.Lock.Lock()
+	for _, s := range e.active {
+		if w := &s.waiter; w.current != nil {
+			w.current.listPending(Pending{ID: WaitID{s, w.token}}, add)
+		}
+	}
+	e.Lock.Unlock()
+	return all
+}

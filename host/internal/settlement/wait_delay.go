@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// delayWait lets time pass while the delivery is unacked.
+type delayWait struct{ s *Settlement }
+
+// startDelay runs core.ActHold.
+func startDelay(s *Settlement) (waits bool) {
+	s.waiter.await(delayWait{s}, time.Now().Add(s.run.step.Delay))
+	return true
+}
+
+func (w delayWait) on(e event) {
+	switch s := w.s; e {
+	case alarmRang:
+		s.waiter.endWith(core.ResultDone)
+	case takenBack:
+		s.waiter.endWith(core.ResultStaleReturns)
+	case reassigning:
+		if s.item.Leaving() {
+			s.waiter.endWith(core.ResultCut)
+		}
+	case draining:
+		w.drain()
+	case abandoned:
+		s.waiter.endWith(core.ResultCut)
+	}
+}
+
+// drain ends the delay of a message that returns anyway, or of a copy that only this process
+// would read.
+func (w delayWait) drain() {
+	s, waiting := w.s, w.s.run.copy
+	switch {
+	case s.item != nil && s.item.Returns(), waiting != nil && waiting.Loopback() && !s.decision.Journal:
+		s.waiter.endWith(core.ResultCut)
+	case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
+		s.waiter.endWith(core.ResultDone) // storing or publishing it early beats losing it
+	}
+}
+
+// listPending lists only the delay before the next try of a dead letter.
+func (w delayWait) listPending(p Pending, add func(Pending)) {
+	if s := w.s; s.run.copy != nil && s.run.fault != nil && s.decision.route() == &s.decision.Dead {
+		p.For, p.To, p.Fault = AwaitsDeadLetter, s.decision.Dead.To, s.run.fault
+		add(p)
+	}
+}
