@@ -189,7 +189,7 @@ func (w *world) needsBrokenQueue(name string) bool {
 	case !w.byName[name].hasHandler():
 		return queue == deadQueue && w.deadLettersUndecodable()
 	case queue == deadQueue:
-		return w.mayHaveGivenUp(name)
+		return w.mayHaveGivenUp(name) || w.failures[name] != nil && w.failures[name].dropped
 	default:
 		return queue != "" && queue == w.outputOf(name)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
@@ -120,7 +121,7 @@ func (x *excuses) mayDuplicate(name string) bool {
 	inFlight := span{l.began, l.last}
 	return x.isDisrupted(inFlight) || x.isBroken(deadQueue, inFlight) || x.publishMayCostAttempts(name) || x.mayHaveTimedOut(name) ||
 		slices.ContainsFunc(x.w.owners.handovers, func(h *tenure) bool {
-			return h.partition == x.w.byName[name].partition && h.handover().overlaps(inFlight) && x.mayLeaveGap(h)
+			return h.mayHave(x.w.byName[name]) && h.handover().overlaps(inFlight) && x.mayLeaveGap(h)
 		})
 }
 
@@ -135,7 +136,7 @@ func (x *excuses) mayLeaveGap(h *tenure) bool {
 	return slices.ContainsFunc(w.messages, func(m message) bool {
 		l, f := x.lives[m.name()], w.failures[m.name()]
 		tripped := w.Breaker && f != nil && f.first <= during.to
-		return tripped || m.partition == h.partition && w.runs[m.name()] > 0 && l.began <= during.to && !x.isSafeBy(m.name(), during)
+		return tripped || h.mayHave(m) && w.runs[m.name()] > 0 && l.began <= during.to && !x.isSafeBy(m.name(), during)
 	})
 }
 
@@ -151,7 +152,12 @@ func (x *excuses) isSafeBy(name string, handover span) bool {
 // journal, a broken destination must not cause that.
 func (x *excuses) mayHaveTimedOut(name string) bool {
 	w, l := x.w, x.lives[name]
-	if !w.source().hasFixedAckTimeout() || l.last-l.published < w.source().MaxHold/2 {
+	switch s := w.source(); {
+	case !s.hasFixedAckTimeout(), w.deliveries[name] < 2:
+		return false
+	case s.Unsettled == core.UnsettledOnTimeout && x.isDisrupted(l.whole()): // only the timeout ends a lost connection's deliveries
+		return true
+	case l.last-l.published < s.MaxHold/2:
 		return false
 	}
 	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond && w.endless.Message == "" && !w.Breaker && w.Rate == 0

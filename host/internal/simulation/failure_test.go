@@ -17,6 +17,7 @@ import (
 type failures struct {
 	first time.Duration
 	count int
+	dropped bool
 	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
 	// A handler cannot always know whether they call for one, because a restart resets some limits.
 	mayBeFinal []int
@@ -60,6 +61,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	case errors.Is(r.err, errWholeBatch), r.snooze && !w.limitsSnoozes(r.name):
 		return history.Failed
 	case reaction == host.AsDrop, reaction == host.AsAck, w.discards && !r.snooze:
+		f.dropped = true
 		return history.Dropped
 	}
 	final := m.Last() || reaction == host.AsDeadLetter || reaction == host.NeverRetry

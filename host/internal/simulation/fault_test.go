@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
@@ -33,6 +35,11 @@ func (w *world) inject(f fault) {
 		w.broker.Void(inputQueue, true, nil)
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
+	case f.kind == lostAcks:
+		repair := w.broker.FailSettles(inputQueue, memory.SettleFault{Kind: core.VerdictAck, Status: memory.SettleDone})
+		time.Sleep(f.length)
+		w.takeBrokerDown(time.Millisecond)
+		repair()
 	case f.queue != "":
 		repair := w.breakDestination(f)
 		time.Sleep(f.length)

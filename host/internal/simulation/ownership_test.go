@@ -33,6 +33,10 @@ type tenure struct {
 
 func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
 
+// mayHave reports whether the partition may have a message, or a copy of it. The partition of a
+// copy is named after its key.
+func (t *tenure) mayHave(m message) bool { return t.partition == m.partition || t.partition == m.key }
+
 func (o *ownership) change(c memory.GroupChange) {
 	o.w.mu.Lock()
 	defer o.w.mu.Unlock()

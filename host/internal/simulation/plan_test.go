@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 )
 
@@ -55,6 +56,7 @@ const (
 	disconnect faultKind = "disconnect"
 	killPlugin faultKind = "plugin kill"
 	outage     faultKind = "broker outage"
+	lostAcks   faultKind = "broker loses acks, and then restarts"
 	rebalance  faultKind = "rebalance"
 	void       faultKind = "void of all deliveries"
 	pause      faultKind = "pause"
@@ -216,6 +218,12 @@ func (c config) faultKinds() []faultKind {
 	if c.source().group && c.Replicas > 1 {
 		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, freeze, freeze, cutOff, cutOff)
 	}
+	if s := c.source(); s.Ack != core.AckNone && s.MaxHold == 0 { // an ack timeout would redeliver out of order
+		kinds = append(kinds, lostAcks, lostAcks)
+		if c.Inbox {
+			kinds = append(kinds, slices.Repeat([]faultKind{lostAcks}, 8)...)
+		}
+	}
 	if !c.source().group {
 		kinds = append(kinds, void, void)
 	}
@@ -248,7 +256,7 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		f.trigger = c.drawTrigger(d.of("trigger"))
 	}
 	switch {
-	case kind == rebalance || kind == void || kind == outage:
+	case kind == rebalance || kind == void || kind == outage || kind == lostAcks:
 		f.replica = everyReplica
 	case slices.Contains(destinationFaults, kind):
 		f.replica, f.queue = everyReplica, pick(d.of("queue"), c.destinations()...)

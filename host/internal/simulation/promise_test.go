@@ -67,7 +67,9 @@ func (x *excuses) mayLoseToDestination(name string) bool {
 func (x *excuses) isHealthy(name string) bool {
 	w := x.w
 	undecodable := !w.byName[name].hasHandler() && w.deadLettersUndecodable()
-	return !undecodable && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
+	// Under KeepOrder, the inbox gives up the redelivery of a dropped message without running it.
+	droppedBefore := w.Inbox && w.Order == "keep" && w.failures[name] != nil && w.failures[name].dropped
+	return !undecodable && !droppedBefore && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
 }
 
 // isOvercounted reports whether interrupted deliveries have taken the source's count over the attempt
