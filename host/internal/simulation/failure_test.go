@@ -15,8 +15,8 @@ import (
 
 // failures describes the failed and snoozed runs of one message.
 type failures struct {
-	first time.Duration
-	count int
+	first   time.Duration
+	count   int
 	dropped bool
 	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
 	// A handler cannot always know whether they call for one, because a restart resets some limits.
@@ -33,6 +33,9 @@ func (w *world) followPolicy(table *core.Table) {
 	}
 	if !neverRetries && !w.discards {
 		return
+	}
+	if w.Inbox && w.Batch > 0 { // a handler could not tell which timeout drops its message
+		w.Timeout = 0
 	}
 	if w.SnoozeTotal > 0 { // a snooze over the limit is a failure
 		w.load.Snoozes = 0

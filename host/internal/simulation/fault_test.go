@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/testkit/history"
@@ -36,7 +35,7 @@ func (w *world) inject(f fault) {
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.kind == lostAcks:
-		repair := w.broker.FailSettles(inputQueue, memory.SettleFault{Kind: core.VerdictAck, Status: memory.SettleDone})
+		repair := w.broker.FailSettles(inputQueue, memory.SettleFault{Status: memory.SettleDone})
 		time.Sleep(f.length)
 		w.takeBrokerDown(time.Millisecond)
 		repair()

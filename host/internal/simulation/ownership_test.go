@@ -101,9 +101,7 @@ func (o *ownership) checkHandovers(x *excuses) {
 		}
 		highest := t.highest
 		for _, m := range w.messages {
-			// The host can begin a message without a run: if it has no handler, or if the inbox knows it.
-			l := x.lives[m.name()]
-			if m.partition == t.partition && m.at <= o.knownAt(t) && (!m.hasHandler() || w.Inbox && l.began <= o.knownAt(t)) {
+			if m.partition == t.partition && x.mayHaveBegunUnseen(m, o.knownAt(t)) {
 				highest = max(highest, m.offset)
 			}
 		}
@@ -118,4 +116,13 @@ func (o *ownership) checkHandovers(x *excuses) {
 			}
 		}
 	}
+}
+
+// mayHaveBegunUnseen reports whether a host may have begun a message by some time, without a run.
+// It may have no handler, or the inbox may know it. After a disruption, it may also wait for
+// another replica's inbox transaction, or for the search for a message that crashes the host.
+func (x *excuses) mayHaveBegunUnseen(m message, by time.Duration) bool {
+	w := x.w
+	known := w.Inbox && x.lives[m.name()].began <= by
+	return m.at <= by && (!m.hasHandler() || known || w.Journal != "none" && x.isDisrupted(span{m.at, by}))
 }

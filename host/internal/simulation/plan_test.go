@@ -56,7 +56,7 @@ const (
 	disconnect faultKind = "disconnect"
 	killPlugin faultKind = "plugin kill"
 	outage     faultKind = "broker outage"
-	lostAcks   faultKind = "broker loses acks, and then restarts"
+	lostAcks   faultKind = "broker loses acks and nacks, and then restarts"
 	rebalance  faultKind = "rebalance"
 	void       faultKind = "void of all deliveries"
 	pause      faultKind = "pause"

@@ -72,12 +72,12 @@ func (x *excuses) isHealthy(name string) bool {
 	return !undecodable && !droppedBefore && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
 }
 
-// isOvercounted reports whether interrupted deliveries have taken the source's count over the attempt
-// limit. Only a journal can correct that.
+// isOvercounted reports whether ack timeouts or interrupted deliveries have taken the source's count
+// over the attempt limit. A journal corrects the count for the second.
 func (x *excuses) isOvercounted(name string) bool {
 	w := x.w
-	counted := w.source().Counts == core.CountNative && w.Journal == "none" && w.MaxAttempts > 0
-	return counted && int(w.deliveries[name]) > w.MaxAttempts && (x.isDisrupted(x.lives[name].whole()) || x.mayHaveTimedOut(name))
+	over := w.source().Counts == core.CountNative && w.MaxAttempts > 0 && int(w.deliveries[name]) > w.MaxAttempts
+	return over && (x.mayHaveTimedOut(name) || w.Journal == "none" && x.isDisrupted(x.lives[name].whole()))
 }
 
 // excuseOrder removes the keys of the messages that may be overtaken.

@@ -70,7 +70,10 @@ func (c config) drawRareRules(d dice) rareRules {
 	}
 	// In a batch, a panic fails every message, and under the inbox an error may cost none an attempt.
 	if c.Batch == 0 && d.of("has special").chance(0.3) {
-		reactions := []host.Reaction{host.AsRetry, host.AsRetryAfter(c.Backoff), host.AsDrop, host.AsAck}
+		reactions := []host.Reaction{host.AsRetry, host.AsDrop, host.AsAck}
+		if c.Backoff > 0 { // otherwise the source may have no way to delay a retry
+			reactions = append(reactions, host.AsRetryAfter(c.Backoff/2))
+		}
 		if c.DeadLetters != "none" {
 			reactions = append(reactions, host.AsDeadLetter, host.NeverRetry)
 		}
