@@ -53,7 +53,7 @@ func (w *idleWatch) progress(ctx context.Context) progress {
 	// A retry copy may be in transit from a plugin. Read everything that the plugins
 	// have sent so far, then check again.
 	for _, s := range w.subs {
-		if s.consumer.State().CaughtUp && s.consumer.Fence(ctx) != nil {
+		if s.consumer.State().CaughtUp && s.consumer.Barrier(ctx) != nil {
 			return sourcesDraining
 		}
 	}

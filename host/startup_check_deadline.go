@@ -14,17 +14,17 @@ import (
 // ackDeadlineFindings reports settings that make deliveries wait past the transport's
 // ack deadline. The transport would redeliver them repeatedly before they are handled.
 func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (found []Finding) {
-	var hold time.Duration // the shortest ack deadline that cannot be extended, or 0
+	var deadline time.Duration // the shortest ack deadline that cannot be extended, or 0
 	for i := range profiles {
-		if timeout := stream.AckTimeout(&profiles[i]); timeout > 0 && (hold == 0 || timeout < hold) {
-			hold = timeout
+		if timeout := stream.AckTimeout(&profiles[i]); timeout > 0 && (deadline == 0 || timeout < deadline) {
+			deadline = timeout
 		}
 	}
-	if hold == 0 {
+	if deadline == 0 {
 		return nil
 	}
-	suffix := fmt.Sprintf("but the transport's ack deadline is %v", hold)
-	if b := s.config.handler.runner.batch(); b != nil && b.Wait >= hold {
+	suffix := fmt.Sprintf("but the transport's ack deadline is %v", deadline)
+	if b := s.config.handler.runner.batch(); b != nil && b.Wait >= deadline {
 		f := s.newFinding()
 		f.Option, f.Message = "HandleBatch", fmt.Sprintf("a partial batch is handled after %v, %s", b.Wait, suffix)
 		f.Fix = "shorten the wait, or raise the ack deadline"
@@ -34,12 +34,12 @@ func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (
 		// Under a rate limit, an automatic window stays close to the number of
 		// deliveries that the workers handle at once.
 		window := cmp.Or(s.config.window.messages, s.concurrencyConfig().Concurrency())
-		if wait := float64(window) / limit; wait >= hold.Seconds() {
+		if wait := float64(window) / limit; wait >= deadline.Seconds() {
 			f := s.newFinding()
 			f.Option, f.Warning = "RateLimit", true
 			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
 				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), suffix)
-			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*hold.Seconds()/2)))
+			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*deadline.Seconds()/2)))
 			found = append(found, f)
 		}
 	}

@@ -32,19 +32,19 @@ type marks struct {
 
 	mu      sync.Mutex
 	earlier map[string]int // what earlier runs left in a journal that is not shared
-	held    map[string]*heldMark
+	running map[string]*runningMark
 }
 
-// heldMark is the mark of the running messages with one key. Identical messages share a key.
-type heldMark struct {
+// runningMark is the mark of the running messages with one key. Identical messages share a key.
+type runningMark struct {
 	refs int           // calls that use the entry; guarded by marks.mu
 	turn chan struct{} // orders the writes, and guards the fields below
-	// holders counts the running messages, and count is the stored count.
-	holders, count int
+	// messages counts the running messages, and count is the stored count.
+	messages, count int
 }
 
 func newMarks(store Store, replicas shared.Membership, log *slog.Logger) *marks {
-	return &marks{store: store, replicas: replicas, log: log, held: make(map[string]*heldMark)}
+	return &marks{store: store, replicas: replicas, log: log, running: make(map[string]*runningMark)}
 }
 
 // load reads a journal that is not shared, and reports whether its previous run crashed.
@@ -95,25 +95,25 @@ func (m *marks) crashes(ctx context.Context, key string) (int, error) {
 	}
 }
 
-// hold marks a message that is about to run.
-func (m *marks) hold(key string, count int) {
-	m.update(context.Background(), key, func(h *heldMark) {
-		h.holders++
-		if count > h.count {
-			h.count = count
+// begin marks a message that is about to run.
+func (m *marks) begin(key string, count int) {
+	m.update(context.Background(), key, func(r *runningMark) {
+		r.messages++
+		if count > r.count {
+			r.count = count
 			m.set(context.Background(), key, count)
 		}
 	})
 }
 
-// release undoes hold. The message did not crash the host, so its earlier crashes no longer count.
+// release undoes begin. The message did not crash the host, so its earlier crashes no longer count.
 func (m *marks) release(ctx context.Context, key string) {
-	m.update(ctx, key, func(h *heldMark) {
-		h.holders--
-		if h.holders > 0 {
+	m.update(ctx, key, func(r *runningMark) {
+		r.messages--
+		if r.messages > 0 {
 			return
 		}
-		h.count = 0
+		r.count = 0
 		m.set(ctx, key, 0)
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -125,38 +125,38 @@ func (m *marks) release(ctx context.Context, key string) {
 func (m *marks) reclaim(ctx context.Context) {
 	m.set(ctx, running, 1)
 	m.mu.Lock()
-	keys := slices.Collect(maps.Keys(m.held))
+	keys := slices.Collect(maps.Keys(m.running))
 	m.mu.Unlock()
 	for _, key := range keys {
-		m.update(ctx, key, func(h *heldMark) {
-			if h.holders > 0 {
-				m.replace(ctx, key, h.count)
+		m.update(ctx, key, func(r *runningMark) {
+			if r.messages > 0 {
+				m.replace(ctx, key, r.count)
 			}
 		})
 	}
 }
 
 // update calls f with the entry of a key, one call at a time, unless ctx ends first.
-func (m *marks) update(ctx context.Context, key string, f func(*heldMark)) {
+func (m *marks) update(ctx context.Context, key string, f func(*runningMark)) {
 	m.mu.Lock()
-	h := m.held[key]
-	if h == nil {
-		h = &heldMark{turn: make(chan struct{}, 1)}
-		m.held[key] = h
+	r := m.running[key]
+	if r == nil {
+		r = &runningMark{turn: make(chan struct{}, 1)}
+		m.running[key] = r
 	}
-	h.refs++
+	r.refs++
 	m.mu.Unlock()
 	select {
-	case h.turn <- struct{}{}:
-		f(h)
-		<-h.turn
+	case r.turn <- struct{}{}:
+		f(r)
+		<-r.turn
 	case <-ctx.Done():
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.refs--
-	if h.refs == 0 && h.holders == 0 { // no other call can be changing holders
-		delete(m.held, key)
+	r.refs--
+	if r.refs == 0 && r.messages == 0 { // no other call can be changing messages
+		delete(m.running, key)
 	}
 }
 

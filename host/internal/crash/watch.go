@@ -122,7 +122,7 @@ func (w *Watch) Enter(ctx context.Context, alone bool) (leave func(), err error)
 // Mark writes a mark that adds one to a message's crashes, unless it is deleted.
 func (w *Watch) Mark(messageID string, crashes int) Mark {
 	m := Mark{g: w.g, key: w.prefix + messageID}
-	w.g.marks.hold(m.key, crashes+1)
+	w.g.marks.begin(m.key, crashes+1)
 	return m
 }
 

@@ -124,7 +124,7 @@ func (q *queue) storedInBacklogs() (n int) {
 }
 
 // dueIsNext reports whether the first job in due has waited for its turn. A retry in memory never
-// yields more than one, because it holds credit that a new message could use.
+// yields more than one, because it uses credit that a new message could use.
 func (q *queue) dueIsNext() bool {
 	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
 		return q.newTurns >= newPerStored

@@ -18,7 +18,7 @@ const (
 	maxReadAhead    = 200 * time.Millisecond
 )
 
-// lookupsAhead is how many lookups of held keys the window also covers. The workers run the
+// lookupsAhead is how many lookups of blocked keys the window also covers. The workers run the
 // messages of one answer while those of the next wait.
 const lookupsAhead = 2
 
@@ -31,7 +31,7 @@ const maxUntimed = 16
 // AutoWindow describes a credit window that follows the pace of the handlers.
 type AutoWindow struct {
 	Max int // messages
-	// MaxWaiting bounds the growth for deliveries that hold credit but cannot run: they are
+	// MaxWaiting bounds the growth for deliveries that use credit but cannot run: they are
 	// snoozed, queued behind their key, or waiting for a publish or the journal.
 	MaxWaiting int
 }
@@ -45,7 +45,7 @@ type pace struct {
 	running int  // deliveries that are in a handler
 	widened bool // the window was last sized with room for waiting deliveries only
 
-	// lookups holds how long the latest lookups of held keys took. Only the shortest counts, so
+	// lookups holds how long the latest lookups of blocked keys took. Only the shortest counts, so
 	// that a pause of the database does not widen the window.
 	lookups [3]time.Duration
 
@@ -75,7 +75,7 @@ func (d *Dispatcher) SizeWindow(a AutoWindow) {
 	d.resize()
 }
 
-// LookupAnswered starts the deliveries that have waited for a lookup of held keys.
+// LookupAnswered starts the deliveries that have waited for a lookup of blocked keys.
 func (d *Dispatcher) LookupAnswered(waited time.Duration) {
 	latest := d.pace.lookups[:]
 	copy(latest[1:], latest)

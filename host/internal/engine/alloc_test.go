@@ -27,7 +27,7 @@ type quickStream struct {
 func (s *quickStream) Send(r *frame.SubscribeRequest) error {
 	var n uint64
 	for _, run := range r.Settle {
-		if run.First != 0 { // a verdict for delivery 0 is a fence
+		if run.First != 0 { // a verdict for delivery 0 is a barrier
 			n += run.Count
 		}
 	}

@@ -175,8 +175,8 @@ func (c *Consumer) Seek(ctx context.Context, to *transportpb.Seek) (maybeMoved b
 	return c.source.Seek(ctx, to, c.executor.Rewound)
 }
 
-// Fence waits until everything the plugin sent before the call has been read.
-func (c *Consumer) Fence(ctx context.Context) error { return c.source.Fence(ctx) }
+// Barrier waits until everything the plugin sent before the call has been read.
+func (c *Consumer) Barrier(ctx context.Context) error { return c.source.Barrier(ctx) }
 
 // Counters returns the delivery counters.
 func (c *Consumer) Counters() settlement.Counters {

@@ -19,7 +19,7 @@ const (
 	lateEndTimeout = 200 * time.Millisecond
 )
 
-// StopIntake asks the plugin for no more deliveries. Unstarted and held deliveries are
+// StopIntake asks the plugin for no more deliveries. Unstarted and waiting deliveries are
 // left to the broker, unless that would lose them or a handover needs them.
 func (c *Consumer) StopIntake() {
 	c.mu.Lock()

@@ -345,7 +345,7 @@ func TestCaughtUp(t *testing.T) {
 		if s := b.consumer.State(); !s.CaughtUp || s.InWork != 0 {
 			t.Errorf("state %+v", s)
 		}
-		if err := b.consumer.Fence(t.Context()); err != nil {
+		if err := b.consumer.Barrier(t.Context()); err != nil {
 			t.Error(err)
 		}
 		b.p.deliver(message("2"))
@@ -354,8 +354,8 @@ func TestCaughtUp(t *testing.T) {
 			t.Error("caught up after one more delivery")
 		}
 		b.crash()
-		if err := b.consumer.Fence(t.Context()); !errors.Is(err, stream.ErrDetached) {
-			t.Errorf("fence without a generation: %v", err)
+		if err := b.consumer.Barrier(t.Context()); !errors.Is(err, stream.ErrDetached) {
+			t.Errorf("barrier without a generation: %v", err)
 		}
 	})
 }

@@ -23,7 +23,7 @@ type write struct {
 	blocks, frees string
 	done          func(error) // nil unless a delivery waits for the result
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
-	fence         *Fence      // nil unless the write depends on owning its message
+	check         *OwnerCheck // nil unless the write depends on owning its message
 	repeated      bool        // a commit of this write has failed, but may have taken effect
 	finished      bool        // the entry that this write adds has already run to its end
 }
@@ -77,7 +77,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			b.DeadLetters = append(b.DeadLetters, *w.letter)
 		}
 	}
-	ctx, cancel := f.fenceCommit(ctx, writes)
+	ctx, cancel := f.commitContext(ctx, writes)
 	defer cancel()
 	if err := f.store.WriteLocal(ctx, b); err != nil {
 		if errors.Is(context.Cause(ctx), batch.ErrWithdrawn) {

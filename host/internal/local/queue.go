@@ -44,7 +44,7 @@ type Queue struct {
 	followers int
 	// ownedUntil is when the source may give the subscription's keys to another replica.
 	ownedUntil time.Time
-	disowned   bool // shutdown has dropped a fenced write
+	disowned   bool // shutdown has dropped a checked write
 }
 
 // Queue adds a subscription. It returns nil if f is nil.
@@ -58,17 +58,17 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *
 
 // Add stores an entry. Entries are stored in the order of the calls. Add calls done once, on any
 // goroutine, when the entry is durable or when shutdown has refused it. If canWait is set, the
-// write waits briefly so that others can share its commit. fence may be nil.
-func (q *Queue) Add(e localretry.Entry, canWait bool, fence *Fence, done func(error)) {
+// write waits briefly so that others can share its commit. check may be nil.
+func (q *Queue) Add(e localretry.Entry, canWait bool, check *OwnerCheck, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
-	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, fence: fence, done: done, canWait: canWait})
+	q.add(write{op: opAdd, entry: e, blocks: e.OrderKey, check: check, done: done, canWait: canWait})
 }
 
 // AddDeadLetter is like Add, for a dead letter that reserves an ordering key.
-func (q *Queue) AddDeadLetter(l dlq.Letter, key string, fence *Fence, done func(error)) {
+func (q *Queue) AddDeadLetter(l dlq.Letter, key string, check *OwnerCheck, done func(error)) {
 	key, l.Key = orderKey(key), q.f.keyOr(l.Key)
-	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, fence: fence, done: done})
+	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, check: check, done: done})
 }
 
 func (q *Queue) add(w write) {

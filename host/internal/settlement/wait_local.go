@@ -17,7 +17,7 @@ const maxStoring = 4096
 // Such writes keep their order, so only a failed ownership check can withdraw one.
 type localWait struct {
 	s     *Settlement
-	check *local.Fence // nil unless the write depends on owning the key
+	check *local.OwnerCheck // nil unless the write depends on owning the key
 	token uint64
 }
 
@@ -79,7 +79,7 @@ func startLocalWait(s *Settlement) (w *localWait, canWait bool) {
 	w, s.OwnsKey = &localWait{s: s}, false
 	s.e.Lock.Lock()
 	if _, limited := s.item.OwnedUntil(); limited {
-		w.check = s.e.o.Local.NewFence()
+		w.check = s.e.o.Local.NewOwnerCheck()
 	}
 	canWait = s.item.Backlogged()
 	s.e.Lock.Unlock()

@@ -13,9 +13,9 @@ import (
 
 // answers tracks the verdicts that the plugin has yet to answer.
 type answers struct {
-	awaited map[uint64]*Item
-	stray   map[uint64]int // unanswered lease extensions of recycled items
-	fences  []func()
+	awaited  map[uint64]*Item
+	stray    map[uint64]int // unanswered lease extensions of recycled items
+	barriers []func()
 }
 
 func (a *answers) len() uint64 { return uint64(len(a.awaited) + len(a.stray)) }
@@ -28,10 +28,10 @@ func (a *answers) forget(i *Item) {
 	i.awaited, i.extensions = false, 0
 }
 
-func (a *answers) passFence() {
-	if len(a.fences) > 0 {
-		passed := a.fences[0]
-		a.fences = a.fences[1:]
+func (a *answers) passBarrier() {
+	if len(a.barriers) > 0 {
+		passed := a.barriers[0]
+		a.barriers = a.barriers[1:]
 		passed()
 	}
 }
@@ -46,7 +46,7 @@ func (c *conn) onAnswers(results []frame.SettleResult) error {
 			return c.violation("answered verdicts for deliveries %d to %d of %d", r.First, r.First+n-1, c.lastID)
 		}
 		if r.First == 0 {
-			c.answers.passFence()
+			c.answers.passBarrier()
 			r.First, n = 1, n-1 // the plugin may have merged it with the results that follow
 		}
 		if n > 0 {

@@ -31,26 +31,26 @@ func (s *Source) Flow() Flow {
 func (in *Injector) Injected() uint64 { return in.conn.lastID }
 
 // AckWatch finds out whether a plugin still applies verdicts. Most get no answer, so it sends a
-// fence behind them. Its zero value is ready to use.
+// barrier behind them. Its zero value is ready to use.
 type AckWatch struct {
-	fenced  *conn  // the stream with an unanswered fence, or nil
-	settled uint64 // the argument of Check when the last fence was sent
+	awaited *conn  // the stream with an unanswered barrier, or nil
+	settled uint64 // the argument of Check when the last barrier was sent
 	passed  uint64
 }
 
-// Check reports whether verdicts may be outstanding, and how many fences have been answered.
+// Check reports whether verdicts may be outstanding, and how many barriers have been answered.
 // settled is any number that grows with each verdict.
 func (w *AckWatch) Check(s *Source, settled uint64) (outstanding bool, passed uint64) {
 	c := s.conn
 	if c == nil || c.state != connOpen || c.ended() {
 		return false, w.passed
 	}
-	if w.fenced != c && settled != w.settled {
-		w.fenced, w.settled = c, settled
-		c.fence(func() {
-			w.fenced = nil
+	if w.awaited != c && settled != w.settled {
+		w.awaited, w.settled = c, settled
+		c.barrier(func() {
+			w.awaited = nil
 			w.passed++
 		})
 	}
-	return w.fenced == c, w.passed
+	return w.awaited == c, w.passed
 }

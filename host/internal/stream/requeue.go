@@ -24,13 +24,13 @@ const redeliveryTimeout = 5 * time.Second
 // requeues tracks the messages that were handed back on one stream.
 //
 // A plugin answers verdicts in order, except for delayed requeues that its queue has no room
-// for. So one that is unanswered when a later fence returns shows that the queue is full.
+// for. So one that is unanswered when a later barrier returns shows that the queue is full.
 type requeues struct {
 	expected expected.Set
 
 	// Unanswered delayed requeues, by delivery.
-	unfenced map[uint64]struct{}
-	fenced   map[uint64]struct{} // nil unless their fence is on its way
+	latest   map[uint64]struct{} // not yet followed by a barrier
+	awaited  map[uint64]struct{} // nil unless their barrier is on its way
 	overflow map[uint64]struct{}
 }
 
@@ -73,28 +73,28 @@ func (c *conn) requeued(i *Item, v *frame.VerdictRun) {
 	q := &c.requeues
 	q.expected.Add(i.key, time.Now().Add(v.Delay).Add(redeliveryTimeout))
 	if v.Delay > 0 && v.WantResult {
-		if q.unfenced == nil {
-			q.unfenced = make(map[uint64]struct{})
+		if q.latest == nil {
+			q.latest = make(map[uint64]struct{})
 		}
-		q.unfenced[i.ID] = struct{}{}
+		q.latest[i.ID] = struct{}{}
 	}
 }
 
-// fenceRequeues sends a fence after the latest delayed requeues, unless one is on its way.
-func (c *conn) fenceRequeues() {
-	if q := &c.requeues; len(q.unfenced) > 0 && q.fenced == nil && c.state == connOpen {
-		q.fenced, q.unfenced = q.unfenced, nil
-		c.fence(c.onRequeuesFenced)
+// sendRequeueBarrier sends a barrier after the latest delayed requeues, unless one is on its way.
+func (c *conn) sendRequeueBarrier() {
+	if q := &c.requeues; len(q.latest) > 0 && q.awaited == nil && c.state == connOpen {
+		q.awaited, q.latest = q.latest, nil
+		c.barrier(c.onRequeuesPassed)
 	}
 }
 
-// onRequeuesFenced ends the wait for the answers that the plugin has put off. It does hold those
+// onRequeuesPassed ends the wait for the answers that the plugin has put off. It does keep those
 // messages, and the answers can take as long as a delay, which would block shutdown.
-func (c *conn) onRequeuesFenced() {
+func (c *conn) onRequeuesPassed() {
 	s, q := c.source, &c.requeues
-	ids := slices.Sorted(maps.Keys(q.fenced))
-	q.fenced = nil
-	c.fenceRequeues()
+	ids := slices.Sorted(maps.Keys(q.awaited))
+	q.awaited = nil
+	c.sendRequeueBarrier()
 	for _, id := range ids {
 		if c.answer(id, &frame.SettleResult{Status: frame.SettleDone}) {
 			q.overflow[id] = struct{}{}
@@ -108,8 +108,8 @@ func (c *conn) onRequeuesFenced() {
 
 // answered notes the final answer to a delivery's verdict.
 func (q *requeues) answered(id uint64) {
-	delete(q.unfenced, id)
-	delete(q.fenced, id)
+	delete(q.latest, id)
+	delete(q.awaited, id)
 }
 
 // accepted notes that the plugin has answered n deliveries from first on.

@@ -28,7 +28,7 @@ func (s *Source) RoundTrip() time.Duration {
 	return slices.Min(s.conn.roundTrip.samples[:])
 }
 
-// probe times a fence behind the queued acks, if the window is automatic and one is due.
+// probe times a barrier behind the queued acks, if the window is automatic and one is due.
 func (c *conn) probe() {
 	r := &c.roundTrip
 	if c.window.workers == 0 || r.pending || c.state != connOpen || !c.out.hasAck() {
@@ -42,7 +42,7 @@ func (c *conn) probe() {
 		return
 	}
 	r.sent, r.pending = now, true
-	c.fence(func() {
+	c.barrier(func() {
 		r.samples[r.taken%len(r.samples)] = time.Since(r.sent)
 		r.taken++
 		r.pending = false

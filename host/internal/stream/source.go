@@ -28,7 +28,7 @@ import (
 // a position that an operator may want to look up.
 const ReportBurst = 64
 
-// Errors of Seek and Fence.
+// Errors of Seek and Barrier.
 var (
 	ErrDetached = errors.New("subscription is not open")
 	ErrEnded    = errors.New("subscription has ended")
@@ -219,9 +219,9 @@ func (s *Source) CloseSend(ctx context.Context) {
 	}
 }
 
-// Fence waits until everything the plugin sent before the call has been read. The
+// Barrier waits until everything the plugin sent before the call has been read. The
 // caller does not hold the lock.
-func (s *Source) Fence(ctx context.Context) error {
+func (s *Source) Barrier(ctx context.Context) error {
 	s.o.Lock.Lock()
 	c := s.conn
 	if c == nil {
@@ -229,7 +229,7 @@ func (s *Source) Fence(ctx context.Context) error {
 		return ErrDetached
 	}
 	passed := make(chan struct{})
-	c.fence(func() { close(passed) })
+	c.barrier(func() { close(passed) })
 	s.o.Lock.Unlock()
 	select {
 	case <-passed:

@@ -92,10 +92,10 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 	c.out.add(r)
 }
 
-// fence calls passed, with the lock held, once everything that the plugin has sent so far was
+// barrier calls passed, with the lock held, once everything that the plugin has sent so far was
 // read. The plugin answers a verdict for delivery 0 behind all of that.
-func (c *conn) fence(passed func()) {
-	c.answers.fences = append(c.answers.fences, passed)
+func (c *conn) barrier(passed func()) {
+	c.answers.barriers = append(c.answers.barriers, passed)
 	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
 }
 
@@ -104,7 +104,7 @@ func (c *conn) write() {
 	var q requests
 	for {
 		c.mu.Lock()
-		c.fenceRequeues()
+		c.sendRequeueBarrier()
 		c.probe()
 		q, c.out = c.out, requests{runs: q.runs[:0]}
 		q.stop = q.stop && !c.ended()
