@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 func TestInboxMessageUsesNoAttemptHoweverLongItWaitsForTheDatabase(t *testing.T) {
@@ -52,6 +53,34 @@ func TestInboxMessageUsesNoAttemptHoweverLongItWaitsForTheDatabase(t *testing.T)
 				over.Store(true)
 				r.after(time.Minute)
 				r.expect("1 1", committed.Load(), r.acked())
+			})
+		})
+	}
+}
+
+func TestEndlessInboxWaitIsShownAndStopsNoOtherSubscription(t *testing.T) {
+	for waitsFor, cause := range map[string]error{"journal": errBroken, "pool": shared.ErrPoolFull} {
+		t.Run(waitsFor, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var fault blocker
+				r := newLocalRig(t, hosttest.Queue(), false)
+				r.wrap = memjournal.New().Open("a", fault.failing(memjournal.CallBeginInbox, cause))
+				host.Handle(r.declare(), acks, host.Inbox(), host.MaxAttempts(1), host.StoreDeadLetters())
+				host.Handle(r.in.Subscription("other"), acks)
+				r.run(t)
+				fault.Store(true)
+				r.broker.Deliver("orders", hosttest.Text("x").With(core.IDHeader, "1"))
+				r.after(time.Hour)
+
+				r.broker.Deliver("other", hosttest.Text("y"))
+				r.after(time.Second)
+				stalls := r.Health().Stalls
+				r.expect("0 1 1", r.acked(), len(r.broker.Verdicts("other")), len(stalls))
+				r.expect(waitsFor, stalls[0].WaitsFor)
+
+				fault.heal()
+				r.after(time.Minute)
+				r.expect("1 0", r.acked(), len(r.Health().Stalls))
 			})
 		})
 	}

@@ -99,18 +99,26 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 // The handler's transaction has the database's default isolation level. If that is serializable,
 // a read of the inbox in it would conflict with the inserts of all the others.
 func (t *inboxTx) queueBegin(b *pgx.Batch, lookUp []byte) {
-	if lookUp == nil {
+	switch {
+	case lookUp == nil:
 		b.BeginTx(pgx.TxOptions{})
-	} else {
-		var row []byte
+	case mayBeSerializable(t.raw):
 		b.BeginTx(pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
-		queueEach(b, selectMark, []any{t.db.inboxMark(lookUp)}, []any{&row}, func() { t.found[string(row)] = true })
+		t.queueLookup(b, lookUp)
 		b.Queue("COMMIT")
 		b.Queue("BEGIN")
+	default:
+		b.BeginTx(pgx.TxOptions{})
+		t.queueLookup(b, lookUp)
 	}
 	if !hasSessionKeepalives(t.raw) {
 		b.Queue(setKeepalives, true)
 	}
+}
+
+func (t *inboxTx) queueLookup(b *pgx.Batch, mark []byte) {
+	var row []byte
+	queueEach(b, selectMark, []any{t.db.inboxMark(mark)}, []any{&row}, func() { t.found[string(row)] = true })
 }
 
 func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retention time.Duration) {

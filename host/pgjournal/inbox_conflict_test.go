@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -65,6 +66,19 @@ func TestJournalCausesNoConflictsWhateverTheDefaultIsolation(t *testing.T) {
 				t.Errorf("got %d conflicts, want none", got)
 			}
 		})
+	}
+}
+
+func TestLookupFindsAMarkWhenSerializable(t *testing.T) {
+	t.Parallel()
+	pool, _ := isolatedLedger(t, "serializable")
+	j := newNode(t, pool).start(nil).journal
+	first, _ := beginMarked(t, j, "gave up")
+	succeed(t, first.Commit(t.Context(), nil))
+	second := must(j.Shared().BeginInbox(t.Context(), [][]byte{[]byte("id")}, []byte("gave up"), time.Hour))
+	defer second.Rollback()
+	if !second.Found([]byte("gave up")) || second.Found([]byte("id")) {
+		t.Error("want only the committed mark to be found")
 	}
 }
 

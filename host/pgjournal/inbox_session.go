@@ -4,6 +4,7 @@ package pgjournal
 
 import (
 	"context"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,8 +17,9 @@ import (
 const setKeepalives = `SELECT set_config('tcp_keepalives_idle', '15', $1), set_config('tcp_keepalives_interval', '5', $1),
 	set_config('tcp_keepalives_count', '3', $1)`
 
-// keepalivesKey is the key in a connection's custom data for the result of hasSessionKeepalives.
-const keepalivesKey = "longshore.keepalives"
+// isolationKey is the key in a connection's custom data for its default isolation level. Only
+// connections that withSessionSetup has set up have it.
+const isolationKey = "longshore.isolation"
 
 // withSessionSetup changes c so that a connection with a server session of its own sets the
 // keepalives and prepares insertMarks once. Other connections must do so in each transaction.
@@ -36,11 +38,16 @@ func withSessionSetup(c *pgxpool.Config) *pgxpool.Config {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		// A pooler such as PgBouncer gives its clients made-up process IDs.
-		tag, err := conn.Exec(ctx, setKeepalives+" WHERE pg_backend_pid() = $2::bigint", pgx.QueryExecModeExec, false, int64(conn.PgConn().PID()))
-		if err != nil || tag.RowsAffected() == 0 {
+		var isolation string
+		err := conn.QueryRow(ctx, setKeepalives+", current_setting('default_transaction_isolation') WHERE pg_backend_pid() = $2::bigint",
+			pgx.QueryExecModeExec, false, int64(conn.PgConn().PID())).Scan(nil, nil, nil, &isolation)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
-		conn.PgConn().CustomData()[keepalivesKey] = true
+		conn.PgConn().CustomData()[isolationKey] = isolation
 		if c.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheDescribe {
 			_, err = conn.Prepare(ctx, insertMarks, insertMarks) // its plan does not depend on the table's size
 		}
@@ -50,6 +57,11 @@ func withSessionSetup(c *pgxpool.Config) *pgxpool.Config {
 }
 
 func hasSessionKeepalives(conn *pgconn.PgConn) bool {
-	has, _ := conn.CustomData()[keepalivesKey].(bool)
+	_, has := conn.CustomData()[isolationKey]
 	return has
+}
+
+func mayBeSerializable(conn *pgconn.PgConn) bool {
+	isolation, known := conn.CustomData()[isolationKey]
+	return !known || isolation == "serializable"
 }
