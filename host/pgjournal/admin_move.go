@@ -110,7 +110,7 @@ func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 }
 
 // moveLines moves the lines of a queue, a page at a time. A line's ID is a hash that includes the
-// names, so its entries and holds need the new one.
+// names, so its entries and reservations need the new one.
 func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) error {
 	// Each page continues in the index, so that it does not scan the rows that earlier ones deleted.
 	const page = "SELECT id, key, sha256(key) FROM longshore.lines WHERE queue = $1 AND sha256(key) > $2 ORDER BY sha256(key) LIMIT $3"

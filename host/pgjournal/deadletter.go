@@ -19,9 +19,9 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
 
-// heldLineSQL ends a subquery for the line k that the letter with the alias l holds. Adding 0 keeps
-// the planner from scanning the index on line.
-const heldLineSQL = " FROM longshore.lines k WHERE k.id = (SELECT min(line + 0) FROM longshore.holds WHERE letter = l.id)"
+// reservedLineSQL ends a subquery for the line k that the letter with the alias l reserves. Adding 0
+// keeps the planner from scanning the index on line.
+const reservedLineSQL = " FROM longshore.lines k WHERE k.id = (SELECT min(line + 0) FROM longshore.holds WHERE letter = l.id)"
 
 // groupIDSQL is a SQL expression that finds or creates a dead-letter group from the
 // columns "queue" and "pattern".
@@ -36,7 +36,7 @@ type letterRow struct {
 	dedup, details, message, original []byte
 	imported                          time.Time // if not zero, the retention counts from here
 	replaces                          string    // the ID of the local retry that the letter replaces, if any
-	heldKeys                          []string  // the order keys that the letter blocks
+	reservedKeys                      []string  // the order keys that the letter reserves
 }
 
 func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
@@ -47,7 +47,7 @@ func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
 // insertLetters adds statements to the batch that insert dead letters. It skips a
 // letter that replaces an entry if the fence does not allow changing that entry.
 func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
-	var rows, holds [][]any
+	var rows, reservations [][]any
 	var replaced []string
 	queues := d.newQueueSet()
 	for i := range letters {
@@ -65,8 +65,8 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 			entry, queue, []byte(stored.Pattern(l.Error)), saved, stored.LetterSize(&l.Letter),
 			l.dedup, []byte(l.Key), []byte(l.MessageID), []byte(l.Error), l.details, l.message, l.original, firstStored,
 		})
-		for _, key := range l.heldKeys {
-			holds = append(holds, []any{entry, l.dedup, d.lineID(l.Endpoint, l.Subscription, key), queue, []byte(key)})
+		for _, key := range l.reservedKeys {
+			reservations = append(reservations, []any{entry, l.dedup, d.lineID(l.Endpoint, l.Subscription, key), queue, []byte(key)})
 		}
 	}
 	const allowed = " WHERE entry IS NULL OR entry = ANY(ARRAY(SELECT id FROM longshore.entries WHERE local AND " + fenceCondition + ")) ON CONFLICT DO NOTHING"
@@ -77,7 +77,7 @@ func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 		FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[], $13::bytea[], $14::bytea[], $15::bytea[],
 			$16::bytea[], $17::bigint[]) u (entry, queue, pattern, time, size, dedup, key, message_id, error, details, message, original, first_stored)`+allowed, rows, args...)
 	queueRows(b, `INSERT INTO longshore.holds SELECT (SELECT id FROM longshore.letters WHERE dedup = u.dedup), line, queue, key
-		FROM unnest($5::bigint[], $6::bytea[], $7::bigint[], $8::bigint[], $9::bytea[]) u (entry, dedup, line, queue, key)`+allowed, holds, args...)
+		FROM unnest($5::bigint[], $6::bytea[], $7::bigint[], $8::bigint[], $9::bytea[]) u (entry, dedup, line, queue, key)`+allowed, reservations, args...)
 }
 
 // readLetters reads the first n matching letters, up to a total size.
@@ -85,7 +85,7 @@ func (d *database) readLetters(ctx context.Context, where *condition, order stri
 	var row journal.DeadLetter
 	var details, message, original []byte
 	query := "SELECT id, group_id, coalesce(" + runningReplaySQL + "::text, ''), " + queueNamesSQL("l") + ", " + letterTime + ", key, message_id, error, details, message, original, " +
-		"coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.entries" + heldLineSQL + "), 0) FROM " +
+		"coalesce((SELECT k.key" + reservedLineSQL + "), ''), coalesce((SELECT k.entries" + reservedLineSQL + "), 0) FROM " +
 		limitByBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
 	err = d.eachRow(ctx, query, where.args, []any{
 		&row.ID, &row.Group, &row.Replay, scanText(&row.Endpoint), scanText(&row.Subscription), d.scanTime(&row.Time),

@@ -134,9 +134,9 @@ type sourceLetter struct {
 }
 
 func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter]) error {
-	holds := "''"
+	reserved := "''"
 	if s.version >= sqliteLocalVersion {
-		holds = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
+		reserved = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
 	}
 	added := "NULL, NULL"
 	if s.version >= sqliteEditVersion {
@@ -149,7 +149,7 @@ func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter])
 		keys, details, message string
 	)
 	return s.eachRow(ctx, sqliteLettersVersion, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message, `+added+`,
-		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+holds+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
+		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+reserved+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
 		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.original, &firstStored, &row.replay, &keys}, func() error {
 			l := row
 			l.Time, l.details, l.message = time.Unix(0, saved), []byte(details), []byte(message)
@@ -159,7 +159,7 @@ func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter])
 			_ = stored.DecodeLetter(&l.Letter, l.details, l.message, l.original) // decoded only to get the size
 			for key := range strings.FieldsSeq(keys) {
 				b, _ := hex.DecodeString(key) // cannot fail, because SQLite's hex function wrote it
-				l.heldKeys = append(l.heldKeys, string(b))
+				l.reservedKeys = append(l.reservedKeys, string(b))
 			}
 			return visit(l, len(message)+len(details)+len(l.original), "letter", l.ID, fmt.Sprint(saved), l.Endpoint, l.Subscription, l.Key, message)
 		})

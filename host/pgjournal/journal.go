@@ -66,7 +66,7 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 	return &Journal{db: db, replica: newReplica(db)}, nil
 }
 
-// Close hands this replica's claims to the others and closes the journal's own connections.
+// Close releases this replica's claims to the others and closes the journal's own connections.
 // Call it after the host's Run has returned. It does not close the pool that [Open] was given.
 // Closing twice is harmless.
 func (j *Journal) Close(ctx context.Context) error {

@@ -38,7 +38,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 			removed = append(removed, l.Replaces)
 		}
 		if l.HoldKey != "" {
-			letters[i].heldKeys = []string{l.HoldKey}
+			letters[i].reservedKeys = []string{l.HoldKey}
 		}
 	}
 	rescheduled, rows := latestByID(batch.Reschedule, func(e *localretry.Entry) (string, []any) {
@@ -188,12 +188,12 @@ func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, e
 }
 
 // BlockedAmong implements shared.Store.
-func (s sharedStore) BlockedAmong(ctx context.Context, at core.Destination, keys []string) (held []string, err error) {
+func (s sharedStore) BlockedAmong(ctx context.Context, at core.Destination, keys []string) (blocked []string, err error) {
 	d, lines := s.j.db, make([]int64, len(keys))
 	for i, key := range keys {
 		lines[i] = d.lineID(at.Endpoint, at.Name, key)
 	}
 	var key string
-	err = d.eachRow(ctx, "SELECT key FROM longshore.lines WHERE id = ANY($1)", []any{lines}, []any{scanText(&key)}, func() { held = append(held, key) })
-	return held, d.wrapError(err)
+	err = d.eachRow(ctx, "SELECT key FROM longshore.lines WHERE id = ANY($1)", []any{lines}, []any{scanText(&key)}, func() { blocked = append(blocked, key) })
+	return blocked, d.wrapError(err)
 }
