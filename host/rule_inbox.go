@@ -31,9 +31,14 @@ type InboxOption func(*inboxRules) *problem
 // data, with or without [CloudEvents]. A message with no ID fails without reaching the handler;
 // see [InboxID].
 //
-// While the database is unavailable or all connections are in use, messages wait and use up no
-// attempts. A handler fails if it exceeds one of the database's transaction timeouts, or
-// if it loses its connection three times in a row while the database is working.
+// A message waits and uses no attempt while the database is unavailable, all connections are in
+// use, or a duplicate is being handled. A handler fails if it exceeds one of the database's
+// transaction timeouts, or if it loses its connection three times in a row while the database is
+// working.
+//
+// The transaction has the database's default isolation level. After a serialization failure or a
+// deadlock, the handler runs again at once, unless it has returned an outcome such as [RetryAfter].
+// The tenth conflict in a row uses an attempt.
 //
 // With [HandleBatch], the batch has one transaction, and duplicates are left out of it. If
 // any message fails, the transaction is rolled back. The others run again at once, in smaller
