@@ -196,8 +196,15 @@ func (om *outcomeMapper) commitInbox(ctx context.Context, tx shared.InboxTx, mes
 // it adds the reason, which is the likely cause of err.
 func abortInbox(tx shared.InboxTx, err error) error {
 	ended := tx.Abort()
-	if explicit, _ := outcomeIn(err); ended == nil || explicit != nil {
+	if ended == nil {
 		return err
+	}
+	// The handler's own outcome stands, except that a conflict is run again before it costs an attempt.
+	if explicit, _ := outcomeIn(err); explicit != nil {
+		costsAttempt := (explicit.kind == core.OutcomeRetry || explicit.kind == core.OutcomeRetryAfter) && !explicit.snooze
+		if !costsAttempt || blameInbox(ended, afterHandler) != blameConflict {
+			return err
+		}
 	}
 	// The driver closes the connection when the context of a query ends.
 	if errors.Is(ended, shared.ErrDisconnected) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {

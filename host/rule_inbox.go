@@ -37,8 +37,8 @@ type InboxOption func(*inboxRules) *problem
 // working.
 //
 // The transaction has the database's default isolation level. After a serialization failure or a
-// deadlock, the handler runs again at once, unless it has returned an outcome such as [RetryAfter].
-// The tenth conflict in a row uses an attempt.
+// deadlock, the handler runs again at once, unless it has returned [Drop], [DeadLetter], [Snooze]
+// or [Leave]. The tenth conflict in a row uses an attempt.
 //
 // With [HandleBatch], the batch has one transaction, and duplicates are left out of it. If
 // any message fails, the transaction is rolled back. The others run again at once, in smaller

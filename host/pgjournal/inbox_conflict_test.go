@@ -90,6 +90,7 @@ func TestConflictIsRunAgainBeforeItCostsAnAttempt(t *testing.T) {
 	conflicts := map[string]func(context.Context) error{
 		"statement": func(ctx context.Context) error { return raise(ctx, "40001") },
 		"deadlock":  func(ctx context.Context) error { return raise(ctx, "40P01") },
+		"retried":   func(ctx context.Context) error { return host.RetryAfter(time.Hour, raise(ctx, "40001")) },
 		"unwrapped": func(ctx context.Context) error { raise(ctx, "40001"); return errRefused },
 		"ignored":   func(ctx context.Context) error { raise(ctx, "40001"); return nil },
 		"commit": func(ctx context.Context) error {
@@ -121,7 +122,7 @@ func TestConflictIsRunAgainBeforeItCostsAnAttempt(t *testing.T) {
 				n.broker.Deliver("orders", identified(name, name))
 			}
 			n.awaitAcked(uint64(len(conflicts)))
-			wantLedger(t, pool, "commit deadlock ignored statement unwrapped")
+			wantLedger(t, pool, "commit deadlock ignored retried statement unwrapped")
 
 			n.broker.Deliver("orders", identified("always", "always"))
 			var letters []journal.DeadLetter
