@@ -65,7 +65,8 @@ func blameInbox(err error, stage inboxStage) inboxBlame {
 // failGroup handles a failure that any member may have caused. It counts only against a message
 // that ran alone. The result is err if that is an outage, and otherwise nil.
 func (r inboxRunner) failGroup(ctx context.Context, group []*inboxMember, blame inboxBlame, err error) error {
-	switch m := group[0]; {
+	m := group[0]
+	switch {
 	case blame == blameDatabase:
 		return err
 	case len(group) > 1:
