@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package inprocess
+
+import (
+	"context"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/kafka"
+	"github.com/longshore-go/longshore/plugins/nats"
+)
+
+// topics manages a broker's topics with its own client.
+type topics struct {
+	plugin   host.Plugin
+	settings values
+	create   func(name string)
+	remove   func(name string)
+	send     func(name, payload string)
+	count    func(name string) int
+}
+
+func kafkaTopics(t *testing.T) topics {
+	ctx, address := t.Context(), strings.TrimPrefix(daemon.Start(t, kafkabroker.Config{}.Setup).URL, "kafka://")
+	client, err := kgo.NewClient(kgo.SeedBrokers(address))
+	succeed(t, err)
+	t.Cleanup(client.Close)
+	admin := kadm.NewClient(client)
+	return topics{
+		plugin: host.Plugin{InProcess: kafka.New()}, settings: values{"brokers": address},
+		create: func(name string) {
+			_, err := admin.CreateTopic(ctx, 1, 1, nil, name)
+			succeed(t, err)
+		},
+		remove: func(name string) {
+			_, err := admin.DeleteTopic(ctx, name)
+			succeed(t, err)
+			waittest.Until(t, "the broker forgets the topic", func() bool {
+				all, err := admin.ListTopics(ctx)
+				return err == nil && !all.Has(name)
+			})
+		},
+		send: func(name, payload string) { client.Produce(ctx, &kgo.Record{Topic: name, Value: []byte(payload)}, nil) },
+		count: func(name string) int {
+			offsets, _ := admin.ListEndOffsets(ctx, name) // a new topic may have no leader yet
+			end, _ := offsets.Lookup(name, 0)
+			return int(end.Offset)
+		},
+	}
+}
+
+func natsTopics(t *testing.T) topics {
+	ctx, url := t.Context(), daemon.Start(t, natsbroker.Config{}.Setup).URL
+	conn, err := natsgo.Connect(url, natsgo.Timeout(waittest.Timeout))
+	succeed(t, err)
+	t.Cleanup(conn.Close)
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(waittest.Timeout))
+	succeed(t, err)
+	return topics{
+		plugin: host.Plugin{InProcess: nats.New()}, settings: values{"url": url},
+		create: func(name string) {
+			_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name}})
+			succeed(t, err)
+		},
+		remove: func(name string) { succeed(t, js.DeleteStream(ctx, name)) },
+		send:   func(name, payload string) { succeed(t, conn.Publish(name, []byte(payload))) },
+		count: func(name string) int {
+			stream, err := js.Stream(ctx, name)
+			succeed(t, err)
+			return int(stream.CachedInfo().State.Msgs)
+		},
+	}
+}
+
+// Each case has more messages than its transport delivers while those for the deleted topic are unacked.
+func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
+	t.Parallel()
+	const total = 6000
+	for name, tt := range map[string]struct {
+		start func(*testing.T) topics
+		every int // one message in this many needs the deleted topic
+	}{
+		"Kafka": {kafkaTopics, total},
+		"NATS":  {natsTopics, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			broker, failing := tt.start(t), total/tt.every
+			for _, topic := range []string{"orders", "healthy", "deleted"} {
+				broker.create(topic)
+			}
+			j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
+			succeed(t, err)
+			defer j.Close()
+			var log servicetest.Log
+			h := host.New(host.WithJournal(j), host.WithLogger(log.Logger()))
+			bus := h.Endpoint("bus", broker.plugin, broker.settings)
+			healthy, deleted := host.To[[]byte](h, bus.To("healthy")), host.To[[]byte](h, bus.To("deleted"))
+			host.Handle(bus.Subscription("orders", host.Options(values{"group": "g"})), func(_ context.Context, m *host.Message[[]byte]) error {
+				if n, _ := strconv.Atoi(string(m.Value)); n%tt.every == 0 {
+					return deleted.PublishWith(m, m.Value)
+				}
+				return healthy.PublishWith(m, m.Value)
+			}, host.Publishes(healthy, deleted), host.MaxAttempts(1), host.StoreDeadLetters())
+			stop, err := hosttest.Serve(h)
+			succeed(t, err)
+			defer stop()
+
+			broker.remove("deleted")
+			for n := range total {
+				broker.send("orders", strconv.Itoa(n))
+			}
+			waittest.Count(t, "messages in the journal", failing, func() int { return h.Health().Waiting })
+			waittest.Count(t, "messages in the healthy topic", total-failing, func() int { return broker.count("healthy") })
+			broker.create("deleted")
+			waittest.Until(t, "the journal is empty", func() bool { return h.Health().Waiting == 0 })
+			if got := broker.count("deleted"); got != failing {
+				t.Errorf("got %d messages in the recreated topic, want %d", got, failing)
+			}
+			if blamed := log.Lines("L-ERR"); len(blamed) > 0 {
+				t.Errorf("got %q, want no failed attempt", blamed)
+			}
+		})
+	}
+}
