@@ -283,6 +283,17 @@ func TestRetriesMoveGivesARenamedSubscriptionItsRetries(t *testing.T) {
 		"cancel --from-service shop":                        "add --outbox",
 		"cancel --outbox":                                   "no outbox messages are selected",
 		"cancel --outbox --endpoint in --state held":        "takes no IDs or filters of retries",
+		"cancel outbox-1":                                   "a SQLite journal has no outbox",
+		"cancel outbox-1 2":                                 `"2" is not the ID of an outbox message`,
+		"cancel outbox-1 --endpoint in":                     "IDs and filters cannot be combined",
+		"list --destination orders":                         "add --outbox",
+		"list --outbox --after 1":                           "not the ID of an outbox message",
+		"move outbox-1":                                     "the new name is missing",
+		"move outbox-1 --endpoint in --to orders":           "IDs and old names cannot be combined",
+		"park 1":           "not the ID of an outbox message",
+		"park outbox-1":    "a SQLite journal has no outbox",
+		"run-now outbox-1": "outbox-1 is an outbox message",
+		"show outbox-1":    "a SQLite journal has no outbox",
 	} {
 		expect(t, 2, want, slices.Concat([]string{"retries"}, slices.Insert(strings.Fields(args), 1, file))...)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
 )
 
 //go:embed console/*.html console/*.css console/*.js console/*.svg
@@ -97,7 +98,8 @@ func register(api router, h *host.Host, o Options) {
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
 	if o.Inspector != nil {
-		retryAPI{o.Inspector, audit}.register(api)
+		outbox, _ := o.Inspector.(outboxadmin.Admin)
+		retryAPI{o.Inspector, outboxAPI{outbox, audit}, audit}.register(api)
 		deadLetterAPI{o.Inspector, h, audit}.register(api)
 	}
 	api.Handle("/", unknownRoute(o.Inspector != nil))

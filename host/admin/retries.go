@@ -14,6 +14,7 @@ import (
 // retryAPI serves the retries that wait in the journal.
 type retryAPI struct {
 	journal journal.Inspector
+	outbox  outboxAPI
 	audit   auditLog
 }
 
@@ -80,6 +81,7 @@ func (a retryAPI) register(mux router) {
 	mux.Handle("GET /held-keys", jsonHandler(a.heldKeys))
 	mux.Handle("POST /retries/{id}/run-now", a.audit.wrap("run-now", a.runNow))
 	mux.Handle("POST /retries/{id}/cancel", a.audit.wrap("cancel-retry", a.cancel))
+	a.outbox.register(mux)
 }
 
 func (a retryAPI) list(r *http.Request) (any, error) {
@@ -104,18 +106,28 @@ func (a retryAPI) heldKeys(r *http.Request) (any, error) {
 }
 
 func (a retryAPI) show(r *http.Request) (any, error) {
-	e, err := a.journal.Get(r.Context(), r.PathValue("id"))
+	get := a.journal.Get
+	if a.outbox.has(r) {
+		get = a.outbox.outbox.GetOutbox
+	}
+	e, err := get(r.Context(), r.PathValue("id"))
 	shown := newRetry(e)
 	shown.History, shown.content = e.History, newContent(e.Copy.Message)
 	return shown, err
 }
 
 func (a retryAPI) runNow(r *http.Request) (any, []any, error) {
+	if a.outbox.has(r) {
+		return nil, nil, errorf(http.StatusBadRequest, "an outbox message is published as soon as its destination accepts it: park, move or cancel it instead")
+	}
 	result, err := changeRetry(r, a.journal.RunNow)
 	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
 }
 
 func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
+	if a.outbox.has(r) {
+		return a.outbox.cancel(r)
+	}
 	result, err := changeRetry(r, a.journal.Cancel)
 	if err == nil && result.Changed == 0 {
 		err = errorf(http.StatusConflict, "retry %q is in flight: cancel it if it fails again", r.PathValue("id"))

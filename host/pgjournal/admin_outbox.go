@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/outboxid"
 )
 
 // The limits of OutboxBacklogs.
@@ -42,7 +43,7 @@ WITH RECURSIVE services (name) AS (
 	FROM longshore.outbox WHERE service = ANY(ARRAY(SELECT name FROM services WHERE name = $1 OR name NOT IN (SELECT name FROM known)))
 	GROUP BY 1, 2, 3 WINDOW whole AS (PARTITION BY service, endpoint)
 )
-SELECT service, endpoint, total, messages, (SELECT message FROM longshore.outbox WHERE service = l.service AND endpoint = l.endpoint AND lane = l.lane AND id = l.first)
+SELECT service, endpoint, total, messages, first, (SELECT message FROM longshore.outbox WHERE service = l.service AND endpoint = l.endpoint AND lane = l.lane AND id = l.first)
 FROM lanes l WHERE place <= $2 ORDER BY service <> $1, service, endpoint, place LIMIT $3`
 
 func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, err error) {
@@ -50,6 +51,7 @@ func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, e
 		live     []shared.Replica
 		row      outboxadmin.Backlog
 		messages int
+		firstRow int64
 		first    []byte
 	)
 	addLane := func() {
@@ -59,26 +61,26 @@ func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, e
 			all = append(all, row)
 		}
 		backlog := &all[len(all)-1]
-		backlog.Destinations = append(backlog.Destinations, describeLane(messages, first))
+		backlog.Destinations = append(backlog.Destinations, describeLane(messages, firstRow, first))
 	}
 	err = a.read(ctx, func() error {
 		return a.d.transact(ctx, 0, func(b *pgx.Batch) {
 			b.Queue(preferIndexes)
 			a.d.readReplicas(b, &live)
 			queueEach(b, readBacklogs, []any{a.d.service, shownDestinations, shownLanes},
-				[]any{&row.Service, scanText(&row.Endpoint), &row.Messages, &messages, &first}, addLane)
+				[]any{&row.Service, scanText(&row.Endpoint), &row.Messages, &messages, &firstRow, &first}, addLane)
 		})
 	})
 	return all, err
 }
 
-func describeLane(messages int, first []byte) outboxadmin.Destination {
-	c, err := stored.DecodeCopy(first)
-	if err != nil {
-		return outboxadmin.Destination{Messages: messages}
+func describeLane(messages int, firstRow int64, first []byte) outboxadmin.Destination {
+	d := outboxadmin.Destination{Messages: messages, OutboxID: outboxid.Format(firstRow)}
+	if c, err := stored.DecodeCopy(first); err == nil {
+		payload := c.Message.Payload
+		d.Name, d.FirstID, d.Preview = c.To.Name, c.Message.ID(), bytes.Clone(payload[:min(len(payload), previewBytes)])
 	}
-	payload := c.Message.Payload
-	return outboxadmin.Destination{Name: c.To.Name, Messages: messages, FirstID: c.Message.ID(), Preview: bytes.Clone(payload[:min(len(payload), previewBytes)])}
+	return d
 }
 
 // servedBy returns a replica that has the subscription, or the endpoint if at has no name. It
@@ -103,6 +105,8 @@ func (a admin) outboxCondition(f outboxadmin.Filter) *condition {
 	return new(condition).andIf(true, "service = ?", cmp.Or(f.Service, a.d.service)).
 		andIf(f.Endpoint != "", "endpoint = ?", []byte(f.Endpoint)).
 		andIf(f.Destination != "", "lane = ?", hash(f.Destination)).
+		andIf(len(f.Rows) > 0, "id = ANY(?)", f.Rows).
+		andIf(f.AfterID != 0, "id > ?", f.AfterID).
 		andIf(f.LastID != 0, "id <= ?", f.LastID)
 }
 
@@ -124,7 +128,7 @@ func (a admin) MoveOutbox(ctx context.Context, f outboxadmin.Filter, to core.Des
 	switch {
 	case len(to.Endpoint) > maxEndpointBytes:
 		return 0, stored.NotMoved("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
-	case to.Name != "" && (f.Endpoint == "" || f.Destination == ""):
+	case to.Name != "" && len(f.Rows) == 0 && (f.Endpoint == "" || f.Destination == ""):
 		return 0, stored.NotMoved("the old destination is incomplete: give its endpoint and its name")
 	case cmp.Or(f.Service, a.d.service) == a.d.service && cmp.Or(to.Endpoint, f.Endpoint) == f.Endpoint && cmp.Or(to.Name, f.Destination) == f.Destination:
 		return 0, stored.NotMoved("the messages already have that name: change the service, endpoint or destination")
@@ -133,17 +137,23 @@ func (a admin) MoveOutbox(ctx context.Context, f outboxadmin.Filter, to core.Des
 		return 0, err
 	}
 	if to.Name != "" && to.Name != f.Destination {
-		return a.redirectOutbox(ctx, f, core.Destination{Endpoint: cmp.Or(to.Endpoint, f.Endpoint), Name: to.Name})
+		return a.redirectOutbox(ctx, f, to)
 	}
 	c := a.outboxCondition(f)
-	set := "service = " + c.arg(a.d.service)
-	if to.Endpoint != "" {
-		set += ", endpoint = " + c.arg([]byte(to.Endpoint))
-	}
-	return a.changeOutbox(ctx, "UPDATE longshore.outbox SET "+set+" WHERE "+c.String(), c)
+	return a.changeOutbox(ctx, "UPDATE longshore.outbox SET "+a.setOwner(c, to.Endpoint)+" WHERE "+c.String(), c)
 }
 
-// redirectOutbox moves one lane to another destination. The name is part of each stored message, so
+// setOwner returns the assignments that give messages to the journal's service, and to an endpoint
+// unless that is empty.
+func (a admin) setOwner(c *condition, endpoint string) string {
+	set := "service = " + c.arg(a.d.service)
+	if endpoint != "" {
+		set += ", endpoint = " + c.arg([]byte(endpoint))
+	}
+	return set
+}
+
+// redirectOutbox moves messages to another destination. The name is part of each stored message, so
 // it rewrites them a page at a time, oldest first.
 func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (total int, err error) {
 	// A program may still be adding messages, which would keep the loop from ending.
@@ -158,20 +168,20 @@ func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core
 			messages [][]byte
 		)
 		c := a.outboxCondition(f)
-		page := "SELECT id, message, octet_length(message) AS size FROM longshore.outbox WHERE " + c.String() + " ORDER BY id LIMIT " + c.arg(stored.PageEntries)
-		if err := a.eachRow(ctx, "SELECT id, message FROM "+limitByBytes(page, "id", c.arg(stored.PageBytes))+" o", c, []any{&id, &message}, func() {
+		if err := a.eachRow(ctx, outboxPage("id, message", c, stored.PageEntries), c, []any{&id, &message}, func() {
 			ids, messages = append(ids, id), append(messages, redirected(message, to.Name))
 		}); err != nil || len(ids) == 0 {
 			return total, err
 		}
 		c = a.outboxCondition(f).andIf(true, "id = ANY(?)", ids)
-		update := fmt.Sprintf("UPDATE longshore.outbox SET service = %s, endpoint = %s, lane = %s, message = u.body FROM unnest(%s::bigint[], %s::bytea[]) u (entry, body) WHERE id = entry AND ",
-			c.arg(a.d.service), c.arg([]byte(to.Endpoint)), c.arg(hash(to.Name)), c.arg(ids), c.arg(messages))
+		update := fmt.Sprintf("UPDATE longshore.outbox SET %s, lane = %s, message = u.body FROM unnest(%s::bigint[], %s::bytea[]) u (entry, body) WHERE id = entry AND ",
+			a.setOwner(c, to.Endpoint), c.arg(hash(to.Name)), c.arg(ids), c.arg(messages))
 		n, err := a.changeOutbox(ctx, update+c.String(), c)
 		total += n
 		if err != nil {
 			return total, err
 		}
+		f.AfterID = id
 	}
 }
 

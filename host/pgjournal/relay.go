@@ -85,11 +85,8 @@ func (s sharedStore) readLanes(ctx context.Context, endpoint, query string, sele
 			if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
 				lanes = append(lanes, nil)
 			}
-			o := decodeOutgoing(message)
+			o := d.decodeOutgoing(message, due)
 			o.ID, o.Lane, o.Endpoint = id, lane, endpoint
-			if due != nil && o.Reason == "" {
-				o.Due = d.fromDBNanos(*due)
-			}
 			lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		})
 		b.Queue(awaitOutboxOnStandby, d.service, []byte(endpoint))
@@ -102,13 +99,17 @@ func (s sharedStore) readLanes(ctx context.Context, endpoint, query string, sele
 
 // decodeOutgoing decodes an outbox row. A damaged message gets its raw bytes as the
 // payload and a due time that never comes, so it stays parked.
-func decodeOutgoing(message []byte) shared.Outgoing {
+func (d *database) decodeOutgoing(message []byte, due *int64) shared.Outgoing {
 	c, err := stored.DecodeCopy(message)
 	if err != nil {
 		return shared.Outgoing{Out: frame.Outgoing{Message: core.Message{Payload: message}}, Due: time.Unix(0, math.MaxInt64), Reason: err.Error()}
 	}
 	c.Message.Name = c.To.Name
-	return shared.Outgoing{Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options}}
+	o := shared.Outgoing{Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options}}
+	if due != nil {
+		o.Due = d.fromDBNanos(*due)
+	}
+	return o
 }
 
 func copyOf(o *shared.Outgoing) host.Copy {
@@ -116,6 +117,16 @@ func copyOf(o *shared.Outgoing) host.Copy {
 		To: core.Destination{Endpoint: o.Endpoint, Name: o.Out.Message.Name}, Message: o.Out.Message,
 		Purpose: pluginapi.Purpose(o.Out.Purpose), Carry: o.Out.Carry, DedupID: o.Out.DedupID, Options: o.Out.Options,
 	}
+}
+
+// entryOf returns the copy that stands for a delayed or parked message. Its key keeps a message
+// from being stored twice.
+func entryOf(o *shared.Outgoing) host.JournalEntry {
+	e := host.JournalEntry{Copy: copyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
+	if o.Reason != "" {
+		e.Failures = 1
+	}
+	return e
 }
 
 // SettleOutbox implements shared.Outbox. It does not check that this replica still owns
@@ -130,14 +141,9 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 	for i := range done {
 		o := &done[i]
 		endpoints, lanes, ids = append(endpoints, []byte(o.Endpoint)), append(lanes, o.Lane), append(ids, o.ID)
-		if o.Due.IsZero() {
-			continue
+		if !o.Due.IsZero() {
+			copies = append(copies, entryOf(o))
 		}
-		e := host.JournalEntry{Copy: copyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
-		if o.Reason != "" {
-			e.Failures = 1
-		}
-		copies = append(copies, e)
 	}
 	d := s.j.db
 	settle := func(b *pgx.Batch) {

@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outboxadmin is how the CLI and doctor inspect and change the outbox of a PostgreSQL
-// journal. It is internal so that it can change.
+// Package outboxadmin is how the CLI, the admin API and doctor inspect and change the outbox of a
+// PostgreSQL journal. It is internal so that it can change.
 package outboxadmin
 
 import (
 	"context"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/journal"
 )
+
+// ParkDelay is when a message that an operator has parked is tried again. It leaves time to fix the
+// destination, or to cancel the message.
+const ParkDelay = 5 * time.Minute
 
 // Admin is implemented by the result of pgjournal.Journal.Admin. Its changes are refused, with an
 // error that matches fs.ErrInvalid, if they select another service that is running.
@@ -18,6 +24,14 @@ type Admin interface {
 	OutboxBacklogs(ctx context.Context) ([]Backlog, error)
 	// Serves reports whether a live replica has a subscription, or the endpoint if at has no Name.
 	Serves(ctx context.Context, at core.Destination) (bool, error)
+	// ListOutbox returns up to limit matching messages, oldest first. Large messages end a page
+	// early. Their IDs are those of package outboxid, and one that is not delayed is due now.
+	ListOutbox(ctx context.Context, f Filter, limit int) ([]journal.Entry, error)
+	// GetOutbox returns a message of the journal's service. Its error can match journal.ErrNotFound.
+	GetOutbox(ctx context.Context, id string) (journal.Entry, error)
+	// ParkOutbox turns a message of the journal's service into a parked retry, so that later ones
+	// can pass it. It returns the retry's ID. Its error can match journal.ErrNotFound.
+	ParkOutbox(ctx context.Context, id string) (retryID string, err error)
 	// CountOutbox returns the number of matching messages, and the highest ID among them.
 	CountOutbox(ctx context.Context, f Filter) (n int, lastID int64, err error)
 	// DeleteOutbox permanently deletes the matching messages.
@@ -33,7 +47,9 @@ type Filter struct {
 	Service     string // empty for the journal's own
 	Endpoint    string
 	Destination string
-	LastID      int64 // leaves out the messages that were stored after this one
+	Rows        []int64 // see outboxid.Parse
+	AfterID     int64   // leaves out this message, and those that were stored before it
+	LastID      int64   // leaves out the messages that were stored after this one
 }
 
 // Backlog is the outbox messages for one endpoint of a service.
@@ -51,6 +67,7 @@ type Backlog struct {
 type Destination struct {
 	Name     string // empty if the first message is damaged
 	Messages int
+	OutboxID string // of the oldest message
 	FirstID  string // the message ID of the oldest message
 	Preview  []byte // the start of its payload
 }

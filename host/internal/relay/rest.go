@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/outboxid"
 )
 
 // maxResting bounds the memory of the lanes that wait for their destination, at about 1 KB each.
@@ -59,7 +59,7 @@ func (rs *rests) note(tried result) {
 		rs.lanes[r.lane] = r
 	}
 	if tried.outage.Blame == publish.BlameDestination {
-		r.waiter.ReportOutbox(publish.Head{OutboxID: outboxadmin.FormatID(tried.blocked.ID), MessageID: m.ID(), Fault: tried.outage.Fault})
+		r.waiter.ReportOutbox(publish.Head{OutboxID: outboxid.Format(tried.blocked.ID), MessageID: m.ID(), Fault: tried.outage.Fault})
 	}
 	r.waiter.Retry(r.delays.Next())
 }

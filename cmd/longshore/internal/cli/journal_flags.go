@@ -76,7 +76,18 @@ func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]st
 	}
 }
 
+// takesOutboxID is the annotation of a command whose ID may also be that of an outbox message.
+const takesOutboxID = "takes-outbox-id"
+
 func checkID(cmd *cobra.Command, id string) error {
+	switch {
+	case flagValue(cmd, "outbox") == "true":
+		return checkOutboxIDs(id)
+	case retries.IsOutboxID(id) && cmd.Annotations[takesOutboxID] != "":
+		return nil
+	case retries.IsOutboxID(id):
+		return fmt.Errorf("%s is an outbox message: use it with longshore retries show, park, move, cancel or list --outbox", id)
+	}
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil || id[0] == '0' {
 		return fmt.Errorf("invalid ID %s: use a number from %s %s", quoteArg(id), cmd.Parent().CommandPath(),
 			cmp.Or(cmd.Annotations["listed-by"], "list, which finds a log's ID with --message-id"))

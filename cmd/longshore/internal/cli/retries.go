@@ -26,8 +26,11 @@ service is running. A retry is in one of these states:
   publishing  the service is publishing it
   parked      its publish failed and will be tried again, or it is damaged
 
+Outbox messages have IDs such as outbox-17, which show, park, move and cancel take.
+
 In JSON, run-now and cancel print the counts changed and publishing (skipped).
-move prints retries, dead_letters and outbox.
+move prints retries, dead_letters and outbox. park prints changed, and the new
+IDs as retries.
 
 ` + journalAccessHelp,
 		Example: `  longshore retries list service.yaml --state parked
@@ -38,7 +41,7 @@ move prints retries, dead_letters and outbox.
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesMoveCommand(), a.retriesCancelCommand())
+	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesParkCommand(), a.retriesMoveCommand(), a.retriesCancelCommand())
 	addServiceFlag(cmd)
 	return cmd
 }
@@ -46,6 +49,7 @@ move prints retries, dead_letters and outbox.
 func (a *App) retriesListCommand() *cobra.Command {
 	var (
 		sel           retrySelection
+		outbox        outboxSelection
 		output, after string
 		limit         int
 	)
@@ -64,8 +68,18 @@ because their configuration may differ from the file.
 
 JSON output has retries, held_keys, totals (of retries to republish) and
 local_totals. It adds outbox if that has messages, and next_after if there is
-another page.`,
+another page.
+
+With --outbox, list the outbox's messages instead, oldest first. JSON output then
+has messages and next_after.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
+			if outbox.selected {
+				page, err := s.OutboxPage(cmd.Context(), outbox.filter(sel.Endpoint), after, limit)
+				if err != nil {
+					return usageIfInvalid(err)
+				}
+				return a.print(output, page, page.Text())
+			}
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {
 				return err
@@ -75,6 +89,7 @@ another page.`,
 	}
 	sel.addFilterFlags(cmd)
 	addPageFlags(cmd, "retries", &after, &limit)
+	outbox.addToList(cmd)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -82,13 +97,14 @@ another page.`,
 func (a *App) retriesShowCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:   "show JOURNAL ID",
-		Short: "Show a retry with its errors, headers and payload",
-		Args:  fileAndID(&id),
+		Use:         "show JOURNAL ID",
+		Short:       "Show a retry or outbox message with its errors, headers and payload",
+		Args:        fileAndID(&id),
+		Annotations: map[string]string{takesOutboxID: "true"},
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			detail, err := s.Detail(cmd.Context(), id)
 			if err != nil {
-				return err
+				return usageIfInvalid(err)
 			}
 			return a.print(output, detail, detail.Text(time.Now()))
 		}),

@@ -67,14 +67,15 @@ Retries that the service is running or publishing are skipped, and the exit
 status is 1. With keep_order, cancelling a retry unblocks the next message with
 the same key.
 
-With --outbox, delete unpublished outbox messages instead. Select them with
---endpoint, --destination and --from-service. One that the service is publishing
-at that moment may still be sent.`,
+To delete unpublished outbox messages, give IDs such as outbox-17, or add --outbox
+and select them with --endpoint, --destination and --from-service. One that the
+service is publishing at that moment may still be sent.`,
 		Example: `  longshore retries cancel service.yaml 17 18
+  longshore retries cancel service.yaml outbox-17
   longshore retries cancel service.yaml --outbox --endpoint brokr`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if outbox.selected {
-				return a.cancelOutbox(cmd, s, outbox.filter(sel.Endpoint), output, dryRun, yes)
+				return a.cancelOutbox(cmd, s, outbox.filter(sel.Endpoint), outbox.ids, output, dryRun, yes)
 			}
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
@@ -102,7 +103,7 @@ at that moment may still be sent.`,
 		}),
 	}
 	sel.requireArgs(cmd)
-	outbox.addTo(cmd)
+	outbox.addToCancel(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the selected retries and change nothing")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	outputFlag(cmd, &output, "text", "json")

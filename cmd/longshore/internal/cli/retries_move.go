@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -11,13 +12,15 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 )
 
+var errNoNewName = errors.New("the new name is missing: add --to or --to-endpoint")
+
 func (a *App) retriesMoveCommand() *cobra.Command {
 	var (
 		m      retries.Move
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "move JOURNAL",
+		Use:   "move JOURNAL [ID...]",
 		Short: "Move stored messages from a renamed or mistyped name to the right one",
 		Long: `Move stored messages from a renamed or mistyped name to the right one. They keep
 their order, attempts and due times.
@@ -28,14 +31,22 @@ their order, attempts and due times.
   --destination   moves the outbox messages for one topic or queue
   --from-service  moves the outbox messages that were stored under another
                   service's name into this service
+  IDs             such as outbox-17, move only those outbox messages
 
 First stop the instances that use the old endpoint or subscription. Those with
 the new name can keep running, and notice within a second.`,
 		Example: `  longshore retries move service.yaml --subscription orders --to orders-v2
   longshore retries move service.yaml --endpoint brokr --to-endpoint broker
   longshore retries move service.yaml --endpoint broker --destination odrers --to orders
+  longshore retries move service.yaml outbox-17 --to large-orders
   longshore retries move "$DATABASE_URL" --service shop --from-service shpo`,
-		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error { return checkMoveFlags(m) }),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return errors.New("JOURNAL is missing")
+			}
+			m.IDs = args[1:]
+			return cmp.Or(checkOutboxIDs(m.IDs...), checkMoveFlags(m))
+		},
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			moved, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Moved, error) { return s.Move(ctx, m) })
 			if err != nil && moved.Empty() {
@@ -59,6 +70,12 @@ the new name can keep running, and notice within a second.`,
 func checkMoveFlags(m retries.Move) error {
 	named := m.Subscription != "" || m.Destination != ""
 	switch {
+	case len(m.IDs) > 0 && (named || m.Endpoint != "" || m.FromService != ""):
+		return errors.New("IDs and old names cannot be combined: use one of them")
+	case m.To == "" && m.ToEndpoint == "" && len(m.IDs) > 0:
+		return errNoNewName
+	case len(m.IDs) > 0:
+		return nil
 	case m.Subscription != "" && (m.Destination != "" || m.FromService != ""):
 		return errors.New("--destination and --from-service select outbox messages, which have no subscription: remove --subscription")
 	case !named && m.Endpoint == "" && m.FromService == "":
@@ -68,7 +85,7 @@ func checkMoveFlags(m retries.Move) error {
 	case m.Endpoint == "" && m.Subscription == "" && (m.Destination != "" || m.ToEndpoint != ""):
 		return errors.New("the old endpoint is missing: add --endpoint")
 	case m.To == "" && m.ToEndpoint == "" && m.FromService == "":
-		return errors.New("the new name is missing: add --to or --to-endpoint")
+		return errNoNewName
 	}
 	return nil
 }

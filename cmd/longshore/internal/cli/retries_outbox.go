@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,44 +14,124 @@ import (
 	"github.com/longshore-go/longshore/internal/outboxadmin"
 )
 
-// outboxSelection is the flags with which retries cancel deletes outbox messages instead of retries.
+// retryFilters are the flags that select retries and have no meaning for the outbox.
+var retryFilters = []string{"all", "subscription", "message-id", "key", "state"}
+
+// outboxSelection is the arguments with which a command selects outbox messages instead of retries.
 type outboxSelection struct {
 	selected             bool
 	service, destination string
+	ids                  []string
 }
 
-// addTo adds the flags to cmd, which must already check its selection of retries.
-func (s *outboxSelection) addTo(cmd *cobra.Command) {
+func (s *outboxSelection) addFlags(cmd *cobra.Command, verb string) {
 	flags := cmd.Flags()
-	flags.BoolVar(&s.selected, "outbox", false, "delete outbox messages instead of retries")
+	flags.BoolVar(&s.selected, "outbox", false, verb+" outbox messages instead of retries")
 	flags.Var((*nameValue)(&s.destination), "destination", "with --outbox, only messages for the topic or queue `NAME`")
 	flags.Var((*nameValue)(&s.service), "from-service", "with --outbox, the messages that were stored for the service `NAME`")
+}
+
+// filtered reports whether a flag that only applies to the outbox is set.
+func (s *outboxSelection) filtered() bool { return s.destination != "" || s.service != "" }
+
+// checkFlags refuses filters that do not fit the kind of the selected messages.
+func (s *outboxSelection) checkFlags(cmd *cobra.Command) error {
+	switch {
+	case !s.selected && s.filtered():
+		return errors.New("--destination and --from-service select outbox messages: add --outbox")
+	case s.selected && slices.ContainsFunc(retryFilters, cmd.Flags().Changed):
+		return errors.New("--outbox takes no IDs or filters of retries: use only --endpoint, --destination and --from-service")
+	}
+	return nil
+}
+
+// addToList adds the flags to retries list, which must already check its other arguments.
+func (s *outboxSelection) addToList(cmd *cobra.Command) {
+	s.addFlags(cmd, "list")
+	cmd.Args = cobra.MatchAll(cmd.Args, func(cmd *cobra.Command, _ []string) error { return s.checkFlags(cmd) })
+}
+
+// addToCancel adds the flags to retries cancel, which must already check its selection of retries.
+func (s *outboxSelection) addToCancel(cmd *cobra.Command) {
+	s.addFlags(cmd, "delete")
 	checkRetries := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		filtered := s.destination != "" || s.service != ""
-		switch {
-		case !s.selected && filtered:
-			return errors.New("--destination and --from-service select outbox messages: add --outbox")
+		if len(args) == 0 {
+			return errors.New("JOURNAL is missing")
+		}
+		s.ids = args[1:]
+		s.selected = s.selected || slices.ContainsFunc(s.ids, retries.IsOutboxID)
+		if err := s.checkFlags(cmd); err != nil {
+			return err
+		}
+		switch named, filtered := len(s.ids) > 0, s.filtered() || cmd.Flags().Changed("endpoint"); {
 		case !s.selected:
 			return checkRetries(cmd, args)
-		case len(args) > 1 || slices.ContainsFunc([]string{"all", "subscription", "message-id", "key", "state"}, flags.Changed):
-			return errors.New("--outbox takes no IDs or filters of retries: use only --endpoint, --destination and --from-service")
-		case !filtered && !flags.Changed("endpoint"):
-			return errors.New("no outbox messages are selected: add --endpoint, --destination or --from-service")
+		case named && filtered:
+			return errors.New("IDs and filters cannot be combined: use one of them")
+		case !named && !filtered:
+			return errors.New("no outbox messages are selected: give IDs, or add --endpoint, --destination or --from-service")
 		}
-		return exactlyOne("JOURNAL")(cmd, args)
+		return checkOutboxIDs(s.ids...)
 	}
+}
+
+func checkOutboxIDs(ids ...string) error {
+	for _, id := range ids {
+		if !retries.IsOutboxID(id) {
+			return fmt.Errorf("%s is not the ID of an outbox message: use one from longshore retries list --outbox, such as outbox-17", quoteArg(id))
+		}
+	}
+	return nil
 }
 
 func (s *outboxSelection) filter(endpoint string) outboxadmin.Filter {
 	return outboxadmin.Filter{Service: s.service, Endpoint: endpoint, Destination: s.destination}
 }
 
+func (a *App) retriesParkCommand() *cobra.Command {
+	var (
+		ids    []string
+		output string
+	)
+	cmd := &cobra.Command{
+		Use:   "park JOURNAL ID...",
+		Short: "Set outbox messages aside, so that later ones are published",
+		Long: `Set outbox messages aside, so that later ones are published before them. Use it
+when a destination refuses one message but would accept the others.
+
+Each message becomes a parked retry with a new ID. The service tries it again
+after 5 minutes, and keeps trying until it is published or cancelled. A message
+that the service is publishing at that moment may be sent twice.`,
+		Example: "  longshore retries park service.yaml outbox-17",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return errors.New("expected JOURNAL and the IDs of outbox messages")
+			}
+			ids = args[1:]
+			return checkOutboxIDs(ids...)
+		},
+		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
+			parked, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Parked, error) { return s.Park(ctx, ids) })
+			if err != nil && parked.Changed == 0 {
+				return usageIfInvalid(err)
+			}
+			return errors.Join(err, a.print(output, parked, parked.Text()))
+		}),
+	}
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
 // cancelOutbox deletes the matching outbox messages, except those stored after it has counted them.
-func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f outboxadmin.Filter, output string, dryRun, yes bool) error {
+// ids, if there are any, select the messages without a confirmation.
+func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f outboxadmin.Filter, ids []string, output string, dryRun, yes bool) error {
 	outbox, err := s.Outbox()
 	if err != nil {
 		return usageIfInvalid(err)
+	}
+	if f.Rows, err = s.OutboxRows(cmd.Context(), ids); err != nil {
+		return err
 	}
 	report := func(verb string, n int) error {
 		return a.print(output, retries.Change{Changed: n}, fmt.Sprintf("%s %s.\n", verb, retries.CountOutbox(n)))
@@ -65,7 +146,7 @@ func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f outboxadmin.F
 	case n == 0:
 		return report("Cancelled", 0)
 	}
-	if !yes {
+	if !yes && len(ids) == 0 {
 		if err := a.requireTerminal(cmd, "delete the outbox messages permanently"); err != nil {
 			return err
 		}

@@ -31,8 +31,9 @@ func (invalidError) Unwrap() error   { return fs.ErrInvalid }
 type Move struct {
 	Endpoint     string
 	Subscription string
-	Destination  string // selects only outbox messages
-	FromService  string // likewise
+	Destination  string   // selects only outbox messages
+	FromService  string   // likewise
+	IDs          []string // of outbox messages, instead of the names above
 	ToEndpoint   string
 	To           string // the new Subscription or Destination
 }
@@ -105,7 +106,7 @@ func (s *Store) moveEndpoint(ctx context.Context, m Move) (moved Moved, err erro
 		return moved, invalidError(fmt.Sprintf("nothing was moved: %s has no endpoint %q: use --to-endpoint with one of %q",
 			s.file.Name(), m.ToEndpoint, slices.Sorted(maps.Keys(s.file.Endpoints))))
 	}
-	if m.Destination == "" && m.FromService == "" {
+	if m.Destination == "" && m.FromService == "" && len(m.IDs) == 0 {
 		moved, err = s.move(ctx, core.Destination{Endpoint: m.Endpoint}, core.Destination{Endpoint: m.ToEndpoint})
 		if err != nil || s.outbox == nil {
 			return moved, err
@@ -116,6 +117,9 @@ func (s *Store) moveEndpoint(ctx context.Context, m Move) (moved Moved, err erro
 		return moved, err
 	}
 	from := outboxadmin.Filter{Service: m.FromService, Endpoint: m.Endpoint, Destination: m.Destination}
+	if from.Rows, err = s.OutboxRows(ctx, m.IDs); err != nil {
+		return moved, err
+	}
 	moved.Outbox, err = outbox.MoveOutbox(ctx, from, core.Destination{Endpoint: m.ToEndpoint, Name: m.To})
 	return moved, err
 }

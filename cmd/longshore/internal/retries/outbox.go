@@ -29,6 +29,7 @@ type OutboxDestination struct {
 	Name      string `json:"name"`
 	Waiting   int    `json:"waiting"`
 	MessageID string `json:"message_id,omitempty"` // of the oldest message
+	ID        string `json:"id"`                   // likewise, for the retries commands
 
 	preview string
 }
@@ -50,7 +51,7 @@ func (s *Store) outboxTotals(ctx context.Context) (totals []OutboxTotal, err err
 		t := OutboxTotal{Service: b.Service, Endpoint: b.Endpoint, Waiting: b.Messages, UnknownService: b.UnknownService}
 		t.Orphaned = b.UnknownService || s.hasRunningReplicas && !b.Served || s.lacksEndpoint(b.Endpoint)
 		for _, d := range b.Destinations {
-			t.Destinations = append(t.Destinations, OutboxDestination{d.Name, d.Messages, d.FirstID, term.Escape(string(d.Preview), cellLimit)})
+			t.Destinations = append(t.Destinations, OutboxDestination{d.Name, d.Messages, d.FirstID, d.OutboxID, term.Escape(string(d.Preview), cellLimit)})
 		}
 		totals = append(totals, t)
 	}
@@ -63,7 +64,7 @@ func outboxText(totals []OutboxTotal) string {
 		return ""
 	}
 	var b, advice strings.Builder
-	b.WriteString("\nOUTBOX OF\tENDPOINT\tDESTINATION\tWAITING\tOLDEST PAYLOAD\n")
+	b.WriteString("\nOUTBOX OF\tENDPOINT\tDESTINATION\tWAITING\tOLDEST ID\tOLDEST PAYLOAD\n")
 	for _, t := range totals {
 		service, endpoint := term.Escape(t.Service, valueLimit), term.Escape(t.Endpoint, valueLimit)
 		if t.UnknownService {
@@ -73,11 +74,11 @@ func outboxText(totals []OutboxTotal) string {
 		}
 		rest := t.Waiting
 		for _, d := range t.Destinations {
-			fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", service, endpoint, cmp.Or(term.Escape(d.Name, valueLimit), "(damaged)"), d.Waiting, d.preview)
+			fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\t%s\n", service, endpoint, cmp.Or(term.Escape(d.Name, valueLimit), "(damaged)"), d.Waiting, d.ID, d.preview)
 			rest -= d.Waiting
 		}
 		if rest > 0 {
-			fmt.Fprintf(&b, "%s\t%s\t(others)\t%d\t-\n", service, endpoint, rest)
+			fmt.Fprintf(&b, "%s\t%s\t(others)\t%d\t-\t-\n", service, endpoint, rest)
 		}
 		advice.WriteString(t.advice())
 	}

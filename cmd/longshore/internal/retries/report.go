@@ -31,7 +31,7 @@ type Total struct {
 	Orphaned bool   `json:"orphaned"`
 }
 
-// Summary describes a retry without its message.
+// Summary describes a retry or an outbox message, without its content.
 type Summary struct {
 	ID           string            `json:"id"`
 	MessageID    string            `json:"message_id,omitempty"`
@@ -87,6 +87,8 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 	switch {
 	case e.Err != nil:
 		s.Kind, s.Error = kindDamaged, e.Err.Error()
+	case IsOutboxID(e.ID):
+		s.Kind = "outbox"
 	case e.Local:
 		s.Kind = "local"
 	case c.Purpose == pluginapi.PurposeRetry:

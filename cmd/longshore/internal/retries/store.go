@@ -107,9 +107,9 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limi
 	return p, err
 }
 
-// Detail returns one retry with its message.
+// Detail returns one retry or outbox message, with its content.
 func (s *Store) Detail(ctx context.Context, id string) (Detail, error) {
-	e, err := s.Get(ctx, id)
+	e, err := s.get(ctx, id)
 	if err != nil {
 		return Detail{}, err
 	}
