@@ -16,6 +16,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -187,6 +190,27 @@ func TestDestinationIsReportedAndRetriedBesideManyOtherFailingOnes(t *testing.T)
 		}
 		f.setFull("orders")
 		f.wantAccepted(6*time.Second, "payments", 1)
+	})
+}
+
+func TestOutboxKeepsRoomForHealthyDestinationsBesideManySilentOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, broker := memjournal.New(), memtest.Broker(t)
+		s, o := newService(host.WithJournal(db.Open("a", nil))), outbox{t, db}
+		s.Endpoint("out", host.Plugin{InProcess: transport.New(transport.Dial(broker.Dial))}, settings.Settings{Address: "in process"})
+		for _, to := range subjects("orders", 100) {
+			defer broker.HoldReceipts(to.Name)()
+			o.commit(to, "x")
+		}
+		s.serve(t)
+		if got := s.stallsAfter(150 * time.Second); !strings.Contains(got, "stored as outbox-") { // each has timed out once
+			t.Errorf("got the stalls %.300q, want one with the ID of a message", got)
+		}
+		o.commit(dest("out", "audit"), "x")
+		time.Sleep(time.Second)
+		if got := broker.Published("audit"); len(got) != 1 {
+			t.Errorf("audit has %d messages, want 1", len(got))
+		}
 	})
 }
 

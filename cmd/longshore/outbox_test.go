@@ -193,7 +193,10 @@ func TestAdminAPIShowsParksMovesAndCancelsOneOutboxMessage(t *testing.T) {
 		method, path, _ := strings.Cut(step.route, " ")
 		request := must(http.NewRequestWithContext(t.Context(), method, server.URL+"/api/v1/retries/"+path, strings.NewReader(step.body)))
 		request.Header.Set("Authorization", "Bearer "+token)
-		response := must(server.Client().Do(request))
+		response, err := server.Client().Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
 		got := string(must(io.ReadAll(response.Body)))
 		response.Body.Close()
 		if response.StatusCode != step.status || !strings.Contains(got, step.want) {

@@ -18,7 +18,8 @@ const (
 	BlameConnection               // the plugin is down, or has lost its broker
 )
 
-// Blame returns what caused a receipt that is not a confirmation.
+// Blame returns what caused a receipt that is not a confirmation. It alone decides whether a failed
+// publish is an outage: for handlers, for copies and for the outbox.
 func (w *Window) Blame(r frame.Receipt) Blame {
 	w.mu.Lock()
 	defer w.mu.Unlock()
