@@ -15,7 +15,7 @@ import (
 )
 
 // The inbox looks a mark up by inserting it. So this test also shows that a replica of an earlier
-// release finds the marks of today's code.
+// release finds those marks when today's code writes them.
 func TestInboxMarksStillSkipTheirMessages(t *testing.T) {
 	server := postgres.New(t, "fsync=off")
 	each(t, "releases/*/inbox.sql", func(t *testing.T, path string) {
@@ -78,6 +78,15 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 	s.wantCalls("id", "payment, attempt 1")
 	s.deliver("inbox-id", sample("order").With("order", "8").With(core.IDHeader, "message 3"))
 	s.wantCalls("inbox-id", "order, attempt 1")
+
+	// Only their event marks can match these two. The first has other data, so it is a new event.
+	s.deliver("event", sampleEvent("other data", "2").With(core.IDHeader, "message 7"))
+	s.deliver("event", sampleEvent("event", "2").With(core.IDHeader, "message 8"))
+	want := []string{"event, attempt 1", "other data, attempt 1"}
+	if filepath.Base(release) == "0885b0ed" { // its event marks lack the data, so they skip nothing
+		want = append(want, "event, attempt 1")
+	}
+	s.wantCalls("event", want...)
 }
 
 func sampleEvent(data, id string) hosttest.Message {
