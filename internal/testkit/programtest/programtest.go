@@ -18,29 +18,26 @@ import (
 	"testing"
 )
 
-// built caches the results of Path within this test binary.
-var built sync.Map // import path -> func() (string, error)
+// built has the builds of this test binary. Each runs once, because even a go build with nothing
+// to do takes most of a second.
+var built sync.Map // import paths -> func() (dir string, err error)
 
 // Path builds a program of this module and returns its path, whose base name is the
 // last element of the import path. The directory also holds other tests' programs. Use
 // BuildInto if a test needs a directory with only certain programs.
 func Path(tb testing.TB, importPath string) string {
 	tb.Helper()
-	f, _ := built.LoadOrStore(importPath, sync.OnceValues(func() (string, error) {
-		dir, err := build(importPath)
-		return filepath.Join(dir, filepath.Base(importPath)), err
-	}))
-	path, err := f.(func() (string, error))()
+	dir, err := buildOnce(importPath)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return path
+	return filepath.Join(dir, filepath.Base(importPath))
 }
 
 // BuildInto builds programs of this module into dir, like a user's installation. An
 // import path that starts with "./" is relative to the module root.
 func BuildInto(dir string, importPaths ...string) error {
-	from, err := build(importPaths...)
+	from, err := buildOnce(importPaths...)
 	if err != nil {
 		return err
 	}
@@ -51,6 +48,12 @@ func BuildInto(dir string, importPaths ...string) error {
 		}
 	}
 	return nil
+}
+
+func buildOnce(importPaths ...string) (dir string, err error) {
+	once := sync.OnceValues(func() (string, error) { return build(importPaths...) })
+	f, _ := built.LoadOrStore(strings.Join(importPaths, " "), once)
+	return f.(func() (string, error))()
 }
 
 // Install runs a script in tools/ that installs a server, and returns the directory that it prints.
