@@ -24,9 +24,13 @@ import (
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	leaktest.Main(m)
+}
 
 // orders returns a service that reads from b, and sends each of its hosts to the channel.
 func orders(t *testing.T, b *hosttest.Broker, handler host.Handler[int]) (Service, <-chan *host.Host) {

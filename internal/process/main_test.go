@@ -39,6 +39,7 @@ func testMain(m *testing.M) int {
 	default:
 		return hostMain()
 	}
+	programtest.HideInstalled()
 	bin, err := os.MkdirTemp("", "lsp-bin-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -35,6 +35,7 @@ var bin string
 var transports = []string{"file", "kafka", "mqtt", "nats", "pipe", "pulsar", "rabbitmq", "zmq"}
 
 func TestMain(m *testing.M) {
+	programtest.HideInstalled()
 	programs := []string{"./cmd/longshore"}
 	for _, name := range transports {
 		programs = append(programs, "./plugins/"+name+"/longshore-transport-"+name)

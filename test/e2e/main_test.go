@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
@@ -19,6 +20,7 @@ func TestMain(m *testing.M) {
 	if config := os.Getenv(envChild); config != "" {
 		os.Exit(childMain(config))
 	}
+	programtest.HideInstalled()
 	paralleltest.AtMost(4)
 	root, err := os.MkdirTemp("/tmp", "ls-k-") // short: sockets are put below it
 	if err != nil {

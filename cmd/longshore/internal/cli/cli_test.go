@@ -15,9 +15,13 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	leaktest.Main(m)
+}
 
 // call runs the command line within this process.
 func call(t *testing.T, args ...string) (status int, out, errs string) {

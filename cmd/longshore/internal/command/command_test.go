@@ -20,10 +20,14 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	leaktest.Main(m)
+}
 
 // shell returns a command that runs script, and the log that it writes.
 func shell(t *testing.T, script string) (*Command, *bytes.Buffer) {

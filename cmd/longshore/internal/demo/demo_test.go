@@ -13,7 +13,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	leaktest.Main(m)
+}
 
 func TestTotalsDetectLossAndDuplicates(t *testing.T) {
 	for _, tt := range []struct {

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package docs_test
+
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	m.Run()
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package install
+
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	m.Run()
+}
