@@ -81,20 +81,25 @@ servers: ## run only those two servers, for the tutorial
 
 # Most of a first run goes on compiling and linking, which are faster with fewer garbage
 # collections. The tests themselves keep Go's defaults, because some measure memory.
-QUICKTEST = $(PURE) GOGC=off GOMEMLIMIT=1GiB $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT'
-
 # Four packages run at once even on two cores, because their tests mostly wait.
-.PHONY: test
-test: ## run the quick tests, which need only Go; PKG=./... adds the slower packages
-	packages="$(or $(PKG),$$($(PURE) GO='$(GO)' ./tools/quick.sh))" && $(QUICKTEST) $(TESTFLAGS) -p 4 $$packages
-
+PURETEST = $(PURE) GOGC=off GOMEMLIMIT=1GiB $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' $(TESTFLAGS) -p 4
 RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
-MAIN_PKG = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
+
+# PKG may name packages of the main module, and example modules.
+MAIN_PKG    = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
+EXAMPLE_PKG = $(filter $(or $(PKG),%),$(EXAMPLES))
+
+.PHONY: test
+test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
+	$(if $(MAIN_PKG),$(PURETEST) $(MAIN_PKG))
+	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
+	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; clients in other languages; the console in a browser; installation and the tutorial; conformance and stress runs; the race detector.'
 
 .PHONY: test-integration
 test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
 	$(if $(MAIN_PKG),$(RACETEST) $(MAIN_PKG))
-	@set -ex; for m in $(filter $(or $(PKG),%),$(EXAMPLES)); do (cd $$m && $(RACETEST) ./...); done
+	@set -ex; for m in $(EXAMPLE_PKG); do (cd $$m && $(RACETEST) ./...); done
 	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs reports)
 
 .PHONY: needs
@@ -114,7 +119,6 @@ check: lint fresh vuln ## run lint, fresh and vuln
 lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
 	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES) ./tools; do \
 		echo "golangci-lint $$m"; (cd $$m && $(PURE) "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
-	$(PURE) $(GO) -C tools test ./headerlint
 	$(PURE) $(GO) -C tools run ./headerlint $(CURDIR)
 	$(BUF) lint
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
@@ -168,7 +172,6 @@ soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts 
 	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^(TestStormOverPulsar|TestPulsarClusterFailover)$$' ./test/e2e -soak
 
 KILLS      ?= 2000
-SEED       ?= 1
 BURST      ?= 20000
 FAULTS     ?= 20
 # PostgreSQL is the run with three replicas. It has FAULTS rounds and no share of KILLS.
@@ -180,7 +183,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS)
 crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use any of Pipe File ZeroMQ $(SERVERS)))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
-		-seed $(SEED) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+		-seed $(or $(SEED),1) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all
 
@@ -193,9 +196,10 @@ chaos: needs ## run a service through FAULTS on three-node CLUSTERS of NATS, Kaf
 SEEDS   ?= 10000
 HISTORY ?= false
 
+# With -C, go test prints the output of a passing run too.
 .PHONY: simulate
-simulate: ## run the simulation on SEEDS seeds, starting at SEED
-	$(PURE) $(GO) test -vet=off -count=$(or $(REPEAT),1) -timeout 0 ./host/internal/simulation -seed $(SEED) -seeds $(SEEDS) -history=$(HISTORY)
+simulate: ## run the simulation on SEEDS seeds, starting at SEED or at a random one
+	$(PURE) $(GO) test -C host/internal/simulation -vet=off -count=$(or $(REPEAT),1) -timeout 0 -run '^TestSimulation$$' -seed $(or $(SEED),0) -seeds $(SEEDS) -history=$(HISTORY)
 
 BENCH  ?= .
 ROUNDS ?= 6

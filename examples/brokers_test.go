@@ -17,6 +17,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
+func init() {
+	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
+	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./internal/testkit/longshore-shop")
+	for _, name := range []string{"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop", "shipping"} {
+		programs = append(programs, "./examples/"+name)
+	}
+}
+
 func TestExamplesOverBrokers(t *testing.T) {
 	t.Parallel()
 	b := pulsarbroker.Start(t, pulsarbroker.Config{})

@@ -24,13 +24,15 @@ import (
 // bin is the directory of the built programs.
 var bin string
 
-// programs are those that the examples in YAML need. The integration tier adds the rest.
+// programs are built into bin. The integration tier adds those that need a broker.
 var programs = []string{
 	"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file", "./plugins/zmq/longshore-transport-zmq",
+	"./examples/quickstart", "./examples/replay-a-day", "./examples/audit-log", "./examples/queue-workers", "./examples/fan-out", "./examples/rpc",
 }
 
 // TestMain builds the programs into one directory, as make build does.
 func TestMain(m *testing.M) {
+	programtest.HideInstalled()
 	os.Exit(func() int {
 		dir, err := os.MkdirTemp("", "longshore-examples")
 		if err != nil {

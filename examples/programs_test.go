@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration
-
 package examples
 
 import (
@@ -10,17 +8,6 @@ import (
 	"strings"
 	"testing"
 )
-
-func init() {
-	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
-	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./internal/testkit/longshore-shop")
-	for _, name := range []string{
-		"quickstart", "replay-a-day", "audit-log", "queue-workers", "fan-out", "rpc",
-		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop", "shipping",
-	} {
-		programs = append(programs, "./examples/"+name)
-	}
-}
 
 func TestQuickstartProgram(t *testing.T) {
 	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "quickstart") // it creates a journal
@@ -73,9 +60,4 @@ func TestCustomTransport(t *testing.T) {
 	}
 	out, log := run(t, "..", "", "longshore", "run", "examples/custom-transport/service.yaml")
 	compare(t, "custom-transport", out, log)
-}
-
-func TestPythonWorker(t *testing.T) {
-	out, log := run(t, "..", "filter/words.txt", "longshore", "run", "examples/python-worker/service.yaml")
-	compare(t, "python-worker", out, log)
 }

@@ -29,7 +29,7 @@ jobs:
           go-version: '1.26'
           check-latest: true
       - run: make demo
-      - run: make test PKG=./...
+      - run: make test
 
   release:
     if: github.ref_type == 'tag'

@@ -23,11 +23,12 @@ import (
 // bin is the directory that holds longshore and its plugins, as in a release.
 var bin string
 
-// transports are the plugins in bin. The integration tier adds the others, which are slow to link.
-var transports = []string{"file", "mqtt", "pipe", "zmq"}
+// transports are the plugins in bin.
+var transports = []string{"file", "kafka", "mqtt", "nats", "pipe", "pulsar", "rabbitmq", "zmq"}
 
 // TestMain builds the programs as a user does.
 func TestMain(m *testing.M) {
+	programtest.HideInstalled()
 	paralleltest.AtMost(4)
 	programs := []string{"./cmd/longshore"}
 	for _, name := range transports {
@@ -62,7 +63,7 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
-	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR=", "HOME="+t.TempDir(), "XDG_DATA_HOME=")
+	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "XDG_DATA_HOME=")
 	cmd.WaitDelay = waittest.Timeout
 	return cmd
 }

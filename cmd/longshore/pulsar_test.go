@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration
-
 package main
 
 import "testing"
-
-func init() { transports = append(transports, "kafka", "nats", "pulsar", "rabbitmq") }
 
 func TestTheStoreIsTheDeadLetterThatPulsarRequires(t *testing.T) {
 	file := journaled(t, `journal: {path: retries.db}

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration
-
 package kfaketest
 
 import (
@@ -21,7 +19,6 @@ import (
 )
 
 // The fake cluster keeps listing its silent brokers, as a real one does without a controller quorum.
-// The test is in the integration tier because it waits for half a minute.
 func TestLinkIsDownOnlyWhileMostBrokersAreSilent(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3))
