@@ -33,7 +33,7 @@ func (e *explainer) describeOutage() string {
 	if d.Inbox || d.Forward.State != RouteOpen && len(d.Publishes) == 0 {
 		return ""
 	}
-	switch f := e.waitFor(fate.Case{Blame: fate.BlameDestination, Handled: true, Outage: math.MaxInt64}); {
+	switch f := e.waitFor(fate.Case{Blame: fate.BlameDestination, Handled: true, Outage: math.MaxInt64, Refused: math.MaxInt64}); {
 	case f.Action == fate.WaitInJournal && f.Urgent:
 		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
 	case f.Action == fate.WaitInJournal:

@@ -13,7 +13,7 @@ import (
 
 var errGaveUpBefore = errors.New("the message was redelivered after it had been given up, and later messages of its key may have run since")
 
-// gaveUpMark returns the mark of a message that was dead-lettered or dropped, or nil if it needs
+// gaveUpMark returns the mark of a message that was given up, or nil if it needs
 // none. Under KeepOrder, its redelivery must not run: the inbox would skip the later messages of
 // its key, and its effect would be the last. A replay or a new publish of it may run, so the mark
 // comes from the transport's identity. The format is stored in the database and must not change.

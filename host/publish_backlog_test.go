@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // twoTopics is a service with a journal. It publishes messages that end in "!" to the topic
@@ -203,5 +204,42 @@ func TestMessagesBehindABlockedKeyCountTowardsTheBound(t *testing.T) {
 		r.after(75 * time.Second)
 		stored := r.Health().Waiting
 		r.expect("true true", stored >= settlement.MaxBacklog && stored < total, strings.HasPrefix(r.health().Reason, "reading has stopped"))
+	})
+}
+
+// storeOthers puts n retries of the subscription in the journal, which are not due for a day.
+func (r *twoTopics) storeOthers(n int, key string) {
+	other := localretry.Entry{Endpoint: "in", Subscription: "orders", OrderKey: key, Due: time.Now().Add(24 * time.Hour)}
+	r.store.check(r.store.j.WriteLocal(r.t.Context(), localretry.Batch{Add: slices.Repeat([]localretry.Entry{other}, n)}))
+}
+
+func TestMessagesThatWereBlockedBeforeTheOutageDoNotStopReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTwoTopics(t, hosttest.Kafka())
+		r.storeOthers(settlement.MaxBacklog+1, "z")
+		r.start(host.ByKey(), host.KeepOrder())
+		r.send("a!")
+		r.after(75 * time.Second)
+		r.send("b")
+		r.expect("2 [b]", r.acked(), r.published("healthy"))
+	})
+}
+
+func TestCancellingPartOfAFullBacklogResumesReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTwoTopics(t, hosttest.Queue())
+		r.start()
+		failing, _ := numbered(settlement.MaxBacklog, 1)
+		r.send(failing...)
+		r.after(80 * time.Second)
+		r.send("b")
+		r.after(time.Second)
+		r.expect("[]", r.published("healthy"))
+
+		r.storeOthers(2, "") // so that the journal's total does not fall
+		cancelled, err := r.store.Cancel(t.Context(), journal.Filter{IDs: []string{r.stored()[0].ID}})
+		r.expect("1 <nil>", cancelled.Changed, err)
+		r.after(45 * time.Second)
+		r.expect("[b]", r.published("healthy"))
 	})
 }

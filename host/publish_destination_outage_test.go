@@ -231,3 +231,19 @@ func TestOutageNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := hosttest.CountingQueue()
+		source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
+		r := newLocalRig(t, source, false)
+		r.start(func(context.Context, *rawMessage) error { return host.Retry(nil) },
+			host.LocalRetries(), every(time.Second), host.CircuitBreaker(host.Circuit{Share: 1, Of: 1, Pause: time.Minute, Probes: 1}))
+		r.send("a")
+		for range 10 {
+			r.after(source.MaxHold)
+			r.broker.TakeBack("orders")
+		}
+		r.expect("true []", len(r.broker.Published("orders")) > 0, r.log.lines("circuit breaker has closed"))
+	})
+}

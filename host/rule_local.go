@@ -104,7 +104,7 @@ func (s *servedSubscription) retriesLocally() bool {
 // avoidsRequeues reports whether retries are local even if the source can requeue. A rule can ask
 // for that. Otherwise it keeps unlimited retries from reaching the broker's delivery limit.
 func (s *servedSubscription) avoidsRequeues() bool {
-	unlimited := s.policy.MaxAttempts == 0 && (s.policy.Elapsed || !s.policy.DeadLetter) && !s.rules().redirectsRetries()
+	unlimited := s.policy.MaxAttempts == 0 && !s.neverRetries() && !s.rules().redirectsRetries()
 	return s.localByRule() || unlimited && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
 		return c.MaxDeliveries > 0 && c.Reject != core.RejectDeadLetters
 	})

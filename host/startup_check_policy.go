@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // addJournalHint tells the user how to add a journal, in a Go program or in a service
@@ -92,7 +93,7 @@ func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Fin
 	// Suggest MaxAttempts too, because DeadLetterTo alone dead-letters every message on
 	// its first failure.
 	f.Fix = "add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop"
-	if s.policy.MaxAttempts > 0 || s.policy.Elapsed {
+	if s.limits().Limited() {
 		failures, f.Fix = append(failures, "a failed last attempt"), "add DeadLetterTo"
 	}
 	if len(failures) == 0 {
@@ -146,8 +147,18 @@ func (top *topology) checkAttemptCounts() (found []Finding) {
 
 // deadLetterAttempts returns the attempt count that dead letters carry, or 0 if unknown.
 func (s *servedSubscription) deadLetterAttempts() uint32 {
-	if s.policy.MaxAttempts == 0 && !s.policy.Elapsed {
+	if !s.limits().Limited() {
 		return 1
 	}
 	return s.policy.MaxAttempts
+}
+
+// limits returns the rules that end a message's retries.
+func (s *servedSubscription) limits() *fate.Rules {
+	return &fate.Rules{MaxAttempts: s.policy.MaxAttempts, MaxElapsed: s.rules().maxElapsed, DeadLetter: s.policy.DeadLetter}
+}
+
+// neverRetries reports whether every failure is dead-lettered.
+func (s *servedSubscription) neverRetries() bool {
+	return fate.Decide(s.limits(), &fate.Source{}, &fate.Case{}).Reason == fate.NoRetries
 }

@@ -66,6 +66,7 @@ type Case struct {
 	SnoozeTime time.Duration // the total of those snoozes
 
 	Outage   time.Duration // how long the outage has lasted, if that is known
+	Refused  time.Duration // how long the destination has accepted nothing, with BlameDestination
 	Handled  bool          // the handler has succeeded, so only its publishes are left
 	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
 	Renewing bool          // the publish that waits is that of WaitInQueue

@@ -63,13 +63,14 @@ func TestWhereAMessageWaits(t *testing.T) {
 	}{
 		"snooze":                        {plain, queue, Case{Blame: BlameNobody, Snoozes: 1}, Snooze},
 		"snooze at shutdown":            {plain, queue, Case{Blame: BlameNobody, Snoozes: 2, Leaving: true}, WaitAtSource},
-		"short outage":                  {journaled, queue, Case{Blame: BlameDestination, Outage: time.Minute - 1, Age: time.Hour}, WaitUnacked},
-		"destination down for a minute": {journaled, queue, Case{Blame: BlameDestination, Outage: time.Minute}, WaitInJournal},
-		"without a journal":             {plain, queue, Case{Blame: BlameDestination, Outage: time.Hour}, WaitUnacked},
+		"short outage":                  {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute - 1, Outage: time.Hour, Age: time.Hour}, WaitUnacked},
+		"destination down for a minute": {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute}, WaitInJournal},
+		"without a journal":             {plain, queue, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 		"broker unreachable":            {journaled, queue, Case{Blame: BlameConnection, Outage: time.Hour}, WaitUnacked},
 		"database down":                 {journaled, queue, Case{Blame: BlameDependency, Age: time.Hour}, WaitUnacked},
 		"early in an ack timeout":       {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5*time.Second - 1}, WaitUnacked},
 		"a quarter of an ack timeout":   {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5 * time.Second}, WaitInJournal},
+		"old message, new outage":       {journaled, timedQueue, Case{Blame: BlameConnection, Handled: true, Age: 15 * time.Second}, WaitUnacked},
 		"far from the delivery limit":   {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 7}, WaitUnacked},
 		"near the delivery limit":       {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8}, WaitInQueue},
 		"already going to its queue":    {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8, Renewing: true}, WaitUnacked},
@@ -81,7 +82,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 		"shutdown without redelivery":   {journaled, Source{}, Case{Blame: BlameConnection, Handled: true, Leaving: true}, WaitInJournal},
 		"stored publish":                {journaled, storedItem, Case{Blame: BlameDestination, Handled: true}, WaitInJournal},
 		"stored retry, database down":   {journaled, storedItem, Case{Blame: BlameDependency}, WaitUnacked},
-		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Outage: time.Hour}, WaitUnacked},
+		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.c.Attempt = 3 // the last, so that any attempt would give the message up

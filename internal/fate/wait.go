@@ -43,7 +43,10 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 
 // waitOutOutage keeps a message unacked for as long as that does no harm, and then moves it.
 func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
-	waited := max(c.Age, c.Outage)
+	waited := c.Outage
+	if !c.Handled { // the delivery has been snoozed since the outage began, or since it arrived
+		waited = max(waited, c.Age)
+	}
 	f := Fate{Action: WaitUnacked, Delay: outageDelay(waited), Refuge: refuge(r, s, c)}
 	switch {
 	case c.Leaving:
@@ -55,14 +58,14 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 		return snooze(r, s, c, f.Delay)
 	case f.Refuge == None:
 		return f
-	case s.Origin == FromJournal: // at once: it keeps other retries out, and no operator can cancel it
-	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // at once: nothing is in flight
+	case s.Origin == FromJournal: // at once, because a claimed entry keeps others out and cannot be cancelled
+	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // at once, because no publish is in flight
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, overflowPatience)
 	case s.AckTimeout > 0: // the messages in the plugin's prefetch age too, so most of it is left to them
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, s.AckTimeout/4)
 	case c.Blame == BlameDestination: // unacked messages would stop those that do not need it
-		f.Patience, waited = destinationPatience, c.Outage
+		f.Patience, waited = destinationPatience, c.Refused
 	default:
 		f.Refuge = None
 		return f

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MaxBacklog is how many of a subscription's messages may wait in the journal for one
+	// MaxBacklog is how many of a subscription's messages a replica keeps in the journal for one
 	// destination. Each is read and written once in every round.
 	MaxBacklog = 10_000
 	// roundPerMessage lengthens the rounds of a large backlog, to limit the load on the journal.
@@ -40,15 +40,18 @@ type backlogs struct {
 }
 
 type backlog struct {
-	stored   int       // more than the journal has, if some were cancelled
-	due      time.Time // of the next round
-	returned int       // entries that have gone back to the journal for that round
+	stored    int       // more than the journal has, until the next round, if some were cancelled
+	due       time.Time // of the next round
+	scheduled int       // entries that are due then
+	// blockedBefore is how many of the subscription's messages were behind blocked keys before this
+	// outage. Any more are taken to be behind the backlog's.
+	blockedBefore int
 }
 
 // Backlog describes the messages that wait in the journal for one destination.
 type Backlog struct {
 	To       core.Destination
-	Messages int // including all that are blocked behind an earlier message of their key
+	Messages int // including those that are blocked behind them
 }
 
 // Backlogs returns the backlogs of failing destinations. The caller holds the lock.
@@ -77,16 +80,18 @@ func (bs *backlogs) add(o outage, delay time.Duration, returning bool) (due time
 	if b == nil {
 		b, to.Name = new(backlog), strings.Clone(to.Name) // it may point into a frame
 		bs.all[to] = b
+		if !returning { // otherwise the outage is older than this process
+			b.blockedBefore = bs.e.o.Local.Stats().Held
+		}
 	}
 	if now := time.Now(); !now.Before(b.due) {
-		b.due, b.returned = now.Add(min(max(delay, time.Duration(b.stored)*roundPerMessage), maxRound)), 0
+		b.due, b.scheduled = now.Add(min(max(delay, time.Duration(b.stored)*roundPerMessage), maxRound)), 0
 	}
-	if returning {
-		b.returned++
-		b.stored = max(b.stored, b.returned)
-	} else {
+	if !returning {
 		b.stored++
 	}
+	b.scheduled++
+	b.stored = max(b.stored, b.scheduled)
 	bs.e.outages.start()
 	return b.due
 }
@@ -96,12 +101,21 @@ func (bs *backlogs) add(o outage, delay time.Duration, returning bool) (due time
 // size counts blocked messages too, since every later message of a waiting key is stored.
 func (bs *backlogs) size(b *backlog) int {
 	stats := bs.e.o.Local.Stats()
-	return min(b.stored+stats.Held, stats.Waiting+bs.e.storing)
+	return min(b.stored+max(stats.Held-b.blockedBefore, 0), stats.Waiting+bs.e.storing)
 }
 
-// review forgets the backlogs that are empty or whose outage is over.
+// review forgets the backlogs that are empty or whose outage is over. It takes the count of a round
+// that has ended.
 func (bs *backlogs) review() {
+	if len(bs.all) == 0 {
+		return
+	}
+	now := time.Now()
+	betweenRounds := bs.e.Source.Flow().Injected == 0 && bs.e.o.Local.Stats().NextDue.After(now)
 	for to, b := range bs.all {
+		if betweenRounds && now.Before(b.due) {
+			b.stored = b.scheduled
+		}
 		if bs.size(b) == 0 || bs.e.outageOf(to).blame == fate.BlameDependency {
 			delete(bs.all, to)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// This file gathers the facts for fate.Decide. It decides nothing itself.
+// This file gathers the facts for fate.Decide. A result that is no failure has no fate.
 
 func (o *Options) rules() fate.Rules {
 	return fate.Rules{
@@ -47,7 +47,7 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 		if r.Awaits != nil {
 			cause = a.e.outageOf(*r.Awaits)
 		}
-		c.Blame, c.Outage = cause.blame, cause.duration()
+		c = cause.describe(c)
 	case a.item.Void() == core.VoidReturns: // the result comes too late
 		return fate.Fate{}, cause
 	case a.admission == overLimit:
@@ -65,11 +65,12 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 	return a.fateOf(c), cause
 }
 
-// outage is a failure that is no fault of the message.
+// outage is a failure that is no fault of the message. Its times are zero if they are unknown.
 type outage struct {
-	blame fate.Blame
-	to    core.Destination // of the publish that waits, if one does
-	since time.Time        // zero if unknown
+	blame    fate.Blame
+	to       core.Destination // of the publish that waits, if one does
+	since    time.Time        // when publishes began to wait
+	refusing time.Time        // since when the destination has accepted none
 }
 
 // noPublishOutage is an outage of anything but a destination or its broker.
@@ -86,14 +87,21 @@ func (e *Executor) outageOf(to core.Destination) outage {
 	if down, _ := window.Outage(); down {
 		o.blame = fate.BlameConnection
 	} else if since := window.RefusingSince(to.Name); !since.IsZero() {
-		o.blame, o.since = fate.BlameDestination, since
+		o.blame, o.refusing = fate.BlameDestination, since
 	}
 	return o
 }
 
-func (o *outage) duration() time.Duration {
-	if o.since.IsZero() {
+// describe adds the outage to c.
+func (o *outage) describe(c fate.Case) fate.Case {
+	c.Blame, c.Outage, c.Refused = o.blame, age(o.since), age(o.refusing)
+	return c
+}
+
+// age returns the time since t, or 0 if t is zero.
+func age(t time.Time) time.Duration {
+	if t.IsZero() {
 		return 0
 	}
-	return time.Since(o.since)
+	return time.Since(t)
 }

@@ -114,7 +114,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.run.begin(s.item, r)
 	switch {
 	case waits:
-		if r.Err != nil || r.Snooze {
+		if r.asksForRetry() { // now, or the publish of a renewal would count as its success
 			s.Report(&s.run.result)
 		}
 		return mover{s}.move(nil)

@@ -194,8 +194,8 @@ func (d *sends) release() {
 }
 
 // stopWaiting fails the publishes that wait for their endpoint or destination. Those in flight get
-// their receipts first. With stuckToo, that does not include those of a plugin that is disconnected
-// or a destination that is silent.
+// their receipts first. If stuckToo is set, it does not wait for a disconnected plugin or a silent
+// destination.
 func (d *sends) stopWaiting(stuckToo bool) {
 	d.mu.Lock()
 	d.stopped = true

@@ -56,7 +56,7 @@ func (w *outageWatch) moveOverdue() (waiting bool) {
 	for _, s := range w.e.active {
 		if d, ok := s.waiter.current.(*sends); ok && d.inOutage.Refuge != fate.None {
 			waiting = true
-			if d.queued.Load() && d.state != sendsReassigned && d.mustMove(d.outage()) {
+			if d.queued.Load() && d.mustMove(d.outage()) {
 				overdue = append(overdue, d)
 			}
 		}
@@ -65,7 +65,7 @@ func (w *outageWatch) moveOverdue() (waiting bool) {
 	for _, d := range overdue {
 		if d.inOutage.Urgent {
 			d.endNow()
-		} else { // a publish in flight may yet succeed, and would then be sent twice
+		} else { // wait for a publish in flight, which would be sent twice if it succeeded
 			w.e.Lock.After(func() { d.stopWaiting(true) })
 		}
 	}
@@ -81,10 +81,10 @@ func (d *sends) fateOf(c fate.Case) fate.Fate {
 // where it goes.
 func (d *sends) mustMove(o outage) bool {
 	s := d.s
-	if o.since.IsZero() || s.item.Void() == core.VoidReturns {
+	if o.since.IsZero() || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
 		return false
 	}
-	f := d.fateOf(fate.Case{Blame: o.blame, Outage: o.duration()})
+	f := d.fateOf(o.describe(fate.Case{}))
 	if f.Action != f.Refuge {
 		return false
 	}
@@ -102,7 +102,7 @@ func (d *sends) outage() (longest outage) {
 	defer d.mu.Unlock()
 	for i := range d.all {
 		if one := &d.all[i]; !one.confirmed() {
-			if o := d.s.e.outageOf(one.to); o.duration() >= longest.duration() && !o.since.IsZero() {
+			if o := d.s.e.outageOf(one.to); age(o.since) >= age(longest.since) && !o.since.IsZero() {
 				longest = o
 			}
 		}
