@@ -160,7 +160,8 @@ func (x ending) observer() func(copies.Outcome) {
 
 // returnTicket lets the journal forget the row that this delivery was published from.
 func (x ending) returnTicket() {
-	if s, r := x.s, &x.s.run; s.ticket != nil {
+	s, r := x.s, &x.s.run
+	if s.ticket != nil {
 		done := r.conclusive(&s.decision) && r.copied != copyLost
 		leftToBroker := r.verdict == core.ActRelease && s.ticket.Redelivers()
 		s.e.o.Copies.Return(s.ticket, done || leftToBroker)

@@ -18,7 +18,8 @@ func startDelay(s *Settlement) (waits bool) {
 }
 
 func (w delayWait) on(e event) {
-	switch s := w.s; e {
+	s := w.s
+	switch e {
 	case alarmRang:
 		s.waiter.endWith(core.ResultDone)
 	case takenBack:

@@ -154,7 +154,8 @@ func (d *sends) Receive(i uint64, r frame.Receipt) {
 }
 
 func (d *sends) on(e event) {
-	switch s := d.s; e {
+	s := d.s
+	switch e {
 	case alarmRang:
 		d.onDeadline()
 	case takenBack, draining:
