@@ -218,5 +218,5 @@ func (w *world) othersCanMove() bool {
 		}
 	}
 	hung := w.endless.Handler == hangs && w.Timeout == 0
-	return w.Window == 0 || w.Journal != "none" && !hung && w.endless.Queue != outputQueue && w.endless.Queue != sideQueue
+	return w.Window == 0 || w.Journal != "none" && !hung
 }

@@ -67,8 +67,10 @@ func (x *excuses) mayLoseToDestination(name string) bool {
 func (x *excuses) isHealthy(name string) bool {
 	w := x.w
 	undecodable := !w.byName[name].hasHandler() && w.deadLettersUndecodable()
-	// Under KeepOrder, the inbox gives up the redelivery of a dropped message without running it.
-	droppedBefore := w.Inbox && w.Order == "keep" && w.failures[name] != nil && w.failures[name].dropped
+	// The redelivery of a dropped message is given up without a run if the inbox has marked it,
+	// or if the source's count has passed the limit.
+	remembered := w.Inbox && w.Order == "keep" || w.source().Counts == core.CountNative && int(w.deliveries[name]) > w.MaxAttempts
+	droppedBefore := remembered && w.failures[name] != nil && w.failures[name].dropped
 	return !undecodable && !droppedBefore && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
 }
 
