@@ -81,7 +81,7 @@ func (w *worker) gather() bool {
 		default:
 			d.gathering = nil
 			for _, m := range b.members {
-				d.breaker.startProbe(m.s) // it may have gathered before the breaker opened
+				d.breaker.startProbe(m.s, m.job.item) // it may have gathered before the breaker opened
 				m.s.Run(w.cancel)
 			}
 			w.startCall(len(b.members))

@@ -8,8 +8,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
+
+// maxSpareProbes bounds the messages that wait in the host, unhandled, through a long outage.
+const maxSpareProbes = 32
 
 // Circuit configures a circuit breaker. It opens when at least Share of the last Of
 // results were failures, and pauses for Pause. Then Probes deliveries run one by one.
@@ -46,13 +50,26 @@ type breaker struct {
 	failures int
 	probing  int
 	passed   int
+	// probeReturns means that the broker may send the latest probe again before any other message,
+	// and that it lets other messages wait in the host.
+	probeReturns bool
 }
 
-func (b *breaker) startProbe(s *settlement.Settlement) {
+func (b *breaker) startProbe(s *settlement.Settlement, item *stream.Item) {
 	if b.state == CircuitHalfOpen && s.Probe != b.epoch {
 		s.Probe = b.epoch
 		b.probing++
+		b.probeReturns = item.Origin == stream.FromPlugin && item.Caps.Requeue != core.RequeueNone && stream.AckTimeout(item.Caps) == 0
 	}
+}
+
+// spareProbes returns how many messages to prefetch beside the next probe. One is added for each
+// failed probe, or a few messages that always fail could be all the probes that there ever are.
+func (b *breaker) spareProbes() int {
+	if !b.probeReturns {
+		return 0
+	}
+	return min(b.trips-1, maxSpareProbes)
 }
 
 // record counts a result and returns the state that follows.

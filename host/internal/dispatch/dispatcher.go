@@ -248,7 +248,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 	}
 	if !j.diverted && !j.item.Handled() {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
-		d.breaker.startProbe(s)
+		d.breaker.startProbe(s, j.item)
 		j.probesUnacked = s.Probe != 0 && d.retriesInPlace
 	}
 	return j, true

@@ -232,11 +232,17 @@ func (e *Executor) deactivate(s *Settlement) {
 		s.OwnsKey = false
 		e.Dispatcher.ReleaseKey(s.Key, s.waiter.detached)
 	}
+	e.endProbe(s)
+	e.notifyIfIdle()
+}
+
+// endProbe lets another message probe the circuit breaker, if s has done so without a result. The
+// lock is held.
+func (e *Executor) endProbe(s *Settlement) {
 	if probe := s.Probe; probe != 0 {
 		s.Probe = 0
 		e.Lock.After(func() { e.OnResult(probe, nil) })
 	}
-	e.notifyIfIdle()
 }
 
 // notifyIfIdle wakes a shutdown, or a host that exits once its sources are done. It

@@ -82,7 +82,7 @@ func sendAll(s *Settlement) {
 	s.waiter.setAlarm(d.deadline)
 	if !ok {
 		s.waiter.end()
-	} else if d.inOutage.Refuge != fate.None {
+	} else if d.inOutage.Refuge != fate.None || s.Probe != 0 {
 		e.outages.start()
 	}
 	returns := s.item.Returns()

@@ -35,12 +35,29 @@ func (w *outageWatch) onAlarm() {
 	e := w.e
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
-	waiting := w.moveOverdue()
+	probing := w.endStuckProbe()
+	waiting := w.moveOverdue() || probing
 	e.backlogs.review()
 	w.set = false
 	if waiting || len(e.backlogs.all) > 0 && e.Phase() == Running {
 		w.start()
 	}
+}
+
+// endStuckProbe ends a circuit breaker's probe whose publishes wait for an outage, because no other
+// message may run meanwhile. It reports whether a probe still waits. The lock is held.
+func (w *outageWatch) endStuckProbe() (waiting bool) {
+	for _, s := range w.e.active {
+		d, ok := s.waiter.current.(*sends)
+		switch {
+		case !ok || s.Probe == 0:
+		case d.queued.Load() && !d.outage().since.IsZero():
+			w.e.endProbe(s)
+		default:
+			waiting = true
+		}
+	}
+	return waiting
 }
 
 // check moves the overdue deliveries now. The caller does not hold the lock.

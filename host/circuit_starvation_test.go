@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+)
+
+// newRequeueingService uses the memory transport, because hosttest turns the automatic window off.
+func newRequeueingService(t *testing.T) (*service, *memory.Broker, *host.Endpoint) {
+	s, broker := newService(), memtest.Broker(t)
+	plugin := host.Plugin{Name: transport.Name, InProcess: transport.New(transport.Dial(broker.Dial))}
+	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", hosttest.Group()))
+}
+
+var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, Longest: time.Second})
+
+// The broker delivers a requeued message before new ones.
+func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newRequeueingService(t)
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+			if string(m.Value) == "bad" {
+				return errBroken
+			}
+			return nil
+		}, touchyCircuit, every(time.Millisecond))
+		s.run(t)
+		broker.Publish("orders", memory.Text("bad"), memory.Text("bad"), memory.Text("bad"))
+		time.Sleep(time.Minute)
+		broker.Publish("orders", memory.Text("good"))
+		time.Sleep(time.Minute)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the good message acked", got)
+		}
+	})
+}
+
+func TestProbeThatWaitsForItsDestinationLetsAnotherMessageProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newRequeueingService(t)
+		next := host.To[[]byte](s.Host, in.To("next"))
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+			switch string(m.Value) {
+			case "trips":
+				return host.RetryAfter(time.Hour, errBroken)
+			case "publishes":
+				return next.PublishWith(m, m.Value)
+			}
+			return nil
+		}, touchyCircuit, host.Publishes(next))
+		s.run(t)
+		defer destinationFaults["missing"](broker)()
+		broker.Publish("orders", memory.Text("trips"))
+		synctest.Wait()
+		broker.Publish("orders", memory.Text("publishes"), memory.Text("unrelated"))
+		time.Sleep(time.Minute)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the unrelated message acked", got)
+		}
+	})
+}
