@@ -98,6 +98,29 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	}
 }
 
+func TestDeadLetterWaitsInTheJournalWhereTheSourceDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := memory.New()
+		t.Cleanup(func() { broker.Close() })
+		s := newService(host.WithJournal(newLetterStore(t, 0).j))
+		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
+		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		host.Handle(in.Subscription("orders"), failsAsNamed, host.MaxAttempts(1), host.DeadLetterTo(in.To("next")))
+		s.run(t)
+		repair := destinationFaults["full"](broker)
+		broker.Publish("orders", memory.Text("a!1"))
+		time.Sleep(2 * time.Second)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v after 2s, want the message acked", got)
+		}
+		repair()
+		time.Sleep(time.Minute)
+		if got := broker.Published("next"); len(got) != 1 {
+			t.Errorf("got the dead letters %v, want one", got)
+		}
+	})
+}
+
 func TestNewMessagesGoBeforeReplaysWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const letters, arrivals, runTime = 100, 100, 300 * time.Millisecond

@@ -45,6 +45,9 @@ func (w *copyWait) timeout() time.Duration {
 	if ack := stream.AckTimeout(s.caps); ack > 0 {
 		timeout = min(timeout, max(fate.UsableAckTimeout(ack)-time.Since(s.Delivery.Received), publish.MinTry))
 	}
+	if f := s.fateOf(fate.Case{Blame: fate.BlameDestination, Handled: true}); f.Urgent && f.Refuge == fate.WaitInJournal {
+		timeout = min(timeout, f.Patience) // the copy is parked then
+	}
 	return timeout
 }
 
