@@ -12,11 +12,23 @@
 // After the last fault, the hosts must finish all messages. The run's history is then checked
 // against what Host.Explain promises for the configuration.
 //
+// # Excuses
+//
+// A fault may duplicate or lose only the messages that were in flight when it struck. The other
+// messages of the run are still checked. The test prints the share of seeds and messages to which
+// each check has applied.
+//
+// # Endless faults
+//
+// In some seeds a destination stays broken, or one message's handler always fails, snoozes or
+// hangs. The messages that do not depend on it must finish, and a host must report the broken
+// destination or the hung handler. Only then is the fault lifted, so that the run can end.
+//
 // # Stalls
 //
 // A watcher follows the messages in the broker and the journal. If they stand still while no
-// handler, pause or retry delay explains it, a host must report a stall. No host may report one
-// unless a fault began at least a minute earlier.
+// handler, pause, circuit breaker or retry delay explains it, a host must report a stall. No host
+// may report one unless a fault began at least a minute earlier.
 //
 // # Freezes
 //

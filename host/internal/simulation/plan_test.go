@@ -107,7 +107,10 @@ func (f fault) String() string {
 		s += fmt.Sprintf(", or at the next %s call", f.trigger)
 	}
 	if f.share > 0 {
-		s += fmt.Sprintf(" in %.0f%% of calls %v", 100*f.share, f.calls)
+		s += fmt.Sprintf(" in %.0f%% of calls", 100*f.share)
+	}
+	if f.calls != nil {
+		s += fmt.Sprint(" ", f.calls)
 	}
 	return s
 }

@@ -162,7 +162,7 @@ func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
 	w, name := p.w, nameIn(f.Message.Payload)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if errors.Is(f.Err, errHandler) && !errors.Is(f.Err, errDead) && w.failures[name] == nil && p.life.Err() == nil {
+	if errors.Is(f.Err, errHandler) && w.failures[name] == nil && p.life.Err() == nil {
 		w.fail(name, "OnFinalFailure reports a handler's error for "+name+", which has never failed")
 	}
 }
