@@ -106,7 +106,7 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 // endlessProblem returns what the hosts have yet to do while the endless fault lasts, and the
 // message that it concerns.
 func (w *world) endlessProblem() (name, problem string) {
-	events, _, violations := w.checkHistory()
+	events, x, violations := w.checkHistory()
 	remains := w.remains()
 	var health []host.Health
 	for _, p := range w.processes() {
@@ -114,7 +114,7 @@ func (w *world) endlessProblem() (name, problem string) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	waiting := w.waitingForEndless(events)
+	waiting := x.waitingForEndless(events)
 	if w.othersCanMove() {
 		for _, v := range violations {
 			if v.Rule == history.Lost && !waiting[v.Message] {
@@ -129,7 +129,7 @@ func (w *world) endlessProblem() (name, problem string) {
 	}
 	for _, v := range violations {
 		remaining := slices.ContainsFunc(remains, func(e history.Event) bool { return e.Message == v.Message })
-		if v.Rule == history.Lost && remaining && w.needsBrokenQueue(v.Message) {
+		if v.Rule == history.Lost && remaining && x.needsBrokenQueue(v.Message) {
 			return v.Message, w.checkEndlessStall(health)
 		}
 	}
@@ -161,14 +161,15 @@ func (w *world) checkHungHandler(health []host.Health) (problem string) {
 
 // waitingForEndless returns the messages that may wait for as long as the endless fault lasts.
 // Each holds up the other messages of its key.
-func (w *world) waitingForEndless(events []history.Event) map[string]bool {
+func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
+	w := x.w
 	waiting, keys := make(map[string]bool), make(map[string]bool)
 	for _, e := range events {
 		name := e.Message
 		if e.Kind != history.Published && e.Kind != history.Committed {
 			continue
 		}
-		if w.needsBrokenQueue(name) || name == w.endless.Message && !w.mustGiveUp() {
+		if x.needsBrokenQueue(name) || name == w.endless.Message && !w.mustGiveUp() {
 			waiting[name] = true
 			keys[keyOf(name)] = keys[keyOf(name)] || !isOutput(name) && w.Order != "none"
 		}
@@ -182,16 +183,15 @@ func (w *world) waitingForEndless(events []history.Event) map[string]bool {
 }
 
 // needsBrokenQueue reports whether a message is published to the endless fault's destination.
-func (w *world) needsBrokenQueue(name string) bool {
+func (x *excuses) needsBrokenQueue(name string) bool {
+	w := x.w
 	switch queue := w.endless.Queue; {
 	case isOutput(name):
 		return queue == eventQueue && strings.HasPrefix(name, "event-") || queue == effectQueue && strings.HasPrefix(name, "effect-")
-	case !w.byName[name].hasHandler():
-		return queue == deadQueue && w.deadLettersUndecodable()
 	case queue == deadQueue:
-		return w.mayHaveGivenUp(name) || w.failures[name] != nil && w.failures[name].dropped
+		return !x.isHealthy(name)
 	default:
-		return queue != "" && queue == w.outputOf(name)
+		return queue != "" && queue == w.outputOf(name) && w.byName[name].hasHandler()
 	}
 }
 

@@ -107,8 +107,11 @@ func (x *excuses) struck(during span, matches func(fault) bool) bool {
 
 // isDisrupted reports whether a process, a connection or the journal failed during a period.
 func (x *excuses) isDisrupted(during span) bool {
-	return x.struck(during, func(f fault) bool { return f.queue == "" && f.kind != pause && f.kind != rebalance })
+	return x.struck(during, fault.disrupts)
 }
+
+// disrupts reports whether a fault does more than make messages wait or move.
+func (f fault) disrupts() bool { return f.queue == "" && f.kind != pause && f.kind != rebalance }
 
 func (x *excuses) isBroken(queue string, during span) bool {
 	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
@@ -136,16 +139,16 @@ func (x *excuses) mayLeaveGap(h *tenure) bool {
 	return slices.ContainsFunc(w.messages, func(m message) bool {
 		l, f := x.lives[m.name()], w.failures[m.name()]
 		tripped := w.Breaker && f != nil && f.first <= during.to
-		return tripped || h.mayHave(m) && w.runs[m.name()] > 0 && l.began <= during.to && !x.isSafeBy(m.name(), during)
+		mayWait := w.runs[m.name()] > 0 || !m.hasHandler() && w.deadLettersUndecodable()
+		return tripped || h.mayHave(m) && mayWait && l.began <= during.to && !x.isSafeBy(m.name(), during)
 	})
 }
 
 // isSafeBy reports whether the owner that hands a message over has finished it. A message that has
 // failed may have been finished by an earlier owner too.
 func (x *excuses) isSafeBy(name string, handover span) bool {
-	l := x.lives[name]
-	failed := x.w.failures[name] != nil
-	return l.safe <= handover.to && (!failed || l.last <= handover.to || x.w.stored[name] && x.w.Journal != "none" && x.w.load.Snoozes == 0)
+	l, f := x.lives[name], x.w.failures[name]
+	return l.safe <= handover.to && (f == nil || l.last <= handover.to || x.w.stored[name] && !f.snoozed)
 }
 
 // mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. With a

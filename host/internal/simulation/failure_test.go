@@ -15,9 +15,9 @@ import (
 
 // failures describes the failed and snoozed runs of one message.
 type failures struct {
-	first   time.Duration
-	count   int
-	dropped bool
+	first            time.Duration
+	count            int
+	dropped, snoozed bool
 	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
 	// A handler cannot always know whether they call for one, because a restart resets some limits.
 	mayBeFinal []int
@@ -54,6 +54,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	}
 	f.count++
 	if r.snooze {
+		f.snoozed = true
 		w.quietUntil = max(w.quietUntil, w.now()+longestBackoff)
 	}
 	reaction := host.AsRetry

@@ -204,27 +204,37 @@ func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
 
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
-	stall := false
+	var code, id string
 	var cause *core.Fault
 	r.Attrs(func(a slog.Attr) bool {
-		if err, ok := a.Value.Any().(error); ok {
+		switch a.Key {
+		case "code":
+			code = a.Value.String()
+		case "message_id":
+			id = a.Value.String()
+		case "error":
+			err, _ := a.Value.Any().(error)
 			cause, _ = errors.AsType[*core.Fault](err)
 		}
-		stall = stall || a.Key == "code" && a.Value.String() == "L-STALL"
 		if *showHistory {
 			text += " " + a.String()
 		}
 		return true
 	})
-	p := l.p
-	p.w.mu.Lock()
-	defer p.w.mu.Unlock()
-	if p.life.Err() == nil {
-		p.loggedStall = p.loggedStall || stall
-		p.w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
-		if cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError {
-			p.w.fail("", p.name+" and its plugin disagree about the protocol: "+cause.Message)
-		}
+	p, w := l.p, l.p.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p.life.Err() != nil {
+		return nil
+	}
+	w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
+	switch {
+	case code == "L-STALL":
+		p.loggedStall = true
+	case code == "L-CRASH":
+		w.crashSuspects[id] = true
+	case cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError:
+		w.fail("", p.name+" and its plugin disagree about the protocol: "+cause.Message)
 	}
 	return nil
 }

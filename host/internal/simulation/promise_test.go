@@ -67,11 +67,28 @@ func (x *excuses) mayLoseToDestination(name string) bool {
 func (x *excuses) isHealthy(name string) bool {
 	w := x.w
 	undecodable := !w.byName[name].hasHandler() && w.deadLettersUndecodable()
-	// The redelivery of a dropped message is given up without a run if the inbox has marked it,
-	// or if the source's count has passed the limit.
-	remembered := w.Inbox && w.Order == "keep" || w.source().Counts == core.CountNative && int(w.deliveries[name]) > w.MaxAttempts
-	droppedBefore := remembered && w.failures[name] != nil && w.failures[name].dropped
-	return !undecodable && !droppedBefore && !w.mayHaveGivenUp(name) && !x.publishMayCostAttempts(name) && !x.isOvercounted(name)
+	return !undecodable && !w.mayHaveGivenUp(name) && !w.remembersDrop(name) &&
+		!x.publishMayCostAttempts(name) && !x.isOvercounted(name) && !x.seemsToCrash(name)
+}
+
+// remembersDrop reports whether a host may give up the redelivery of a dropped message without a run.
+// The inbox may have marked it, or the source's count may have passed the limit.
+func (w *world) remembersDrop(name string) bool {
+	dropped := !w.byName[name].hasHandler() || w.failures[name] != nil && w.failures[name].dropped
+	marked := w.Inbox && w.Order == "keep" && w.byName[name].hasHandler()
+	return dropped && (marked || w.source().Counts == core.CountNative && int(w.deliveries[name]) > w.MaxAttempts)
+}
+
+// seemsToCrash reports whether a host has blamed a message for its crashes, after enough of them.
+func (x *excuses) seemsToCrash(name string) bool {
+	const crashes = 4
+	w, disruptions := x.w, 0
+	for _, s := range w.strikes {
+		if s.disrupts() {
+			disruptions++
+		}
+	}
+	return w.crashSuspects[name] && disruptions >= crashes && x.isDisrupted(x.lives[name].whole())
 }
 
 // isOvercounted reports whether ack timeouts or interrupted deliveries have taken the source's count
@@ -97,7 +114,7 @@ func (x *excuses) excuseOrder(events []history.Event) {
 	}
 	for i := range events {
 		e := &events[i]
-		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && x.mayHaveTimedOut(e.Message) {
+		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && (x.mayHaveTimedOut(e.Message) || x.seemsToCrash(e.Message)) {
 			e.Key = ""
 		}
 	}

@@ -128,8 +128,9 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	w := v.w
 	w.mu.Lock()
 	logged := p.loggedStall
+	// A wait can begin a moment before the fault that prolongs it.
 	caused := slices.ContainsFunc(w.strikes, func(s *strike) bool {
-		return s.kind != pause && s.kind != rebalance && w.now() >= s.from+stallAfter
+		return s.kind != pause && s.kind != rebalance && w.now() >= s.from+stallAfter-time.Second
 	})
 	if !caused && w.now() > stallAfter {
 		w.tally.add(checkFalseStalls, "")

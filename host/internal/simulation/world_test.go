@@ -48,23 +48,24 @@ type world struct {
 	slowMu     sync.Mutex
 	slowQueues map[string]*slowQueue
 
-	mu           sync.Mutex // never held during a call to the broker or the database
-	events       []history.Event
-	simultaneous int      // the number of events at the time of the last
-	problems     []string // what went wrong, apart from the history
-	tally        tally
-	replicas     []replica
-	outages      int
-	strikes      []*strike
-	faultsEnded  time.Duration        // forever until the last fault has ended
-	activeUntil  time.Duration        // the end of the latest handler run, pause or long retry delay
-	quietUntil   time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
-	runs         map[string]int       // handler runs by message
-	failures     map[string]*failures // of the messages whose handler has failed or snoozed
-	deliveries   map[string]uint32    // the broker's counts, as checkHistory has last read them
-	stored       map[string]bool      // the messages that have been in the journal
-	overtaken    map[string]bool      // the outbox messages that have lost their place in the order
-	commits      int
+	mu            sync.Mutex // never held during a call to the broker or the database
+	events        []history.Event
+	simultaneous  int      // the number of events at the time of the last
+	problems      []string // what went wrong, apart from the history
+	tally         tally
+	replicas      []replica
+	outages       int
+	strikes       []*strike
+	faultsEnded   time.Duration        // forever until the last fault has ended
+	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
+	quietUntil    time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
+	runs          map[string]int       // handler runs by message
+	failures      map[string]*failures // of the messages whose handler has failed or snoozed
+	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
+	stored        map[string]bool      // the messages that have been in the journal
+	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
+	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
+	commits       int
 }
 
 // replica is a place that runs one process after another.
@@ -78,7 +79,7 @@ func newWorld(d dice, c config) *world {
 		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
 		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
 		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
-		slowQueues: map[string]*slowQueue{}, tally: tally{},
+		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{},
 	}
 	for _, m := range w.messages {
 		w.byName[m.name()] = m
