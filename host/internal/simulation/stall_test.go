@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
@@ -47,10 +48,11 @@ func (v *watcher) look() {
 	if !slices.Equal(remains, v.remains) || outputs != v.outputs {
 		v.remains, v.outputs, v.movedAt = remains, outputs, w.now()
 	}
-	processes, delayedCopy := w.processes(), w.hasDelayedCopy()
+	processes, delayed := w.processes(), w.hasDelayedEntry()
 	w.mu.Lock()
 	v.faultsEnded = w.faultsEnded
-	if delayedCopy && !w.isBrokenNow() { // a parked copy's backoff can outlast its fault
+	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < s.to && s.to < forever })
+	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
 	}
 	v.movedAt = max(v.movedAt, w.activeUntil)
@@ -78,7 +80,7 @@ func (v *watcher) look() {
 		return
 	}
 	still := w.now() - v.movedAt
-	if observer != nil && still > stallAfter+stallSlack {
+	if observer != nil && !recovering && still > stallAfter+stallSlack {
 		v.checkStall(stalls, still)
 	}
 	if still > intakeSlack {
@@ -99,13 +101,16 @@ func (w *world) countOutputs() (n int) {
 	return n
 }
 
-// isBrokenNow reports whether a fault lasts that a parked copy would meet. The caller holds w.mu.
+// isBrokenNow reports whether a fault lasts that a repeated publish would meet. The caller holds w.mu.
 func (w *world) isBrokenNow() bool {
 	return slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.queue != "" || s.kind == outage) })
 }
 
-func (w *world) hasDelayedCopy() bool {
-	return slices.ContainsFunc(w.db.Contents().Copies, func(e host.JournalEntry) bool { return e.Due.After(time.Now()) })
+// hasDelayedEntry reports whether the journal has a copy or a local retry that is not due yet.
+func (w *world) hasDelayedEntry() bool {
+	contents := w.db.Contents()
+	return slices.ContainsFunc(contents.Copies, func(e host.JournalEntry) bool { return e.Due.After(time.Now()) }) ||
+		slices.ContainsFunc(contents.LocalRetries, func(e localretry.Entry) bool { return e.Due.After(time.Now()) })
 }
 
 // checkStall checks that a stall is reported, and that the report names a broken destination.
