@@ -21,7 +21,7 @@ type Health struct {
 	Since time.Time `json:"since"`
 	// Reason is the error that prevented startup, caused shutdown or occurred during
 	// shutdown, if any. While the host is serving, Reason reports a failing journal, or
-	// waiting retries that have filled the memory limit or a window.
+	// waiting retries or snoozed messages that have filled the memory limit or a window.
 	Reason string `json:"reason,omitempty"`
 	// Stalls lists this replica's stalls, oldest first, up to 100. A stall does not change Ready.
 	Stalls []Stall `json:"stalls,omitempty"`
@@ -179,6 +179,9 @@ type SubscriptionHealth struct {
 	Paused bool `json:"paused,omitempty"`
 	// LocalRetries counts the messages that wait for a local retry, in the journal or in memory.
 	LocalRetries int `json:"local_retries,omitempty"`
+	// Snoozed counts the messages that wait in memory without using an attempt, after [Snooze] or
+	// because an outage has made their handler fail.
+	Snoozed int `json:"snoozed,omitempty"`
 	// HeldKeys counts the keys that are blocked by a retry or a dead letter under
 	// [KeepOrder]. Held counts the messages that wait behind them.
 	HeldKeys int `json:"held_keys,omitempty"`

@@ -74,11 +74,11 @@ func (r *run) retryProblem(journalErr error) string {
 	return ""
 }
 
-// fullReason returns why waiting retries keep new messages from arriving, or "".
+// fullReason returns why waiting messages keep new messages from arriving, or "".
 func (s *servedSubscription) fullReason(waiting dispatch.Waiting) string {
 	switch {
-	case waiting.Full:
-		return dispatch.WindowFull
+	case waiting.Full != "":
+		return waiting.Full
 	case s.consumer.DelaysFull():
 		return stream.DelaysFull
 	default:
@@ -160,7 +160,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 	out := SubscriptionHealth{
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
 		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
-		LocalRetries: waiting.Retries, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
+		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
 	}
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))

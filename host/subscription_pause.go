@@ -21,8 +21,9 @@ type pauseState struct {
 
 // Pause stops dispatching messages until [Subscription.Resume] is called. Running
 // handlers continue. Messages already received stay unsettled in the host, and no
-// more are requested from the transport. Pause may be called at any time from any
-// goroutine, even before Run.
+// more are requested from the transport. Local retries that no handler is running go
+// back to the journal, which ends their snooze. Pause may be called at any time from
+// any goroutine, even before Run.
 //
 // A host with a paused subscription is still ready, but does not shut down on its
 // own because messages may be unread. Shutdown works as usual, and first handles

@@ -171,6 +171,7 @@ func (r *waitRig) shown() string {
 	h, sub := r.Health(), r.health()
 	add(sub.State != host.SubscriptionOpen, "%s", sub.State)
 	add(sub.Reason != "", "%s", strings.Split(sub.Reason, ",")[0])
+	add(sub.Snoozed > 0, "%d snoozed", sub.Snoozed)
 	add(sub.HeldKeys > 0, "%d held key", sub.HeldKeys)
 	add(!sub.OldestHandler.IsZero(), "a long handler")
 	add(h.DeadLetters > 0, "%d dead letter", h.DeadLetters)
@@ -245,4 +246,11 @@ func (r *waitRig) cancelBetweenTries() {
 func (r *waitRig) deleteDeadLetter() {
 	_, err := r.store.DeleteDeadLetters(r.t.Context(), journal.DeadLetterFilter{IDs: []string{r.store.letters()[0].ID}})
 	r.store.check(err)
+}
+
+func (r *waitRig) pauseAndCancel() {
+	r.sub.Pause()
+	r.after(time.Second)
+	r.cancel()
+	r.sub.Resume()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/schemacodec"
 )
 
 // endlessWait is a way in which messages wait, with a cause that does not end by itself. The table
@@ -76,6 +77,30 @@ var endlessWaits = map[string]endlessWait{
 		shows:   "1 held key; 1 dead letter",
 		release: (*waitRig).fixAndReplay, remove: (*waitRig).deleteDeadLetter,
 	},
+	"snooze": {
+		rules: hourly(host.LocalRetries()), handle: returning(host.Snooze(time.Hour, errBroken)),
+		crowdStops: itsSubscription, crowdReports: "snoozed messages fill the window",
+		shows:   "1 snoozed",
+		release: (*waitRig).fixAndRestart,
+	},
+	"key behind a snooze": {
+		rules: hourly(host.ByKey(), host.KeepOrder()), handle: returning(host.Snooze(time.Hour, errBroken)),
+		crowdStops: itsSubscription, crowdReports: "snoozed messages fill the window",
+		shows:   "1 snoozed; 1 held key",
+		release: (*waitRig).fixAndRestart,
+	},
+	"schema registry outage": {
+		rules: hourly(host.LocalRetries()), handle: returning(schemacodec.ErrUnavailable),
+		crowdStops: itsSubscription, crowdReports: "snoozed messages fill the window",
+		shows:   "1 snoozed", // and a stall; see TestRegistryOutageIsAStallAndCostsNoAttempt
+		release: (*waitRig).fixCause,
+	},
+	"stored retry in an outage": {
+		rules: hourly(host.LocalRetries()), handle: failingOnceThen(schemacodec.ErrUnavailable),
+		crowd: 2100, crowdStops: itsRetries, crowdReports: "2048 snoozed",
+		shows:   "1 snoozed; 1 running in the journal",
+		release: (*waitRig).fixCause, remove: (*waitRig).pauseAndCancel,
+	},
 	"scheduled message": {
 		rules: hourly(host.LocalRetries()), handle: scheduling(time.Hour), publishes: true,
 		shows:   "1 waiting in the journal",
@@ -126,6 +151,12 @@ var endlessWaits = map[string]endlessWait{
 		},
 		remove: (*waitRig).cancel,
 	},
+	"stored retry behind a rate limit": {
+		rules: hourly(host.LocalRetries(), host.RateLimit(0.001, 1)), handle: failingOnceThen(nil),
+		stops:   itsSubscription,
+		shows:   "1 running in the journal",
+		release: (*waitRig).fixAndRestart, remove: (*waitRig).pauseAndCancel,
+	},
 	"hung handler": {
 		rules: hourly(host.LocalRetries(), host.Workers(2)), handle: hanging,
 		crowdStops: itsSubscription, crowdReports: "a long handler",
@@ -151,6 +182,15 @@ type stuckHandler = func(context.Context, *waitRig, *rawMessage) error
 
 func returning(err error) stuckHandler {
 	return func(context.Context, *waitRig, *rawMessage) error { return err }
+}
+
+func failingOnceThen(err error) stuckHandler {
+	return func(_ context.Context, _ *waitRig, m *rawMessage) error {
+		if m.Attempt() == 1 {
+			return host.RetryAfter(time.Second, errBroken)
+		}
+		return err
+	}
 }
 
 func scheduling(delay time.Duration) stuckHandler {
@@ -230,6 +270,41 @@ func TestOperatorCanRemoveAStoredMessage(t *testing.T) {
 		r.fixAndRestart()
 		r.after(time.Minute)
 		r.expect("nothing", r.shown())
+	})
+}
+
+func TestSnoozesThatFillTheWindowAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := beginCrowdedWait(t, endlessWaits["snooze"])
+		r.expect("1 true", len(r.log.lines("L-FULL", "snoozed messages")), r.Ready())
+	})
+}
+
+func TestPauseKeepsTheKeyOrderOfRetriesThatItGivesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Kafka(), true)
+		r.start(func(_ context.Context, m *rawMessage) error {
+			switch {
+			case string(m.Value) != "a1", time.Since(r.began) >= time.Minute:
+				return nil
+			case m.Attempt() == 1:
+				return host.RetryAfter(time.Second, errBroken)
+			default:
+				return host.Snooze(time.Hour, errBroken)
+			}
+		}, hourly(host.Workers(4), host.ByKey(), host.KeepOrder())...)
+		r.send("a1", "a2")
+		r.expect("[a1#1@0s a1#2@1s]", r.after(30*time.Second))
+		r.send("a3")
+		r.sub.Pause()
+		r.after(30 * time.Second)
+		r.sub.Resume()
+		r.send("a4")
+		var order []string
+		for _, run := range r.after(time.Minute) {
+			order = append(order, strings.Split(run, "@")[0])
+		}
+		r.expect("[a1#2 a2#1 a3#1 a4#1]", order)
 	})
 }
 

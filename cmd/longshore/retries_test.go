@@ -251,7 +251,7 @@ subscriptions:
 	cmd.Stdin = strings.NewReader(line("bad") + line("good"))
 	url, token, output := startAdmin(t, cmd)
 	awaitResponse(t, url+"api/v1/status", token, `"local_retries":1,"held_keys":1,"held":1`)
-	expect(t, 0, "HELD MESSAGES\norders        in        1              1          1\n", "status", url+"#token="+token)
+	expect(t, 0, "HELD MESSAGES  SNOOZED\norders        in        1              1          1              0\n", "status", url+"#token="+token)
 	waittest.Until(t, "both messages are stored", func() bool { return retryIDs(t, file) == "1 2" })
 	expect(t, 0, "Local total for orders@in: 1 waiting, 1 held behind 1 key\n", "retries", "list", file)
 

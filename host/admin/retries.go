@@ -130,7 +130,7 @@ func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
 	}
 	result, err := changeRetry(r, a.journal.Cancel)
 	if err == nil && result.Changed == 0 {
-		err = errorf(http.StatusConflict, "retry %q is in flight: cancel it if it fails again", r.PathValue("id"))
+		err = errorf(http.StatusConflict, "retry %q is in flight: pause its subscription, or cancel it if it fails again", r.PathValue("id"))
 	}
 	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
 }

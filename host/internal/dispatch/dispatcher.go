@@ -64,8 +64,8 @@ type Dispatcher struct {
 	workers   pool
 	sweeping  bool // Sweep is removing jobs, so their counts are out of date
 
-	retrying       int  // local retries in snoozed
-	retriesInPlace bool // there has been such a retry, so no journal takes them
+	delayed        delayCounts
+	retriesInPlace bool // a local retry has waited in snoozed, so no journal takes them
 	fullLogged     time.Time
 
 	paused  bool
@@ -177,8 +177,10 @@ func (d *Dispatcher) Wake() {
 
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
+	// A pause gives stored retries back to the journal, where an operator can change them.
+	unclaim := d.paused && j.item.Origin == stream.FromStoredRetry
 	// A handover does not wait for a pause to end.
-	if !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
+	if !unclaim && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
 		return false
 	}
 	var extra jobExtra

@@ -75,7 +75,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	}
 	clear(in.keys)
 	in.keys = in.keys[:0]
-	if !in.running() {
+	if !in.running() || in.paused {
 		in.Sweep(nil)
 	}
 	in.Wake()

@@ -8,15 +8,17 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // snooze is a delivery that runs again later. It keeps its credit, and under Config.KeepOrder
 // its key.
 type snooze struct {
-	job   job
-	retry bool // it is a local retry, which counts as an attempt
-	alarm clock.Alarm
+	job    job
+	retry  bool // it is a local retry, which counts as an attempt
+	stored bool // it comes from the journal
+	alarm  clock.Alarm
 }
 
 // snooze postpones a delivery whose fate is to wait unacked, which leaves s unused. The caller does
@@ -59,17 +61,16 @@ func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
 		return
 	}
 	j.item.Isolate()
-	z := &snooze{job: j, retry: retry}
+	z := &snooze{job: j, retry: retry, stored: j.item.Origin != stream.FromPlugin}
 	if delay == 0 {
 		d.requeue(z)
 		return
 	}
 	z.alarm.Fire = func() { d.endSnooze(z) }
 	d.snoozed[z] = struct{}{}
-	if retry {
-		d.retrying++
-	}
+	d.delayed.add(z, 1)
 	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
+	d.warnIfFull()
 }
 
 func (d *Dispatcher) endSnooze(z *snooze) {
@@ -92,9 +93,7 @@ func (d *Dispatcher) requeue(z *snooze) {
 
 func (d *Dispatcher) forget(z *snooze) {
 	delete(d.snoozed, z)
-	if z.retry {
-		d.retrying--
-	}
+	d.delayed.add(z, -1)
 }
 
 func (d *Dispatcher) sweepSnoozed(match func(job) bool) {

@@ -64,8 +64,8 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 filters, or with --all. Filters and --all need confirmation.
 
 Retries that the service is running or publishing are skipped, and the exit
-status is 1. With keep_order, cancelling a retry unblocks the next message with
-the same key.
+status is 1. If a retry keeps running, pause its subscription first. With
+keep_order, cancelling a retry unblocks the next message with the same key.
 
 To delete unpublished outbox messages, give IDs such as outbox-17, or add --outbox
 and select them with --endpoint, --destination and --from-service. One that the

@@ -185,11 +185,12 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
 		}
 	}
-	title := "\nSUBSCRIPTION\tENDPOINT\tLOCAL RETRIES\tHELD KEYS\tHELD MESSAGES\n"
+	title := "\nSUBSCRIPTION\tENDPOINT\tLOCAL RETRIES\tHELD KEYS\tHELD MESSAGES\tSNOOZED\n"
 	for _, e := range s.Endpoints {
 		for _, sub := range e.Subscriptions {
-			if sub.LocalRetries+sub.HeldKeys+sub.Held > 0 {
-				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), sub.LocalRetries, sub.HeldKeys, sub.Held)
+			if sub.LocalRetries+sub.HeldKeys+sub.Held+sub.Snoozed > 0 {
+				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name),
+					sub.LocalRetries, sub.HeldKeys, sub.Held, sub.Snoozed)
 				title = ""
 			}
 		}
