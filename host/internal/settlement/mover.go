@@ -22,14 +22,15 @@ type mover struct{ s *Settlement }
 // move follows the settlement's fate. unsent are the publishes that are left if the handler has
 // succeeded.
 func (m mover) move(unsent []Publish) (reusable bool) {
-	switch m.s.decision.fate.Action {
+	s := m.s
+	switch s.decision.fate.Action {
 	case fate.WaitInJournal:
 		return m.store(m.pastInOutage(unsent))
 	case fate.WaitInQueue:
 		m.renew()
 		return false
 	default:
-		return ending{m.s}.yield()
+		return ending{s}.yield()
 	}
 }
 
