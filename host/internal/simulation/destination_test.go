@@ -27,6 +27,14 @@ func (c config) destinations() (queues []string) {
 	return queues
 }
 
+// repliesOrNamesOutput reports whether the output is a reply or has a template. Neither waits for a
+// receipt that is overdue.
+func (c config) repliesOrNamesOutput() bool { return c.Output == "reply" || c.Output == "template" }
+
+// cannotWait reports whether a broken destination costs attempts, because the source drops its
+// overflow and there is no journal to wait in.
+func (c config) cannotWait() bool { return c.source().drops && c.Journal == "none" }
+
 // outputOf returns the queue that a message's handler publishes or forwards to, or "".
 func (c config) outputOf(name string) string {
 	switch {

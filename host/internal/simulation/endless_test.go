@@ -209,14 +209,14 @@ func (w *world) mustGiveUp() bool {
 }
 
 // othersCanMove reports whether the endless fault leaves room for unrelated messages. Hung handlers
-// can take all workers, or the only probe of a circuit breaker. Messages that have no journal to
-// wait in can fill a small window.
+// can take all workers, or the only probe of a circuit breaker. Messages that wait unacked can
+// fill a small window.
 func (w *world) othersCanMove() bool {
 	for _, r := range w.replicas {
 		if p := r.current; p != nil && w.Timeout == 0 && p.hanging > 0 && (p.hanging >= w.Workers || w.Breaker) {
 			return false
 		}
 	}
-	hung := w.endless.Handler == hangs && w.Timeout == 0
-	return w.Window == 0 || w.Journal != "none" && !hung
+	staysUnacked := w.endless.Handler == hangs && w.Timeout == 0 || w.endless.Handler == snoozes
+	return w.Window == 0 || w.Journal != "none" && !staysUnacked
 }

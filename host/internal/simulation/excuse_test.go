@@ -167,13 +167,11 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
 }
 
-// publishMayCostAttempts reports whether a message's output may have failed its attempts. A reply
-// and a forward with a template do not wait for an answer that is overdue. Other publishes wait,
-// unless the source drops its overflow and there is no journal to wait in.
+// publishMayCostAttempts reports whether a message's output may have failed its attempts.
 func (x *excuses) publishMayCostAttempts(name string) bool {
 	w, l := x.w, x.lives[name]
-	if w.Output == "reply" || w.Output == "template" {
+	if w.repliesOrNamesOutput() {
 		return x.isDisrupted(span{l.began, l.last})
 	}
-	return w.source().drops && w.Journal == "none" && x.isBroken(w.outputOf(name), span{l.began, forever})
+	return w.cannotWait() && x.isBroken(w.outputOf(name), span{l.began, forever})
 }

@@ -24,12 +24,15 @@ type failures struct {
 }
 
 // followPolicy adapts the handlers to a policy that cannot retry. It either drops a failed message,
-// or leaves it unacked until a reconnect. The second would stall the run, so no handler fails then.
+// or leaves it unacked until a reconnect. The second would stall the run, so no attempt fails then.
 func (w *world) followPolicy(table *core.Table) {
 	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
 	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
 	if neverRetries && !w.discards {
 		w.load.Failures, w.Timeout = 0, 0
+		if w.repliesOrNamesOutput() || w.cannotWait() {
+			w.Output = "none"
+		}
 	}
 	if !neverRetries && !w.discards {
 		return

@@ -79,9 +79,12 @@ func (p *process) writeEffect(ctx context.Context, m delivery, result error) err
 	return cmp.Or(result, effects.PublishWith(m, []byte("effect-"+name)))
 }
 
-// handleBatch honours its context. If the process is frozen, it starts at the thaw.
+// handleBatch honours its context. If the process is frozen, it starts at the thaw, unless the
+// clock of its Timeout is already running.
 func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
-	p.awaitThaw()
+	if p.w.Timeout == 0 {
+		p.awaitThaw()
+	}
 	runs := make([]handlerRun, len(batch))
 	var length time.Duration
 	for i, m := range batch {

@@ -144,6 +144,12 @@ func drawPlan(d dice, c config) plan {
 			p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
 		}
 	}
+	if c.source().group && c.Replicas > 1 && d.of("rebalances too").chance(0.5) {
+		p.load.Longest = max(p.load.Longest, 500*time.Millisecond)
+		for i := range 3 {
+			p.faults = append(p.faults, p.drawFault(d.of("rebalance").at(i), rebalance, c))
+		}
+	}
 	switch {
 	case d.of("is endless").chance(endlessShare):
 		p.endless = p.drawEndless(d.of("endless"), c)

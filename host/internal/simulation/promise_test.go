@@ -92,11 +92,14 @@ func (x *excuses) seemsToCrash(name string) bool {
 }
 
 // isOvercounted reports whether ack timeouts or interrupted deliveries have taken the source's count
-// over the attempt limit. A journal corrects the count for the second.
+// over the attempt limit. A journal corrects the count for the second, except in the source's last
+// delivery.
 func (x *excuses) isOvercounted(name string) bool {
 	w := x.w
 	over := w.source().Counts == core.CountNative && w.MaxAttempts > 0 && int(w.deliveries[name]) > w.MaxAttempts
-	return over && (x.mayHaveTimedOut(name) || w.Journal == "none" && x.isDisrupted(x.lives[name].whole()))
+	limit := w.source().MaxDeliveries
+	uncorrected := w.Journal == "none" || limit > 0 && w.deliveries[name] >= limit
+	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(x.lives[name].whole()))
 }
 
 // excuseOrder removes the keys of the messages that may be overtaken.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/history"
@@ -52,6 +53,7 @@ func (v *watcher) look() {
 	w.mu.Lock()
 	v.faultsEnded = w.faultsEnded
 	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < s.to && s.to < forever })
+	patience := w.stallPatience()
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
 	}
@@ -80,12 +82,23 @@ func (v *watcher) look() {
 		return
 	}
 	still := w.now() - v.movedAt
-	if observer != nil && !recovering && still > stallAfter+stallSlack {
+	if observer != nil && !recovering && still > patience {
 		v.checkStall(stalls, still)
 	}
 	if still > intakeSlack {
 		v.checkIntake()
 	}
+}
+
+// stallPatience returns how long messages may stand still before a stall must be reported. A message
+// whose dead letter was refused can go back to its broker for a minute. If that process then ends,
+// no other knows of the failure. The caller holds w.mu.
+func (w *world) stallPatience() time.Duration {
+	restarted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == kill || s.kind == restart })
+	if restarted && w.breaks(deadQueue) && w.source().Requeue == core.RequeueDelayed {
+		return 2*stallAfter + stallSlack
+	}
+	return stallAfter + stallSlack
 }
 
 // countOutputs returns how many messages have been dead-lettered or forwarded. Under cumulative acks,
