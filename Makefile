@@ -94,7 +94,7 @@ test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
 	$(if $(MAIN_PKG),$(PURETEST) $(MAIN_PKG))
 	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
-	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; clients in other languages; the console in a browser; installation and the tutorial; conformance and stress runs; the race detector.'
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
 
 .PHONY: test-integration
 test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
@@ -161,7 +161,7 @@ RUNS ?= 50
 
 .PHONY: soak
 soak: ## run the conformance suite RUNS times on a correct plugin to find flaky cases
-	$(GO) test -tags integration -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/faulty
+	$(GO) test -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/faulty
 
 .PHONY: soak-mqtt
 soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker restarts and plugin crashes

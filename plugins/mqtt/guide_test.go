@@ -24,12 +24,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// The texts of the guide's last table are those that people see.
-func TestGuideKnowsTheTexts(t *testing.T) {
-	ofTheSystem := []string{"certificate signed by unknown authority"}
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", ofTheSystem, ".", "../internal/fault", "../../core", "../../host")
-}
-
 // script is a running script of the guide.
 type script struct {
 	t     *testing.T

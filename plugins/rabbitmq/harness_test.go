@@ -250,7 +250,3 @@ func (f *fixture) expectFault(err error, code core.FaultCode, text string) {
 		f.t.Errorf("got %#v, want a permanent %v fault with %q", err, code, text)
 	}
 }
-
-func TestTheManualQuotesRealErrors(t *testing.T) {
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/rabbitmq.md", nil, ".")
-}

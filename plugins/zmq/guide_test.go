@@ -38,11 +38,6 @@ func peerSource(t *testing.T, name string) string {
 	return string(text)
 }
 
-// The texts of the guide's last table are those that people see.
-func TestGuideKnowsTheTexts(t *testing.T) {
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/zmq.md", nil, ".", "../../core")
-}
-
 // guidePort is an address of a program of the guide.
 var guidePort = regexp.MustCompile(`tcp://127\.0\.0\.1:555\d`)
 

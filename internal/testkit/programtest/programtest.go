@@ -112,6 +112,8 @@ func build(importPaths ...string) (dir string, err error) {
 	cmd := exec.Command("go", append([]string{"build", "-tags=integration", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
 	cmd.Dir = root
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the Makefile sets this too, so both share a build cache
+	// Compiling and linking are faster with fewer garbage collections.
+	cmd.Env = append(cmd.Env, "GOGC=off", "GOMEMLIMIT=1GiB")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %v: %w\n%s", importPaths, err, out)
 	}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zmq_test
+
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+)
+
+// The texts of the guide's last table are those that people see.
+func TestGuideKnowsTheTexts(t *testing.T) {
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/zmq.md", nil, ".", "../../core")
+}
