@@ -122,10 +122,11 @@ func (x *excuses) isBroken(queue string, during span) bool {
 func (x *excuses) mayDuplicate(name string) bool {
 	l := x.lives[name]
 	inFlight := span{l.began, l.last}
-	return x.isDisrupted(inFlight) || x.isBroken(deadQueue, inFlight) || x.publishMayCostAttempts(name) || x.mayHaveTimedOut(name) ||
-		slices.ContainsFunc(x.w.owners.handovers, func(h *tenure) bool {
-			return h.mayHave(x.w.byName[name]) && h.handover().overlaps(inFlight) && x.mayLeaveGap(h)
-		})
+	handedOver := slices.ContainsFunc(x.w.owners.handovers, func(h *tenure) bool {
+		return h.mayHave(x.w.byName[name]) && h.handover().overlaps(inFlight) && x.mayLeaveGap(h)
+	})
+	return handedOver || x.isDisrupted(inFlight) || x.isBroken(deadQueue, inFlight) ||
+		x.publishMayCostAttempts(name) || x.mayHaveTimedOut(name) || x.mayHaveBeenRepublished(name)
 }
 
 // mayLeaveGap reports whether a handover may have left a message unacked. A cumulative ack then has
@@ -165,6 +166,14 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	}
 	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond && w.endless.Message == "" && !w.Breaker && w.Rate == 0
 	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
+}
+
+// mayHaveBeenRepublished reports whether a message may have gone back to its queue, to run again.
+// Without a journal, that keeps a broken destination from using up its last two deliveries.
+func (x *excuses) mayHaveBeenRepublished(name string) bool {
+	w, l := x.w, x.lives[name]
+	limit := w.source().MaxDeliveries
+	return w.Journal == "none" && limit > 0 && w.deliveries[name]+2 >= limit && x.isBroken(w.outputOf(name), span{l.began, l.last})
 }
 
 // publishMayCostAttempts reports whether a message's output may have failed its attempts.

@@ -150,6 +150,7 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	caused := slices.ContainsFunc(w.strikes, func(s *strike) bool {
 		return s.kind != pause && s.kind != rebalance && w.now() >= s.from+stallAfter-time.Second
 	})
+	caused = caused || w.Inbox && w.endless.Handler == hangs // a redelivery waits for that handler's transaction
 	if !caused && w.now() > stallAfter {
 		w.tally.add(checkFalseStalls, "")
 	}
