@@ -50,7 +50,7 @@ func (w *world) beginFault(f fault) (end func()) {
 // life is the times of one message.
 type life struct {
 	published time.Duration
-	began     time.Duration // its first run or journal entry, or else when it was published
+	began     time.Duration // its first run, unless a host acted on it before; otherwise when it was published
 	safe      time.Duration // when it could first be acked, or forever
 	last      time.Duration // its last event
 }
@@ -77,9 +77,9 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		}
 		l.last = max(l.last, e.At)
 		switch {
-		case e.Kind == history.Started, e.Kind == history.Stored:
+		case e.Kind == history.Started:
 			l.began = min(l.began, e.At)
-		case e.At < l.began: // the host has acted on it without a run
+		case e.At < l.began: // the host has acted on it without a run, and may have decided to long before
 			l.began = l.published
 		}
 		if w.makesSafe(e) {

@@ -181,6 +181,7 @@ func (p *process) callJournal(ctx context.Context, call memjournal.Call, transac
 	case call != memjournal.CallStats && call != memjournal.CallReadOutbox && call != memjournal.CallOther: // those are polls, and a timer costs CPU
 		delay = d.of("delay").duration(p.w.load.JournalLatency/20, p.w.load.JournalLatency)
 	}
+	answerAt := p.w.now() + delay
 	before := time.Duration(float64(delay) * pick(d.of("before"), 0, 0.5, 1))
 
 	// A process that wakes from a freeze can still send a call whose context has ended.
@@ -193,7 +194,7 @@ func (p *process) callJournal(ctx context.Context, call memjournal.Call, transac
 	} else {
 		sent = false
 	}
-	sleep(ctx, delay-before)
+	sleep(ctx, answerAt-p.w.now())
 	answered := sent && f.kind != journalNoAnswer && ctx.Err() == nil
 	if !p.awaitThaw() {
 		return errDead
