@@ -20,7 +20,10 @@ import (
 // broker is one for all tests of the package; each has topics of its own.
 var broker pulsarbroker.Shared
 
-func TestMain(m *testing.M) { broker.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	broker.Main(m)
+}
 
 // nowhere are settings of an endpoint that is not connected.
 func nowhere() settings.Settings {

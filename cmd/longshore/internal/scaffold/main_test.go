@@ -6,6 +6,10 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	programtest.HideInstalled()
+	leaktest.Main(m)
+}
