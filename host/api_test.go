@@ -117,7 +117,7 @@ func TestAServiceLinksNoTests(t *testing.T) {
 }
 
 // TestImportsPointOneWay proves core <- pluginapi <- host <- cmd, with plugins
-// on pluginapi and core alone, and go-plugin in two packages.
+// on pluginapi and core alone, and go-plugin in two packages. Only internal/fate is below core.
 func TestImportsPointOneWay(t *testing.T) {
 	allowed := map[string][]string{
 		"core":      {"core"},
@@ -143,7 +143,8 @@ func TestImportsPointOneWay(t *testing.T) {
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			if may, ok := allowed[top]; ours && ok && !slices.Contains(may, to) && inner != "internal/backoff" {
+			leaf := inner == "internal/backoff" || inner == "internal/fate" && top == "core"
+			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !leaf) {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 		}

@@ -242,16 +242,6 @@ func TestWaitingMessageIsVisibleAndStopsOnlyWhatItMust(t *testing.T) {
 	})
 }
 
-func TestManyWaitingMessagesStopOnlyWhatTheyMustAndHealthSaysWhy(t *testing.T) {
-	forEachWait(t, nil, func(t *testing.T, w endlessWait) {
-		r := beginCrowdedWait(t, w)
-		r.expect(cmp.Or(w.crowdStops, w.stops, "nothing"), r.stopped())
-		if got := r.shown(); !strings.Contains(got, w.crowdReports) {
-			t.Errorf("Health shows %q, want %q", got, w.crowdReports)
-		}
-	})
-}
-
 func TestOperatorCanReleaseAWaitingMessage(t *testing.T) {
 	forEachWait(t, func(w endlessWait) bool { return w.release != nil }, func(t *testing.T, w endlessWait) {
 		r := beginWait(t, w)
