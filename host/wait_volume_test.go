@@ -2,7 +2,7 @@
 
 //go:build !race
 
-// These tests put thousands of messages in SQLite, which the race detector makes many times slower.
+// These tests put thousands of messages in a journal, which the race detector makes many times slower.
 
 package host_test
 
@@ -25,6 +25,10 @@ import (
 func TestManyWaitingMessagesStopOnlyWhatTheyMustAndHealthSaysWhy(t *testing.T) {
 	forEachWait(t, nil, func(t *testing.T, w endlessWait) {
 		r := beginCrowdedWait(t, w)
+		// Retries that never finish are claimed as slowly as ten a second, depending on the scheduler.
+		for time.Since(r.began) < 5*time.Minute && !strings.Contains(r.shown(), w.crowdReports) {
+			r.after(10 * time.Second)
+		}
 		r.expect(cmp.Or(w.crowdStops, w.stops, "nothing"), r.stopped())
 		if got := r.shown(); !strings.Contains(got, w.crowdReports) {
 			t.Errorf("Health shows %q, want %q", got, w.crowdReports)
