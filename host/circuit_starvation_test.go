@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -16,11 +17,11 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
-// newRequeueingService uses the memory transport, because hosttest turns the automatic window off.
-func newRequeueingService(t *testing.T) (*service, *memory.Broker, *host.Endpoint) {
+// newCircuitService uses the memory transport, because hosttest turns the automatic window off.
+func newCircuitService(t *testing.T, source core.Capabilities) (*service, *memory.Broker, *host.Endpoint) {
 	s, broker := newService(), memtest.Broker(t)
 	plugin := host.Plugin{Name: transport.Name, InProcess: transport.New(transport.Dial(broker.Dial))}
-	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", hosttest.Group()))
+	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", source))
 }
 
 var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, Longest: time.Second})
@@ -28,7 +29,7 @@ var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, 
 // The broker delivers a requeued message before new ones.
 func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, broker, in := newRequeueingService(t)
+		s, broker, in := newCircuitService(t, hosttest.Group())
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
 			if string(m.Value) == "bad" {
 				return errBroken
@@ -48,7 +49,7 @@ func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
 
 func TestProbeThatWaitsForItsDestinationLetsAnotherMessageProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, broker, in := newRequeueingService(t)
+		s, broker, in := newCircuitService(t, hosttest.Group())
 		next := host.To[[]byte](s.Host, in.To("next"))
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
 			switch string(m.Value) {
@@ -67,6 +68,26 @@ func TestProbeThatWaitsForItsDestinationLetsAnotherMessageProbe(t *testing.T) {
 		time.Sleep(time.Minute)
 		if got := broker.Totals("orders"); got.Acked != 1 {
 			t.Errorf("got %v, want the unrelated message acked", got)
+		}
+	})
+}
+
+func TestMessageThatKeepsSnoozingIsNotTheCircuitsOnlyProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newCircuitService(t, acksOnly())
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+			if string(m.Value) == "snoozes" {
+				return host.Snooze(time.Millisecond, nil)
+			}
+			return nil
+		}, touchyCircuit)
+		s.run(t)
+		broker.Publish("orders", memory.Text("snoozes"))
+		time.Sleep(10 * time.Second)
+		broker.Publish("orders", memory.Text("good"))
+		time.Sleep(10 * time.Second)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the good message acked", got)
 		}
 	})
 }
