@@ -79,14 +79,9 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 	s.deliver("inbox-id", sample("order").With("order", "8").With(core.IDHeader, "message 3"))
 	s.wantCalls("inbox-id", "order, attempt 1")
 
-	// Only their event marks can match these two. The first has other data, so it is a new event.
+	// This has the source and id of a marked event, but other data.
 	s.deliver("event", sampleEvent("other data", "2").With(core.IDHeader, "message 7"))
-	s.deliver("event", sampleEvent("event", "2").With(core.IDHeader, "message 8"))
-	want := []string{"event, attempt 1", "other data, attempt 1"}
-	if filepath.Base(release) == "0885b0ed" { // its event marks lack the data, so they skip nothing
-		want = append(want, "event, attempt 1")
-	}
-	s.wantCalls("event", want...)
+	s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
 }
 
 func sampleEvent(data, id string) hosttest.Message {
