@@ -147,6 +147,15 @@ func (c *kafkaCluster) removeLeader(partition int32) (restore func()) {
 		c.KeepControl()
 		return metadata, nil, !restored.Load()
 	})
+	// A client may ask any broker about such a partition, and this one must not answer as its leader.
+	c.ControlKey(kmsg.ListOffsets.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		asked := r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions
+		refusal := kmsg.ListOffsetsResponseTopicPartition{Partition: partition, ErrorCode: kerr.NotLeaderForPartition.Code}
+		response := r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		response.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: kafkaTopic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{refusal}}}
+		return response, nil, !restored.Load() && len(asked) == 1 && asked[0].Partition == partition
+	})
 	return func() { restored.Store(true) }
 }
 
