@@ -111,3 +111,19 @@ func TestSnoozeOverACrash(t *testing.T) {
 		}
 	})
 }
+
+func TestSnoozeOfAMessageThatTheBrokerHasTakenBackUsesNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.CountingQueue(), true)
+		r.start(func(context.Context, *rawMessage) error {
+			if time.Since(r.began) > 0 {
+				return nil
+			}
+			time.Sleep(time.Second)
+			return host.Snooze(time.Second, errBroken)
+		}, host.MaxAttempts(1), host.StoreDeadLetters())
+		r.send("a")
+		r.broker.TakeBack("orders")
+		r.expect("[a#1@0s a#1@1s] []", r.after(time.Minute), r.deadLetters())
+	})
+}

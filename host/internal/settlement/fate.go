@@ -48,14 +48,14 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 			cause = a.e.outageOf(*r.Awaits)
 		}
 		c = cause.describe(c)
+	case r.Snooze:
+		c.Blame = fate.BlameNobody
 	case a.item.Void() == core.VoidReturns: // the result comes too late
 		return fate.Fate{}, cause
 	case a.admission == overLimit:
 		c.Probe = false
 	case kind == core.OutcomeLeave, kind == core.OutcomeFailFast, r.succeeded():
 		return fate.Fate{}, cause
-	case r.Snooze:
-		c.Blame = fate.BlameNobody
 	case r.Spent, !r.asksForRetry():
 		c.Blame = fate.BlamePermanent
 	}

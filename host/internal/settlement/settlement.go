@@ -103,8 +103,11 @@ func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
 // unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
-	waits := s.decision.fate.Action.Waits()
-	if !waits && (len(r.Publishes) == 0 || s.item.Void() != core.VoidLive) { // otherwise that depends on the publishes
+	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive
+	switch {
+	case waits && r.Snooze && !r.Outage && !live: // no failure, but the handler may keep missing an ack timeout
+		s.noteLastAttempt(false)
+	case !waits && (len(r.Publishes) == 0 || !live): // otherwise that depends on the publishes
 		s.noteLastAttempt(!r.succeeded())
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
