@@ -443,3 +443,33 @@ func TestLongHandlerIsLoggedOnceWithItsMessageID(t *testing.T) {
 		})
 	}
 }
+
+// A message whose inbox commit times out moves to the journal, and then waits for that write.
+func TestStallLastsWhileWorkMovesFromOneJournalCallToAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fault blocker
+		r := newLocalRig(t, hosttest.Stream(), false)
+		r.wrap = memjournal.New().Open("a", func(ctx context.Context, call memjournal.Call, transact func()) error {
+			if fault.Load() && (call == memjournal.CallCommitInbox || call == memjournal.CallWriteLocal) {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			transact()
+			return nil
+		})
+		t.Cleanup(fault.heal)
+		r.start(acks, host.Inbox(), host.LocalRetries())
+		fault.Store(true)
+		r.broker.Deliver("orders", hosttest.Text("a").With(core.IDHeader, "1"))
+		if got := r.stallsAfter(2 * time.Minute); !strings.Contains(got, "cannot write local retries") {
+			t.Errorf("got stalls %q, want one for the write", got)
+		}
+		if got := r.log.lines("stall has ended"); len(got) > 0 {
+			t.Errorf("logged %q while the journal hangs", got)
+		}
+		fault.heal()
+		if got := r.stallsAfter(time.Minute); got != "" {
+			t.Errorf("still stalled: %s", got)
+		}
+	})
+}

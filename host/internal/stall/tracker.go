@@ -109,9 +109,22 @@ func (t *Tracker) Update(waits []Wait) {
 			places = append(places, w.Place)
 		}
 	}
+	t.prolong(stalled, waits, streaks)
 	t.limit(stalled, places)
 	t.streaks = streaks
 	t.replace(stalled)
+}
+
+// prolong keeps a stall whose wait is gone, if another wait of its place stands still for the same
+// thing. Work can move from one journal call to the next without getting anywhere.
+func (t *Tracker) prolong(stalled map[Place]Stall, waits []Wait, streaks map[check]streak) {
+	for _, w := range waits {
+		earlier, wasStalled := t.stalled[w.Place]
+		_, reported := stalled[w.Place]
+		if wasStalled && !reported && earlier.WaitsFor == w.For && streaks[check{w.Place, w.Check}].samples > 0 {
+			stalled[w.Place] = t.describe(&w, earlier.Since)
+		}
+	}
 }
 
 // limit removes the stalls beyond maxStalls. The order of the waits may vary, so it prefers the
