@@ -35,6 +35,7 @@ type subscription struct {
 	ended         bool
 	endErr        *core.Fault
 	closed        bool
+	renewing      bool          // a call of renew is scheduled
 	voidsReported chan struct{} // closed when Receive takes the voids caused by a disconnect
 
 	// Totals for the current connection.
@@ -194,6 +195,7 @@ func (s *subscription) handle(f *wire.Frame) {
 		for i := range f.Items {
 			s.queue = append(s.queue, s.newDelivery(&f.Items[i]))
 		}
+		s.scheduleRenewal()
 	case wire.Voided:
 		s.void(f)
 	case wire.Revoke:
