@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 var destinationFaults = []faultKind{missing, full, slow, leaderless}
@@ -106,7 +107,7 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 	}
 	for _, m := range w.broker.All(inputQueue) {
 		name := nameIn(m.Payload)
-		if x.isDisrupted(x.lives[name].whole()) {
+		if x.isDisrupted(w.timeInQueue(x, m.Message)) {
 			continue
 		}
 		w.tally.add(checkDeliveries, name)
@@ -114,4 +115,37 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 			w.fail(name, fmt.Sprintf("%s was delivered %d times, and the source's limit is %d", name, m.Deliveries, limit))
 		}
 	}
+}
+
+// timeInQueue returns when a message could be redelivered. A message that the host discards for lack
+// of a handler has no events, so the broker's last verdict ends that period.
+func (w *world) timeInQueue(x *excuses, m memory.Message) span {
+	name := nameIn(m.Payload)
+	during := x.lives[name].whole()
+	if w.byName[name].hasHandler() || w.deadLettersUndecodable() {
+		return during
+	}
+	for _, v := range w.broker.Verdicts(inputQueue) {
+		if v.Message.ID == m.ID {
+			during.to = max(during.to, v.At.Sub(w.began))
+		}
+	}
+	return during
+}
+
+// republishes returns an event for each time that a message went back to its queue under KeepOrder.
+// A message that waits behind its key does so without a run, and is in flight meanwhile.
+func (w *world) republishes() (events []history.Event) {
+	if w.Order != "keep" || w.Journal != "none" {
+		return nil
+	}
+	seen := make(map[string]bool)
+	for _, m := range w.broker.All(inputQueue) {
+		name := nameIn(m.Payload)
+		if seen[name] {
+			events = append(events, history.Event{Kind: history.Note, At: m.PublishedAt.Sub(w.began), Message: name, Text: "goes back to its queue"})
+		}
+		seen[name] = true
+	}
+	return events
 }

@@ -126,7 +126,7 @@ func (x *excuses) excuseOrder(events []history.Event) {
 // checkHistory returns the history so far, the excuses for it, and its violations. The caller does
 // not hold w.mu.
 func (w *world) checkHistory() ([]history.Event, *excuses, []history.Violation) {
-	outputs, deliveries := w.outputs(), make(map[string]uint32)
+	outputs, deliveries := append(w.outputs(), w.republishes()...), make(map[string]uint32)
 	for _, m := range w.broker.All(inputQueue) {
 		deliveries[nameIn(m.Payload)] = max(deliveries[nameIn(m.Payload)], m.Deliveries)
 	}

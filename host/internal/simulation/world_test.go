@@ -90,6 +90,7 @@ func newWorld(d dice, c config) *world {
 		w.calls[f.trigger] = make(chan *process)
 	}
 	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
+	w.broker.KeepVerdicts()
 	w.broker.WatchGroups(w.owners.change)
 	w.db.Watch(w.journalChanged)
 	return w
