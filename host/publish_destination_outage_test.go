@@ -232,6 +232,44 @@ func TestOutageNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 	}
 }
 
+// waitBehindAKey starts an outage in which a1 waits for its destination, and a2 and a3 wait for a1.
+// They arrive later, so their ack timeouts expire after that of a1.
+func waitBehindAKey(t *testing.T) *localRig {
+	source := hosttest.CountingQueue()
+	source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
+	r := newLocalRig(t, source, false)
+	r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Forward(dest("in", "next")))
+	r.broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
+	r.send("a1")
+	r.after(2 * time.Minute)
+	r.send("a2", "a3")
+	return r
+}
+
+func TestWaitBehindAKeyNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := waitBehindAKey(t)
+		r.after(time.Hour)
+		r.broker.Heal("next")
+		r.after(10 * time.Minute)
+		r.expect(`["a1" "a2" "a3"]`, r.broker.Published("next"))
+		for _, v := range r.broker.Verdicts("orders") {
+			if v.Attempt >= int(r.source.MaxDeliveries) {
+				t.Errorf("got the verdict %v, on the broker's last delivery", v)
+			}
+		}
+	})
+}
+
+func TestMessageBehindAKeyIsLeftToTheBrokerIfItCannotBeRepublished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := waitBehindAKey(t)
+		r.after(14 * time.Minute) // a1 has been republished, and the others are due at 17m
+		r.broker.FailPublishes("orders", hosttest.Refused, hosttest.Always)
+		r.expect("[] 1", r.after(3*time.Minute), r.acked())
+	})
+}
+
 func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := hosttest.CountingQueue()

@@ -245,6 +245,9 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 	if s.OwnsKey && !j.diverted {
 		d.queue.pin(keys)
 		j.key.ownerIsStored = j.item.Origin == stream.FromStoredRetry
+		if !j.ownsKey {
+			j.key.ownerCanStay = !j.nearLimit
+		}
 		d.queue.offer(j.key)
 		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}

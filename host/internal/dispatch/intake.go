@@ -65,6 +65,8 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			item.OrderKey = j.key.name
 			if item.Origin == stream.FromPlugin {
 				j.lookup = in.executor.Ask(j.key.name)
+				j.nearLimit = in.executor.NearDeliveryLimit(item)
+				in.queue.sawNearLimit = in.queue.sawNearLimit || j.nearLimit
 			}
 		}
 		if item.Origin == stream.FromStoredRetry || item.Origin != stream.FromPlugin && in.queue.newFirst {

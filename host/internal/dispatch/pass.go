@@ -12,10 +12,16 @@ import (
 // key cannot wait so long if their source drops its overflow or has a fixed ack timeout. They pass
 // the retry instead: one at a time, they share its key and are diverted to the journal. That keeps
 // their order, because the journal puts them behind the retry.
+//
+// Without a journal, the messages behind an owner use one delivery at each ack timeout. An owner
+// near the source's delivery limit goes back to its queue, and those behind it follow in turn. Any
+// other owner may stay for longer than they can. Those near the limit then pass it, and go back to
+// their queue.
 
 // passing is the part of a key's state that lets new messages pass its owner.
 type passing struct {
 	ownerIsStored bool
+	ownerCanStay  bool // the owner is not near the source's delivery limit
 	// offered means that the key is in queue.passable, or that a worker is diverting one of its
 	// jobs. That counts as a reference.
 	offered bool
@@ -24,18 +30,25 @@ type passing struct {
 
 // nextToPass returns the index in k.backlog.items of the job that may pass the key's owner, or -1.
 func (q *queue) nextToPass(k *key) int {
-	if !k.ownerIsStored {
-		return -1
+	switch {
+	case k.ownerIsStored:
+		i := k.firstInBacklog(func(j job) bool { return j.item.Origin == stream.FromPlugin })
+		if i >= 0 && (q.newFirst || stream.AckTimeout(k.backlog.items[i].item.Caps) > 0) {
+			return i
+		}
+	case k.ownerCanStay && q.sawNearLimit:
+		return k.firstInBacklog(func(j job) bool { return j.nearLimit })
 	}
-	i := slices.IndexFunc(k.backlog.items[k.backlog.head:], func(j job) bool { return j.item.Origin == stream.FromPlugin })
+	return -1
+}
+
+// firstInBacklog returns the index in k.backlog.items of the first job that matches, or -1.
+func (k *key) firstInBacklog(match func(job) bool) int {
+	i := slices.IndexFunc(k.backlog.items[k.backlog.head:], match)
 	if i < 0 {
 		return -1
 	}
-	i += k.backlog.head
-	if q.newFirst || stream.AckTimeout(k.backlog.items[i].item.Caps) > 0 {
-		return i
-	}
-	return -1
+	return k.backlog.head + i
 }
 
 // offer queues a key for popPassing, if one of its jobs may pass.

@@ -29,8 +29,10 @@ type job struct {
 	lookup *local.Lookup
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	ownsKey bool
-	// diverted means that the job goes to the journal unhandled, behind an earlier one of its key.
+	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key.
 	diverted bool
+	// nearLimit means that a few more ack timeouts would make the source discard the message.
+	nearLimit bool
 	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
 	probesUnacked bool
 }
@@ -68,6 +70,8 @@ type queue struct {
 	// newFirst means that the source drops its overflow. New arrivals then get most turns, because
 	// stored retries and replays are safe in the journal. Replays wait in due too.
 	newFirst bool
+	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
+	sawNearLimit bool
 
 	arrived  fifo[job]
 	due      fifo[job]
@@ -219,7 +223,7 @@ func (q *queue) free(k *key) {
 		k.sharers--
 		return
 	}
-	k.owner, k.ownerIsStored = nil, false
+	k.owner, k.ownerIsStored, k.ownerCanStay = nil, false, false
 	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {

@@ -47,6 +47,7 @@ const (
 	crashing            // the message is known to crash the host
 	handled             // the handler has succeeded before, and only its stored publishes are left
 	withdrawn           // shutdown began, or the message went to another replica, while it waited to run
+	passing             // it goes back to its queue, because its key's owner would outlast its deliveries
 )
 
 // read fills in Delivery from the item.

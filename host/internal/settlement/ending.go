@@ -171,7 +171,7 @@ func (x ending) returnTicket() {
 // summary returns the start of the argument for Options.Finished, or nil if there is no call.
 func (x ending) summary() *Finished {
 	s := x.s
-	if s.e.o.Finished == nil || s.run.purpose == diverting {
+	if s.e.o.Finished == nil || s.run.purpose == diverting || s.admission == passing {
 		return nil
 	}
 	s.dropBorrowed()

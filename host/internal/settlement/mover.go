@@ -65,6 +65,16 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 	return past
 }
 
+// NearDeliveryLimit reports whether a delivery that has to wait must go back to its queue, before
+// ack timeouts make the source discard it.
+func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
+	if item.Caps.MaxDeliveries == 0 {
+		return false
+	}
+	a := attempt{e: e, item: item, caps: item.Caps, deliveries: item.Delivery().Attempt}
+	return a.fateOf(fate.Case{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue
+}
+
 // renew publishes the message to the subscription's own address and then acks it, which starts
 // the broker's count of deliveries again.
 func (m mover) renew() {

@@ -128,11 +128,17 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
-// Divert stores a delivery whose key is blocked, without running its handler. Its result is
-// that of Settle.
+// Divert stores a delivery whose key is blocked, without running its handler. If there is no
+// journal, the message goes back to its queue. The result is that of Settle.
 func (s *Settlement) Divert() (reusable bool) {
 	s.Open()
 	s.run.begin(s.item, &HandlerResult{})
+	if !s.e.rules.Journal {
+		// It has not run, so the broker's count must not make the plan give it up.
+		s.admission, s.decision.Attempt = passing, core.Attempt{Native: 1}
+		mover{s}.renew()
+		return false
+	}
 	past := new(stream.Past)
 	if s.caps.Counts == core.CountNone {
 		past.Attempts = s.Delivery.Attempt.Copies
@@ -143,7 +149,7 @@ func (s *Settlement) Divert() (reusable bool) {
 // Report passes a result to Executor.OnResult. Settle does that itself.
 func (s *Settlement) Report(r *HandlerResult) {
 	probe := s.Probe
-	if s.e.OnResult != nil {
+	if s.e.OnResult != nil && s.admission != passing {
 		s.Probe = 0
 		s.e.OnResult(probe, r)
 	}

@@ -17,6 +17,8 @@ func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()
 	switch {
+	case len(unsent) > 0 && s.admission == passing: // a retry would run beside its key's owner
+		ending{s}.yield()
 	case len(unsent) > 0:
 		d.fail(unsent, outage)
 	case s.needsNoPlan(&r.result) && r.purpose != renewing:
