@@ -232,6 +232,28 @@ func TestOutageNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 	}
 }
 
+func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := hosttest.CountingQueue()
+		source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
+		r := newLocalRig(t, source, false)
+		r.start(func(context.Context, *rawMessage) error {
+			if time.Since(r.began) < time.Hour {
+				return errBroken
+			}
+			return nil
+		}, host.LocalRetries(), every(time.Minute))
+		r.send("a")
+		r.after(70 * time.Minute)
+		r.expect("1", r.health().Counters.Acked)
+		for _, v := range r.broker.Verdicts("orders") {
+			if v.Attempt >= int(source.MaxDeliveries) {
+				t.Errorf("got the verdict %v, on the broker's last delivery", v)
+			}
+		}
+	})
+}
+
 // waitBehindAKey starts an outage in which a1 waits for its destination, and a2 and a3 wait for a1.
 // They arrive later, so their ack timeouts expire after that of a1.
 func waitBehindAKey(t *testing.T) *localRig {

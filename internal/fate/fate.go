@@ -18,6 +18,7 @@ type Rules struct {
 	MaxSnoozeTime  time.Duration
 	PublishTimeout time.Duration
 	Journal        bool // a journal keeps local retries
+	RetriesInPlace bool // a message stays unacked between its attempts
 }
 
 // Origin is where a delivery comes from.
@@ -127,6 +128,10 @@ func Decide(r *Rules, s *Source, c *Case) Fate {
 	}
 	if reason := giveUp(r, s, c); reason != NotGivenUp {
 		return Fate{Action: GiveUp, Reason: reason}
+	}
+	if r.RetriesInPlace && c.Deliveries > 1 && !c.Handled && nearDeliveryLimit(s, c) {
+		// The same holds for a long series of retries. A first delivery stays, or it would skip every delay.
+		return Fate{Action: WaitInQueue}
 	}
 	return Fate{Action: Retry}
 }

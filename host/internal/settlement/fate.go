@@ -16,6 +16,7 @@ func (o *Options) rules() fate.Rules {
 	return fate.Rules{
 		MaxAttempts: o.Policy.MaxAttempts, MaxElapsed: o.MaxElapsed, DeadLetter: o.Policy.DeadLetter,
 		MaxSnoozes: o.SnoozeLimit, MaxSnoozeTime: o.SnoozeTotal, PublishTimeout: o.PublishTimeout, Journal: o.Local != nil,
+		RetriesInPlace: o.Policy.Local && o.RetryTo.Local && !o.RetryTo.Store,
 	}
 }
 
