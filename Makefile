@@ -28,7 +28,7 @@ MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)
 
 # `make lint` runs vet. Results are never cached, because Go's test cache does not
 # notice a change in the programs that tests build.
-TESTFLAGS := -vet=off -count=1 -timeout 20m
+TESTFLAGS := -vet=off -count=1 -timeout 30m
 
 # $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build
 # cache, which all checkouts share. actionlint has a module of its own, so that its

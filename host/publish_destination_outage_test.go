@@ -242,7 +242,7 @@ func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
 				return errBroken
 			}
 			return nil
-		}, host.LocalRetries(), every(time.Minute))
+		}, host.LocalRetries(), every(70*time.Second)) // never at the moment of an ack timeout
 		r.send("a")
 		r.after(70 * time.Minute)
 		r.expect("1", r.health().Counters.Acked)
