@@ -182,5 +182,18 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 	if w.repliesOrNamesOutput() {
 		return x.isDisrupted(span{l.began, l.last})
 	}
-	return w.cannotWait() && x.isBroken(w.outputOf(name), span{l.began, forever})
+	return (w.cannotWait() || x.mayHaveBrokenConnections(l)) && x.isBroken(w.outputOf(name), span{l.began, forever})
+}
+
+// mayHaveBrokenConnections reports whether a publish may have been in flight for so many lost
+// connections that the host takes it for their cause.
+func (x *excuses) mayHaveBrokenConnections(l *life) bool {
+	const resends = 3
+	lost := 0
+	for _, s := range x.w.strikes {
+		if slices.Contains([]faultKind{cutOff, disconnect, killPlugin, outage, lostAcks}, s.kind) && s.overlaps(span{l.began, l.last}) {
+			lost++
+		}
+	}
+	return lost > resends
 }
