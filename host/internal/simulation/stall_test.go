@@ -52,7 +52,7 @@ func (v *watcher) look() {
 	processes, delayed := w.processes(), w.hasDelayedEntry()
 	w.mu.Lock()
 	v.faultsEnded = w.faultsEnded
-	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < s.to && s.to < forever })
+	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < w.recoveredAt(s) && s.to < forever })
 	patience := w.stallPatience()
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
@@ -88,6 +88,15 @@ func (v *watcher) look() {
 	if still > intakeSlack {
 		v.checkIntake()
 	}
+}
+
+// recoveredAt returns when the hosts must have noticed the end of a fault. Without a journal, a
+// dead letter that cannot be published is tried only about every 30 seconds.
+func (w *world) recoveredAt(s *strike) time.Duration {
+	if s.queue == deadQueue && w.Journal == "none" {
+		return s.to + 30*time.Second
+	}
+	return s.to
 }
 
 // stallPatience returns how long messages may stand still before a stall must be reported. A message
