@@ -40,7 +40,7 @@ func (x ending) finish() (reusable bool) {
 		s.item.GiveBack()
 	}
 	result, isLost := r.classify(&s.decision, s.item != nil && s.item.Returns())
-	if s.item != nil && s.item.Leaving() && (r.interruption != uninterrupted || r.verdict == core.ActRelease) {
+	if s.item != nil && s.item.Leaving() && (r.interruption != uninterrupted || r.verdict == core.ActRelease || r.final.Kind == core.VerdictRelease) {
 		s.item.LeaveToNextOwner()
 		e.Dispatcher.Sweep(nil)
 	}
