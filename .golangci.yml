@@ -43,10 +43,11 @@ linters:
           list-mode: lax
           allow:
             - github.com/longshore-go/longshore/internal/backoff
+            - github.com/longshore-go/longshore/internal/deadpeer
           deny:
-            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core and internal/backoff"}
-            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core and internal/backoff"}
-            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core and internal/backoff"}
+            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
+            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
+            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
         pluginapi:
           files: ["**/pluginapi/**/*.go", "!$test"]
           deny:
