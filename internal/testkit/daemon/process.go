@@ -81,6 +81,9 @@ func (p *Process) await(ready func(context.Context) error) error {
 	}
 }
 
+// PID returns the process ID.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Exited returns a channel that is closed when the process has exited.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 

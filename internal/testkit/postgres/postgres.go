@@ -78,7 +78,7 @@ func (s *Server) setup(d *daemon.Server) error {
 	if err := run(d.Dir, "initdb", "-D", "data", "-U", "postgres", "-E", "UTF8", "--no-locale", "--no-sync"); err != nil {
 		return err
 	}
-	const access = "host all,replication postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
+	const access = "host all,replication postgres 127.0.0.0/8 trust\nhost all all 127.0.0.0/8 scram-sha-256\n"
 	return os.WriteFile(filepath.Join(d.Dir, "data", "pg_hba.conf"), []byte(access), 0o600)
 }
 
