@@ -186,11 +186,14 @@ crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and
 		-seed $(or $(SEED),1) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all
+# How many partitions are tested at once. They mostly wait.
+PARALLEL ?= 6
 
 .PHONY: chaos
 chaos: FAULTS = all
-chaos: needs ## run a service through FAULTS on three-node CLUSTERS of NATS, Kafka and RabbitMQ
-	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v ./test/chaos \
+chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka and RabbitMQ (partitions need root)
+	@./tools/needs.sh chaos
+	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -parallel $(PARALLEL) -v ./test/chaos \
 		-timed -clusters '$(CLUSTERS)' -faults '$(FAULTS)' | grep --line-buffered -v '^ .*--- PASS'
 
 SEEDS   ?= 10000

@@ -3,6 +3,7 @@
 # Installs the Debian packages that the integration tests need, builds the
 # SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ and Confluent's
 # serializers. Without apt-get it lists the missing packages and fails.
+# The argument "chaos" adds the programs that drop packets.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
@@ -31,6 +32,10 @@ command -v mvn >/dev/null || missing+=(maven)
 # With micromamba, rabbitmq.sh installs a newer version than Debian's.
 command -v micromamba >/dev/null || [ -d /usr/lib/rabbitmq/bin ] || missing+=(rabbitmq-server)
 command -v "${CHROMIUM:-chromium}" google-chrome >/dev/null || missing+=(chromium fonts-dejavu-core)
+if [ "${1:-}" = chaos ]; then
+	PATH=$PATH:/usr/sbin command -v ip >/dev/null || missing+=(iproute2)
+	PATH=$PATH:/usr/sbin command -v nft >/dev/null || missing+=(nftables)
+fi
 if [ ${#missing[@]} -gt 0 ]; then
 	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
 	if ! command -v apt-get >/dev/null; then

@@ -46,6 +46,8 @@ type broker interface {
 	configure(j job) (settings object, name string, options object)
 	// forward is the bare client. It runs until ctx ends or it fails, and is then called again.
 	forward(ctx context.Context, j job, forwarded func(id int)) error
+
+	orderedBroker
 }
 
 // producer publishes to the source, and waits for the confirmation. Closing it ends that wait.

@@ -5,6 +5,7 @@
 package chaos
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -15,7 +16,7 @@ import (
 
 var (
 	clusterNames = flag.String("clusters", "NATS", `the clusters to run, separated by spaces, or "all"`)
-	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "all"`)
+	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions" or "all"`)
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 
@@ -38,7 +39,10 @@ func TestMain(m *testing.M) {
 }
 
 func TestServiceSurvivesClusterFaults(t *testing.T) {
-	chosen := choose(t, *faultNames, faults)
+	chosen, _ := chooseFaults(t)
+	if len(chosen) == 0 {
+		t.Skip("only partitions are chosen")
+	}
 	for _, b := range choose(t, *clusterNames, brokers) {
 		t.Run(b.String(), func(t *testing.T) {
 			applicable := slices.DeleteFunc(slices.Clone(chosen), func(f fault) bool { return f.only != nil && f.only != b })
@@ -51,6 +55,33 @@ func TestServiceSurvivesClusterFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+// chooseFaults returns the faults of both kinds that the flag names.
+func chooseFaults(t *testing.T) (ofCluster []fault, ofNetwork []partition) {
+	t.Helper()
+	switch *faultNames {
+	case "cluster":
+		return faults, nil
+	case "partitions":
+		return nil, partitions
+	}
+	var all []fmt.Stringer
+	for _, f := range faults {
+		all = append(all, f)
+	}
+	for _, p := range partitions {
+		all = append(all, p)
+	}
+	for _, chosen := range choose(t, *faultNames, all) {
+		switch chosen := chosen.(type) {
+		case fault:
+			ofCluster = append(ofCluster, chosen)
+		case partition:
+			ofNetwork = append(ofNetwork, chosen)
+		}
+	}
+	return ofCluster, ofNetwork
 }
 
 // choose returns the items with the given names.
@@ -70,6 +101,22 @@ func choose[T fmt.Stringer](t *testing.T, names string, all []T) (chosen []T) {
 		t.Fatalf("nothing is chosen: use any of %v", all)
 	}
 	return chosen
+}
+
+// background runs f until the test ends or stop is called. That waits for f to return.
+func background(t *testing.T, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f(ctx)
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	t.Cleanup(stop)
+	return stop
 }
 
 func check(t *testing.T, err error) {

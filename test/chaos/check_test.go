@@ -5,6 +5,7 @@
 package chaos
 
 import (
+	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host/journal"
@@ -67,12 +68,16 @@ func (tr *trial) checkMessages(r *result, mayRepeat bool) {
 			tr.recordDeadLetters(replica)
 		}
 	}
-	violations := tr.ledger.audit(r, mayRepeat)
+	reportViolations(tr.T, "the service", tr.ledger.audit(r, mayRepeat))
+}
+
+func reportViolations(t *testing.T, subject string, violations []history.Violation) {
+	t.Helper()
 	if len(violations) > 0 {
-		tr.Errorf("%d violations of the guarantees", len(violations))
+		t.Errorf("%s has %d violations of the guarantees", subject, len(violations))
 	}
 	for _, v := range violations[:min(len(violations), shownViolations)] {
-		tr.Error(v)
+		t.Error(v)
 	}
 }
 

@@ -23,7 +23,8 @@ import (
 const jobEnv = "LONGSHORE_CHAOS_JOB"
 
 const (
-	workers = 4
+	serviceName = "chaos"
+	workers     = 4
 	// handlerTime is long enough for most faults and shutdowns to meet a running handler.
 	handlerTime = 50 * time.Millisecond
 )
@@ -48,6 +49,7 @@ type job struct {
 	Timed   bool
 	Plugin  host.Plugin
 	Journal string
+	Role    role // only in a partition
 }
 
 // report is a line that a replica writes to file descriptor 3. One field after Team is set.
@@ -59,6 +61,7 @@ type report struct {
 	Forwarded *int    `json:",omitempty"` // the forward is confirmed, and the message acked
 	PluginPID int     `json:",omitempty"`
 	Health    *health `json:",omitempty"`
+	Step      *step   `json:",omitempty"`
 }
 
 // health is the part of [host.Health] that shows an outage.
@@ -83,7 +86,10 @@ func runJob(config string) error {
 		return nil
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{ReplaceAttr: c.findPluginPID}))
-	return service.Service{Name: "chaos", Journal: c.Journal, Logger: log, Register: c.register}.Run(context.Background())
+	if c.Role != "" {
+		return c.runOrdered(log)
+	}
+	return service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Register: c.register}.Run(context.Background())
 }
 
 func (c child) send(r report) {
@@ -139,7 +145,10 @@ func (c child) watchHealth(h *host.Host) {
 			continue
 		}
 		e := all.Endpoints[0]
-		s := e.Subscriptions[0]
+		var s host.SubscriptionHealth
+		if len(e.Subscriptions) > 0 {
+			s = e.Subscriptions[0]
+		}
 		now := health{Ready: all.Ready, HasReason: cmp.Or(e.Reason, s.Reason) != "", HasBacklog: s.Backlog != nil, Stalled: len(all.Stalls) > 0}
 		if now != last {
 			c.send(report{Health: &now})

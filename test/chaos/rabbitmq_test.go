@@ -57,8 +57,9 @@ func dialRabbit(ctx context.Context, urls ...string) (c rabbitChannel, err error
 
 func (c rabbitChannel) close() { c.conn.CloseDeadline(time.Now().Add(time.Second)) }
 
-func (c rabbitChannel) publish(ctx context.Context, exchange, key string, body []byte) error {
-	confirmation, err := c.PublishWithDeferredConfirm(exchange, key, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+func (c rabbitChannel) publish(ctx context.Context, exchange, key string, m amqp.Publishing) error {
+	m.DeliveryMode = amqp.Persistent
+	confirmation, err := c.PublishWithDeferredConfirm(exchange, key, false, false, m)
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (c rabbitChannel) publish(ctx context.Context, exchange, key string, body [
 }
 
 // consume acks each message after handle has returned, until something fails.
-func (c rabbitChannel) consume(queue string, handle func(body []byte) error) error {
+func (c rabbitChannel) consume(queue string, handle func(amqp.Delivery) error) error {
 	if err := c.Qos(32, 0, false); err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (c rabbitChannel) consume(queue string, handle func(body []byte) error) err
 		return err
 	}
 	for d := range deliveries {
-		if err := handle(d.Body); err != nil {
+		if err := handle(d); err != nil {
 			return err
 		}
 		if err := d.Ack(false); err != nil {
@@ -131,7 +132,7 @@ func (rabbitBroker) dial(url string, t topics) (producer, error) {
 		return producer{}, err
 	}
 	return producer{close: c.close, publish: func(ctx context.Context, id int) error {
-		return c.publish(ctx, t.source(), "", payload(id))
+		return c.publish(ctx, t.source(), "", amqp.Publishing{Body: payload(id)})
 	}}, nil
 }
 
@@ -141,8 +142,8 @@ func (rabbitBroker) read(ctx context.Context, url string, t topics, found func(i
 		return err
 	}
 	defer c.close()
-	return c.consume(t.destination(serviceTeam), func(body []byte) error {
-		found(parseID(body))
+	return c.consume(t.destination(serviceTeam), func(d amqp.Delivery) error {
+		found(parseID(d.Body))
 		return nil
 	})
 }
@@ -157,10 +158,10 @@ func (rabbitBroker) forward(ctx context.Context, j job, forwarded func(int)) err
 		return err
 	}
 	defer c.close()
-	return c.consume(j.Topics.group(bareTeam), func(body []byte) error {
-		err := c.publish(ctx, "", j.Topics.destination(bareTeam), body)
+	return c.consume(j.Topics.group(bareTeam), func(d amqp.Delivery) error {
+		err := c.publish(ctx, "", j.Topics.destination(bareTeam), amqp.Publishing{Body: d.Body})
 		if err == nil {
-			forwarded(parseID(body))
+			forwarded(parseID(d.Body))
 		}
 		return err
 	})

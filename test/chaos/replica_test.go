@@ -9,10 +9,13 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // replica is the process of a job, as the test sees it.
@@ -22,8 +25,9 @@ type replica struct {
 	stopped bool // by the test
 }
 
-// startReplica returns without waiting for the replica to connect.
-func startReplica(t *testing.T, j job, reports *os.File) *replica {
+// startReplica returns without waiting for the replica to connect. command is [exec.Command], or
+// that of a network namespace.
+func startReplica(t *testing.T, j job, reports *os.File, command func(string, ...string) *exec.Cmd) *replica {
 	t.Helper()
 	config, err := json.Marshal(j)
 	check(t, err)
@@ -31,7 +35,7 @@ func startReplica(t *testing.T, j job, reports *os.File) *replica {
 	check(t, err)
 	return &replica{job: j, Server: daemon.Start(t, func(s *daemon.Server) error {
 		s.Command = func() *exec.Cmd {
-			cmd := exec.Command(self)
+			cmd := command(self)
 			cmd.Env = append(cmd.Environ(), jobEnv+"="+string(config))
 			cmd.ExtraFiles = []*os.File{reports}
 			return cmd
@@ -39,6 +43,31 @@ func startReplica(t *testing.T, j job, reports *os.File) *replica {
 		s.Ready = func(context.Context) error { return nil }
 		return nil
 	})}
+}
+
+// listen returns a pipe for replicas, and passes their reports to record. stop waits for the last
+// report, so the replicas must have exited.
+func listen(t *testing.T, record func(report)) (reports *os.File, stop func()) {
+	pipe, reports, err := os.Pipe()
+	check(t, err)
+	return reports, background(t, func(ctx context.Context) {
+		defer pipe.Close()
+		context.AfterFunc(ctx, func() { reports.Close() })
+		for decoder := json.NewDecoder(pipe); decoder.More(); {
+			var r report
+			if err := decoder.Decode(&r); err != nil {
+				t.Error(err)
+				return
+			}
+			record(r)
+		}
+	})
+}
+
+// buildPlugin builds the transport plugin for a broker.
+func buildPlugin(t *testing.T, b broker) host.Plugin {
+	name := strings.ToLower(b.String())
+	return host.Plugin{Name: name, Path: programtest.Path(t, "./plugins/"+name+"/longshore-transport-"+name)}
 }
 
 // hasFailed reports whether the replica has exited by itself, or has failed to shut down.

@@ -28,15 +28,18 @@ func printResults(w io.Writer, results []result) {
 	fmt.Fprintln(w, "\n| Cluster | Fault | Messages | Lost | Dead letters | Duplicates | Exits | Pause (bare) | Recovery (bare) | Unready after | Stall after | Result |")
 	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|")
 	for _, r := range results {
-		verdict := "pass"
-		if r.failed {
-			verdict = "**fail**"
-		}
 		fmt.Fprintf(w, "| %s | %s | %d | %d | %d | %d | %d | %s | %s | %s | %s | %s |\n",
 			r.cluster, r.fault, r.messages, r.lost, r.dead, r.repeated, r.exits,
-			compared(r.pause, r.barePause), compared(r.recovery, r.bareRecovery), seconds(r.unreadyAfter), seconds(r.stalledAfter), verdict)
+			compared(r.pause, r.barePause), compared(r.recovery, r.bareRecovery), seconds(r.unreadyAfter), seconds(r.stalledAfter), verdict(r.failed))
 	}
 	fmt.Fprintln(w)
+}
+
+func verdict(failed bool) string {
+	if failed {
+		return "**fail**"
+	}
+	return "pass"
 }
 
 func compared(service, bare time.Duration) string {

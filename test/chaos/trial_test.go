@@ -6,18 +6,16 @@ package chaos
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/history"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -48,8 +46,9 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 		check(t, c.restore()) // for the next trial, if this one has ended early
 	}()
 	tr := newTrial(t, c, topics(fmt.Sprint(f.name, len(results))))
-	stopListening := tr.listen()
-	stopLoad := tr.background(tr.load.run)
+	reports, stopListening := listen(t, tr.record)
+	tr.reports = reports
+	stopLoad := background(t, tr.load.run)
 	tr.startPair()
 	tr.startPair()
 	tr.awaitAllReplicas()
@@ -73,9 +72,8 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 }
 
 func newTrial(t *testing.T, c *cluster, names topics) *trial {
-	transport := strings.ToLower(c.String())
 	tr := &trial{T: t, cluster: c, topics: names, ledger: newLedger()}
-	tr.plugin = host.Plugin{Name: transport, Path: programtest.Path(t, "./plugins/"+transport+"/longshore-transport-"+transport)}
+	tr.plugin = buildPlugin(t, c.broker)
 	c.ask(t, "create the topics", func(ctx context.Context, urls []string) error { return c.create(ctx, urls, names) })
 	tr.awaitAllNodes()
 	c.ask(t, "find the leader", func(ctx context.Context, urls []string) (err error) {
@@ -94,43 +92,11 @@ func (tr *trial) note(format string, args ...any) {
 	tr.ledger.note(text)
 }
 
-// background runs f until the test ends or stop is called. That waits for f to return.
-func (tr *trial) background(f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(tr.Context())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f(ctx)
-	}()
-	stop = func() {
-		cancel()
-		<-done
+func (tr *trial) record(r report) {
+	tr.timeline.add(r)
+	if r.Handled != nil {
+		tr.ledger.record(*r.Handled, history.Event{Kind: history.Finished, Process: r.Replica})
 	}
-	tr.Cleanup(stop)
-	return stop
-}
-
-// listen records the replicas' reports. The returned function waits for the last one, so the
-// replicas must have exited.
-func (tr *trial) listen() (stop func()) {
-	pipe, reports, err := os.Pipe()
-	check(tr.T, err)
-	tr.reports = reports
-	return tr.background(func(ctx context.Context) {
-		defer pipe.Close()
-		context.AfterFunc(ctx, func() { reports.Close() })
-		for decoder := json.NewDecoder(pipe); decoder.More(); {
-			var r report
-			if err := decoder.Decode(&r); err != nil {
-				tr.Error(err)
-				return
-			}
-			tr.timeline.add(r)
-			if r.Handled != nil {
-				tr.ledger.record(*r.Handled, history.Event{Kind: history.Finished, Process: r.Replica})
-			}
-		}
-	})
 }
 
 // startPair starts one replica of each team. The leader is their first address.
@@ -141,7 +107,7 @@ func (tr *trial) startPair() (pair []*replica) {
 			Broker: slices.Index(brokers, tr.cluster.broker), URLs: tr.cluster.urls(tr.leader), Topics: tr.topics,
 			Plugin: tr.plugin, Journal: filepath.Join(tr.TempDir(), "journal.db"),
 		}
-		r := startReplica(tr.T, j, tr.reports)
+		r := startReplica(tr.T, j, tr.reports, exec.Command)
 		pair = append(pair, r)
 		tr.replicas = append(tr.replicas, r)
 	}
@@ -211,7 +177,7 @@ func (tr *trial) worksFully(of team, first int) bool {
 // drain reads the destination until all messages have arrived, and shuts the replicas down.
 // The history shows the messages that never arrive.
 func (tr *trial) drain(stopListening func()) {
-	stopReading := tr.background(func(ctx context.Context) {
+	stopReading := background(tr.T, func(ctx context.Context) {
 		persist(ctx, func() error {
 			return tr.cluster.read(ctx, tr.cluster.nodes[0].URL, tr.topics, func(id int) {
 				tr.ledger.record(id, history.Event{Kind: history.Forwarded})

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"context"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
+)
+
+const (
+	keyHeader = "partition-key"
+	idHeader  = "message-id"
+)
+
+// orderedBroker is a single node, set up as docs/guides/key-order.md says.
+type orderedBroker interface {
+	setupNode(*daemon.Server) error
+	layout() layout
+	// orderedOptions returns the options of a subscription.
+	orderedOptions(topic string) object
+	// dialOrdered returns a client that closes with the test.
+	dialOrdered(t *testing.T, url string) orderedClient
+}
+
+// layout is how two replicas share a topic.
+type layout struct {
+	shards     int // the parts of a topic, each of which goes to one replica
+	secondRole role
+}
+
+// orderedClient uses only the broker's own client.
+type orderedClient interface {
+	create(ctx context.Context, topic string) error
+	// publish waits for the confirmation.
+	publish(ctx context.Context, topic string, u update) error
+	// read calls found once for each message, in the broker's order, until the test ends.
+	read(ctx context.Context, topic string, found func(id string, payload []byte)) error
+}
+
+func (kafkaBroker) setupNode(s *daemon.Server) error   { return kafkabroker.Config{}.Setup(s) }
+func (kafkaBroker) layout() layout                     { return layout{shards: kafkaShards, secondRole: consumerRole} }
+func (kafkaBroker) orderedOptions(topic string) object { return object{"group": topic} }
+
+func (kafkaBroker) dialOrdered(t *testing.T, url string) orderedClient {
+	client, err := dialKafka([]string{url}, kgo.ProducerLinger(0))
+	check(t, err)
+	t.Cleanup(client.Close)
+	return kafkaClient{client}
+}
+
+const kafkaShards = 3
+
+type kafkaClient struct{ *kgo.Client }
+
+func (c kafkaClient) create(ctx context.Context, topic string) error {
+	_, err := kadm.NewClient(c.Client).CreateTopic(ctx, kafkaShards, 1, nil, topic)
+	return err
+}
+
+func (c kafkaClient) publish(ctx context.Context, topic string, u update) error {
+	return c.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: int32(u.slot % kafkaShards), Key: []byte(u.Key), Value: u.encode()}).FirstErr()
+}
+
+func (c kafkaClient) read(ctx context.Context, topic string, found func(string, []byte)) error {
+	c.AddConsumeTopics(topic)
+	for ctx.Err() == nil {
+		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			var id string
+			for _, h := range r.Headers {
+				if h.Key == idHeader {
+					id = string(h.Value)
+				}
+			}
+			found(id, r.Value)
+		})
+	}
+	return ctx.Err()
+}
+
+func (natsBroker) setupNode(s *daemon.Server) error   { return natsbroker.Config{}.Setup(s) }
+func (natsBroker) layout() layout                     { return layout{shards: 1, secondRole: relayRole} }
+func (natsBroker) orderedOptions(topic string) object { return object{"group": topic} }
+
+func (natsBroker) dialOrdered(t *testing.T, url string) orderedClient {
+	js, err := dialNATS(url)
+	check(t, err)
+	t.Cleanup(js.Conn().Close)
+	return natsClient{js}
+}
+
+type natsClient struct{ jetstream.JetStream }
+
+// create makes a stream that hardly deduplicates, because that would hide a late publish.
+func (c natsClient) create(ctx context.Context, topic string) error {
+	_, err := c.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Duplicates: roundInterval})
+	return err
+}
+
+func (c natsClient) publish(ctx context.Context, topic string, u update) error {
+	_, err := c.PublishMsg(ctx, &nats.Msg{Subject: topic, Header: nats.Header{keyHeader: {u.Key}}, Data: u.encode()})
+	return err
+}
+
+func (c natsClient) read(ctx context.Context, topic string, found func(string, []byte)) error {
+	reader, err := c.OrderedConsumer(ctx, topic, jetstream.OrderedConsumerConfig{})
+	if err != nil {
+		return err
+	}
+	reading, err := reader.Consume(func(m jetstream.Msg) { found(m.Headers().Get(idHeader), m.Data()) })
+	if err != nil {
+		return err
+	}
+	defer reading.Stop()
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (rabbitBroker) setupNode(s *daemon.Server) error { return rabbitmqbroker.Config{}.Setup(s) }
+func (rabbitBroker) layout() layout                   { return layout{shards: 1, secondRole: consumerRole} }
+func (rabbitBroker) orderedOptions(string) object     { return object{} }
+
+func (rabbitBroker) dialOrdered(t *testing.T, url string) orderedClient {
+	c, err := dialRabbit(t.Context(), url)
+	check(t, err)
+	return rabbitClient{c}
+}
+
+type rabbitClient struct{ channel rabbitChannel }
+
+func (c rabbitClient) create(_ context.Context, queue string) error {
+	_, err := c.channel.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum", "x-single-active-consumer": true})
+	return err
+}
+
+func (c rabbitClient) publish(ctx context.Context, queue string, u update) error {
+	return c.channel.publish(ctx, "", queue, amqp.Publishing{MessageId: u.name(), Headers: amqp.Table{keyHeader: u.Key}, Body: u.encode()})
+}
+
+func (c rabbitClient) read(_ context.Context, queue string, found func(string, []byte)) error {
+	return c.channel.consume(queue, func(d amqp.Delivery) error {
+		found(d.MessageId, d.Body)
+		return nil
+	})
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// flow is a path that updates take through the service. Each has a topic and a history.
+type flow string
+
+const (
+	plainFlow  flow = "plain"  // from the broker to a handler
+	inboxFlow  flow = "inbox"  // from the broker to a handler's transaction
+	outboxFlow flow = "outbox" // from the test's transaction to the broker
+)
+
+var (
+	flows         = []flow{plainFlow, inboxFlow, outboxFlow}
+	consumedFlows = []flow{plainFlow, inboxFlow}
+)
+
+func (t topics) of(f flow) string { return string(t) + "-" + string(f) }
+
+// isWrite reports whether an event sets its key's value.
+func (f flow) isWrite(e history.Event) bool {
+	if f == plainFlow {
+		return e.Kind == history.Finished && e.Outcome == history.Succeeded
+	}
+	return e.Kind == history.Effect || e.Kind == history.Arrived
+}
+
+// flowLedger is the history of a flow. It is safe for concurrent use.
+type flowLedger struct {
+	flow  flow
+	began time.Time
+
+	mu      sync.Mutex
+	events  []history.Event
+	waiting map[int]bool   // the versions that were sent and have not been written
+	newest  map[string]int // by key, the last version sent
+	values  map[string]int // by key, the last version written
+	started map[string]int // by replica, the highest version whose handler has started
+
+	sent, repeated int
+}
+
+func newFlowLedger(f flow) *flowLedger {
+	return &flowLedger{
+		flow: f, began: time.Now(),
+		waiting: map[int]bool{}, newest: map[string]int{}, values: map[string]int{}, started: map[string]int{},
+	}
+}
+
+func (l *flowLedger) note(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = append(l.events, history.Event{Kind: history.Note, Text: text, At: time.Since(l.began)})
+}
+
+// record adds an event of an update. Record Published or Committed before sending it.
+func (l *flowLedger) record(u update, e history.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e.Message, e.At = u.name(), time.Since(l.began)
+	switch {
+	case e.Kind == history.Published || e.Kind == history.Committed:
+		e.Key, e.Version = u.Key, u.Version
+		l.sent++
+		l.waiting[u.Version] = true
+		l.newest[u.Key] = u.Version
+	case e.Kind == history.Started:
+		l.started[e.Process] = max(l.started[e.Process], u.Version)
+	case l.flow.isWrite(e):
+		if !l.waiting[u.Version] {
+			l.repeated++
+		}
+		delete(l.waiting, u.Version)
+		l.values[u.Key] = u.Version
+	}
+	l.events = append(l.events, e)
+}
+
+// waitingUpTo returns the versions up to last that have not been written.
+func (l *flowLedger) waitingUpTo(last int) (versions []int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for version := range l.waiting {
+		if version <= last {
+			versions = append(versions, version)
+		}
+	}
+	slices.Sort(versions)
+	return versions
+}
+
+func (l *flowLedger) hasStartedAfter(replica string, version int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.started[replica] > version
+}
+
+// audit checks the history and each key's final value, and adds the totals to r.
+func (l *flowLedger) audit(t *testing.T, r *partitionResult) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.messages += l.sent
+	r.lost += len(l.waiting)
+	r.repeated += l.repeated
+	for key, want := range l.newest {
+		if got := l.values[key]; got != want {
+			r.stale++
+			t.Errorf("%s: key %s ends on version %d, want %d", l.flow, key, got, want)
+		}
+	}
+	reportViolations(t, string(l.flow), history.Check(l.events, history.Promises{
+		MayDuplicate: func(string) bool { return true },
+		KeyOrder:     true,
+		Inbox:        l.flow == inboxFlow,
+	}))
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+// partitionResult is the outcome of a partition's trial. The counts are sums over its flows.
+type partitionResult struct {
+	broker, partition               string
+	messages, lost, stale, repeated int
+	takeover, recovery              time.Duration // from the cut, and from healing
+	failed                          bool
+}
+
+type partitionTable []*partitionResult
+
+// add returns a new row for a trial to fill in.
+func (t *partitionTable) add(b broker, p partition) *partitionResult {
+	r := &partitionResult{broker: b.String(), partition: p.name}
+	*t = append(*t, r)
+	return r
+}
+
+// print writes the table in Markdown.
+func (t *partitionTable) print(w io.Writer) {
+	fmt.Fprintln(w, "\n| Broker | Partition | Messages | Lost | Stale keys | Duplicates | Takeover | Recovery | Result |")
+	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|--:|--:|---|")
+	for _, r := range *t {
+		fmt.Fprintf(w, "| %s | %s | %d | %d | %d | %d | %s | %s | %s |\n",
+			r.broker, r.partition, r.messages, r.lost, r.stale, r.repeated, seconds(r.takeover), seconds(r.recovery), verdict(r.failed))
+	}
+	fmt.Fprintln(w)
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/host/service"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+const (
+	endpointName    = "broker"
+	orderedWorkers  = 8
+	slowHandlerTime = 1500 * time.Millisecond
+	// failEvery sends some updates through the journal, by failing their first attempt.
+	failEvery = 37
+)
+
+// An effect locks its key's row before it gets a number, so a key's effects are numbered in commit order.
+const (
+	effectsSchema = `
+		CREATE TABLE state (key text PRIMARY KEY, version int NOT NULL);
+		CREATE TABLE effects (number serial PRIMARY KEY, key text NOT NULL, version int NOT NULL, replica text NOT NULL)`
+	addEffect = `
+		WITH s AS (INSERT INTO state VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET version = $2 RETURNING *)
+		INSERT INTO effects (key, version, replica) SELECT key, version, $3::text FROM s`
+	takeEffects = `WITH e AS (DELETE FROM effects RETURNING *) SELECT key, version, replica FROM e ORDER BY number`
+)
+
+// role is what a replica does in a partition's trial. Every replica can relay the outbox.
+type role string
+
+const (
+	consumerRole role = "consumer"
+	relayRole    role = "relay only"
+)
+
+// step is the start or the end of a handler run.
+type step struct {
+	Flow    flow
+	Update  update
+	Kind    history.Kind
+	Outcome history.Outcome
+}
+
+func (c child) runOrdered(log *slog.Logger) error {
+	return service.Service{
+		Name: serviceName, Journal: c.Journal, Logger: log, Register: c.registerOrdered,
+		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that a cut meets several publishes
+	}.Run(context.Background())
+}
+
+func (c child) registerOrdered(h *host.Host) {
+	b := brokers[c.Broker]
+	settings, _, _ := b.configure(c.job)
+	e := h.Endpoint(endpointName, c.Plugin, settings)
+	host.To[update](h, e.To(c.Topics.of(outboxFlow)))
+	subscribe := func(f flow, rules ...host.Rule) {
+		topic := c.Topics.of(f)
+		rules = append(rules, host.Workers(orderedWorkers), host.ByKey(), host.KeepOrder())
+		host.Handle(e.Subscription(topic, host.Options(b.orderedOptions(topic))), func(ctx context.Context, m *host.Message[update]) error {
+			return c.handleUpdate(ctx, f, m)
+		}, rules...)
+	}
+	if c.Role == consumerRole {
+		subscribe(plainFlow)
+		subscribe(inboxFlow, host.Inbox())
+	}
+	go c.watchHealth(h)
+}
+
+func (c child) handleUpdate(ctx context.Context, f flow, m *host.Message[update]) error {
+	c.send(report{Step: &step{Flow: f, Update: m.Value, Kind: history.Started}})
+	end := step{Flow: f, Update: m.Value, Kind: history.Finished}
+	err := c.apply(ctx, f, m)
+	if err != nil {
+		end.Outcome = history.Failed
+	}
+	c.send(report{Step: &end})
+	return err
+}
+
+// apply stops when ctx ends, as the manual asks of handlers.
+func (c child) apply(ctx context.Context, f flow, m *host.Message[update]) error {
+	u := m.Value
+	if f == inboxFlow {
+		if _, err := pgjournal.InboxTx(ctx).Exec(ctx, addEffect, u.Key, u.Version, c.Name); err != nil {
+			return err
+		}
+	}
+	work := handlerTime
+	if time.Now().Before(u.SlowUntil) {
+		work = slowHandlerTime
+	}
+	select {
+	case <-time.After(work):
+	case <-ctx.Done():
+	}
+	// A slow update does not fail, because its key's backlog would then be stored and acked.
+	if u.SlowUntil.IsZero() && u.Version%failEvery == 0 && m.Attempt() == 1 {
+		return errors.New("planned failure")
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/netns"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+const (
+	// shortCut is too short for a takeover.
+	shortCut = 4 * time.Second
+	// normalCut outlasts a replica's lease and a Kafka session.
+	normalCut = 20 * time.Second
+	// longCut also outlasts NATS's ack wait and the publish timeout.
+	longCut = 45 * time.Second
+)
+
+// partition is one way to cut a replica off.
+type partition struct {
+	name     string
+	database bool // cut it from PostgreSQL instead of the broker
+	traffic  netns.Traffic
+	lasts    time.Duration // at least
+}
+
+func (p partition) String() string { return p.name }
+
+var partitions = []partition{
+	{name: "broker-both", traffic: netns.Both, lasts: normalCut},
+	{name: "broker-out", traffic: netns.Outgoing, lasts: normalCut},
+	{name: "broker-in", traffic: netns.Incoming, lasts: normalCut},
+	{name: "broker-existing", traffic: netns.Existing, lasts: normalCut},
+	{name: "broker-short", traffic: netns.Both, lasts: shortCut},
+	{name: "broker-long", traffic: netns.Both, lasts: longCut},
+	{name: "postgres-both", database: true, traffic: netns.Both, lasts: normalCut},
+	{name: "postgres-out", database: true, traffic: netns.Outgoing, lasts: normalCut},
+	{name: "postgres-in", database: true, traffic: netns.Incoming, lasts: normalCut},
+	{name: "postgres-existing", database: true, traffic: netns.Existing, lasts: normalCut},
+}
+
+// The trials share their servers, and run in parallel. Each drops only its own replica's packets.
+func TestKeysKeepTheirOrderThroughPartitions(t *testing.T) {
+	_, chosen := chooseFaults(t)
+	if len(chosen) == 0 {
+		t.Skip("no partition is chosen: run make chaos FAULTS=partitions")
+	}
+	chosenBrokers := choose(t, *clusterNames, brokers)
+	// Build first, because Go cannot download modules inside the namespace.
+	programtest.Path(t, "./internal/testkit/natsbroker/nats-test-server")
+	for _, b := range chosenBrokers {
+		buildPlugin(t, b)
+	}
+	servers := netns.Isolate(t)
+	if servers == nil {
+		return
+	}
+
+	var table partitionTable
+	t.Cleanup(func() { table.print(os.Stdout) })
+	database := postgres.New(t, "fsync=off", "max_connections=500")
+	for _, b := range chosenBrokers {
+		node := daemon.Start(t, b.setupNode)
+		for _, p := range chosen {
+			result := table.add(b, p)
+			t.Run(b.String()+"/"+p.name, func(t *testing.T) {
+				t.Parallel()
+				t.Cleanup(func() { result.failed = t.Failed() })
+				tr := &partitionTrial{T: t, partition: p, broker: b, brokerURL: node.URL, databaseURL: database.Database(t), result: result}
+				tr.run(servers)
+			})
+		}
+	}
+}

@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package chaos
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/netns"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+const (
+	// resumeLimit is the time that the service has for a takeover, and for a recovery.
+	resumeLimit = time.Minute
+	// quietAfter is how far into a cut its first keys get their last updates.
+	quietAfter = 3 * time.Second
+	// stragglerTime outlasts NATS's ack wait, and the kernel's next retransmission after a cut.
+	stragglerTime = 35 * time.Second
+)
+
+// relayName selects the name of the replica that relays the outbox, which ends in its process ID.
+const relayName = "SELECT convert_from(member, 'UTF8')::json->>'name' FROM longshore.relays JOIN longshore.replicas ON id = owner"
+
+// partitionTrial is one partition on one broker.
+type partitionTrial struct {
+	*testing.T
+	partition              partition
+	broker                 broker
+	brokerURL, databaseURL string
+	result                 *partitionResult
+
+	load            *keyedLoad
+	timeline        timeline
+	victim, healthy *replica
+}
+
+func (tr *partitionTrial) run(servers *netns.Host) {
+	tr.load = newKeyedLoad(tr.T, tr.broker.dialOrdered(tr.T, tr.brokerURL), topics(tr.partition.name), tr.databaseURL)
+	reports, stopListening := listen(tr.T, tr.record)
+	victimHost := servers.Attach(tr)
+
+	// The victim starts alone, so that it becomes the relay and the active consumer.
+	tr.victim = tr.start("victim", consumerRole, victimHost, reports)
+	tr.await("the victim works", tr.caughtUp(flows))
+	tr.healthy = tr.start("healthy", tr.broker.layout().secondRole, servers, reports)
+	tr.await("both replicas are ready", tr.checkReady)
+	if tr.broker.layout().shards > 1 {
+		tr.await("the group has rebalanced", func() error { return tr.checkStarted(tr.healthy, 0) })
+	}
+	tr.occupyVictim()
+
+	tr.cut(victimHost)
+	tr.result.recovery = tr.expect("recovery", time.Now(), tr.caughtUp(flows), tr.checkReady)
+	tr.load.changeKeys()
+	tr.load.run(time.Now().Add(stragglerTime))
+	tr.drain()
+
+	// So far, the healthy replica could hide that the victim never works again.
+	tr.note("the healthy replica shuts down")
+	stop(tr.T, []*replica{tr.healthy})
+	tr.expect("the victim's return", time.Now(), tr.caughtUp(flows))
+	tr.drain()
+	stop(tr.T, []*replica{tr.victim})
+	stopListening()
+	tr.audit()
+}
+
+func (tr *partitionTrial) start(name string, r role, on *netns.Host, reports *os.File) *replica {
+	return startReplica(tr.T, job{
+		Name: name, Team: serviceTeam, Role: r, Journal: tr.databaseURL, Plugin: buildPlugin(tr.T, tr.broker),
+		Broker: slices.Index(brokers, tr.broker), URLs: []string{tr.brokerURL}, Topics: tr.load.topics,
+	}, reports, on.Command)
+}
+
+func (tr *partitionTrial) record(r report) {
+	if s := r.Step; s != nil {
+		tr.load.ledgers[s.Flow].record(s.Update, history.Event{Kind: s.Kind, Outcome: s.Outcome, Process: r.Replica})
+	} else {
+		tr.timeline.add(r)
+	}
+}
+
+// note logs a step, and adds it to the histories.
+func (tr *partitionTrial) note(text string) {
+	tr.Helper()
+	tr.Log(time.Now().Format(time.TimeOnly), text)
+	for _, l := range tr.load.ledgers {
+		l.note(text)
+	}
+}
+
+// occupyVictim makes sure that the cut meets running handlers, prefetched messages, an open inbox
+// transaction and the relay.
+func (tr *partitionTrial) occupyVictim() {
+	tr.load.changeKeys() // the old ones may wait behind retries
+	before := tr.load.version
+	tr.load.sendBacklog(tr.broker.layout().shards)
+	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
+	var relay string
+	check(tr.T, tr.load.pool.QueryRow(tr.Context(), relayName).Scan(&relay))
+	if pid := tr.victim.Process.PID(); !strings.HasSuffix(relay, fmt.Sprint(":", pid)) {
+		tr.Fatalf("the relay is %s, want the victim with process ID %d", relay, pid)
+	}
+}
+
+// cut drops packets until the work has been taken over, and the partition has lasted its time.
+func (tr *partitionTrial) cut(victimHost *netns.Host) {
+	p := tr.partition
+	server := tr.brokerURL
+	if p.database {
+		server = tr.databaseURL
+	}
+	heal := victimHost.Drop(tr, p.traffic, portOf(tr.T, server))
+	began := time.Now()
+	tr.note("the cut begins")
+	tr.load.run(began.Add(quietAfter))
+	tr.load.changeKeys()
+	if p.lasts > shortCut {
+		movable := flows
+		if tr.healthy.Role == relayRole && p.traffic != netns.Existing {
+			movable = []flow{outboxFlow}
+		}
+		tr.result.takeover = tr.expect("takeover", began, tr.caughtUp(movable))
+	}
+	tr.load.run(began.Add(p.lasts))
+	tr.load.changeKeys()
+	heal()
+	tr.note("the cut has healed")
+}
+
+// condition returns nil once it is met, and otherwise what is missing.
+type condition func() error
+
+// await keeps the load running until a condition is met. It ends the trial after a timeout.
+func (tr *partitionTrial) await(what string, c condition) {
+	tr.Helper()
+	if !tr.load.runUntil(time.Now().Add(waittest.Timeout), func() bool { return c() == nil }) {
+		tr.Fatalf("timed out waiting until %s: %v", what, c())
+	}
+}
+
+// expect keeps the load running until the conditions are met, and returns how long that took.
+// After resumeLimit the trial fails, but goes on to check the messages.
+func (tr *partitionTrial) expect(what string, since time.Time, conditions ...condition) time.Duration {
+	tr.Helper()
+	for _, c := range conditions {
+		if !tr.load.runUntil(since.Add(resumeLimit), func() bool { return c() == nil }) {
+			tr.Errorf("%s took over %v: %v", what, resumeLimit, c())
+		}
+	}
+	return time.Since(since)
+}
+
+// caughtUp sends a round. Its condition is that the flows have written that round and all earlier ones.
+func (tr *partitionTrial) caughtUp(of []flow) condition {
+	last := tr.load.sendRound()
+	return func() error {
+		for _, f := range of {
+			if waiting := tr.load.ledgers[f].waitingUpTo(last); len(waiting) > 0 {
+				return fmt.Errorf("%s: %d updates are waiting, from version %d on", f, len(waiting), waiting[0])
+			}
+		}
+		return nil
+	}
+}
+
+func (tr *partitionTrial) checkReady() error {
+	for _, r := range []*replica{tr.victim, tr.healthy} {
+		if !tr.timeline.health(r.Name).Ready {
+			return fmt.Errorf("replica %q is not ready", r.Name)
+		}
+	}
+	return nil
+}
+
+func (tr *partitionTrial) checkStarted(r *replica, after int) error {
+	for _, f := range consumedFlows {
+		if !tr.load.ledgers[f].hasStartedAfter(r.Name, after) {
+			return fmt.Errorf("%s: replica %q has started no update after version %d", f, r.Name, after)
+		}
+	}
+	return nil
+}
+
+// drain waits, without load, until all updates are written. The audit reports those that never are.
+func (tr *partitionTrial) drain() {
+	done := tr.caughtUp(flows)
+	waittest.Within(resumeLimit, func() bool {
+		tr.load.readEffects()
+		return done() == nil
+	})
+}
+
+func (tr *partitionTrial) audit() {
+	for _, r := range []*replica{tr.victim, tr.healthy} {
+		if r.hasFailed() {
+			tr.Errorf("replica %q exited with status %d", r.Name, r.Process.ExitCode())
+		}
+	}
+	tr.load.readEffects()
+	for _, f := range flows {
+		tr.load.ledgers[f].audit(tr.T, tr.result)
+	}
+}
+
+// portOf returns the port of a URL, or of an address without a scheme.
+func portOf(t *testing.T, server string) int {
+	if !strings.Contains(server, "//") {
+		server = "//" + server
+	}
+	u, err := url.Parse(server)
+	check(t, err)
+	port, err := strconv.Atoi(u.Port())
+	check(t, err)
+	return port
+}
