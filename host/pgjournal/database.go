@@ -32,6 +32,8 @@ type database struct {
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
+	abandoned abandonedTxs
+
 	// Callers wait for these locks before they take a connection, so that one stays
 	// free for the heartbeat.
 	writeLock  contextMutex // held by writes that call lockMessages
@@ -82,14 +84,18 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 	// ends with the transaction. SET TRANSACTION and SET LOCAL would log a warning each
 	// time, because the batch has no BEGIN.
 	b.Queue("SET transaction_isolation = 'read committed'")
+	tag := newTxTag()
 	if owner != 0 {
-		b.Queue(tagTransaction, lockReplica, int32(owner))
+		b.Queue(tagTransaction, lockReplica, int32(owner), int64(tag))
 	}
 	queue(&b)
-	return d.pool.use(ctx, func(conn *pgx.Conn) error { return conn.SendBatch(ctx, &b).Close() })
+	return d.pool.use(ctx, func(conn *pgx.Conn) error {
+		defer d.abandoned.addIfBroken(tag, conn.PgConn())
+		return conn.SendBatch(ctx, &b).Close()
+	})
 }
 
-const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2)"
+const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2), pg_advisory_xact_lock_shared($3)"
 
 // asyncCommit lets a transaction commit without waiting for the disk.
 const asyncCommit = "SELECT set_config('synchronous_commit', 'off', true)"

@@ -330,3 +330,23 @@ func TestCheckWarnsAnUnprivilegedRoleOfUnreplicatedCommits(t *testing.T) {
 	standby.Stop()
 	await("")
 }
+
+func TestApplicationsPoolGetsTheJournalsConnectTimeout(t *testing.T) {
+	t.Parallel()
+	url := server.Database(t)
+	for _, tt := range []struct {
+		configure func(*pgxpool.Config)
+		want      time.Duration
+	}{
+		{func(*pgxpool.Config) {}, connectTimeout},
+		{func(c *pgxpool.Config) { c.ConnConfig.ConnectTimeout = 2 * time.Minute }, 2 * time.Minute},
+		{func(c *pgxpool.Config) {
+			c.ConnConfig.Fallbacks = []*pgconn.FallbackConfig{{Host: "localhost", Port: c.ConnConfig.Port}}
+		}, nextHostTimeout},
+	} {
+		conn := must(open(t, configuredPool(t, url, tt.configure), "shop").db.pool.Acquire(t.Context()))
+		got := conn.Conn().Config().ConnectTimeout
+		conn.Release()
+		equal(t, got, tt.want)
+	}
+}

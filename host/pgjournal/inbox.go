@@ -72,7 +72,7 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	if err != nil {
 		return nil, err
 	}
-	t := &inboxTx{db: d, replica: s.j.replica, conn: conn, raw: conn.Conn().PgConn(), found: make(map[string]bool, len(marks))}
+	t := &inboxTx{db: d, replica: s.j.replica, conn: conn, raw: conn.Conn().PgConn(), tag: newTxTag(), found: make(map[string]bool, len(marks))}
 	forgetConflict(t.raw)
 	var b pgx.Batch
 	t.queueBegin(&b, lookUp)
@@ -128,7 +128,7 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 		t.found[string(hashes[i])] = true // until insertMarks returns it
 	}
 	var row []byte
-	args := []any{lockReplica, int32(owner), hashes, t.db.service, retention.Microseconds()}
+	args := []any{lockReplica, int32(owner), hashes, t.db.service, retention.Microseconds(), int64(t.tag)}
 	queueEach(b, insertMarks, args, []any{&row}, func() { delete(t.found, string(row)) })
 }
 
@@ -136,7 +136,7 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 // written to the WAL, so a duplicate's commit waits until a synchronous standby has the mark.
 const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
-	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), ` + showWarnings + `) setup
+	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"

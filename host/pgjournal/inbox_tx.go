@@ -57,6 +57,7 @@ type inboxTx struct {
 	replica *replica
 	conn    *pgxpool.Conn  // nil once it is released
 	raw     *pgconn.PgConn // of conn
+	tag     txTag
 	handler handlerTx
 	found   map[string]bool // by hash
 }
@@ -94,6 +95,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 }
 
 func (t *inboxTx) release() {
+	t.db.abandoned.addIfBroken(t.tag, t.raw)
 	t.db.inbox.release(t.conn)
 	t.conn = nil
 }

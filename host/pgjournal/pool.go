@@ -3,6 +3,7 @@
 package pgjournal
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 const (
 	// closeTimeout is how long connections may take to close gracefully.
 	closeTimeout = 500 * time.Millisecond
+	// pingTimeout limits the check of an idle connection, after which the pool tries another.
+	pingTimeout = 5 * time.Second
 	// roomTimeout is how long the journal waits for inboxes to close connections, after the server
 	// has refused one. Those of other replicas notice within heartbeatInterval.
 	roomTimeout = 5 * time.Second
@@ -31,8 +34,10 @@ type pool struct {
 func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinder) (_ *pool, err error) {
 	p := &pool{makeRoom: func() {}}
 	c.MinConns, c.MinIdleConns = 0, 0
+	c.PingTimeout = cmp.Or(c.PingTimeout, pingTimeout)
 	beforeConnect := c.BeforeConnect
 	c.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
+		conn.ConnectTimeout = max(c.ConnConfig.ConnectTimeout, 0) // pgxpool's default of two minutes would hide the finder's
 		if beforeConnect != nil {
 			if err := beforeConnect(ctx, conn); err != nil {
 				return err

@@ -118,6 +118,7 @@ func (r *replica) deregister(ctx context.Context) error {
 	defer r.routines.Wait()
 	return r.heartbeatLock.with(ctx, func() error {
 		if owner := r.view.Load().Lease.Owner; owner != 0 {
+			r.db.abandoned.terminate(ctx, r.db.pool)
 			if err := r.db.removeReplica(ctx, 0, owner, false); err != nil {
 				return err
 			}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // cancelTimeout limits a cancel request. A broken connection keeps its place in the pool until
@@ -37,6 +39,7 @@ func (s *sockets) track(c *pgconn.Config) {
 		if err != nil {
 			return nil, err
 		}
+		deadpeer.Watch(conn)
 		tracked := &socket{conn, s}
 		s.open.Store(tracked, nil)
 		return tracked, nil
@@ -59,7 +62,7 @@ func dialToCancel(ctx context.Context, dial pgconn.DialFunc, network, address st
 // closeAll closes every socket, which makes the queries in flight fail.
 func (s *sockets) closeAll() {
 	for tracked := range s.open.Range {
-		_ = tracked.(*socket).Close() // it may be closed already
+		tracked.(*socket).reset()
 	}
 }
 
@@ -71,4 +74,13 @@ type socket struct {
 func (s *socket) Close() error {
 	s.tracker.open.Delete(s)
 	return s.Conn.Close()
+}
+
+// reset closes the socket and discards its unsent data. The kernel would otherwise deliver a write
+// when the network heals, after its messages have gone to another replica.
+func (s *socket) reset() {
+	if tcp, ok := s.Conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = s.Close() // it may be closed already
 }

@@ -21,6 +21,7 @@ const (
 // maintain does the periodic work that any replica can do. It ignores failures, because the
 // heartbeat reports a failing database and the next round tries again.
 func (r *replica) maintain(ctx context.Context) {
+	r.db.abandoned.terminate(ctx, r.db.pool) // even if heartbeats fail, since they may be waiting for its locks
 	if !r.stable.Load() {
 		return
 	}
@@ -32,12 +33,12 @@ func (r *replica) maintain(ctx context.Context) {
 	}
 }
 
-// endStalledWrite disconnects a client that stopped sending while it held the lock from
+// endStalledWrite disconnects a client that went silent while it held the lock from
 // lockMessages. The client may be a CLI command, or one broken connection of an
 // otherwise healthy replica.
 func (d *database) endStalledWrite(ctx context.Context) {
 	_, _ = d.pool.Exec(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity a
-		WHERE datname = current_database() AND wait_event = 'ClientRead' AND xact_start IS NOT NULL AND state_change < now() - $2::interval
+		WHERE datname = current_database() AND wait_event IN ('ClientRead', 'ClientWrite') AND xact_start IS NOT NULL AND state_change < now() - $2::interval
 		AND EXISTS (SELECT FROM pg_locks WHERE pid = a.pid AND locktype = 'advisory' AND objsubid = 1 AND granted
 			AND (classid::bigint << 32 | objid::bigint) = $1 OFFSET 0)`, d.messagesLock(), takeoverAfter)
 }

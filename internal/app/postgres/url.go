@@ -3,11 +3,13 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 const quotingAdvice = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
@@ -24,6 +27,9 @@ const quotingAdvice = "percent-encode special characters in a URL, and put value
 // nextHostTimeout is the journal's default connect_timeout for several hosts. This package's own
 // queries need it too, because pgx would wait two minutes for a frozen host.
 const nextHostTimeout = 3 * time.Second
+
+// pingTimeout limits the check of an idle connection, after which the pool tries another.
+const pingTimeout = 5 * time.Second
 
 // inboxConnections is the default limit of the inbox's pool. Connections open on demand, so a
 // service has no more of them than it has inbox workers.
@@ -34,6 +40,15 @@ func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 	c, err := parse(url)
 	if err != nil {
 		return nil, err
+	}
+	c.PingTimeout = cmp.Or(c.PingTimeout, pingTimeout)
+	dial := c.ConnConfig.DialFunc
+	c.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			deadpeer.Watch(conn)
+		}
+		return conn, err
 	}
 	return pgxpool.NewWithConfig(ctx, c)
 }
