@@ -134,9 +134,13 @@ func (s *servedSubscription) sample(up bool) (waits []stall.Wait) {
 	waits = s.registry.sample(place)
 	_, problem := s.problem(&state)
 	if up && problem != "" && s.wantsMessages() {
+		awaited := stall.Broker
+		if state.StaysAway {
+			awaited = stall.Journal
+		}
 		waits = append(waits, stall.Wait{
 			Place: place, Check: "outage",
-			Progress: s.consumer.Delivered(), For: stall.Broker,
+			Progress: s.consumer.Delivered(), For: awaited,
 			Reason: fmt.Sprintf("subscription %s on %s is %s: %s", s.config.name, a.config.name, SubscriptionDown, problem),
 		})
 	}
@@ -159,10 +163,10 @@ func (s *servedSubscription) problem(consumer *engine.State) (since time.Time, r
 		return time.Time{}, ""
 	case lost != nil:
 		return consumer.Since, lost.Error()
-	case consumer.Ended:
-		return consumer.Since, consumer.Fault.Error()
 	case reported != "":
 		return reportedSince, reported
+	case consumer.Ended:
+		return consumer.Since, consumer.Fault.Error()
 	case !consumer.Attached:
 		return consumer.Since, "its stream has ended"
 	default:

@@ -108,6 +108,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Local, o.Crashes = r.durable.AddSubscription(durable.Subscription{
 		At: s.endpoint.config.To(s.config.name), KeepOrder: rules.keepOrder, LetterReservesKey: rules.holdOnDeadLetter,
 		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log,
+		SetCutOff: func(cutOff bool) { s.consumer.SetCutOff(cutOff) },
 		Replays: replay.Target{
 			NewInjector: func() *stream.Injector { return s.consumer.NewReplayInjector() },
 			Capacity:    o.Concurrency(),

@@ -29,6 +29,7 @@ type membership struct {
 	joined        bool
 	previous      shared.View // only onHeartbeat uses it
 	orphans       *orphan.Log // likewise
+	contact       contact     // likewise
 	shortageAt    time.Time   // likewise; when a shortage was last logged
 }
 
@@ -68,6 +69,7 @@ func (m *membership) leave(ctx context.Context) {
 func (m *membership) onHeartbeat(current *shared.View) {
 	first := m.previous.Lease.Owner == 0
 	m.applyPauses(current, first)
+	m.applyContact(current)
 	if !first && current.Lease.Owner != m.previous.Lease.Owner {
 		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
 			"fix", "check for long pauses of the process or the network")
@@ -90,6 +92,20 @@ func (m *membership) applyPauses(current *shared.View, first bool) {
 		if p := current.Pauses[s.At]; p.Version > m.previous.Pauses[s.At].Version && (p.Paused || !first) {
 			s.SetPaused(p.Paused)
 			s.Log.Info("subscription was paused or resumed for all replicas", "subscription", s.At.Name, "paused", p.Paused)
+		}
+	}
+}
+
+// applyContact tells the subscriptions whether this replica is cut off. One that no other replica
+// had at the last successful heartbeat is not told, because nobody would take its messages.
+func (m *membership) applyContact(current *shared.View) {
+	m.contact.update(&m.previous, current)
+	for _, s := range m.subscriptions {
+		switch {
+		case !m.contact.lost:
+			s.SetCutOff(false)
+		case !current.Lease.Valid() && servedByOthers(current, s.At):
+			s.SetCutOff(true)
 		}
 	}
 }

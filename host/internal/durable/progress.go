@@ -71,7 +71,11 @@ func (r *Runtime) Alone(at core.Destination) bool {
 		return false
 	}
 	view := j.shared.View()
-	return view.Err == nil && !slices.ContainsFunc(view.Replicas, func(other shared.Replica) bool {
+	return view.Err == nil && !servedByOthers(view, at)
+}
+
+func servedByOthers(view *shared.View, at core.Destination) bool {
+	return slices.ContainsFunc(view.Replicas, func(other shared.Replica) bool {
 		return other.ID != view.Lease.Owner && slices.Contains(other.Subscriptions, at)
 	})
 }

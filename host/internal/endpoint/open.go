@@ -122,7 +122,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	errs := make([]error, len(s.subs))
 	var all sync.WaitGroup
 	for i, sub := range s.subs {
-		if sub.ReachedEnd() {
+		if sub.ReachedEnd() || sub.o.Consumer.State().StaysAway {
 			continue
 		}
 		all.Go(func() {

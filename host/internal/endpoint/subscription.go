@@ -65,7 +65,11 @@ func (s *Supervisor) ReopenFailed() {
 			continue
 		}
 		state := sub.o.Consumer.State()
-		if !state.Ended || state.Fault == nil || sub.FatalError() != nil || sub.reopening.Swap(true) {
+		if !state.Ended || state.Fault == nil || state.StaysAway || sub.FatalError() != nil || sub.reopening.Swap(true) {
+			continue
+		}
+		if state.Left {
+			s.o.Host.Goroutines.Go(sub.keepReopening)
 			continue
 		}
 		if state.Fault.Transient {
@@ -130,8 +134,8 @@ func (sub *Subscription) keepReopening() {
 		case <-host.Lifetime.Done():
 			return
 		}
-		unopened := sub.unopened.Load()
-		if host.Stopping() || unopened == nil && !sub.o.Consumer.State().Ended {
+		unopened, state := sub.unopened.Load(), sub.o.Consumer.State()
+		if host.Stopping() || state.StaysAway || unopened == nil && !state.Ended {
 			return // a plugin restart has already reopened the subscription
 		}
 		err := sub.reopen(host.Lifetime)
@@ -140,7 +144,7 @@ func (sub *Subscription) keepReopening() {
 		}
 		var f *core.Fault
 		switch {
-		case unopened != nil && mayRecover(err):
+		case (unopened != nil || state.Left) && mayRecover(err):
 			sub.setUnopened(unopened, err)
 		case errors.As(err, &f) && !f.Transient:
 			sub.failPermanently(err)

@@ -61,6 +61,7 @@ type Consumer struct {
 	executor   *settlement.Executor
 	dispatcher *dispatch.Dispatcher
 	progress   progress
+	left       bool // see SetCutOff
 }
 
 // State is a snapshot of a Consumer.
@@ -70,6 +71,8 @@ type State struct {
 	Generation uint64
 	Ended      bool
 	Fault      *core.Fault // why it ended, or nil
+	Left       bool        // the host itself ended it; see SetCutOff
+	StaysAway  bool        // it has left, and must not be reopened yet
 	CaughtUp   bool
 	Paused     bool
 	Seeking    bool
@@ -199,6 +202,8 @@ func (c *Consumer) State() State {
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 		Backlogged: c.executor.BacklogFull() != "",
+		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
+		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left,
 	}
 }
 
