@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 const (
@@ -35,7 +37,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), t.timeout)
 	defer cancel()
-	resp, err := t.read(req.WithContext(ctx))
+	resp, err := t.read(req.WithContext(deadpeer.WatchHTTP(ctx)))
 	if err != nil && ctx.Err() != nil {
 		t.timedOut.Store(new(time.Now()))
 		return nil, t.timeoutError()

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // httpServer is a server of the application, with its open port.
@@ -32,7 +34,7 @@ func listen(server *http.Server) (httpServer, error) {
 	if err != nil {
 		return httpServer{}, fmt.Errorf("%w; give the server another address", err)
 	}
-	return httpServer{server, listener}, nil
+	return httpServer{server, deadpeer.Listener(listener)}, nil
 }
 
 func (s httpServer) serve() error {

@@ -82,7 +82,8 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 	e.redirectLogs()
 	var exporter trace.SpanExporter
 	if to.grpc {
-		exporter, err = otlptracegrpc.New(ctx, optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())...)
+		options := optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())
+		exporter, err = otlptracegrpc.New(ctx, append(options, otlptracegrpc.WithDialOption(dialOptions()...))...)
 	} else {
 		exporter, err = otlptracehttp.New(ctx, optionIf(to.defaultEndpoint, otlptracehttp.WithInsecure())...)
 	}
@@ -93,7 +94,7 @@ func (e *Exporter) startTraces(ctx context.Context) error {
 	if len(unknown) > 0 {
 		e.log.Warn("part of OTEL_PROPAGATORS is ignored", "names", unknown, "fix", "use tracecontext, baggage or none")
 	}
-	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(e.resource()))
+	provider := trace.NewTracerProvider(trace.WithBatcher(watchedSpans{exporter}), trace.WithResource(e.resource()))
 	if _, own := otel.GetTracerProvider().(*trace.TracerProvider); e.global && !own {
 		otel.SetTracerProvider(provider)
 		otel.SetTextMapPropagator(format)
@@ -113,7 +114,8 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	e.redirectLogs()
 	var exporter metric.Exporter
 	if to.grpc {
-		exporter, err = otlpmetricgrpc.New(ctx, optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())...)
+		options := optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())
+		exporter, err = otlpmetricgrpc.New(ctx, append(options, otlpmetricgrpc.WithDialOption(dialOptions()...))...)
 	} else {
 		exporter, err = otlpmetrichttp.New(ctx, optionIf(to.defaultEndpoint, otlpmetrichttp.WithInsecure())...)
 	}
@@ -125,7 +127,7 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 		e.log.Warn(temporality+" is ignored: metrics are cumulative", "fix", "convert them to deltas in the collector")
 	}
 	e.Metrics = telemetry.NewMetrics()
-	reader := metric.NewPeriodicReader(exporter, metric.WithProducer(e.Metrics))
+	reader := metric.NewPeriodicReader(watchedMetrics{exporter}, metric.WithProducer(e.Metrics))
 	provider := metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(e.resource()))
 	if _, own := otel.GetMeterProvider().(*metric.MeterProvider); e.global && !own {
 		otel.SetMeterProvider(provider)

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // The variables that hold the admin tokens. Flags would show them in the process list.
@@ -98,7 +99,7 @@ func (a Admin) listen() (net.Listener, error) {
 	if err != nil {
 		return nil, &host.StartError{Err: fmt.Errorf("%w; pass another address to --admin", err)}
 	}
-	return l, nil
+	return deadpeer.Listener(l), nil
 }
 
 // serveHTTP serves in the background. stop cancels requests and waits briefly for them.

@@ -11,6 +11,8 @@ import (
 	"net/http/httptrace"
 	"sync/atomic"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // The limits of the HTTP/2 ping interval, which is also the ping timeout. A shorter
@@ -29,6 +31,9 @@ type connections struct {
 
 func newConnections(config *tls.Config, c Config) *connections {
 	t := http.DefaultTransport.(*http.Transport).Clone()
+	dialer := deadpeer.Dialer()
+	dialer.Timeout = deadpeer.Timeout
+	t.DialContext = dialer.DialContext
 	t.TLSClientConfig = config
 	// No limit is needed, because the number of workers bounds the connections.
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, math.MaxInt

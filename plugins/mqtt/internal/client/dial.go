@@ -11,9 +11,10 @@ import (
 	"net/http"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // socket is an open connection to the broker.
@@ -62,7 +63,7 @@ func (c *Client) dialTCP(ctx context.Context) (net.Conn, error) {
 		return c.config.Dial(ctx)
 	}
 	// Detects an unreachable machine within 30s, whatever keep_alive is.
-	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	d := net.Dialer{KeepAliveConfig: deadpeer.KeepAlive()}
 	conn, err := d.DialContext(ctx, "tcp", c.address.hostPort())
 	if err == nil && conn.LocalAddr().String() == conn.RemoteAddr().String() {
 		// Dialing an unused local port can connect the socket to itself.

@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
-
-// keepAlive detects a dead machine on an idle connection within 30 seconds.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 // errSelfConnect reports a TCP self-connection. A dial to an unused local port can be
 // assigned that same port as its source.
@@ -21,7 +19,7 @@ var errSelfConnect = errors.New("no process is listening")
 // dial opens a connection. Package net sets TCP_NODELAY.
 func dial(ctx context.Context, a Address) (net.Conn, error) {
 	network, address := a.netArgs()
-	nc, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, network, address)
+	nc, err := deadpeer.Dialer().DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -18,9 +18,6 @@ const maxMissedHeartbeats = 3
 // acknowledges TCP data. It closes the peer if data stays unacknowledged for
 // ackTimeout. A short heartbeat lowers that timeout, but never below minAckTimeout,
 // which leaves time for retransmissions.
-//
-// TCP_USER_TIMEOUT is not used, because it also drops live peers that are just not
-// reading.
 const (
 	probeInterval = 10 * time.Second
 	ackTimeout    = 30 * time.Second

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/deadpeer"
 )
 
 // listener is a listening TCP or ipc socket.
@@ -57,8 +58,7 @@ func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*l
 // connections of an earlier process do not block the port.
 func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	network, address := a.netArgs()
-	c := net.ListenConfig{KeepAliveConfig: keepAlive}
-	l, err := c.Listen(ctx, network, address)
+	l, err := new(net.ListenConfig).Listen(ctx, network, address)
 	if err != nil {
 		return nil, listenFault(a, err)
 	}
@@ -68,7 +68,7 @@ func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	}
 	ephemeral := a.Port == 0
 	a.Port = uint16(tcp.Port)
-	return &listener{Listener: l, address: a, ephemeral: ephemeral}, nil
+	return &listener{Listener: deadpeer.Listener(l), address: a, ephemeral: ephemeral}, nil
 }
 
 const resumeFormat = "zmq 1 port %d"

@@ -28,7 +28,7 @@ func peerPID(nc *net.UnixConn) int {
 	return pid
 }
 
-// lastAckAge is not implemented on macOS, where the system's own TCP timeouts apply.
+// lastAckAge is not implemented on macOS, where only deadpeer.Timeout applies.
 func lastAckAge(net.Conn) (age time.Duration, outstanding bool) { return 0, false }
 
 // unreadBytes returns how many bytes wait in the socket buffer, or 0 if that is unknown.

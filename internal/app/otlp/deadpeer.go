@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package otlp
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	"go.opentelemetry.io/otel/sdk/trace"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/longshore-go/longshore/internal/deadpeer"
+)
+
+// dialOptions make a gRPC connection notice a dead collector. gRPC sets a TCP user timeout only
+// together with pings. They are rare, because a server disconnects a client that pings often.
+func dialOptions() []grpc.DialOption {
+	return []grpc.DialOption{
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour, Timeout: deadpeer.Timeout}),
+		grpc.WithUserAgent("OTel OTLP Exporter Go/" + otel.Version()), // any dial option removes the exporter's own
+	}
+}
+
+// watchedSpans makes an HTTP exporter notice a dead collector. With an HTTP client of ours, the
+// exporter would ignore the OTEL_* variables for TLS and timeouts.
+type watchedSpans struct{ trace.SpanExporter }
+
+func (w watchedSpans) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) error {
+	return w.SpanExporter.ExportSpans(deadpeer.WatchHTTP(ctx), spans)
+}
+
+// watchedMetrics is like watchedSpans.
+type watchedMetrics struct{ metric.Exporter }
+
+func (w watchedMetrics) Export(ctx context.Context, metrics *metricdata.ResourceMetrics) error {
+	return w.Exporter.Export(deadpeer.WatchHTTP(ctx), metrics)
+}
