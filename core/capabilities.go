@@ -106,6 +106,10 @@ type Capabilities struct {
 	// ContinuesCount means that the delivery count continues from the message's
 	// [CountHeader] instead of starting at 1.
 	ContinuesCount bool
+	// OrdersKeys means that the broker keeps each key's order itself, as an SQS FIFO queue does.
+	// While a message is unacked, no other consumer gets a later one of its key, and redelivery
+	// starts at the oldest. The key must be in the partition-key header.
+	OrdersKeys bool
 }
 
 // Confirm says what a destination guarantees when it confirms a publish.

@@ -42,6 +42,8 @@ func (c Capabilities) Wider(bound Capabilities) string {
 		return "MaxDeliveries"
 	case c.Exclusive && !bound.Exclusive:
 		return "Exclusive"
+	case c.OrdersKeys && !bound.OrdersKeys:
+		return "OrdersKeys"
 	}
 	return ""
 }

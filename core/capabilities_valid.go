@@ -62,6 +62,8 @@ func (c Capabilities) checkLimits() *CapabilityError {
 		return &CapabilityError{"MaxDeliveries", "Counts is none", "set it only if the source counts deliveries"}
 	case c.ContinuesCount && c.Counts == CountNone:
 		return &CapabilityError{"ContinuesCount", "Counts is none", "set it only if the source counts deliveries"}
+	case c.OrdersKeys && c.Unsettled == UnsettledLost:
+		return &CapabilityError{"OrdersKeys", "Unsettled is lost", "set it only if the source redelivers unacked messages"}
 	case c.FansOut && c.Address != "":
 		return &CapabilityError{"Address", "FansOut is set, so copies would reach other groups", "leave it empty"}
 	case c.Rewinds && c.Requeue == RequeueNone:

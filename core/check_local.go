@@ -30,8 +30,13 @@ func (c *checker) checkAckTimeout(source *Capabilities) {
 // checkOrder warns if KeepOrder is set but the source can deliver one key's messages to
 // several replicas, or redeliver them out of order.
 func (c *checker) checkOrder(source *Capabilities) {
+	privateJournal := c.retry.Store && !c.declared.SharedJournal
 	switch {
 	case !c.declared.KeepOrder:
+	case source.OrdersKeys:
+		if privateJournal && !source.Exclusive { // storing a message acks it, which frees its key at the broker
+			c.warnOfMovedKeys()
+		}
 	case source.Unsettled == UnsettledOnTimeout && !source.Rewinds:
 		c.addWarning("KeepOrder", fmt.Sprintf("order is kept only within one run of one instance: after a restart, later messages can overtake "+
 			"unacked ones, which wait for the ack timeout of %s", shortDuration(source.MaxHold)),
@@ -42,8 +47,12 @@ func (c *checker) checkOrder(source *Capabilities) {
 	case source.Order == OrderNone:
 		c.addWarning("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
 			"run one instance, or use a subscription that keeps each key on one replica")
-	case source.Order == OrderPerScope && c.retry.Store && !c.declared.SharedJournal:
-		c.addWarning("KeepOrder", "order is kept only within one instance: if a key moves to another replica, its waiting messages stay in this journal",
-			"run one instance for each journal and source, or share a PostgreSQL journal")
+	case source.Order == OrderPerScope && privateJournal:
+		c.warnOfMovedKeys()
 	}
+}
+
+func (c *checker) warnOfMovedKeys() {
+	c.addWarning("KeepOrder", "order is kept only within one instance: if a key moves to another replica, its waiting messages stay in this journal",
+		"run one instance for each journal and source, or share a PostgreSQL journal")
 }

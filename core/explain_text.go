@@ -95,6 +95,9 @@ func (c Capabilities) phrasesUnrelatedToAcks() []string {
 		words = append(words, "totally ordered")
 	default:
 	}
+	if c.OrdersKeys {
+		words = append(words, "ordered per key")
+	}
 	if c.Address != "" {
 		words = append(words, "own address "+c.Address)
 	}
@@ -240,7 +243,7 @@ func (e *explainer) describeOrder(path Path) string {
 		default:
 		}
 	}
-	ordered := e.source.Order != OrderNone
+	ordered := e.source.Order != OrderNone || e.source.OrdersKeys
 	switch {
 	case e.retriesLocally(path) && e.declared.KeepOrder:
 		return "later messages with the same key wait for it"
@@ -250,6 +253,8 @@ func (e *explainer) describeOrder(path Path) string {
 		return "the copy arrives after the messages in flight"
 	case copied:
 		return "the copy is queued last at its destination"
+	case e.source.OrdersKeys && (requeued || released):
+		return "only messages of its key that were already received overtake it"
 	case requeued && !ordered, released && e.source.Unsettled != UnsettledLost && e.source.Ack == AckSingle && !ordered:
 		return "redelivered in any order"
 	case requeued && e.source.Rewinds && waits:
@@ -270,6 +275,8 @@ func (e *explainer) describeOrder(path Path) string {
 		return "kept per key"
 	case ordered && e.declared.Workers > 1:
 		return "handlers start in order but may finish out of order"
+	case ordered && e.source.Order == OrderNone:
+		return "kept per key"
 	case ordered:
 		return "kept"
 	default:

@@ -66,7 +66,7 @@ func (e *explainer) snoozeRows() []Row {
 	switch {
 	case e.declared.KeepOrder:
 		order = "later messages with the same key wait for it"
-	case e.source.Order == OrderNone:
+	case e.source.Order == OrderNone && !e.source.OrdersKeys:
 		order = "unordered"
 	}
 	return []Row{{

@@ -100,6 +100,7 @@ func (s *servedSubscription) registration() *transportpb.Registration {
 	r := &transportpb.Registration{
 		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
 		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig()).Messages, math.MaxUint32)),
+		KeepOrder: s.rules().keepOrder,
 	}
 	if !s.localByRule() {
 		rules := s.rules()

@@ -41,6 +41,9 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 	if err := origin.Check(spec.OriginFormat); err != nil {
 		return nil, contractFault(subject, "origin_format", "has an "+err.Error(), "use {varint}, {text}, or {uint:N} or {skip:N} with N from 1 to 8")
 	}
+	if f := spec.Tools.check(subject); f != nil {
+		return nil, f
+	}
 	return &description{spec: spec}, nil
 }
 
@@ -58,6 +61,9 @@ func (d *description) toProto() *transportpb.DescribeResponse {
 		Seeks:              d.spec.Seeks,
 		LinkStates:         d.spec.LinkStates,
 		OriginFormat:       d.spec.OriginFormat,
+		Env:                d.spec.Env,
+		CloudEventsPrefix:  d.spec.CloudEventsPrefix,
+		Tools:              d.spec.Tools.toProto(),
 	}
 	if d.spec.NeverRestart {
 		m.Restart = transportpb.RestartMode_RESTART_MODE_NEVER

@@ -113,6 +113,7 @@ func (d *description) parseRegistration(p *transportpb.Registration) (Registrati
 		Decoded:    p.GetDecoded(),
 		Workers:    int(p.GetWorkers()),
 		MaxWindow:  int(p.GetMaxWindow()),
+		KeepOrder:  p.GetKeepOrder(),
 	}, diags
 }
 
@@ -165,6 +166,9 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 		}
 		for _, id := range r.Queues {
 			m.Registrations[i].Queues = append(m.Registrations[i].Queues, convert.ValidUTF8(id))
+		}
+		for _, name := range r.ProfileNames {
+			m.Registrations[i].ProfileNames = append(m.Registrations[i].ProfileNames, convert.ValidUTF8(name))
 		}
 		next++
 	}

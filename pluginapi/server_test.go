@@ -116,6 +116,8 @@ func TestBreachesOfTheContract(t *testing.T) {
 		}, "registrations[0].profiles[0].address"},
 		{"publishing", func(t *queueTransport) { t.spec.Publishing.MaxDelay = -1 }, "publishing.max_delay"},
 		{"origin", func(t *queueTransport) { t.spec.OriginFormat = "{uint:64}" }, "origin_format"},
+		{"watched names", func(t *queueTransport) { t.spec.Tools = &Tools{Watches: []Watch{{Names: "("}}} }, "tools.watches[0].names"},
+		{"watch options", func(t *queueTransport) { t.spec.Tools = &Tools{Watches: []Watch{{Options: "[]"}}} }, "tools.watches[0].options"},
 		{"no endpoint", func(t *queueTransport) { t.configure = func(Settings) (Endpoint, error) { return nil, nil } }, "endpoint"},
 		{"profile", func(t *queueTransport) { t.caps = []core.Capabilities{strong, bad} }, "registrations[0].profiles[1].requeue"},
 		{"no profile", func(t *queueTransport) { t.caps = nil }, "registrations[0].profiles"},

@@ -177,6 +177,20 @@ type Spec struct {
 	//	{varint}  a number written by binary.AppendVarint
 	//	{text}    all remaining bytes, as text
 	OriginFormat string
+
+	// Env asks for environment variables, by name or by a prefix such as "AWS_*". It grants
+	// nothing, because only the user can allow a variable. The host warns of those that are set
+	// but not allowed.
+	Env []string
+	// CloudEventsPrefix starts the header names of a binary CloudEvent. Use the one in the broker's
+	// protocol binding: "ce-" (the default), "ce_", "cloudEvents:", "cloudEvents_" or "".
+	// With any other, the host sends structured events.
+	CloudEventsPrefix *string
+	// Tools tells the command line how to use an endpoint beside a running service. It may be nil.
+	Tools *Tools
+	// Typical, if set, holds the capabilities of a typical subscription. hosttest.StartService
+	// imitates them when it replaces this transport in a service that runs it in process.
+	Typical *core.Capabilities
 }
 
 // Usage lists the subscriptions and destinations that a host uses on one endpoint.
@@ -199,6 +213,7 @@ type Registration struct {
 	Decoded    bool          // the host decodes payloads with a codec before it calls the handler
 	Workers    int           // how many handler calls run at once; 0 if the host does not say
 	MaxWindow  int           // the host's largest window, in messages; 0 if the host does not say
+	KeepOrder  bool          // the host keeps the order of each key
 }
 
 // Target is a destination that the host may publish to.
@@ -228,6 +243,8 @@ type RegistrationReport struct {
 	// "longshore doctor" reports subscriptions that have an ID in common, even on different
 	// endpoints of the transport, because each gets only some of the messages.
 	Queues []string
+	// ProfileNames optionally labels the Profiles in "longshore explain", as in "QoS 0".
+	ProfileNames []string
 }
 
 // TargetReport gives the capabilities of one destination.
@@ -263,7 +280,8 @@ const (
 	PurposeReply               // a reply
 )
 
-// Outgoing is a message to publish.
+// Outgoing is a message to publish. Its key, if any, is the last partition-key header. If the broker
+// has keys or message groups, send it as one.
 type Outgoing struct {
 	Message      core.Message
 	Purpose      Purpose
@@ -330,7 +348,8 @@ type Batch struct {
 // for an in-process transport, or if only part of the batch was sent.
 type Memory interface{ Release() }
 
-// Delivery is a received message.
+// Delivery is a received message. If the broker has keys or message groups, put the message's key in
+// the partition-key header, where ByKey and KeepOrder look for it.
 type Delivery struct {
 	Handle  any // any value unique to this delivery; returned in its Verdict
 	Message core.Message

@@ -22,6 +22,29 @@ func allowedEnv() []string {
 	}
 }
 
+// Inherited returns the names of the host's variables that a plugin gets, if the user has allowed
+// the given ones.
+func Inherited(allowed []string) []string {
+	return MatchEnv(append(allowedEnv(), allowed...)...)
+}
+
+// MatchEnv returns the names of the host's variables that match a pattern. A pattern is a name, or
+// a prefix followed by *. A * alone matches nothing, because it would pass every secret.
+func MatchEnv(patterns ...string) []string {
+	var names []string
+	entries := os.Environ()
+	for _, pattern := range patterns {
+		prefix, isPrefix := strings.CutSuffix(pattern, "*")
+		for _, entry := range entries {
+			name, _, _ := strings.Cut(entry, "=")
+			if name == pattern || isPrefix && prefix != "" && strings.HasPrefix(name, prefix) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
 // Environ returns the environment that Start would give a plugin, for callers that run
 // one themselves. extraNames lists additional host variables to pass on. startupEnv
 // holds the NAME=value entries for the handshake.
@@ -33,10 +56,8 @@ func Environ(extraNames, startupEnv []string, runDir string) []string {
 // in that order. If a name repeats, the last value wins.
 func environ(extraNames, startupEnv []string, runDir string, stdio bool) []string {
 	var env []string
-	for _, name := range append(allowedEnv(), extraNames...) {
-		if value, ok := os.LookupEnv(name); ok {
-			env = append(env, name+"="+value)
-		}
+	for _, name := range Inherited(extraNames) {
+		env = append(env, name+"="+os.Getenv(name))
 	}
 	env = append(env, startupEnv...)
 	env = append(env, handshake.EnvRunDir+"="+runDir)

@@ -385,12 +385,13 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("all_proxy", "socks5://127.0.0.1:0")
 	t.Setenv("LANG", "broken")
 	t.Setenv("PASSED_ON", "yes")
+	t.Setenv("CLOUD_REGION", "north")
 	t.Setenv("GOMEMLIMIT", "1GiB")
 	t.Setenv("GOMAXPROCS", "2")
 	t.Setenv("GODEBUG", "netdns=go")
 	t.Setenv(handshake.CookieKey, "not the cookie")
 	o := optionsForMode(t, "environment")
-	o.Env = append(o.Env, "PASSED_ON", "NOT_SET", handshake.CookieKey)
+	o.Env = append(o.Env, "PASSED_ON", "CLOUD_*", "*", "SEC", "NOT_SET", handshake.CookieKey)
 	configure(t, start(t, o))
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -405,7 +406,7 @@ func TestEnvironment(t *testing.T) {
 		got[name] = value
 	}
 	want := map[string]string{
-		"GOMEMLIMIT": "1GiB", "GOMAXPROCS": "2", "GODEBUG": "netdns=go",
+		"GOMEMLIMIT": "1GiB", "GOMAXPROCS": "2", "GODEBUG": "netdns=go", "CLOUD_REGION": "north",
 		"LANG": "broken", "PASSED_ON": "yes", "PATH": os.Getenv("PATH"), handshake.CookieKey: handshake.CookieValue,
 	}
 	for name, value := range want {

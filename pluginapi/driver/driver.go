@@ -32,8 +32,12 @@ type Driver[S any] struct {
 	Seeks    bool // set it if Read calls Subscription.OnSeek
 	Requests bool // set it if the Session implements pluginapi.Requester
 
-	// OriginFormat lets stored dead letters show where their message was; see [pluginapi.Spec].
-	OriginFormat string
+	// These optional fields are explained in [pluginapi.Spec].
+	OriginFormat      string             // lets stored dead letters show where their message was
+	Env               []string           // environment variables to ask the user for
+	CloudEventsPrefix *string            // starts the header names of a binary CloudEvent
+	Tools             *pluginapi.Tools   // how the command line uses an endpoint
+	Typical           *core.Capabilities // the subscription that package hosttest imitates
 
 	// RetriesReads makes every fault from Read temporary once the subscription has opened. The
 	// subscription then waits for a deleted topic or queue to return, instead of ending the service.
@@ -103,7 +107,7 @@ type Session interface {
 	// Send publishes msgs in order and calls done once for each, from any goroutine, before
 	// or after it returns. See [Receipt]. Calls never overlap, so Send must not wait for a
 	// blocked destination; see [SendQueue]. A message's byte slices are valid until done or
-	// Close returns.
+	// Close returns. Its key, if any, is in the partition-key header.
 	Send(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt))
 
 	// Close closes the connection, and makes calls that are blocked on it return. It must not

@@ -28,6 +28,7 @@ func (t transport[S]) Describe() pluginapi.Spec {
 		Settings: pluginapi.SchemaOf[S](), Subscription: d.SubscriptionOptions, Publish: d.PublishOptions,
 		Ceilings: ceilings, Publishing: d.Publishing,
 		Requests: d.Requests, Seeks: d.Seeks, LinkStates: true, OriginFormat: d.OriginFormat,
+		Env: d.Env, CloudEventsPrefix: d.CloudEventsPrefix, Tools: d.Tools, Typical: d.Typical,
 	}
 }
 

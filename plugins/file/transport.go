@@ -66,6 +66,11 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Publishing:   publishCapabilities(settings.FsyncEach),
 		Seeks:        true,
 		OriginFormat: originFormat,
+		Tools: &pluginapi.Tools{
+			Identity:  []string{"end_with_eos"}, // an end-of-stream marker would end the service's subscriptions
+			Watches:   []pluginapi.Watch{{}},
+			LocalFile: true,
+		},
 	}
 }
 

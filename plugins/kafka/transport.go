@@ -51,6 +51,8 @@ func newTransport(iam login.IAMSource) pluginapi.Transport {
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Seeks:               true,
 		OriginFormat:        originFormat,
+		CloudEventsPrefix:   new("ce_"),
+		Tools:               &pluginapi.Tools{Watches: []pluginapi.Watch{{Options: `{"temporary": true}`}}, Groups: []string{"group"}},
 		RetriesReads:        true,
 		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
 			return dial(ctx, e, iam)

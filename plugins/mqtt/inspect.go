@@ -38,8 +38,13 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 		return pluginapi.RegistrationReport{Findings: found}
 	}
 	e.readers = append(e.readers, r)
+	names := []string{"QoS 1 and 2", "QoS 0"}
+	if *r.options.QoS == 0 {
+		names = names[1:]
+	}
 	return pluginapi.RegistrationReport{
-		Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), Findings: e.risks(&r), Queues: e.queueIDs(&r),
+		Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), ProfileNames: names,
+		Findings: e.risks(&r), Queues: e.queueIDs(&r),
 	}
 }
 

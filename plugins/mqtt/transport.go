@@ -49,8 +49,15 @@ func (t *Transport) Describe() pluginapi.Spec {
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders, Drops: true,
 		},
-		Requests:   true,
-		LinkStates: true,
+		Requests:          true,
+		LinkStates:        true,
+		CloudEventsPrefix: new(""),
+		Tools: &pluginapi.Tools{
+			Identity:       []string{"client_id", "clean_start", "session_expiry", "will"},
+			Timeout:        "connect_timeout",
+			Watches:        []pluginapi.Watch{{Names: "[+#]", Options: `{"filter": true}`}, {}},
+			ImplicitTopics: true,
+		},
 	}
 }
 

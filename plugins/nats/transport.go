@@ -42,6 +42,7 @@ func New() pluginapi.Transport {
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Dedups: true,
 			Headers: core.HeadersNativeText, Repeats: true,
 		},
+		Tools:               &pluginapi.Tools{Watches: []pluginapi.Watch{{Options: `{"temporary": true}`}}, Groups: []string{"group"}},
 		RetriesReads:        true,
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		CheckSettings:       checkSettings,

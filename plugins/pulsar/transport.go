@@ -51,6 +51,15 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Seeks:        true,
 		OriginFormat: topic.OriginFormat,
 		LinkStates:   true,
+		Tools: &pluginapi.Tools{
+			Identity: []string{"producer_name"},
+			Timeout:  "connect_timeout",
+			Groups:   []string{"subscription", "default_subscription"},
+			Watches: []pluginapi.Watch{{
+				// The receiver queue is small, because it never shrinks for a temporary subscription.
+				Options: `{"subscription": "longshore-sub-{random}", "temporary": true, "type": "exclusive", "receiver_queue": 100}`,
+			}},
+		},
 	}
 	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // these cover the other types
 		for _, timeout := range []time.Duration{0, maxAckTimeout} {

@@ -24,6 +24,12 @@ func New() pluginapi.Transport {
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, MaxHeaders: maxHeaders,
 			ForwardsCarry: true,
 		},
+		Tools: &pluginapi.Tools{
+			// A name without an exchange is a queue, whose messages cannot be observed.
+			Watches:  []pluginapi.Watch{{Names: "^[^/]+/", Options: `{"temporary": true}`}},
+			WatchFix: "name EXCHANGE/KEY to watch through a temporary queue",
+		},
+		CloudEventsPrefix:   new("cloudEvents:"),
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		PublishOptions:      pluginapi.SchemaOf[settings.PublishOptions](),
 		RetriesReads:        true,

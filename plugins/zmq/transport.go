@@ -47,6 +47,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		},
 		Requests:   true,
 		LinkStates: true,
+		Tools:      &pluginapi.Tools{Watches: []pluginapi.Watch{{}}, Sockets: true},
 	}
 }
 

@@ -27,6 +27,7 @@ type Profile struct {
 	Overcounts    bool   `json:"overcounts,omitempty"`
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty" doc:"Declared, but not enforced."`
 	FansOut       bool   `json:"fans_out,omitempty"`
+	OrdersKeys    bool   `json:"orders_keys,omitempty" doc:"Declared, but not enforced."`
 }
 
 // The names of the modes, indexed by core's constants.
@@ -57,7 +58,7 @@ func ProfileOf(c core.Capabilities) Profile {
 		Durable:   c.Durable,
 		Order:     orderModes[c.Order],
 
-		Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
+		Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut, OrdersKeys: c.OrdersKeys,
 	}
 }
 
@@ -78,7 +79,7 @@ func (p Profile) Capabilities(name, path string) (core.Capabilities, error) {
 		Durable:   p.Durable,
 		Order:     core.OrderMode(r.mode("order", p.Order, orderModes[:], 0)),
 
-		Overcounts: p.Overcounts, MaxDeliveries: p.MaxDeliveries, FansOut: p.FansOut,
+		Overcounts: p.Overcounts, MaxDeliveries: p.MaxDeliveries, FansOut: p.FansOut, OrdersKeys: p.OrdersKeys,
 	}
 	if c.Address == Own {
 		c.Address = name

@@ -119,7 +119,7 @@ func ceilings() []core.Capabilities {
 				}
 				c := core.Capabilities{
 					Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: reject, Counts: core.CountNative,
-					Address: settings.Own, Unsettled: u, Durable: true, Order: core.OrderTotal,
+					Address: settings.Own, Unsettled: u, Durable: true, Order: core.OrderTotal, OrdersKeys: true,
 				}
 				if hold {
 					c.MaxHold, c.Extend = unlimited, true
@@ -129,7 +129,7 @@ func ceilings() []core.Capabilities {
 		}
 		c := core.Capabilities{
 			Ack: core.AckCumulative, Counts: core.CountNative, Address: settings.Own, Unsettled: u,
-			Durable: true, Order: core.OrderTotal,
+			Durable: true, Order: core.OrderTotal, OrdersKeys: true,
 		}
 		if u == core.UnsettledOnTimeout {
 			c.MaxHold, c.Extend = unlimited, true

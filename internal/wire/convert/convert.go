@@ -69,6 +69,7 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 		FansOut:        c.FansOut,
 		Exclusive:      c.Exclusive,
 		ContinuesCount: c.ContinuesCount,
+		OrdersKeys:     c.OrdersKeys,
 	}
 }
 
@@ -94,6 +95,7 @@ func ToCapabilities(p *transportpb.Capabilities) core.Capabilities {
 		FansOut:        p.GetFansOut(),
 		Exclusive:      p.GetExclusive(),
 		ContinuesCount: p.GetContinuesCount(),
+		OrdersKeys:     p.GetOrdersKeys(),
 	}
 }
 

@@ -963,7 +963,8 @@ func (ReceiptStatus) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
-// Header is a message header. Its case and bytes are preserved.
+// Header is a message header. Its case and bytes are preserved. The header
+// "partition-key" holds the message's key.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name.
@@ -1127,8 +1128,11 @@ type Capabilities struct {
 	// The delivery count continues from the message's x-ruststream-retry-count
 	// header instead of starting at 1.
 	ContinuesCount bool `protobuf:"varint,18,opt,name=continues_count,json=continuesCount,proto3" json:"continues_count,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The broker keeps each key's order itself. While a message is unacked, no other
+	// consumer gets a later one of its key, and redelivery starts at the oldest.
+	OrdersKeys    bool `protobuf:"varint,19,opt,name=orders_keys,json=ordersKeys,proto3" json:"orders_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Capabilities) Reset() {
@@ -1283,6 +1287,13 @@ func (x *Capabilities) GetExclusive() bool {
 func (x *Capabilities) GetContinuesCount() bool {
 	if x != nil {
 		return x.ContinuesCount
+	}
+	return false
+}
+
+func (x *Capabilities) GetOrdersKeys() bool {
+	if x != nil {
+		return x.OrdersKeys
 	}
 	return false
 }
@@ -1670,7 +1681,17 @@ type DescribeResponse struct {
 	// {varint} is a zigzag varint, and {text} is the rest. For example:
 	// "partition {uint:4}, offset {uint:8}". The host shows no origin if bytes are
 	// missing or a placeholder is unknown.
-	OriginFormat  string `protobuf:"bytes,13,opt,name=origin_format,json=originFormat,proto3" json:"origin_format,omitempty"`
+	OriginFormat string `protobuf:"bytes,13,opt,name=origin_format,json=originFormat,proto3" json:"origin_format,omitempty"`
+	// Environment variables that the plugin asks for. A final * matches a prefix, as
+	// in "AWS_*". This grants nothing: the host only warns of those that are set and
+	// that the user has not allowed.
+	Env []string `protobuf:"bytes,14,rep,name=env,proto3" json:"env,omitempty"`
+	// Prefix of the headers of a binary CloudEvent: "ce-" (if unset), "ce_",
+	// "cloudEvents:", "cloudEvents_" or empty. Events are sent structured if the host
+	// does not know the prefix.
+	CloudEventsPrefix *string `protobuf:"bytes,15,opt,name=cloud_events_prefix,json=cloudEventsPrefix,proto3,oneof" json:"cloud_events_prefix,omitempty"`
+	// How the command line uses an endpoint; optional.
+	Tools         *Tools `protobuf:"bytes,16,opt,name=tools,proto3" json:"tools,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1796,6 +1817,199 @@ func (x *DescribeResponse) GetOriginFormat() string {
 	return ""
 }
 
+func (x *DescribeResponse) GetEnv() []string {
+	if x != nil {
+		return x.Env
+	}
+	return nil
+}
+
+func (x *DescribeResponse) GetCloudEventsPrefix() string {
+	if x != nil && x.CloudEventsPrefix != nil {
+		return *x.CloudEventsPrefix
+	}
+	return ""
+}
+
+func (x *DescribeResponse) GetTools() *Tools {
+	if x != nil {
+		return x.Tools
+	}
+	return nil
+}
+
+// Tools tells "longshore doctor", "pub", "sub" and "request" how to use an endpoint
+// without disturbing a service that runs on it.
+type Tools struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Settings that only the service may use, such as a client ID. Tools omit them.
+	Identity []string `protobuf:"bytes,1,rep,name=identity,proto3" json:"identity,omitempty"`
+	// The setting that gets a tool's connect timeout, as a string such as "1m30s".
+	Timeout string `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Ways to subscribe without taking messages from other consumers. "sub" uses the
+	// first that matches the name. If none does, it requires --consume.
+	Watches []*Watch `protobuf:"bytes,3,rep,name=watches,proto3" json:"watches,omitempty"`
+	// What to do if no watch matches, such as "name a topic instead".
+	WatchFix string `protobuf:"bytes,4,opt,name=watch_fix,json=watchFix,proto3" json:"watch_fix,omitempty"`
+	// Options and settings that choose a consumer group. If the user passes one to
+	// "sub", it omits the watch's options.
+	Groups []string `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Every topic exists without being created, so "doctor" has none to check.
+	ImplicitTopics bool `protobuf:"varint,6,opt,name=implicit_topics,json=implicitTopics,proto3" json:"implicit_topics,omitempty"`
+	// The endpoint is the local file in the setting "path". Tools that read set
+	// "existing_only", which must keep the plugin from creating the file. "doctor"
+	// opens it by subscribing to "*" with the option "replay".
+	LocalFile bool `protobuf:"varint,7,opt,name=local_file,json=localFile,proto3" json:"local_file,omitempty"`
+	// The endpoint has no broker. It listens on the setting "bind", or dials the list
+	// "connect", with tcp:// or ipc:// addresses. Tools connect where the service
+	// listens. "sub" requires --consume if the setting "pattern" is "queue" or "rpc".
+	Sockets       bool `protobuf:"varint,8,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tools) Reset() {
+	*x = Tools{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tools) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tools) ProtoMessage() {}
+
+func (x *Tools) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tools.ProtoReflect.Descriptor instead.
+func (*Tools) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Tools) GetIdentity() []string {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *Tools) GetTimeout() string {
+	if x != nil {
+		return x.Timeout
+	}
+	return ""
+}
+
+func (x *Tools) GetWatches() []*Watch {
+	if x != nil {
+		return x.Watches
+	}
+	return nil
+}
+
+func (x *Tools) GetWatchFix() string {
+	if x != nil {
+		return x.WatchFix
+	}
+	return ""
+}
+
+func (x *Tools) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Tools) GetImplicitTopics() bool {
+	if x != nil {
+		return x.ImplicitTopics
+	}
+	return false
+}
+
+func (x *Tools) GetLocalFile() bool {
+	if x != nil {
+		return x.LocalFile
+	}
+	return false
+}
+
+func (x *Tools) GetSockets() bool {
+	if x != nil {
+		return x.Sockets
+	}
+	return false
+}
+
+// Watch is a way to subscribe without taking messages from other consumers.
+type Watch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An RE2 expression that must match in the subscription's name; empty matches all.
+	Names string `protobuf:"bytes,1,opt,name=names,proto3" json:"names,omitempty"`
+	// The subscription's options, one JSON object; optional. "{random}" in a string is
+	// replaced with random letters and digits.
+	Options       string `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Watch) Reset() {
+	*x = Watch{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Watch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Watch) ProtoMessage() {}
+
+func (x *Watch) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Watch.ProtoReflect.Descriptor instead.
+func (*Watch) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Watch) GetNames() string {
+	if x != nil {
+		return x.Names
+	}
+	return ""
+}
+
+func (x *Watch) GetOptions() string {
+	if x != nil {
+		return x.Options
+	}
+	return ""
+}
+
 // ConfigureRequest carries settings.
 type ConfigureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1813,7 +2027,7 @@ type ConfigureRequest struct {
 
 func (x *ConfigureRequest) Reset() {
 	*x = ConfigureRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[8]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +2039,7 @@ func (x *ConfigureRequest) String() string {
 func (*ConfigureRequest) ProtoMessage() {}
 
 func (x *ConfigureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[8]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +2052,7 @@ func (x *ConfigureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{8}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ConfigureRequest) GetEndpoint() string {
@@ -1880,7 +2094,7 @@ type ConfigureResponse struct {
 
 func (x *ConfigureResponse) Reset() {
 	*x = ConfigureResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[9]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2106,7 @@ func (x *ConfigureResponse) String() string {
 func (*ConfigureResponse) ProtoMessage() {}
 
 func (x *ConfigureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[9]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2119,7 @@ func (x *ConfigureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureResponse.ProtoReflect.Descriptor instead.
 func (*ConfigureResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{9}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ConfigureResponse) GetFault() *Fault {
@@ -1933,7 +2147,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[10]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2159,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[10]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2172,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{10}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Finding) GetWarning() bool {
@@ -2017,14 +2231,16 @@ type Registration struct {
 	// How many handler calls run at once; 0 = unknown.
 	Workers uint32 `protobuf:"varint,11,opt,name=workers,proto3" json:"workers,omitempty"`
 	// The largest window that the host will grant, in messages; 0 = unknown.
-	MaxWindow     uint32 `protobuf:"varint,12,opt,name=max_window,json=maxWindow,proto3" json:"max_window,omitempty"`
+	MaxWindow uint32 `protobuf:"varint,12,opt,name=max_window,json=maxWindow,proto3" json:"max_window,omitempty"`
+	// The host keeps the order of each key (KeepOrder).
+	KeepOrder     bool `protobuf:"varint,13,opt,name=keep_order,json=keepOrder,proto3" json:"keep_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[11]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2252,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[11]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2265,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{11}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Registration) GetId() uint32 {
@@ -2136,6 +2352,13 @@ func (x *Registration) GetMaxWindow() uint32 {
 	return 0
 }
 
+func (x *Registration) GetKeepOrder() bool {
+	if x != nil {
+		return x.KeepOrder
+	}
+	return false
+}
+
 // Target is a destination that the host may publish to.
 type Target struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2153,7 +2376,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[12]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2388,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[12]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2401,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{12}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Target) GetName() string {
@@ -2222,7 +2445,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[13]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2457,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[13]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2470,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{13}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InspectRequest) GetRegistrations() []*Registration {
@@ -2280,14 +2503,16 @@ type RegistrationReport struct {
 	// Opaque IDs of the queues that it takes messages from, such as a topic in a
 	// consumer group, once for each broker address. Registrations with an ID in
 	// common compete for messages, even on different endpoints of the transport.
-	Queues        []string `protobuf:"bytes,5,rep,name=queues,proto3" json:"queues,omitempty"`
+	Queues []string `protobuf:"bytes,5,rep,name=queues,proto3" json:"queues,omitempty"`
+	// Optional labels of the profiles, by index, for "longshore explain".
+	ProfileNames  []string `protobuf:"bytes,6,rep,name=profile_names,json=profileNames,proto3" json:"profile_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegistrationReport) Reset() {
 	*x = RegistrationReport{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[14]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2524,7 @@ func (x *RegistrationReport) String() string {
 func (*RegistrationReport) ProtoMessage() {}
 
 func (x *RegistrationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[14]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2537,7 @@ func (x *RegistrationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationReport.ProtoReflect.Descriptor instead.
 func (*RegistrationReport) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{14}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RegistrationReport) GetProfiles() []*Capabilities {
@@ -2350,6 +2575,13 @@ func (x *RegistrationReport) GetQueues() []string {
 	return nil
 }
 
+func (x *RegistrationReport) GetProfileNames() []string {
+	if x != nil {
+		return x.ProfileNames
+	}
+	return nil
+}
+
 // TargetReport says what one destination can do.
 type TargetReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2369,7 +2601,7 @@ type TargetReport struct {
 
 func (x *TargetReport) Reset() {
 	*x = TargetReport{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[15]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2613,7 @@ func (x *TargetReport) String() string {
 func (*TargetReport) ProtoMessage() {}
 
 func (x *TargetReport) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[15]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2626,7 @@ func (x *TargetReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TargetReport.ProtoReflect.Descriptor instead.
 func (*TargetReport) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{15}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TargetReport) GetPublishing() *Publishing {
@@ -2449,7 +2681,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[16]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2693,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[16]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2706,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{16}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InspectResponse) GetRegistrations() []*RegistrationReport {
@@ -2516,7 +2748,7 @@ type ConnectRequest struct {
 
 func (x *ConnectRequest) Reset() {
 	*x = ConnectRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[17]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2760,7 @@ func (x *ConnectRequest) String() string {
 func (*ConnectRequest) ProtoMessage() {}
 
 func (x *ConnectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[17]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2773,7 @@ func (x *ConnectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectRequest.ProtoReflect.Descriptor instead.
 func (*ConnectRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{17}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConnectRequest) GetResume() []byte {
@@ -2562,13 +2794,15 @@ type ConnectResponse struct {
 	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// The plugin answers FindDestination.
 	FindsDestinations bool `protobuf:"varint,3,opt,name=finds_destinations,json=findsDestinations,proto3" json:"finds_destinations,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The plugin answers AbortPublishes.
+	AbortsPublishes bool `protobuf:"varint,4,opt,name=aborts_publishes,json=abortsPublishes,proto3" json:"aborts_publishes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ConnectResponse) Reset() {
 	*x = ConnectResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[18]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2814,7 @@ func (x *ConnectResponse) String() string {
 func (*ConnectResponse) ProtoMessage() {}
 
 func (x *ConnectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[18]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2827,7 @@ func (x *ConnectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectResponse.ProtoReflect.Descriptor instead.
 func (*ConnectResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{18}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConnectResponse) GetResume() []byte {
@@ -2613,6 +2847,13 @@ func (x *ConnectResponse) GetAddresses() []string {
 func (x *ConnectResponse) GetFindsDestinations() bool {
 	if x != nil {
 		return x.FindsDestinations
+	}
+	return false
+}
+
+func (x *ConnectResponse) GetAbortsPublishes() bool {
+	if x != nil {
+		return x.AbortsPublishes
 	}
 	return false
 }
@@ -2637,7 +2878,7 @@ type SubscribeRequest struct {
 
 func (x *SubscribeRequest) Reset() {
 	*x = SubscribeRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[19]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2890,7 @@ func (x *SubscribeRequest) String() string {
 func (*SubscribeRequest) ProtoMessage() {}
 
 func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[19]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2903,7 @@ func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeRequest.ProtoReflect.Descriptor instead.
 func (*SubscribeRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{19}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SubscribeRequest) GetPart() isSubscribeRequest_Part {
@@ -2788,7 +3029,7 @@ type SubscribeStart struct {
 
 func (x *SubscribeStart) Reset() {
 	*x = SubscribeStart{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[20]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +3041,7 @@ func (x *SubscribeStart) String() string {
 func (*SubscribeStart) ProtoMessage() {}
 
 func (x *SubscribeStart) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[20]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +3054,7 @@ func (x *SubscribeStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeStart.ProtoReflect.Descriptor instead.
 func (*SubscribeStart) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{20}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SubscribeStart) GetRegistration() *Registration {
@@ -2852,7 +3093,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[21]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +3105,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[21]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +3118,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{21}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Credit) GetMessages() uint64 {
@@ -2917,7 +3158,7 @@ type VerdictRun struct {
 
 func (x *VerdictRun) Reset() {
 	*x = VerdictRun{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[22]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2929,7 +3170,7 @@ func (x *VerdictRun) String() string {
 func (*VerdictRun) ProtoMessage() {}
 
 func (x *VerdictRun) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[22]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2942,7 +3183,7 @@ func (x *VerdictRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerdictRun.ProtoReflect.Descriptor instead.
 func (*VerdictRun) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{22}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VerdictRun) GetFirst() uint64 {
@@ -3005,7 +3246,7 @@ type Settle struct {
 
 func (x *Settle) Reset() {
 	*x = Settle{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[23]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3258,7 @@ func (x *Settle) String() string {
 func (*Settle) ProtoMessage() {}
 
 func (x *Settle) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[23]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3271,7 @@ func (x *Settle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settle.ProtoReflect.Descriptor instead.
 func (*Settle) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{23}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Settle) GetRuns() []*VerdictRun {
@@ -3055,7 +3296,7 @@ type Seek struct {
 
 func (x *Seek) Reset() {
 	*x = Seek{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[24]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3308,7 @@ func (x *Seek) String() string {
 func (*Seek) ProtoMessage() {}
 
 func (x *Seek) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[24]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3321,7 @@ func (x *Seek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seek.ProtoReflect.Descriptor instead.
 func (*Seek) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{24}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Seek) GetKind() PositionKind {
@@ -3113,7 +3354,7 @@ type SubscribeStop struct {
 
 func (x *SubscribeStop) Reset() {
 	*x = SubscribeStop{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[25]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +3366,7 @@ func (x *SubscribeStop) String() string {
 func (*SubscribeStop) ProtoMessage() {}
 
 func (x *SubscribeStop) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[25]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +3379,7 @@ func (x *SubscribeStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeStop.ProtoReflect.Descriptor instead.
 func (*SubscribeStop) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{25}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{27}
 }
 
 // ConfirmOwnership asks the plugin to check with its source that no other consumer
@@ -3152,7 +3393,7 @@ type ConfirmOwnership struct {
 
 func (x *ConfirmOwnership) Reset() {
 	*x = ConfirmOwnership{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3405,7 @@ func (x *ConfirmOwnership) String() string {
 func (*ConfirmOwnership) ProtoMessage() {}
 
 func (x *ConfirmOwnership) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[26]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3418,7 @@ func (x *ConfirmOwnership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOwnership.ProtoReflect.Descriptor instead.
 func (*ConfirmOwnership) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{26}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{28}
 }
 
 // SubscribeResponse is a plugin message on a subscription's stream.
@@ -3204,7 +3445,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3457,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[27]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3470,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{27}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SubscribeResponse) GetPart() isSubscribeResponse_Part {
@@ -3416,7 +3657,7 @@ type Started struct {
 
 func (x *Started) Reset() {
 	*x = Started{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3669,7 @@ func (x *Started) String() string {
 func (*Started) ProtoMessage() {}
 
 func (x *Started) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[28]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3682,7 @@ func (x *Started) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Started.ProtoReflect.Descriptor instead.
 func (*Started) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{28}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Started) GetProfiles() []*Capabilities {
@@ -3491,7 +3732,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3744,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[29]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3757,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{29}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Delivery) GetId() uint64 {
@@ -3614,7 +3855,7 @@ type Deliveries struct {
 
 func (x *Deliveries) Reset() {
 	*x = Deliveries{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3867,7 @@ func (x *Deliveries) String() string {
 func (*Deliveries) ProtoMessage() {}
 
 func (x *Deliveries) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[30]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3880,7 @@ func (x *Deliveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deliveries.ProtoReflect.Descriptor instead.
 func (*Deliveries) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{30}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Deliveries) GetItems() []*Delivery {
@@ -3666,7 +3907,7 @@ type SettleResult struct {
 
 func (x *SettleResult) Reset() {
 	*x = SettleResult{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3919,7 @@ func (x *SettleResult) String() string {
 func (*SettleResult) ProtoMessage() {}
 
 func (x *SettleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[31]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3932,7 @@ func (x *SettleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResult.ProtoReflect.Descriptor instead.
 func (*SettleResult) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{31}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SettleResult) GetFirst() uint64 {
@@ -3733,7 +3974,7 @@ type Settled struct {
 
 func (x *Settled) Reset() {
 	*x = Settled{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3986,7 @@ func (x *Settled) String() string {
 func (*Settled) ProtoMessage() {}
 
 func (x *Settled) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[32]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3999,7 @@ func (x *Settled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settled.ProtoReflect.Descriptor instead.
 func (*Settled) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{32}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Settled) GetResults() []*SettleResult {
@@ -3787,7 +4028,7 @@ type Void struct {
 
 func (x *Void) Reset() {
 	*x = Void{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +4040,7 @@ func (x *Void) String() string {
 func (*Void) ProtoMessage() {}
 
 func (x *Void) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[33]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +4053,7 @@ func (x *Void) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Void.ProtoReflect.Descriptor instead.
 func (*Void) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{33}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Void) GetFirst() uint64 {
@@ -3866,7 +4107,7 @@ type Handover struct {
 
 func (x *Handover) Reset() {
 	*x = Handover{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +4119,7 @@ func (x *Handover) String() string {
 func (*Handover) ProtoMessage() {}
 
 func (x *Handover) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[34]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +4132,7 @@ func (x *Handover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handover.ProtoReflect.Descriptor instead.
 func (*Handover) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{34}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Handover) GetScopes() []string {
@@ -3923,7 +4164,7 @@ type Ownership struct {
 
 func (x *Ownership) Reset() {
 	*x = Ownership{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4176,7 @@ func (x *Ownership) String() string {
 func (*Ownership) ProtoMessage() {}
 
 func (x *Ownership) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[35]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4189,7 @@ func (x *Ownership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
 func (*Ownership) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{35}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Ownership) GetValidFor() int64 {
@@ -3979,7 +4220,7 @@ type Sought struct {
 
 func (x *Sought) Reset() {
 	*x = Sought{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4232,7 @@ func (x *Sought) String() string {
 func (*Sought) ProtoMessage() {}
 
 func (x *Sought) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[36]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +4245,7 @@ func (x *Sought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sought.ProtoReflect.Descriptor instead.
 func (*Sought) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{36}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Sought) GetNext() uint64 {
@@ -4030,7 +4271,7 @@ type CaughtUp struct {
 
 func (x *CaughtUp) Reset() {
 	*x = CaughtUp{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4283,7 @@ func (x *CaughtUp) String() string {
 func (*CaughtUp) ProtoMessage() {}
 
 func (x *CaughtUp) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[37]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4296,7 @@ func (x *CaughtUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaughtUp.ProtoReflect.Descriptor instead.
 func (*CaughtUp) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{37}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{39}
 }
 
 // Report is an error that is not tied to a delivery.
@@ -4071,7 +4312,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4324,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[38]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4337,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{38}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Report) GetFault() *Fault {
@@ -4124,7 +4365,7 @@ type Ended struct {
 
 func (x *Ended) Reset() {
 	*x = Ended{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4377,7 @@ func (x *Ended) String() string {
 func (*Ended) ProtoMessage() {}
 
 func (x *Ended) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[39]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4390,7 @@ func (x *Ended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ended.ProtoReflect.Descriptor instead.
 func (*Ended) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{39}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Ended) GetFault() *Fault {
@@ -4193,7 +4434,7 @@ type Outgoing struct {
 
 func (x *Outgoing) Reset() {
 	*x = Outgoing{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4446,7 @@ func (x *Outgoing) String() string {
 func (*Outgoing) ProtoMessage() {}
 
 func (x *Outgoing) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[40]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4459,7 @@ func (x *Outgoing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outgoing.ProtoReflect.Descriptor instead.
 func (*Outgoing) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{40}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Outgoing) GetId() uint64 {
@@ -4310,7 +4551,7 @@ type PublishRequest struct {
 
 func (x *PublishRequest) Reset() {
 	*x = PublishRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4563,7 @@ func (x *PublishRequest) String() string {
 func (*PublishRequest) ProtoMessage() {}
 
 func (x *PublishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[41]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4576,7 @@ func (x *PublishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRequest.ProtoReflect.Descriptor instead.
 func (*PublishRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{41}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PublishRequest) GetItems() []*Outgoing {
@@ -4364,7 +4605,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4376,7 +4617,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[42]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4389,7 +4630,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{42}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Receipt) GetId() uint64 {
@@ -4438,7 +4679,7 @@ type PublishResponse struct {
 
 func (x *PublishResponse) Reset() {
 	*x = PublishResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4691,7 @@ func (x *PublishResponse) String() string {
 func (*PublishResponse) ProtoMessage() {}
 
 func (x *PublishResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[43]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4704,7 @@ func (x *PublishResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishResponse.ProtoReflect.Descriptor instead.
 func (*PublishResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{43}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PublishResponse) GetReceipts() []*Receipt {
@@ -4486,7 +4727,7 @@ type RequestRequest struct {
 
 func (x *RequestRequest) Reset() {
 	*x = RequestRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4498,7 +4739,7 @@ func (x *RequestRequest) String() string {
 func (*RequestRequest) ProtoMessage() {}
 
 func (x *RequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[44]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4511,7 +4752,7 @@ func (x *RequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestRequest.ProtoReflect.Descriptor instead.
 func (*RequestRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{44}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RequestRequest) GetOutgoing() *Outgoing {
@@ -4539,7 +4780,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4551,7 +4792,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[45]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4564,7 +4805,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{45}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RequestResponse) GetReply() *Message {
@@ -4585,7 +4826,7 @@ type FindDestinationRequest struct {
 
 func (x *FindDestinationRequest) Reset() {
 	*x = FindDestinationRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4597,7 +4838,7 @@ func (x *FindDestinationRequest) String() string {
 func (*FindDestinationRequest) ProtoMessage() {}
 
 func (x *FindDestinationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[46]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4610,7 +4851,7 @@ func (x *FindDestinationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDestinationRequest.ProtoReflect.Descriptor instead.
 func (*FindDestinationRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{46}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FindDestinationRequest) GetDestination() *Target {
@@ -4633,7 +4874,7 @@ type FindDestinationResponse struct {
 
 func (x *FindDestinationResponse) Reset() {
 	*x = FindDestinationResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4645,7 +4886,7 @@ func (x *FindDestinationResponse) String() string {
 func (*FindDestinationResponse) ProtoMessage() {}
 
 func (x *FindDestinationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[47]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4658,7 +4899,7 @@ func (x *FindDestinationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDestinationResponse.ProtoReflect.Descriptor instead.
 func (*FindDestinationResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{47}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FindDestinationResponse) GetFault() *Fault {
@@ -4666,6 +4907,90 @@ func (x *FindDestinationResponse) GetFault() *Fault {
 		return x.Fault
 	}
 	return nil
+}
+
+// AbortPublishesRequest aborts the publishes so far.
+type AbortPublishesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the last Outgoing that the host has sent. The call covers it and all
+	// earlier ones, even if they are still on their way on the Publish stream.
+	LastId        uint64 `protobuf:"varint,1,opt,name=last_id,json=lastId,proto3" json:"last_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortPublishesRequest) Reset() {
+	*x = AbortPublishesRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortPublishesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortPublishesRequest) ProtoMessage() {}
+
+func (x *AbortPublishesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortPublishesRequest.ProtoReflect.Descriptor instead.
+func (*AbortPublishesRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *AbortPublishesRequest) GetLastId() uint64 {
+	if x != nil {
+		return x.LastId
+	}
+	return 0
+}
+
+// AbortPublishesResponse answers AbortPublishes.
+type AbortPublishesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortPublishesResponse) Reset() {
+	*x = AbortPublishesResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortPublishesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortPublishesResponse) ProtoMessage() {}
+
+func (x *AbortPublishesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortPublishesResponse.ProtoReflect.Descriptor instead.
+func (*AbortPublishesResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
 }
 
 // CloseRequest ends the endpoint.
@@ -4679,7 +5004,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +5016,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[48]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +5029,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{48}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CloseRequest) GetLimit() int64 {
@@ -4727,7 +5052,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4739,7 +5064,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[49]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4752,7 +5077,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{49}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CloseResponse) GetResume() []byte {
@@ -4785,7 +5110,7 @@ type SuperviseRequest struct {
 
 func (x *SuperviseRequest) Reset() {
 	*x = SuperviseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4797,7 +5122,7 @@ func (x *SuperviseRequest) String() string {
 func (*SuperviseRequest) ProtoMessage() {}
 
 func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4810,7 +5135,7 @@ func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseRequest.ProtoReflect.Descriptor instead.
 func (*SuperviseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SuperviseRequest) GetPart() isSuperviseRequest_Part {
@@ -4869,7 +5194,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5206,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5219,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LinkState) GetUp() bool {
@@ -4930,7 +5255,7 @@ type SuperviseResponse struct {
 
 func (x *SuperviseResponse) Reset() {
 	*x = SuperviseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +5267,7 @@ func (x *SuperviseResponse) String() string {
 func (*SuperviseResponse) ProtoMessage() {}
 
 func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +5280,7 @@ func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseResponse.ProtoReflect.Descriptor instead.
 func (*SuperviseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SuperviseResponse) GetPart() isSuperviseResponse_Part {
@@ -5070,7 +5395,7 @@ type SubscriptionStats struct {
 
 func (x *SubscriptionStats) Reset() {
 	*x = SubscriptionStats{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5407,7 @@ func (x *SubscriptionStats) String() string {
 func (*SubscriptionStats) ProtoMessage() {}
 
 func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5420,7 @@ func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
 func (*SubscriptionStats) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SubscriptionStats) GetRegistration() uint32 {
@@ -5137,7 +5462,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aMessage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\aheaders\x18\x02 \x03(\v2\x1e.longshore.transport.v1.HeaderR\aheaders\x12\x18\n" +
-	"\apayload\x18\x03 \x01(\fR\apayload\"\xd4\x05\n" +
+	"\apayload\x18\x03 \x01(\fR\apayload\"\xf5\x05\n" +
 	"\fCapabilities\x121\n" +
 	"\x03ack\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.AckModeR\x03ack\x12=\n" +
 	"\arequeue\x18\x02 \x01(\x0e2#.longshore.transport.v1.RequeueModeR\arequeue\x12\x1b\n" +
@@ -5159,7 +5484,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0emax_deliveries\x18\x0f \x01(\rR\rmaxDeliveries\x12\x19\n" +
 	"\bfans_out\x18\x10 \x01(\bR\afansOut\x12\x1c\n" +
 	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
-	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\"\xe9\x03\n" +
+	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\x12\x1f\n" +
+	"\vorders_keys\x18\x13 \x01(\bR\n" +
+	"ordersKeys\"\xe9\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -5192,7 +5519,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"retryAfter\x12D\n" +
 	"\vdiagnostics\x18\x05 \x03(\v2\".longshore.transport.v1.DiagnosticR\vdiagnostics\"%\n" +
 	"\x0fDescribeRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"\x9f\x04\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\xb3\x05\n" +
 	"\x10DescribeResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12=\n" +
@@ -5211,7 +5538,24 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05seeks\x18\v \x01(\bR\x05seeks\x12\x1f\n" +
 	"\vlink_states\x18\f \x01(\bR\n" +
 	"linkStates\x12#\n" +
-	"\rorigin_format\x18\r \x01(\tR\foriginFormat\"\x80\x01\n" +
+	"\rorigin_format\x18\r \x01(\tR\foriginFormat\x12\x10\n" +
+	"\x03env\x18\x0e \x03(\tR\x03env\x123\n" +
+	"\x13cloud_events_prefix\x18\x0f \x01(\tH\x00R\x11cloudEventsPrefix\x88\x01\x01\x123\n" +
+	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05toolsB\x16\n" +
+	"\x14_cloud_events_prefix\"\x8d\x02\n" +
+	"\x05Tools\x12\x1a\n" +
+	"\bidentity\x18\x01 \x03(\tR\bidentity\x12\x18\n" +
+	"\atimeout\x18\x02 \x01(\tR\atimeout\x127\n" +
+	"\awatches\x18\x03 \x03(\v2\x1d.longshore.transport.v1.WatchR\awatches\x12\x1b\n" +
+	"\twatch_fix\x18\x04 \x01(\tR\bwatchFix\x12\x16\n" +
+	"\x06groups\x18\x05 \x03(\tR\x06groups\x12'\n" +
+	"\x0fimplicit_topics\x18\x06 \x01(\bR\x0eimplicitTopics\x12\x1d\n" +
+	"\n" +
+	"local_file\x18\a \x01(\bR\tlocalFile\x12\x18\n" +
+	"\asockets\x18\b \x01(\bR\asockets\"7\n" +
+	"\x05Watch\x12\x14\n" +
+	"\x05names\x18\x01 \x01(\tR\x05names\x12\x18\n" +
+	"\aoptions\x18\x02 \x01(\tR\aoptions\"\x80\x01\n" +
 	"\x10ConfigureRequest\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1e\n" +
 	"\n" +
@@ -5225,7 +5569,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\awarning\x18\x01 \x01(\bR\awarning\x12\x16\n" +
 	"\x06option\x18\x02 \x01(\tR\x06option\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x10\n" +
-	"\x03fix\x18\x04 \x01(\tR\x03fix\"\xc1\x02\n" +
+	"\x03fix\x18\x04 \x01(\tR\x03fix\"\xe0\x02\n" +
 	"\fRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -5241,7 +5585,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	" \x01(\x03R\aelapsed\x12\x18\n" +
 	"\aworkers\x18\v \x01(\rR\aworkers\x12\x1d\n" +
 	"\n" +
-	"max_window\x18\f \x01(\rR\tmaxWindow\"\x83\x01\n" +
+	"max_window\x18\f \x01(\rR\tmaxWindow\x12\x1d\n" +
+	"\n" +
+	"keep_order\x18\r \x01(\bR\tkeepOrder\"\x83\x01\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\apurpose\x18\x02 \x01(\x0e2\x1f.longshore.transport.v1.PurposeR\apurpose\x12\x10\n" +
@@ -5249,13 +5595,14 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xfa\x01\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\x9f\x02\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\x12\x16\n" +
-	"\x06queues\x18\x05 \x03(\tR\x06queues\"\xff\x01\n" +
+	"\x06queues\x18\x05 \x03(\tR\x06queues\x12#\n" +
+	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
@@ -5271,11 +5618,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"v\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xa1\x01\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
-	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\"\x98\x03\n" +
+	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\x12)\n" +
+	"\x10aborts_publishes\x18\x04 \x01(\bR\x0fabortsPublishes\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
@@ -5405,7 +5753,10 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x16FindDestinationRequest\x12@\n" +
 	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\"N\n" +
 	"\x17FindDestinationResponse\x123\n" +
-	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"$\n" +
+	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"0\n" +
+	"\x15AbortPublishesRequest\x12\x17\n" +
+	"\alast_id\x18\x01 \x01(\x04R\x06lastId\"\x18\n" +
+	"\x16AbortPublishesResponse\"$\n" +
 	"\fCloseRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\";\n" +
 	"\rCloseResponse\x12\x16\n" +
@@ -5520,7 +5871,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x1aRECEIPT_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18RECEIPT_STATUS_CONFIRMED\x10\x01\x12\x1a\n" +
 	"\x16RECEIPT_STATUS_REFUSED\x10\x02\x12\x1a\n" +
-	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xdd\a\n" +
+	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xce\b\n" +
 	"\x10TransportService\x12]\n" +
 	"\bDescribe\x12'.longshore.transport.v1.DescribeRequest\x1a(.longshore.transport.v1.DescribeResponse\x12`\n" +
 	"\tConfigure\x12(.longshore.transport.v1.ConfigureRequest\x1a).longshore.transport.v1.ConfigureResponse\x12Z\n" +
@@ -5529,7 +5880,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\tSubscribe\x12(.longshore.transport.v1.SubscribeRequest\x1a).longshore.transport.v1.SubscribeResponse(\x010\x01\x12^\n" +
 	"\aPublish\x12&.longshore.transport.v1.PublishRequest\x1a'.longshore.transport.v1.PublishResponse(\x010\x01\x12Z\n" +
 	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12r\n" +
-	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12T\n" +
+	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12o\n" +
+	"\x0eAbortPublishes\x12-.longshore.transport.v1.AbortPublishesRequest\x1a..longshore.transport.v1.AbortPublishesResponse\x12T\n" +
 	"\x05Close\x12$.longshore.transport.v1.CloseRequest\x1a%.longshore.transport.v1.CloseResponse\x12d\n" +
 	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BIZGgithub.com/longshore-go/longshore/internal/wire/transportpb;transportpbb\x06proto3"
 
@@ -5546,7 +5898,7 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(AckMode)(0),                    // 0: longshore.transport.v1.AckMode
 	(RequeueMode)(0),                // 1: longshore.transport.v1.RequeueMode
@@ -5572,52 +5924,56 @@ var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(*Fault)(nil),                   // 21: longshore.transport.v1.Fault
 	(*DescribeRequest)(nil),         // 22: longshore.transport.v1.DescribeRequest
 	(*DescribeResponse)(nil),        // 23: longshore.transport.v1.DescribeResponse
-	(*ConfigureRequest)(nil),        // 24: longshore.transport.v1.ConfigureRequest
-	(*ConfigureResponse)(nil),       // 25: longshore.transport.v1.ConfigureResponse
-	(*Finding)(nil),                 // 26: longshore.transport.v1.Finding
-	(*Registration)(nil),            // 27: longshore.transport.v1.Registration
-	(*Target)(nil),                  // 28: longshore.transport.v1.Target
-	(*InspectRequest)(nil),          // 29: longshore.transport.v1.InspectRequest
-	(*RegistrationReport)(nil),      // 30: longshore.transport.v1.RegistrationReport
-	(*TargetReport)(nil),            // 31: longshore.transport.v1.TargetReport
-	(*InspectResponse)(nil),         // 32: longshore.transport.v1.InspectResponse
-	(*ConnectRequest)(nil),          // 33: longshore.transport.v1.ConnectRequest
-	(*ConnectResponse)(nil),         // 34: longshore.transport.v1.ConnectResponse
-	(*SubscribeRequest)(nil),        // 35: longshore.transport.v1.SubscribeRequest
-	(*SubscribeStart)(nil),          // 36: longshore.transport.v1.SubscribeStart
-	(*Credit)(nil),                  // 37: longshore.transport.v1.Credit
-	(*VerdictRun)(nil),              // 38: longshore.transport.v1.VerdictRun
-	(*Settle)(nil),                  // 39: longshore.transport.v1.Settle
-	(*Seek)(nil),                    // 40: longshore.transport.v1.Seek
-	(*SubscribeStop)(nil),           // 41: longshore.transport.v1.SubscribeStop
-	(*ConfirmOwnership)(nil),        // 42: longshore.transport.v1.ConfirmOwnership
-	(*SubscribeResponse)(nil),       // 43: longshore.transport.v1.SubscribeResponse
-	(*Started)(nil),                 // 44: longshore.transport.v1.Started
-	(*Delivery)(nil),                // 45: longshore.transport.v1.Delivery
-	(*Deliveries)(nil),              // 46: longshore.transport.v1.Deliveries
-	(*SettleResult)(nil),            // 47: longshore.transport.v1.SettleResult
-	(*Settled)(nil),                 // 48: longshore.transport.v1.Settled
-	(*Void)(nil),                    // 49: longshore.transport.v1.Void
-	(*Handover)(nil),                // 50: longshore.transport.v1.Handover
-	(*Ownership)(nil),               // 51: longshore.transport.v1.Ownership
-	(*Sought)(nil),                  // 52: longshore.transport.v1.Sought
-	(*CaughtUp)(nil),                // 53: longshore.transport.v1.CaughtUp
-	(*Report)(nil),                  // 54: longshore.transport.v1.Report
-	(*Ended)(nil),                   // 55: longshore.transport.v1.Ended
-	(*Outgoing)(nil),                // 56: longshore.transport.v1.Outgoing
-	(*PublishRequest)(nil),          // 57: longshore.transport.v1.PublishRequest
-	(*Receipt)(nil),                 // 58: longshore.transport.v1.Receipt
-	(*PublishResponse)(nil),         // 59: longshore.transport.v1.PublishResponse
-	(*RequestRequest)(nil),          // 60: longshore.transport.v1.RequestRequest
-	(*RequestResponse)(nil),         // 61: longshore.transport.v1.RequestResponse
-	(*FindDestinationRequest)(nil),  // 62: longshore.transport.v1.FindDestinationRequest
-	(*FindDestinationResponse)(nil), // 63: longshore.transport.v1.FindDestinationResponse
-	(*CloseRequest)(nil),            // 64: longshore.transport.v1.CloseRequest
-	(*CloseResponse)(nil),           // 65: longshore.transport.v1.CloseResponse
-	(*SuperviseRequest)(nil),        // 66: longshore.transport.v1.SuperviseRequest
-	(*LinkState)(nil),               // 67: longshore.transport.v1.LinkState
-	(*SuperviseResponse)(nil),       // 68: longshore.transport.v1.SuperviseResponse
-	(*SubscriptionStats)(nil),       // 69: longshore.transport.v1.SubscriptionStats
+	(*Tools)(nil),                   // 24: longshore.transport.v1.Tools
+	(*Watch)(nil),                   // 25: longshore.transport.v1.Watch
+	(*ConfigureRequest)(nil),        // 26: longshore.transport.v1.ConfigureRequest
+	(*ConfigureResponse)(nil),       // 27: longshore.transport.v1.ConfigureResponse
+	(*Finding)(nil),                 // 28: longshore.transport.v1.Finding
+	(*Registration)(nil),            // 29: longshore.transport.v1.Registration
+	(*Target)(nil),                  // 30: longshore.transport.v1.Target
+	(*InspectRequest)(nil),          // 31: longshore.transport.v1.InspectRequest
+	(*RegistrationReport)(nil),      // 32: longshore.transport.v1.RegistrationReport
+	(*TargetReport)(nil),            // 33: longshore.transport.v1.TargetReport
+	(*InspectResponse)(nil),         // 34: longshore.transport.v1.InspectResponse
+	(*ConnectRequest)(nil),          // 35: longshore.transport.v1.ConnectRequest
+	(*ConnectResponse)(nil),         // 36: longshore.transport.v1.ConnectResponse
+	(*SubscribeRequest)(nil),        // 37: longshore.transport.v1.SubscribeRequest
+	(*SubscribeStart)(nil),          // 38: longshore.transport.v1.SubscribeStart
+	(*Credit)(nil),                  // 39: longshore.transport.v1.Credit
+	(*VerdictRun)(nil),              // 40: longshore.transport.v1.VerdictRun
+	(*Settle)(nil),                  // 41: longshore.transport.v1.Settle
+	(*Seek)(nil),                    // 42: longshore.transport.v1.Seek
+	(*SubscribeStop)(nil),           // 43: longshore.transport.v1.SubscribeStop
+	(*ConfirmOwnership)(nil),        // 44: longshore.transport.v1.ConfirmOwnership
+	(*SubscribeResponse)(nil),       // 45: longshore.transport.v1.SubscribeResponse
+	(*Started)(nil),                 // 46: longshore.transport.v1.Started
+	(*Delivery)(nil),                // 47: longshore.transport.v1.Delivery
+	(*Deliveries)(nil),              // 48: longshore.transport.v1.Deliveries
+	(*SettleResult)(nil),            // 49: longshore.transport.v1.SettleResult
+	(*Settled)(nil),                 // 50: longshore.transport.v1.Settled
+	(*Void)(nil),                    // 51: longshore.transport.v1.Void
+	(*Handover)(nil),                // 52: longshore.transport.v1.Handover
+	(*Ownership)(nil),               // 53: longshore.transport.v1.Ownership
+	(*Sought)(nil),                  // 54: longshore.transport.v1.Sought
+	(*CaughtUp)(nil),                // 55: longshore.transport.v1.CaughtUp
+	(*Report)(nil),                  // 56: longshore.transport.v1.Report
+	(*Ended)(nil),                   // 57: longshore.transport.v1.Ended
+	(*Outgoing)(nil),                // 58: longshore.transport.v1.Outgoing
+	(*PublishRequest)(nil),          // 59: longshore.transport.v1.PublishRequest
+	(*Receipt)(nil),                 // 60: longshore.transport.v1.Receipt
+	(*PublishResponse)(nil),         // 61: longshore.transport.v1.PublishResponse
+	(*RequestRequest)(nil),          // 62: longshore.transport.v1.RequestRequest
+	(*RequestResponse)(nil),         // 63: longshore.transport.v1.RequestResponse
+	(*FindDestinationRequest)(nil),  // 64: longshore.transport.v1.FindDestinationRequest
+	(*FindDestinationResponse)(nil), // 65: longshore.transport.v1.FindDestinationResponse
+	(*AbortPublishesRequest)(nil),   // 66: longshore.transport.v1.AbortPublishesRequest
+	(*AbortPublishesResponse)(nil),  // 67: longshore.transport.v1.AbortPublishesResponse
+	(*CloseRequest)(nil),            // 68: longshore.transport.v1.CloseRequest
+	(*CloseResponse)(nil),           // 69: longshore.transport.v1.CloseResponse
+	(*SuperviseRequest)(nil),        // 70: longshore.transport.v1.SuperviseRequest
+	(*LinkState)(nil),               // 71: longshore.transport.v1.LinkState
+	(*SuperviseResponse)(nil),       // 72: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),       // 73: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
@@ -5635,88 +5991,92 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	10, // 12: longshore.transport.v1.DescribeResponse.restart:type_name -> longshore.transport.v1.RestartMode
 	18, // 13: longshore.transport.v1.DescribeResponse.ceilings:type_name -> longshore.transport.v1.Capabilities
 	19, // 14: longshore.transport.v1.DescribeResponse.publishing:type_name -> longshore.transport.v1.Publishing
-	21, // 15: longshore.transport.v1.ConfigureResponse.fault:type_name -> longshore.transport.v1.Fault
-	11, // 16: longshore.transport.v1.Target.purpose:type_name -> longshore.transport.v1.Purpose
-	27, // 17: longshore.transport.v1.InspectRequest.registrations:type_name -> longshore.transport.v1.Registration
-	28, // 18: longshore.transport.v1.InspectRequest.destinations:type_name -> longshore.transport.v1.Target
-	18, // 19: longshore.transport.v1.RegistrationReport.profiles:type_name -> longshore.transport.v1.Capabilities
-	26, // 20: longshore.transport.v1.RegistrationReport.findings:type_name -> longshore.transport.v1.Finding
-	26, // 21: longshore.transport.v1.RegistrationReport.risks:type_name -> longshore.transport.v1.Finding
-	19, // 22: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
-	26, // 23: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
-	26, // 24: longshore.transport.v1.TargetReport.risks:type_name -> longshore.transport.v1.Finding
-	30, // 25: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
-	31, // 26: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
-	26, // 27: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
-	26, // 28: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
-	36, // 29: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
-	37, // 30: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
-	39, // 31: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
-	40, // 32: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
-	41, // 33: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
-	42, // 34: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
-	27, // 35: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
-	12, // 36: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
-	38, // 37: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
-	13, // 38: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
-	44, // 39: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
-	46, // 40: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
-	48, // 41: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
-	49, // 42: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
-	52, // 43: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
-	53, // 44: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
-	54, // 45: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
-	55, // 46: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
-	50, // 47: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
-	51, // 48: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
-	18, // 49: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
-	16, // 50: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
-	21, // 51: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
-	45, // 52: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
-	14, // 53: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
-	21, // 54: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
-	47, // 55: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
-	21, // 56: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
-	21, // 57: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
-	21, // 58: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
-	21, // 59: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
-	16, // 60: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
-	11, // 61: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
-	56, // 62: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
-	15, // 63: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
-	21, // 64: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
-	58, // 65: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
-	56, // 66: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
-	17, // 67: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	28, // 68: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
-	21, // 69: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
-	67, // 70: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	69, // 71: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 72: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	24, // 73: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	29, // 74: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	33, // 75: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	35, // 76: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	57, // 77: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	60, // 78: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	62, // 79: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	64, // 80: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	66, // 81: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 82: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	25, // 83: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	32, // 84: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	34, // 85: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	43, // 86: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	59, // 87: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	61, // 88: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	63, // 89: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	65, // 90: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	68, // 91: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	82, // [82:92] is the sub-list for method output_type
-	72, // [72:82] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	24, // 15: longshore.transport.v1.DescribeResponse.tools:type_name -> longshore.transport.v1.Tools
+	25, // 16: longshore.transport.v1.Tools.watches:type_name -> longshore.transport.v1.Watch
+	21, // 17: longshore.transport.v1.ConfigureResponse.fault:type_name -> longshore.transport.v1.Fault
+	11, // 18: longshore.transport.v1.Target.purpose:type_name -> longshore.transport.v1.Purpose
+	29, // 19: longshore.transport.v1.InspectRequest.registrations:type_name -> longshore.transport.v1.Registration
+	30, // 20: longshore.transport.v1.InspectRequest.destinations:type_name -> longshore.transport.v1.Target
+	18, // 21: longshore.transport.v1.RegistrationReport.profiles:type_name -> longshore.transport.v1.Capabilities
+	28, // 22: longshore.transport.v1.RegistrationReport.findings:type_name -> longshore.transport.v1.Finding
+	28, // 23: longshore.transport.v1.RegistrationReport.risks:type_name -> longshore.transport.v1.Finding
+	19, // 24: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
+	28, // 25: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
+	28, // 26: longshore.transport.v1.TargetReport.risks:type_name -> longshore.transport.v1.Finding
+	32, // 27: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
+	33, // 28: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
+	28, // 29: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
+	28, // 30: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
+	38, // 31: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
+	39, // 32: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
+	41, // 33: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
+	42, // 34: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
+	43, // 35: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
+	44, // 36: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
+	29, // 37: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
+	12, // 38: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
+	40, // 39: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
+	13, // 40: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
+	46, // 41: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
+	48, // 42: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
+	50, // 43: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
+	51, // 44: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
+	54, // 45: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
+	55, // 46: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
+	56, // 47: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
+	57, // 48: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
+	52, // 49: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
+	53, // 50: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
+	18, // 51: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
+	16, // 52: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
+	21, // 53: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
+	47, // 54: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
+	14, // 55: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
+	21, // 56: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
+	49, // 57: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
+	21, // 58: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
+	21, // 59: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
+	21, // 60: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
+	21, // 61: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
+	16, // 62: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
+	11, // 63: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
+	58, // 64: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
+	15, // 65: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
+	21, // 66: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
+	60, // 67: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
+	58, // 68: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
+	17, // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
+	30, // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
+	21, // 71: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
+	71, // 72: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	73, // 73: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 74: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	26, // 75: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	31, // 76: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	35, // 77: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	37, // 78: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	59, // 79: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	62, // 80: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	64, // 81: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	66, // 82: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	68, // 83: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	70, // 84: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 85: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	27, // 86: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	34, // 87: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	36, // 88: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	45, // 89: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	61, // 90: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	63, // 91: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	65, // 92: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	67, // 93: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	69, // 94: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	72, // 95: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	85, // [85:96] is the sub-list for method output_type
+	74, // [74:85] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -5724,7 +6084,8 @@ func file_longshore_transport_v1_transport_proto_init() {
 	if File_longshore_transport_v1_transport_proto != nil {
 		return
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[19].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[7].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[21].OneofWrappers = []any{
 		(*SubscribeRequest_Start)(nil),
 		(*SubscribeRequest_Credit)(nil),
 		(*SubscribeRequest_Settle)(nil),
@@ -5732,7 +6093,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeRequest_Stop)(nil),
 		(*SubscribeRequest_ConfirmOwnership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[27].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[29].OneofWrappers = []any{
 		(*SubscribeResponse_Started)(nil),
 		(*SubscribeResponse_Deliveries)(nil),
 		(*SubscribeResponse_Settled)(nil),
@@ -5744,25 +6105,25 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeResponse_Handover)(nil),
 		(*SubscribeResponse_Ownership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[50].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[54].OneofWrappers = []any{
 		(*SuperviseRequest_Beat)(nil),
 		(*SuperviseRequest_LogLevel)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[52].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[56].OneofWrappers = []any{
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[53].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   54,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

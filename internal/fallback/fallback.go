@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fallback holds everything that longshore assumes from a transport's name. It covers
+// bundled plugins that are too old to describe themselves fully, and two questions that no plugin
+// can be asked: which secrets it gets, and how a test imitates it without running it.
+//
+// Do not add a transport or a feature here. Add a capability, or a field of the description.
+package fallback
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Transport holds the assumptions about one transport. The zero value assumes nothing.
+type Transport struct {
+	CloudEventsPrefix *string
+	Tools             *transportpb.Tools
+	Typical           *core.Capabilities // what package hosttest imitates
+
+	drops  bool
+	env    func(settings []byte) []string
+	report func(d *transportpb.DescribeResponse, options []byte, r *transportpb.RegistrationReport)
+}
+
+// Env returns the variables that the user has allowed by choosing these settings.
+func (t Transport) Env(settings []byte) []string {
+	if t.env == nil {
+		return nil
+	}
+	return t.env(settings)
+}
+
+// Description returns a copy of d with the fields that an old plugin omits.
+func Description(d *transportpb.DescribeResponse) *transportpb.DescribeResponse {
+	t := For(d.GetName())
+	full := &transportpb.DescribeResponse{}
+	if t.drops {
+		full.Publishing = &transportpb.Publishing{Drops: true}
+	}
+	proto.Merge(full, d)
+	full.CloudEventsPrefix = cmp.Or(full.CloudEventsPrefix, t.CloudEventsPrefix)
+	full.Tools = cmp.Or(full.Tools, t.Tools)
+	return full
+}
+
+// CompleteReport adds the fields that an old plugin omits to the report on a subscription with the
+// given options. d must be the plugin's own description, not the result of [Description].
+func CompleteReport(d *transportpb.DescribeResponse, options []byte, r *transportpb.RegistrationReport) {
+	if complete := For(d.GetName()).report; complete != nil {
+		complete(d, options, r)
+	}
+}

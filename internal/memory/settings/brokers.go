@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settings
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Group is a stream file that a consumer group reads.
+func Group() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: Own,
+		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
+	}
+}
+
+// Kafka is a Kafka consumer group.
+func Kafka() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
+	}
+}
+
+// NATS is a JetStream consumer with the default ack wait.
+func NATS() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
+		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
+		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
+	}
+}
+
+// RabbitMQ is a quorum queue with the broker's default limits.
+func RabbitMQ() core.Capabilities {
+	const consumerTimeout = 30 * time.Minute
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: consumerTimeout, MaxHold: consumerTimeout, Reject: core.RejectDrops,
+		Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21, Address: Own, Unsettled: core.UnsettledOnDisconnect, Durable: true,
+	}
+}
