@@ -78,7 +78,7 @@ func TestRetriesReadsStillEndsOnNarrowedCapabilities(t *testing.T) {
 	runWith(t, leased, func(b *broker) { b.retriesReads = true }, func(_ *testing.T, b *broker) {
 		b.maxHold = time.Second
 		b.fetches <- failWith(errWrongType)
-		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold); restart the service")
+		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold)")
 	})
 }
 

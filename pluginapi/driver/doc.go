@@ -15,6 +15,9 @@
 //     to [Subscription.Put], each with a handle of its choice.
 //  3. A handler runs, and Session.Settle gets the verdict with that handle.
 //
+// A message's key is in its partition-key header. If the broker has keys of its own, set the header
+// before Put and read it in Send.
+//
 // # Errors
 //
 // The type of an error from a Session says how much has failed:
@@ -42,6 +45,16 @@
 // Read must get them again, for example by starting at the last commit. With
 // [core.UnsettledOnTimeout] they instead stay valid until their lease expires, and can be settled
 // through a later session. An error from Settle then restarts nothing.
+//
+// # Leases
+//
+// Declaring UnsettledOnTimeout thus says that handles survive a reconnect. An ack or reject that
+// fails with a plain error, a timeout or a Transient fault is passed to Settle again, up to ten times
+// and even after its lease. If a message with its Identity is redelivered anyway, that gets the same
+// verdict without reaching the host. Other sources never get an ack twice.
+//
+// [Subscription.OnHandBack] returns leased messages at shutdown, and [Subscription.OnUnacked] sorts
+// redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches].
 //
 // # Caveats
 //

@@ -38,3 +38,20 @@ func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdic
 	}
 	return verdicts
 }
+
+// extendAll makes up for the extensions that failed in an outage. The host's next ones could be too late.
+func (r *reader) extendAll(ctx context.Context) {
+	buf := r.buffer
+	buf.settling.Lock()
+	defer buf.settling.Unlock()
+	hold := buf.caps.MaxHold - buf.caps.MaxHold/extensionsPerLease
+	var verdicts []pluginapi.Verdict
+	buf.mu.Lock()
+	for _, e := range buf.ledger.leased() {
+		if !e.released {
+			verdicts = append(verdicts, pluginapi.Verdict{Handle: e, Kind: core.VerdictExtend, Hold: hold})
+		}
+	}
+	buf.mu.Unlock()
+	(&stream{reader: r}).settle(ctx, verdicts)
+}

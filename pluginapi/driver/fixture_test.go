@@ -55,6 +55,8 @@ type broker struct {
 	confirm       func(context.Context) (time.Duration, error) // for OnConfirm
 	recordsDemand bool
 	retriesReads  bool
+	keepOrder     bool
+	onRead        func(*driver.Subscription) // runs before Poll
 
 	mu       sync.Mutex
 	calls    []string
@@ -110,7 +112,7 @@ func runWith(t *testing.T, caps core.Capabilities, setup func(*broker), test fun
 			defer b.mu.Unlock()
 			b.link = s
 		})
-		if b.sub, err = b.conn.Subscribe(t.Context(), pluginapi.Registration{Name: "in"}); err != nil {
+		if b.sub, err = b.conn.Subscribe(t.Context(), pluginapi.Registration{Name: "in", KeepOrder: b.keepOrder}); err != nil {
 			t.Fatal(err)
 		}
 		defer b.sub.Close(t.Context())
@@ -157,6 +159,9 @@ func (b *broker) Read(_ context.Context, sub *driver.Subscription) error {
 	b.mu.Unlock()
 	defer b.record("read ends")
 	sub.OnConfirm(b.confirm)
+	if b.onRead != nil {
+		b.onRead(sub)
+	}
 	if b.recordsDemand {
 		sub.OnDemand(func(wanted bool) error { b.record("wanted %v", wanted); return nil })
 	}

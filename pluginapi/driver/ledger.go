@@ -3,6 +3,8 @@
 package driver
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -14,6 +16,7 @@ import (
 // it.
 type ledger struct {
 	cumulative bool
+	ordered    bool          // see Subscription.OnUnacked
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 
@@ -22,6 +25,8 @@ type ledger struct {
 	leases     map[*lease]struct{} // leases that have not ended
 	identities map[string]*entry   // unsettled deliveries on a lease, by Delivery.Identity
 	revokes    int                 // counts the calls of revoke and revokeAll
+	added      uint64              // counts the deliveries
+	acks       lostAcks
 	voids      []pluginapi.Void
 	expired    []any // expired entries; they share one Void, because the SDK scans its window for each Void
 }
@@ -43,6 +48,10 @@ type entry struct {
 	number        int // position in the scope, from 1; set to 0 by finish
 	lease         *lease
 	identity      string
+	serial        uint64 // position among all deliveries
+	taken         bool   // Receive has returned it
+	released      bool   // it gets no verdict, but can be handed back while its lease lasts
+	rewound       bool   // it must run again, because an earlier message will
 	expired       bool
 	revokesBefore int // the value of ledger.revokes when the entry expired
 }
@@ -70,7 +79,7 @@ func (e *entry) void() bool { return e.expired || e.scope.revoked }
 // because its handle could now refer to another message.
 func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
 	if e.expired {
-		return kind == core.VerdictAck && e.revokesBefore == l.revokes
+		return kind == core.VerdictAck && !e.rewound && e.revokesBefore == l.revokes
 	}
 	return !e.scope.revoked
 }
@@ -89,7 +98,8 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 			}
 		}
 		s.total++
-		entries[i] = entry{handle: d.Handle, scope: s, number: s.total}
+		l.added++
+		entries[i] = entry{handle: d.Handle, scope: s, number: s.total, serial: l.added}
 		d.Handle = &entries[i]
 	}
 	l.unsettled += len(deliveries)
@@ -118,11 +128,14 @@ func (l *ledger) identify(e *entry, identity string) {
 // settle records the result of a verdict.
 func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
+	if l.ordered && done && isFinal(v.Kind) && !e.scope.revoked {
+		l.acks.remember(e.identity, *v) // a dead connection or a failover can lose an ack without an error
+	}
 	switch {
 	case e.scope.revoked:
 	case status == pluginapi.ResultFailed: // the delivery stays unsettled until Read restarts or its lease expires
 	case e.expired:
-		if newer := l.identities[e.identity]; done && v.Kind == core.VerdictAck && newer != nil {
+		if newer := l.identities[e.identity]; done && isFinal(v.Kind) && newer != nil {
 			l.finish(newer)
 			newer.expired = true
 			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack has removed its message, so it does not return
@@ -185,7 +198,7 @@ func (l *ledger) revokeAll(returns bool) {
 	clear(l.scopes)
 	clear(l.leases)
 	clear(l.identities)
-	l.unsettled = 0
+	l.unsettled, l.acks = 0, lostAcks{}
 }
 
 func (l *ledger) hasVoids() bool { return len(l.voids)+len(l.expired) > 0 }
@@ -220,6 +233,19 @@ func (l *ledger) leave(e *entry) {
 	e.lease = nil
 }
 
+// leased returns the unsettled deliveries that are on a lease, oldest first.
+func (l *ledger) leased() (entries []*entry) {
+	for lease := range l.leases {
+		for _, e := range lease.entries {
+			if e.lease == lease && !e.void() {
+				entries = append(entries, e)
+			}
+		}
+	}
+	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.serial, b.serial) })
+	return entries
+}
+
 // expire voids the deliveries that are still on a lease.
 func (l *ledger) expire(lease *lease) {
 	for _, e := range lease.entries {
@@ -238,5 +264,8 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	l.finish(e)
+	if e.released {
+		return
+	}
 	e.expired, e.revokesBefore, l.expired = true, l.revokes, append(l.expired, e)
 }

@@ -127,7 +127,7 @@ func TestSubscriptionEndsIfTheBrokerGuaranteesLessAfterAReconnect(t *testing.T) 
 	run(t, leased, func(t *testing.T, b *broker) {
 		b.maxHold = leased.MaxHold / 2
 		b.reading.Fail(errBroken)
-		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold); restart the service")
+		b.wantReceive(wide, "end: the broker now guarantees less than at startup (MaxHold)")
 	})
 }
 

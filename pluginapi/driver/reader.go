@@ -94,7 +94,8 @@ func (r *reader) read(s *session) error {
 
 var errFetchFailed = errors.New("fetch failed")
 
-var errNarrowed = &core.Fault{Code: core.FaultConflict, Message: "the broker now guarantees less than at startup"}
+// errNarrowed is transient, so that the host opens the subscription again and checks its policy.
+var errNarrowed = &core.Fault{Code: core.FaultConflict, Message: "the broker now guarantees less than at startup", Transient: true}
 
 var errReadReturned = &core.Fault{Code: core.FaultInternal, Message: "Read returned without an error: return the result of Subscription.Poll"}
 
@@ -119,9 +120,11 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 	if first {
 		r.buffer, r.openedAt = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log), time.Now()
 		r.confirms = sub.confirm != nil
+		r.buffer.ledger.ordered = sub.restoresOrder()
 	}
 	r.mu.Unlock()
 	r.buffer.update(func() { clear(r.buffer.leaving) }) // the previous Read may have ended during a handover
+	r.buffer.update(r.buffer.suspectGap)
 	r.current.Store(sub)
 	if first {
 		r.opened <- nil

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -21,7 +22,7 @@ const (
 
 // receiveBuffer connects two goroutines: Poll fills it, and the SDK's Receive empties
 // it. Poll fetches only while Receive waits with room, so the buffer holds at most one
-// fetch.
+// fetch, except while there is a gap.
 type receiveBuffer struct {
 	caps           core.Capabilities
 	log            *slog.Logger
@@ -29,9 +30,10 @@ type receiveBuffer struct {
 
 	toReceive chan struct{}
 	toPoll    chan struct{}
+	toResend  chan struct{}
 
 	// settling is held during Session.Settle, so that a revoke can wait for it. Lock it before mu.
-	settling sync.Mutex
+	settling callLock
 
 	mu     sync.Mutex
 	ledger ledger
@@ -44,18 +46,30 @@ type receiveBuffer struct {
 
 	hostPaused bool
 
+	gap         *gap      // nil unless earlier messages may be missing
+	sharedUntil time.Time // see Subscription.Skipped
+
 	// requestHandover is the SDK's function for a handover. It is set before the first Receive.
 	requestHandover func(ctx context.Context, scopes []string) error
 	leaving         map[string]bool // the scopes that the current Read is handing over
 
 	fetching    bool
-	found       bool            // the current fetch has called Put
+	found       int             // how many messages the current fetch has Put
 	fetchCtx    context.Context //nolint:containedctx // reused until canceled
 	cancelFetch context.CancelFunc
 }
 
+// callLock is a mutex that is held during calls to the broker. Waiting for a sync.Mutex would stop
+// the clock of testing/synctest.
+type callLock chan struct{}
+
+func (l callLock) Lock()   { l <- struct{}{} }
+func (l callLock) Unlock() { <-l }
+
 func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slog.Logger) *receiveBuffer {
 	buf := &receiveBuffer{caps: caps, log: log.With("subscription", r.Name), toReceive: make(chan struct{}, 1), toPoll: make(chan struct{}, 1)}
+	buf.toResend = make(chan struct{}, 1)
+	buf.settling = make(callLock, 1)
 	buf.ledger = newLedger(caps, buf.expire)
 	buf.leaving = make(map[string]bool)
 	if caps.Ack == core.AckCumulative {
@@ -99,8 +113,9 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	}
 	buf.next.Reports = nil
 	all, n := buf.next.Deliveries, 0
-	for bytes := int64(0); n < min(len(all), room.Messages) && bytes < room.Bytes; n++ {
+	for bytes := int64(0); buf.gap == nil && n < min(len(all), room.Messages) && bytes < room.Bytes; n++ {
 		bytes += int64(all[n].Message.Size())
+		all[n].Handle.(*entry).taken = true
 	}
 	clear(buf.taken)
 	buf.taken = append(buf.taken[:0], all[:n]...)
@@ -136,15 +151,16 @@ func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok
 	return false, false
 }
 
-// beginFetch returns the arguments for fetch. It reports false if the host has no room.
-func (buf *receiveBuffer) beginFetch(ctx context.Context) (context.Context, pluginapi.Room, bool) {
+// beginFetch returns the arguments for fetch. It reports false if the host has no room, or if g is
+// not the current gap.
+func (buf *receiveBuffer) beginFetch(ctx context.Context, g *gap) (context.Context, pluginapi.Room, bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	room := buf.room()
-	if room.Messages <= 0 {
+	if room.Messages <= 0 || g != buf.gap {
 		return nil, room, false
 	}
-	buf.fetching, buf.found = true, false
+	buf.fetching, buf.found = true, 0
 	if buf.fetchCtx == nil || buf.fetchCtx.Err() != nil {
 		buf.fetchCtx, buf.cancelFetch = context.WithCancel(ctx)
 	}
@@ -192,7 +208,7 @@ func (buf *receiveBuffer) endFetch() bool {
 	if buf.fetchCtx.Err() != nil {
 		signal(buf.toReceive) // wakes awaitIdle
 	}
-	return buf.found
+	return buf.found > 0
 }
 
 // interruptFetch cancels the running fetch, and keeps Poll from starting another until
@@ -232,14 +248,19 @@ func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
 		return
 	}
 	buf.update(func() {
-		first := len(buf.next.Deliveries)
-		buf.next.Deliveries = append(buf.next.Deliveries, deliveries...)
+		first, expired := len(buf.next.Deliveries), len(buf.ledger.expired)
+		buf.appendUnfinished(deliveries)
 		if cap(buf.next.Deliveries) > cap(buf.memory) {
 			buf.memory = buf.next.Deliveries[:0]
 		}
 		buf.ledger.add(buf.next.Deliveries[first:])
+		buf.rewindIfExpired(expired)
+		if buf.gap != nil {
+			buf.gap.note(deliveries)
+		}
 		buf.dropLeaving()
-		buf.found, buf.next.CaughtUp, buf.demand = true, false, pluginapi.Room{}
+		buf.found += len(deliveries)
+		buf.next.CaughtUp, buf.demand = false, pluginapi.Room{}
 	})
 }
 
@@ -249,9 +270,22 @@ func (buf *receiveBuffer) report(r pluginapi.Report) {
 
 func (buf *receiveBuffer) markCaughtUp() { buf.update(func() { buf.next.CaughtUp = true }) }
 
-func (buf *receiveBuffer) end(err error) { buf.update(func() { buf.err = err }) }
+func (buf *receiveBuffer) end(err error) {
+	buf.update(func() {
+		buf.err = err
+		if buf.gap != nil { // nothing will close it now
+			buf.next.Deliveries = nil
+		}
+	})
+}
 
-func (buf *receiveBuffer) expire(l *lease) { buf.update(func() { buf.ledger.expire(l) }) }
+func (buf *receiveBuffer) expire(l *lease) {
+	buf.update(func() {
+		before := len(buf.ledger.expired)
+		buf.ledger.expire(l)
+		buf.rewindIfExpired(before)
+	})
+}
 
 func (buf *receiveBuffer) revoke(scope string) {
 	buf.update(func() {
@@ -324,7 +358,7 @@ func (buf *receiveBuffer) settled(vs []pluginapi.Verdict, results []pluginapi.Re
 	}
 }
 
-// release forgets deliveries that get no verdict. With cumulative acks they stay uncommitted.
+// release records deliveries that get no verdict. With cumulative acks they stay uncommitted.
 func (buf *receiveBuffer) release(handles []any) {
 	if buf.maxUncommitted > 0 {
 		return
@@ -332,7 +366,11 @@ func (buf *receiveBuffer) release(handles []any) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	for _, h := range handles {
-		buf.ledger.finish(h.(*entry))
+		e := h.(*entry)
+		e.released = true
+		if e.lease == nil {
+			buf.ledger.finish(e)
+		}
 	}
 }
 

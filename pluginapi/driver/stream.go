@@ -79,36 +79,54 @@ func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi
 	}
 	s.buffer.mu.Unlock()
 	if len(s.verdicts) > 0 {
-		s.apply(ctx)
+		s.apply(ctx, vs)
 		s.buffer.settled(vs, s.results)
 		clear(s.verdicts)
 	}
 	return s.results
 }
 
-// apply passes s.verdicts to the session, and records the failures in s.results.
-func (s *stream) apply(ctx context.Context) {
+// apply passes s.verdicts to the session, and records the failures in s.results. vs is the SDK's list.
+func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
+	record := func(i int, result pluginapi.Result, err error) {
+		if v := s.verdicts[i]; s.leased() && isFinal(v.Kind) && worthResending(err) {
+			s.buffer.ackLater(vs[s.indexes[i]].Handle.(*entry), v, err)
+		} else {
+			s.results[s.indexes[i]] = result
+		}
+	}
 	session, result := s.acquire(ctx)
 	if session == nil {
-		for _, i := range s.indexes {
-			s.results[i] = result
+		for i := range s.verdicts {
+			record(i, result, result.Fault)
 		}
 		return
 	}
 	defer session.release()
-	ctx, cancel := context.WithTimeout(ctx, callTimeout) // a revoke may be waiting for this call
-	defer cancel()
+	s.buffer.resendAcks(ctx, session) // first, so that a crash cannot leave only the earlier messages unacked
 	failingSince := cmp.Or(s.failingSince, time.Now())
 	s.failingSince = time.Time{}
-	fail := func(i int, err error) {
-		if err != nil {
-			s.failingSince = failingSince
-			s.results[s.indexes[i]] = s.failure(s.verdicts[i].Kind, err)
-			s.recoverFrom(err, session)
-		}
-	}
-	if err := callDriver(s.link.log, "Settle", func() error { session.Settle(ctx, s.verdicts, fail); return nil }); err != nil {
-		for i := range s.verdicts {
+	callSettle(ctx, session, s.verdicts, func(i int, err error) {
+		s.failingSince = failingSince
+		record(i, s.failure(s.verdicts[i].Kind, err), err)
+		s.recoverFrom(err, session)
+	})
+}
+
+// callSettle calls Session.Settle, and calls fail for each verdict that has an error.
+func callSettle(ctx context.Context, session *session, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout) // a revoke may be waiting for this call
+	defer cancel()
+	err := callDriver(session.log, "Settle", func() error {
+		session.Settle(ctx, verdicts, func(i int, err error) {
+			if err != nil {
+				fail(i, err)
+			}
+		})
+		return nil
+	})
+	if err != nil {
+		for i := range verdicts {
 			fail(i, errors.New(err.Error()))
 		}
 	}
@@ -187,6 +205,9 @@ func (s *stream) Close(ctx context.Context) error {
 	case <-s.stopped:
 	case <-ctx.Done():
 		err = ctx.Err()
+	}
+	if n := len(s.buffer.takeUnsent()); n > 0 {
+		s.buffer.log.Warn("the subscription closed before its acks reached the broker; expect duplicates", "count", n)
 	}
 	if n := s.buffer.reset(); n > 0 && s.buffer.caps.Unsettled == core.UnsettledLost {
 		s.lost.Add(n)

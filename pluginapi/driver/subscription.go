@@ -32,7 +32,7 @@ type Subscription struct {
 	pluginapi.Registration
 	// Capabilities are those from CheckSource. Read may narrow them before it calls Poll, to
 	// match what it has learned from the broker. If a later Read narrows them further than the
-	// first, the subscription ends.
+	// first, the host reopens the subscription if its retry policy still fits.
 	Capabilities core.Capabilities
 	// Opened is when the first Read called Poll. It is zero in that Read. If the broker has lost
 	// the subscription's position since, start no later than this.
@@ -46,12 +46,18 @@ type Subscription struct {
 
 	confirm func(context.Context) (time.Duration, error)
 
+	handBack     func(context.Context, []any) error
+	countUnacked func(context.Context) (int, error)
+	fetchLimit   int
+
 	onDemand func(wanted bool) error
 	wanted   bool // the last argument of onDemand
 
 	countBacklog func(context.Context) (int, error)
 	backlog      atomic.Pointer[backlog] // nil while unknown
 }
+
+type fetchFunc = func(context.Context, pluginapi.Room) error
 
 // backlog is a result of the OnBacklog function.
 type backlog struct {
@@ -71,7 +77,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
-			return fmt.Errorf("%w (%s); restart the service", errNarrowed, field)
+			return fmt.Errorf("%w (%s)", errNarrowed, field)
 		}
 	}
 	var watcher sync.WaitGroup
@@ -81,9 +87,17 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		watcher.Go(s.watchBacklog)
 	}
 	buf := r.buffer
+	if r.leased() {
+		s.flushAcks() // before a fetch brings their messages back
+		watcher.Go(s.keepResending)
+	}
+	if s.restoresOrder() {
+		r.extendAll(s.ctx)
+	}
 	if r.leased() && buf.caps.Extend {
 		watcher.Go(func() { r.extendBuffered(s.ctx) })
 	}
+	fetch = s.overlapped(fetch)
 	recovered := time.AfterFunc(recoveryTime, func() { r.recovered(s) })
 	defer recovered.Stop()
 	for {
@@ -94,23 +108,41 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		if err := s.setDemand(wanted); err != nil {
 			return err
 		}
-		ctx, room, ok := buf.beginFetch(s.ctx)
-		if !ok {
+		if g := buf.currentGap(); g != nil && wanted {
+			if err := s.searchGap(g, fetch); err != nil {
+				return err
+			}
 			continue
 		}
-		began := time.Now()
-		err := callDriver(r.link.log, "Read", func() error { return fetch(ctx, room) })
-		canceled := ctx.Err() != nil
-		switch found := buf.endFetch(); {
-		case canceled:
-		case err != nil:
+		found, err := s.fetchOnce(nil, fetch)
+		if err != nil {
 			return err
-		case !found:
-			backoff.Sleep(s.ctx, emptyFetchInterval-time.Since(began))
-		case recovered.Stop():
+		}
+		if found && recovered.Stop() {
 			r.recovered(s)
 		}
 	}
+}
+
+// fetchOnce calls fetch if the host has room and g is the current gap. It reports whether fetch
+// found messages.
+func (s *Subscription) fetchOnce(g *gap, fetch fetchFunc) (found bool, err error) {
+	buf := s.reader.buffer
+	ctx, room, ok := buf.beginFetch(s.ctx, g)
+	if !ok {
+		return false, nil
+	}
+	began := time.Now()
+	err = callDriver(s.reader.link.log, "Read", func() error { return fetch(ctx, room) })
+	canceled := ctx.Err() != nil
+	found = buf.endFetch()
+	if canceled {
+		return false, nil
+	}
+	if err == nil && !found {
+		backoff.Sleep(s.ctx, emptyFetchInterval-time.Since(began))
+	}
+	return found, err
 }
 
 // OnDemand sets the function that is called when the host starts and stops wanting messages. Set it

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	resendInterval = time.Second
+	// maxResends ends the resends of an ack whose handle no longer works. The time without a
+	// session uses none.
+	maxResends = 10
+	// minRemembered is at least how many acks are remembered. It is several windows.
+	minRemembered = 1 << 14
+)
+
+// lostAcks keeps a finished message from running again, after later ones of its key, because its
+// ack was lost. Rejects count as acks. It serves only sources with leases, whose handles outlive a
+// session. Other sources redeliver the later messages too.
+//
+// The mutex of the receiveBuffer guards it.
+type lostAcks struct {
+	unsent []unsentAck // oldest first; bounded because nothing is fetched without a session
+	// recent and older hold the acks that may not have arrived, by Delivery.Identity.
+	recent, older map[string]pluginapi.Verdict
+}
+
+type unsentAck struct {
+	verdict pluginapi.Verdict // with the driver's handle
+	resends int
+	revokes int // of the ledger; after another revoke, the handle could refer to another message
+}
+
+func isFinal(kind core.VerdictKind) bool {
+	return kind == core.VerdictAck || kind == core.VerdictReject
+}
+
+// worthResending reports whether a verdict that failed with err may succeed later.
+func worthResending(err error) bool {
+	return err != nil && !errors.Is(err, ErrStale) && (!isRefusal(err) || toFault(err).Transient)
+}
+
+func (a *lostAcks) remember(identity string, v pluginapi.Verdict) {
+	if identity == "" {
+		return
+	}
+	if a.recent == nil || len(a.recent) == minRemembered {
+		a.recent, a.older = make(map[string]pluginapi.Verdict), a.recent
+	}
+	v.Handle = nil
+	a.recent[identity] = v
+}
+
+// recall returns the ack that an earlier delivery of d's message got.
+func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) {
+	if d.Attempt == 1 { // if it is known, the source has been rewound or recreated
+		delete(a.recent, string(d.Identity))
+		delete(a.older, string(d.Identity))
+		return v, false
+	}
+	if v, ok = a.recent[string(d.Identity)]; !ok {
+		v, ok = a.older[string(d.Identity)]
+	}
+	v.Handle = d.Handle
+	return v, ok
+}
+
+// ackLater takes over the ack of e, which failed with cause. v has the driver's handle.
+func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
+	buf.mu.Lock()
+	first := len(buf.ledger.acks.unsent) == 0
+	if !e.scope.revoked {
+		buf.ledger.acks.remember(e.identity, v)
+		buf.queueAck(v)
+	}
+	buf.mu.Unlock()
+	if first {
+		buf.log.Warn("acks did not reach the broker, and will be sent again", "error", cause)
+	}
+}
+
+// queueAck queues an ack for resendAcks. buf.mu is held.
+func (buf *receiveBuffer) queueAck(v pluginapi.Verdict) {
+	l := &buf.ledger
+	l.acks.unsent = append(l.acks.unsent, unsentAck{verdict: v, revokes: l.revokes})
+	signal(buf.toResend)
+}
+
+// appendUnfinished buffers deliveries, but acks those whose message the host has already finished.
+// buf.mu is held.
+func (buf *receiveBuffer) appendUnfinished(deliveries []pluginapi.Delivery) {
+	if buf.ledger.acks.recent == nil {
+		buf.next.Deliveries = append(buf.next.Deliveries, deliveries...)
+		return
+	}
+	for i := range deliveries {
+		if v, finished := buf.ledger.acks.recall(&deliveries[i]); finished {
+			buf.queueAck(v)
+		} else {
+			buf.next.Deliveries = append(buf.next.Deliveries, deliveries[i])
+		}
+	}
+}
+
+// keepResending sends the unsent acks until Read's context ends.
+func (s *Subscription) keepResending() {
+	for again := true; again; again = backoff.Sleep(s.ctx, resendInterval) {
+		select {
+		case <-s.reader.buffer.toResend:
+			s.flushAcks()
+		case <-s.ctx.Done():
+		}
+	}
+}
+
+func (s *Subscription) flushAcks() {
+	buf := s.reader.buffer
+	buf.settling.Lock()
+	defer buf.settling.Unlock()
+	buf.resendAcks(s.ctx, s.session)
+}
+
+// resendAcks tries each unsent ack once. buf.settling is held.
+func (buf *receiveBuffer) resendAcks(ctx context.Context, session *session) {
+	acks := buf.takeUnsent()
+	if len(acks) == 0 {
+		return
+	}
+	verdicts := make([]pluginapi.Verdict, len(acks))
+	for i, a := range acks {
+		verdicts[i] = a.verdict
+	}
+	errs := make([]error, len(acks))
+	callSettle(ctx, session, verdicts, func(i int, err error) { errs[i] = err })
+	var left []unsentAck
+	var abandoned []error
+	for i, a := range acks {
+		a.resends++
+		if worthResending(errs[i]) && a.resends < maxResends {
+			left = append(left, a)
+		} else if errs[i] != nil {
+			abandoned = append(abandoned, errs[i])
+		}
+	}
+	if len(abandoned) > 0 {
+		buf.log.Warn("acks failed again; expect duplicates on other replicas", "count", len(abandoned), "error", abandoned[0])
+	}
+	if len(left) > 0 {
+		buf.update(func() { buf.ledger.acks.unsent = append(left, buf.ledger.acks.unsent...) })
+		signal(buf.toResend)
+	}
+}
+
+func (buf *receiveBuffer) takeUnsent() []unsentAck {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	acks := buf.ledger.acks.unsent
+	buf.ledger.acks.unsent = nil
+	return slices.DeleteFunc(acks, func(a unsentAck) bool { return a.revokes != buf.ledger.revokes })
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	// maxGapWait and maxHeldBack bound the wait for missing messages, since it stops all keys.
+	maxGapWait  = time.Minute
+	maxHeldBack = 1 << 14
+	// probeInterval is the time between fetches that bring no missing message. Each may bring a new
+	// message instead, which has to be held back.
+	probeInterval = 500 * time.Millisecond
+	// lastProbes is how many of those fetches follow the wait, in case the broker's timer is late.
+	lastProbes = 4
+	// sharedFor is how long a source counts as shared after another consumer got one of its messages.
+	sharedFor = time.Minute
+)
+
+// OnUnacked keeps key order on a broker that redelivers each message when its own lease expires, and
+// sends newer messages meanwhile. count asks the broker how many messages it has delivered to the
+// group that are still unacked. Its error ends Poll. Call OnUnacked before Poll, in every Read.
+//
+// After a start, a reconnect or an expired lease, deliveries are then held back until the
+// subscription has all of those messages, and are sorted. That takes up to one lease, and is given up
+// after a minute. One expired lease voids all of the host's deliveries.
+//
+// The broker must send due redeliveries before new messages. Deliveries need an Attempt, and an
+// Identity that sorts bytewise in the source's order. OnUnacked has an effect only with
+// Registration.KeepOrder, [core.UnsettledOnTimeout] and Extend.
+func (s *Subscription) OnUnacked(count func(ctx context.Context) (int, error)) {
+	s.countUnacked = count
+}
+
+// Skipped reports that the broker has made deliveries that this consumer did not get. Call it
+// during Poll, before passing later ones to Put. If they may have been lost, the subscription waits
+// for them; see [Subscription.OnUnacked]. Otherwise another consumer has them. Order cannot be kept
+// then, so nothing waits until Skipped has not been called for a minute.
+func (s *Subscription) Skipped(mayBeLost bool) {
+	if s.reader.current.Load() != s {
+		return
+	}
+	buf := s.reader.buffer
+	buf.update(func() {
+		if !mayBeLost || buf.shared() {
+			buf.sharedUntil = time.Now().Add(sharedFor)
+		}
+		buf.suspectGap()
+	})
+}
+
+func (s *Subscription) restoresOrder() bool {
+	return s.KeepOrder && s.countUnacked != nil && s.Capabilities.Unsettled == core.UnsettledOnTimeout && s.Capabilities.Extend
+}
+
+// gap is a search for missing messages. While it lasts, the host gets no deliveries. The mutex of
+// the receiveBuffer guards it.
+type gap struct {
+	suspected   int       // counts the calls of suspectGap
+	due         time.Time // when the missing messages must be ready for redelivery
+	missing     int       // at the latest count
+	redelivered int       // messages since that count
+	streak      int       // redeliveries since the last new message
+	probes      int       // fetches that brought no missing message
+	lateProbes  int       // how many of those came after due
+}
+
+// note records deliveries that arrive during the search.
+func (g *gap) note(deliveries []pluginapi.Delivery) {
+	for i := range deliveries {
+		if deliveries[i].Attempt > 1 {
+			g.redelivered++
+			g.streak++
+		} else {
+			g.streak = 0
+		}
+	}
+}
+
+func (buf *receiveBuffer) shared() bool { return time.Now().Before(buf.sharedUntil) }
+
+// suspectGap starts or prolongs a search, if order can be kept. buf.mu is held.
+func (buf *receiveBuffer) suspectGap() {
+	if !buf.ledger.ordered || buf.shared() {
+		return
+	}
+	if buf.gap == nil {
+		buf.gap = new(gap)
+		if buf.fetching {
+			buf.cancelFetch()
+		}
+	}
+	buf.gap.suspected++
+	buf.gap.due = time.Now().Add(min(buf.caps.MaxHold, maxGapWait))
+	buf.gap.lateProbes = 0
+}
+
+// rewindIfExpired keeps later messages from overtaking one whose lease has expired. before is the
+// earlier length of ledger.expired. buf.mu is held.
+func (buf *receiveBuffer) rewindIfExpired(before int) {
+	l := &buf.ledger
+	if !l.ordered || len(l.expired) == before || buf.shared() {
+		return
+	}
+	buf.suspectGap()
+	if !slices.ContainsFunc(l.expired[before:], func(e any) bool { return e.(*entry).taken }) {
+		return
+	}
+	for _, e := range l.leased() {
+		if e.taken {
+			l.expireEntry(e)
+		}
+	}
+	for _, e := range l.expired[before:] {
+		e.(*entry).rewound = true
+	}
+}
+
+// searchGap takes one step of the search: a fetch, unless nothing is missing.
+func (s *Subscription) searchGap(g *gap, fetch fetchFunc) error {
+	began := time.Now()
+	room, fruitless, err := s.measureGap(g)
+	if room == 0 || err != nil {
+		return err
+	}
+	if fruitless {
+		defer func() { backoff.Sleep(s.ctx, probeInterval-time.Since(began)) }()
+	}
+	_, err = s.fetchOnce(g, func(ctx context.Context, demand pluginapi.Room) error {
+		probe, cancel := context.WithTimeout(ctx, probeInterval)
+		defer cancel()
+		demand.Messages = min(demand.Messages, room)
+		if err := fetch(probe, demand); probe.Err() == nil {
+			return err
+		}
+		return nil
+	})
+	return err
+}
+
+// measureGap counts the missing messages, and returns how many to fetch. That is 0 if it has ended
+// the search. fruitless means that the previous fetch brought none of them.
+func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) {
+	buf := s.reader.buffer
+	buf.settling.Lock() // an ack would change one count before the other
+	defer buf.settling.Unlock()
+	buf.resendAcks(s.ctx, s.session)
+	buf.mu.Lock()
+	suspected := g.suspected
+	buf.mu.Unlock()
+	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
+	defer cancel()
+	var unacked int
+	if err := callDriver(buf.log, "OnUnacked", func() (err error) {
+		unacked, err = s.countUnacked(ctx)
+		return err
+	}); err != nil {
+		return 0, false, err
+	}
+
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	fruitless = g.advance(unacked - buf.ledger.unsettled)
+	switch {
+	case buf.shared(), g.missing <= 0 && g.suspected == suspected:
+	case g.lateProbes > lastProbes, len(buf.next.Deliveries) >= maxHeldBack:
+		buf.log.Warn("unacked messages were not redelivered in time, so later ones may overtake them; run one replica, with an ack timeout of at most a minute",
+			"missing", g.missing)
+	default:
+		if fruitless && g.probes == lastProbes {
+			buf.log.Warn("new messages wait until the broker redelivers earlier ones, to keep key order", "missing", g.missing, "until", g.due)
+		}
+		// Ask for more only while redeliveries arrive, so that few new messages come with them.
+		return max(min(g.streak, g.missing), 1), fruitless, nil
+	}
+	buf.closeGap()
+	return 0, false, nil
+}
+
+// advance records a count of the missing messages, and reports whether none has arrived since the last.
+func (g *gap) advance(missing int) (fruitless bool) {
+	fruitless = g.missing > 0 && missing >= g.missing && g.redelivered == 0
+	g.missing, g.redelivered = missing, 0
+	if fruitless {
+		g.probes++
+		if time.Now().After(g.due) {
+			g.lateProbes++
+		}
+	}
+	return fruitless
+}
+
+func (buf *receiveBuffer) currentGap() *gap {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	return buf.gap
+}
+
+// closeGap lets the host have the buffered deliveries, in the source's order. buf.mu is held.
+func (buf *receiveBuffer) closeGap() {
+	slices.SortStableFunc(buf.next.Deliveries, func(a, b pluginapi.Delivery) int { return bytes.Compare(a.Identity, b.Identity) })
+	buf.gap, buf.demand = nil, pluginapi.Room{}
+	signal(buf.toReceive)
+}
