@@ -24,13 +24,14 @@
 // # Caveats
 //
 // Messages that are unacked at a shutdown or crash are redelivered only after the consumer's ack
-// wait. A stream's limits can delete messages that no consumer has read. See
+// wait, except after a graceful shutdown with KeepOrder.
+// A stream's limits can delete messages that no consumer has read. See
 // docs/reference/transports/nats.md.
 //
 // nats.go cannot read an empty message with a Status header, so publishing one is refused. If
 // another client publishes one, it is reported, and slows the subscription until you delete it.
 //
-// A subscription ends if its consumer is edited to give weaker guarantees. Dropping a message
+// If a consumer is edited to give weaker guarantees, the host checks its retry policy again. Dropping a message
 // terminates it at the server. In a cluster, the limit on prefetched bytes is estimated from recent
 // messages.
 //

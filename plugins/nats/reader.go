@@ -68,6 +68,7 @@ type reader struct {
 	largest     int             // size in bytes of the largest recent message; decays with each pull from a cluster
 	waiting     []jetstream.Msg // received, but not yet passed to the host
 	deliveries  []pluginapi.Delivery
+	sequence    sequence
 }
 
 // Read implements [driver.Session].
@@ -116,6 +117,9 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		return err
 	}
 	defer unsubscribe(r.placeholder)
+	if sub.KeepOrder {
+		r.keepOrder()
+	}
 	renewer.Go(r.renew)
 	sub.OnBacklog(r.backlog)
 	sub.OnDemand(r.setDemand)
@@ -235,6 +239,7 @@ func (r *reader) endPull() (reported bool, err error) {
 		// The pull ended before it reached any of its limits. The client does not return an error
 		// for the statuses 404 and 408.
 		err = errors.New("it ended early")
+		r.sequence.abandon(0)
 	case errors.Is(err, nats.ErrNoResponders):
 		if _, err := r.session.lookUp(r.ctx, r.origin); errors.Is(err, driver.ErrStale) {
 			return false, r.deleted()
@@ -273,10 +278,17 @@ func (r *reader) collect() {
 }
 
 func (r *reader) receive(m jetstream.Msg, ok bool) {
-	if ok {
-		r.waiting, r.pulledNone = append(r.waiting, m), false
-	} else {
+	if !ok {
 		r.arrivals = nil
+		// The client returns no error if it gives up waiting for the server to expire a pull.
+		if err := r.pull.Error(); err != nil && !errors.Is(err, jetstream.ErrBatchCompleted) || time.Now().After(r.owedUntil) {
+			r.sequence.abandon(0) // the server learns of that before it gets the next pull
+		}
+		return
+	}
+	r.waiting, r.pulledNone = append(r.waiting, m), false
+	if r.sub.KeepOrder {
+		r.sequence.follow(m, r.sub)
 	}
 }
 

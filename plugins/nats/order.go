@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// exitTime is how long the plugin of a killed service may keep its pull open.
+const exitTime = 2 * time.Second
+
+// sequence follows the numbers that the server gives to a consumer's deliveries. A skipped number
+// went either to another replica, or to a pull that this one has abandoned.
+type sequence struct {
+	last uint64
+	// abandonedUntil is when the server must have ended all abandoned pulls. It is zero once a
+	// message has arrived after that.
+	abandonedUntil time.Time
+}
+
+// abandon records that the server may deliver to a pull that nobody reads, for up to d from now.
+func (s *sequence) abandon(d time.Duration) {
+	if until := time.Now().Add(d); until.After(s.abandonedUntil) {
+		s.abandonedUntil = until
+	}
+}
+
+// follow tells the driver if deliveries were skipped before m.
+func (s *sequence) follow(m jetstream.Msg, sub *driver.Subscription) {
+	meta, err := m.Metadata()
+	if err != nil {
+		return // put reports it
+	}
+	if meta.Sequence.Consumer != s.last+1 {
+		sub.Skipped(!s.abandonedUntil.IsZero())
+	}
+	s.last = meta.Sequence.Consumer
+	if time.Now().After(s.abandonedUntil) {
+		s.abandonedUntil = time.Time{}
+	}
+}
+
+// keepOrder sets up a subscription that keeps key order.
+func (r *reader) keepOrder() {
+	r.sequence.last = r.consumer.CachedInfo().Delivered.Consumer
+	r.sequence.abandon(exitTime)
+	if !r.sub.Opened.IsZero() {
+		r.sequence.abandon(pullTimeout) // the server may not know that the last connection is dead
+	}
+	r.sub.OnUnacked(r.unacked)
+	// In a rolling deploy, a message could be handed back by each replica, and the server counts every
+	// delivery. That costs no attempt here, because KeepOrder retries locally, but it uses up max_deliver.
+	if r.sub.Capabilities.MaxDeliveries == 0 {
+		r.sub.OnHandBack(r.handBack)
+	}
+}
+
+func (r *reader) unacked(ctx context.Context) (int, error) {
+	info, err := r.session.lookUp(ctx, r.origin)
+	if errors.Is(err, driver.ErrStale) {
+		return 0, r.deleted()
+	} else if err != nil {
+		return 0, err
+	}
+	return info.NumAckPending, nil
+}
+
+// handBack naks the unhandled messages at shutdown, so that the next process need not wait for them.
+func (r *reader) handBack(ctx context.Context, handles []any) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.collect()
+	if r.arrivals != nil {
+		backoff.Sleep(ctx, pullGrace)
+	}
+	r.closePull()
+	for _, m := range r.waiting {
+		handles = append(handles, &handle{reply: m.Reply(), origin: r.origin})
+	}
+	r.waiting = nil
+	if len(handles) == 0 {
+		return nil
+	}
+	naks := make([]pluginapi.Verdict, len(handles))
+	for i, h := range handles {
+		naks[i] = pluginapi.Verdict{Handle: h, Kind: core.VerdictRequeue}
+	}
+	var failure error
+	r.session.Settle(ctx, naks, func(_ int, err error) { failure = cmp.Or(failure, err) })
+	return failure
+}
