@@ -266,6 +266,7 @@ func (b *Broker) enqueueAfter(r *record, d time.Duration) {
 	r.delayAlarm = b.after(d, func() {
 		r.delayAlarm = nil
 		r.queue.pushReady(r)
+		b.notify()
 	})
 }
 

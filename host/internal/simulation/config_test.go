@@ -65,6 +65,7 @@ type source struct {
 	group  bool // each partition has one reader at a time
 	single bool // it allows only one reader
 	drops  bool // it discards new messages when its queue is full
+	pulled bool // a pullSession reads it
 }
 
 var sources = map[string]source{
@@ -73,6 +74,7 @@ var sources = map[string]source{
 	"queue":          {Capabilities: hosttest.Queue()},
 	"counting-queue": {Capabilities: hosttest.CountingQueue()},
 	"nats":           {Capabilities: shortLease(hosttest.NATS())},
+	"pulled":         {Capabilities: shortLease(hosttest.NATS()), single: true, pulled: true},
 	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
 	"quorum":         {Capabilities: tightLimits(hosttest.RabbitMQ())},
 	"lease":          {Capabilities: hosttest.Lease()},
@@ -117,6 +119,9 @@ func drawConfig(d dice) config {
 		Output:       pick(d.of("output"), "none", "none", "forward", "publish", pick(d.of("rare output"), "forward", "publish", "template", "reply")),
 		DeadLetters:  "none",
 		PublishLimit: time.Minute,
+	}
+	if d.of("pulled").chance(pulledShare) {
+		c.Source, c.Identities = "pulled", true
 	}
 	if c.source().group {
 		c.Session = pick(d.of("session"), 3*time.Second, 6*time.Second, 12*time.Second)

@@ -91,6 +91,8 @@ func (p *process) inject(f fault) {
 		p.stall(f)
 		time.Sleep(f.length)
 		p.awaitThaw()
+	case lostRequests, lostAnswers:
+		time.Sleep(f.length) // pullSession reads the strikes
 	case kill:
 		p.setDowntime(f.length)
 		p.kill("")

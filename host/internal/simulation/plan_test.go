@@ -61,6 +61,9 @@ const (
 	void       faultKind = "void of all deliveries"
 	pause      faultKind = "pause"
 
+	lostRequests faultKind = "acks and pulls are silently lost"
+	lostAnswers  faultKind = "deliveries and answers are silently lost"
+
 	missing    faultKind = "destination is missing"
 	full       faultKind = "destination is full"
 	slow       faultKind = "destination withholds its receipts"
@@ -233,7 +236,9 @@ func (c config) faultKinds() []faultKind {
 			kinds = append(kinds, slices.Repeat([]faultKind{lostAcks}, 8)...)
 		}
 	}
-	if !c.source().group {
+	if c.source().pulled {
+		kinds = append(kinds, slices.Repeat([]faultKind{lostRequests, lostAnswers}, 6)...)
+	} else if !c.source().group {
 		kinds = append(kinds, void, void)
 	}
 	if c.Journal != "none" {

@@ -25,7 +25,11 @@ var pluginSpec = sync.OnceValue(func() pluginapi.Spec {
 })
 
 func (p *process) newPlugin() host.Plugin {
-	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(transport.Dial(p.dial)), p}}
+	options := []transport.Option{transport.Dial(p.dial)}
+	if p.w.source().pulled {
+		options = append(options, transport.SubscribeWith(p.subscribeThroughDriver))
+	}
+	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(options...), p}}
 }
 
 func (t plugin) Describe() pluginapi.Spec {

@@ -29,7 +29,7 @@ func (x *excuses) promises() history.Promises {
 // in order, to one replica at a time, and replicas that share their stored retries.
 func (w *world) keepsOrder() bool {
 	s := w.source()
-	return w.Order == "keep" && s.Order != core.OrderNone && (s.group || w.Replicas == 1)
+	return w.Order == "keep" && (s.Order != core.OrderNone || s.pulled) && (s.group || w.Replicas == 1)
 }
 
 // mayLose reports whether a message may end without a trace in the history.

@@ -21,6 +21,9 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	if err := c.link.reachPoint(ctx, memory.AtSubscribe, r.Name); err != nil {
 		return nil, err
 	}
+	if subscribe := c.link.transport.subscribe; subscribe != nil {
+		return subscribe(ctx, r)
+	}
 	src := c.endpoint.settings.Source(r.Name)
 	s := newSubscription(c.link, r.Name, capabilities(r.Name, src.Started), !src.NoIdentity)
 	if src.SessionTimeout > 0 {

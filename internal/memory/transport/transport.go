@@ -49,11 +49,17 @@ func Match(match func(subscription, name string) bool) Option {
 // to the host.
 func ReportHandoffs() Option { return func(t *Transport) { t.reportsHandoffs = true } }
 
+// SubscribeWith makes the transport open its subscriptions with subscribe, and only publish by itself.
+func SubscribeWith(subscribe func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)) Option {
+	return func(t *Transport) { t.subscribe = subscribe }
+}
+
 // Transport is the memory transport.
 type Transport struct {
 	dial            func(ctx context.Context, address string) (net.Conn, error)
 	exit            func(status int)
 	match           func(subscription, name string) bool
+	subscribe       func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)
 	reportsHandoffs bool
 	earlyLink       *link // set by DialEarly
 }
