@@ -44,12 +44,12 @@ func TestLeasedDeliveriesOutliveTheirSession(t *testing.T) {
 		b.set(&b.dialErr, errBroken)
 		b.reading.Fail(errBroken)
 		b.wantReceive(wide)
-		b.settle(ack, "a1", failed)
+		b.settle(ack, "a1", done)
 		b.set(&b.dialErr, nil)
 		time.Sleep(2 * time.Second)
 		b.settle(ack, "a2", done)
 		b.forget("read ends", "close", "dial", "read")
-		b.wantCalls("ack a2")
+		b.wantCalls("ack a1", "ack a2")
 	})
 }
 
