@@ -34,6 +34,10 @@ func (f *fixture) serveOneKey(ackWait time.Duration, handle func(*host.Message[[
 	sub := in.Subscription(f.name, host.Options(options{Group: "g", AckWait: core.Duration(ackWait)}))
 	s.Handle(sub, handle, host.Workers(4), host.KeepOrder(), host.ByKeyFunc(func(core.Message) string { return "key" }))
 	s.Start()
+	f.Cleanup(func() {
+		s.Abort()
+		s.Wait()
+	})
 	return s
 }
 
