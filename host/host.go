@@ -47,6 +47,9 @@ func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
 	h.abortCtx, h.abort = context.WithCancel(context.Background())
 	h.findings = h.options.apply(opts)
+	if h.options.outboxAcrossNames { // now, because PublishTx can use the journal before Run
+		h.options.journal.UseKeyLanes()
+	}
 	next, _ := publishChain(h.options.middleware)
 	h.requestChain = h.options.tracedPublish(next)
 	h.bindMeter()

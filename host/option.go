@@ -34,6 +34,7 @@ type options struct {
 	publishWindowMessages int
 	publishWindowBytes    int64
 	stayUp                bool
+	outboxAcrossNames     bool
 	outboxByKey           bool
 	defaults              []Rule
 	serviceRules          []Rule   // from WithServiceDefaults; all other rules override them

@@ -35,12 +35,33 @@ func WithOutboxOrderByKey() Option {
 	}}
 }
 
+// WithOutboxOrderAcrossNames makes the outbox keep the order of each key across all destinations of
+// an endpoint. Use it if a key's messages go to several names that lead to one stream or queue, such
+// as orders.placed and orders.paid. Set keys with [WithKey].
+//
+// Up to 64 keys are published at the same time, with one message of each in flight. A failing
+// destination holds up only the keys whose next message goes there. A destination's messages
+// without a key keep their order among themselves.
+//
+// It applies to the messages that are stored through this host's journal. Give other programs
+// pgjournal.WithOutboxOrderAcrossNames. Messages that were stored with and without the option can
+// overtake each other, so change it while the outbox has no backlog.
+// Without a journal that has an outbox, it has no effect.
+func WithOutboxOrderAcrossNames() Option {
+	return Option{name: "WithOutboxOrderAcrossNames", location: caller(), set: func(o *options) *problem {
+		o.outboxAcrossNames = true
+		return nil
+	}}
+}
+
 // PublishTx encodes v and stores it in the outbox, as part of tx. A replica of the
 // journal's service publishes it at least once after the commit, and never after a
 // rollback. The endpoint need not be connected.
 //
 // A message without a [core.IDHeader] gets a random one, so that consumers can
-// recognise duplicates. Messages to one destination keep their order if the first is
+// recognise duplicates. Likewise, one without [WithDedupID] gets a random ID for the broker.
+//
+// Messages to one destination keep their order if the first is
 // committed before the second is stored; see also [WithOutboxOrderByKey]. Delayed and parked
 // messages can be overtaken.
 // A message that the transport refuses is parked; see [WithJournal].
@@ -122,11 +143,20 @@ func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoin
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: out.DedupID, Options: out.Options}
+	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: outboxDedupID(out.DedupID), Options: out.Options}
 	if err := tx.Enqueue(ctx, c, out.DeliverAfter); err != nil {
 		return notSentError(to, err)
 	}
 	return nil
+}
+
+// outboxDedupID returns the ID by which a broker can discard a resent outbox message. It is random
+// unless the user has set one, because message IDs and row numbers can repeat.
+func outboxDedupID(given string) string {
+	if given != "" {
+		return given
+	}
+	return rand.Text()
 }
 
 // ensureID gives m a random ID if it has none. It also replaces an ID equal to

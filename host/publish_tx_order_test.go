@@ -182,3 +182,69 @@ func TestDelayedOutboxMessageWaitsBehindAnEarlierOne(t *testing.T) {
 		})
 	}
 }
+
+func (o outbox) commitWithKey(name, key, payload string) {
+	if err := host.PublishTx(o.t.Context(), o.db, dest("in", name), []byte(payload), host.WithKey(key)); err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+func TestFailingNameHoldsUpOnlyItsKeysUnderOrderAcrossNames(t *testing.T) {
+	const waiting = 200 // more than the relay publishes at once
+	for name, refuses := range map[string]bool{"refuses": true, "does not answer": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				db, q, repair := memjournal.New(), newQueues(), time.Now().Add(20*time.Second)
+				o := outbox{t, db}
+				s := newService(host.WithOutboxOrderAcrossNames(), host.WithJournal(db.Open("a", nil)))
+				attach(s.Host, "in", q)
+				q.silentUntil = map[string]time.Time{"orders.paid": repair}
+				q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+					if refuses && m.Message.Name == "orders.paid" && time.Now().Before(repair) {
+						return new(pluginapi.Refused(&core.Fault{Code: core.FaultNotFound}))
+					}
+					return nil
+				}
+				for _, key := range numerals(0, waiting) {
+					o.commitWithKey("orders.paid", key, "paid")
+					o.commitWithKey("orders.closed", key, "after paid")
+				}
+				o.commitWithKey("orders.closed", "other", "unrelated")
+				s.serve(t)
+				time.Sleep(5 * time.Second)
+				if got := q.took("orders.closed"); len(got) != 1 || string(got[0].Payload) != "unrelated" {
+					t.Errorf("got %d messages, want only the unrelated one", len(got))
+				}
+				time.Sleep(time.Until(repair) + 10*time.Second)
+				if got := len(q.took("orders.closed")); got != waiting+1 {
+					t.Errorf("got %d messages after the repair, want %d", got, waiting+1)
+				}
+			})
+		})
+	}
+}
+
+func TestOutboxMessageKeepsItsOwnDedupIDWhenItIsResent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, q := memjournal.New(), newQueues()
+		sameID := host.WithHeader(core.IDHeader, "same")
+		for _, option := range []host.SendOption{sameID, sameID, host.WithDedupID("mine")} {
+			if err := host.PublishTx(t.Context(), db, dest("out", "events"), []byte("x"), option); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ids, tries := make(chan string, 4), 0
+		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			ids <- m.DedupID
+			tries++
+			if tries == 1 {
+				return new(pluginapi.Unknown(&core.Fault{Code: core.FaultTimeout, Transient: true}))
+			}
+			return nil
+		}
+		startRelay(t, db, q)
+		if first, again, second, given := <-ids, <-ids, <-ids, <-ids; first == "" || again != first || second == first || given != "mine" {
+			t.Errorf("got %q, want one ID twice, another one, and the user's", []string{first, again, second, given})
+		}
+	})
+}

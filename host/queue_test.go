@@ -39,6 +39,7 @@ type queues struct {
 	published    func(m pluginapi.Outgoing) *pluginapi.Receipt // nil = accepted
 	delivered    func(m core.Message)                          // sees each delivery
 	settled      func(m core.Message, v pluginapi.Verdict)     // sees each verdict
+	silentUntil  map[string]time.Time                          // when a destination begins to confirm
 	neverRestart bool
 	latency      time.Duration   // of receipts
 	reports      []byte          // resume bytes, reported while connected
@@ -329,6 +330,9 @@ func (c *queueConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done f
 			}
 		}
 		confirm := func() { done(i, pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed}) }
+		if wait, report := time.Until(c.q.silentUntil[m.Message.Name]), confirm; wait > 0 {
+			confirm = func() { time.AfterFunc(wait, report) }
+		}
 		if !c.q.publish(m.Message, m.Carry, confirm) {
 			confirm()
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/relay"
 	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
@@ -62,8 +63,11 @@ func (a *attachedEndpoint) build() {
 	a.initialPlugin, a.window = nil, a.supervisor.Window()
 	a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 	r.durable.AddEndpoint(durable.Endpoint{
-		Name: name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
-		Ready: a.supervisor.Ready, Lost: a.supervisor.Lost,
+		Endpoint: relay.Endpoint{
+			Name: name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
+			Ready: a.supervisor.Ready, AbortPublishes: a.supervisor.AbortPublishes,
+		},
+		Lost: a.supervisor.Lost,
 	})
 }
 

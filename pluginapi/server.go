@@ -242,7 +242,10 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	}
 	s.registerCallbacks(d, conn)
 	_, finds := conn.(DestinationFinder)
-	return &transportpb.ConnectResponse{Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds}, nil
+	_, aborts := conn.(PublishAborter)
+	return &transportpb.ConnectResponse{
+		Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds, AbortsPublishes: aborts,
+	}, nil
 }
 
 func (s *server) addresses(conn Conn) []string {

@@ -40,6 +40,8 @@ type publisher struct {
 	mu               sync.Mutex
 	queue            []*publishCall            // waiting for dispatch
 	dispatching      bool                      // Conn.Publish is running
+	lastID           uint64                    // of the latest message that was read
+	dispatchFrom     uint64                    // the first ID in the latest call of Conn.Publish
 	dispatchedCalls  map[*publishCall]struct{} // dispatched and waiting for receipts
 	freeCalls        []*publishCall
 	inFlight         int // messages without a receipt, queued ones included
@@ -163,6 +165,7 @@ func (p *publisher) accept(f *frame.Publishes) {
 	call := p.newCall(f)
 	for i := range f.Items {
 		m := &f.Items[i]
+		p.lastID = m.ID
 		size := int64(frame.Weight(&m.Message))
 		if fault := p.checkMessage(validator, m, size); fault != nil {
 			p.queueReceipt(frame.Receipt{ID: m.ID, Status: frame.ReceiptRefused, Fault: fault})
@@ -266,7 +269,7 @@ func (p *publisher) dispatch() {
 		call := p.queue[0]
 		p.queue[0] = nil
 		p.queue = p.queue[1:]
-		p.dispatching = true
+		p.dispatching, p.dispatchFrom = true, call.pending[0].id
 		done, epoch, messages := p.startCall(call), call.epoch, call.messages
 		p.mu.Unlock()
 		fault := guard.Transport(p.log, "Publish", func() { p.conn.Publish(p.server.ctx, messages, done) })

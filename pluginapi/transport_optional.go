@@ -129,6 +129,20 @@ type DestinationFinder interface {
 	FindDestination(ctx context.Context, destination Target) error
 }
 
+// PublishAborter is a [Conn] that can keep unconfirmed publishes from arriving late. The host uses
+// it before another replica takes over the outbox, whose newer messages they would otherwise follow.
+//
+// Once AbortPublishes has returned nil, neither the client library nor the kernel may send any more
+// of the earlier publishes, including those with an unknown receipt. Usually that means closing a
+// socket on which [net.TCPConn.SetLinger] was called with 0. Each publish still needs its receipt,
+// and later publishes must work again.
+//
+// AbortPublishes must return within a second even if the network is down. It can overlap any other
+// call, including Close, and must make a blocked Publish return.
+type PublishAborter interface {
+	AbortPublishes(ctx context.Context) error
+}
+
 // StatsReporter is a [Subscription] with statistics for the host's health and metrics.
 // Stats is called about once a second, concurrently with the other methods, and must
 // not block.

@@ -28,9 +28,16 @@ const (
 
 var _ outboxadmin.Admin = admin{}
 
-// readBacklogs counts the messages in each lane of the service $1 and of unknown services. It skips
-// from service to service in the index, so it does not read the outboxes of the others.
-const readBacklogs = `
+// keyLaneDestination is the destination of a message in a key's lane, and NULL for other messages. In
+// the format of stored.AppendCopy, the name follows one byte and a varint of its length plus one.
+var keyLaneDestination = fmt.Sprintf(`CASE WHEN lane < %d AND octet_length(message) > 3 THEN CASE
+	WHEN get_byte(message, 1) < 128 THEN substr(message, 3, greatest(get_byte(message, 1) - 1, 0))
+	ELSE substr(message, 4, greatest(get_byte(message, 1) - 128 + get_byte(message, 2) * 128 - 1, 0)) END END`, int64(shared.KeyLanes))
+
+// readBacklogs counts the messages for each destination of the service $1 and of unknown services. It
+// skips from service to service in the index, so it does not read the outboxes of the others. It
+// counts a destination's own lane apart from its messages in the lanes of keys.
+var readBacklogs = `
 WITH RECURSIVE services (name) AS (
 	SELECT min(service) FROM longshore.outbox
 	UNION ALL
@@ -38,10 +45,11 @@ WITH RECURSIVE services (name) AS (
 ), known (name) AS (
 	SELECT service FROM longshore.replicas UNION SELECT service FROM longshore.relays UNION SELECT service FROM longshore.queues
 ), lanes AS (
-	SELECT service, endpoint, lane, count(*) AS messages, min(id) AS first,
+	SELECT service, endpoint, (min(ARRAY[id, lane]))[2] AS lane, count(*) AS messages, min(id) AS first,
 		(sum(count(*)) OVER whole)::bigint AS total, row_number() OVER (whole ORDER BY min(id)) AS place
 	FROM longshore.outbox WHERE service = ANY(ARRAY(SELECT name FROM services WHERE name = $1 OR name NOT IN (SELECT name FROM known)))
-	GROUP BY 1, 2, 3 WINDOW whole AS (PARTITION BY service, endpoint)
+	GROUP BY 1, 2, coalesce(` + keyLaneDestination + `, int8send(outbox.lane))
+	WINDOW whole AS (PARTITION BY service, endpoint)
 )
 SELECT service, endpoint, total, messages, first, (SELECT message FROM longshore.outbox WHERE service = l.service AND endpoint = l.endpoint AND lane = l.lane AND id = l.first)
 FROM lanes l WHERE place <= $2 ORDER BY service <> $1, service, endpoint, place LIMIT $3`
@@ -61,7 +69,13 @@ func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, e
 			all = append(all, row)
 		}
 		backlog := &all[len(all)-1]
-		backlog.Destinations = append(backlog.Destinations, describeLane(messages, firstRow, first))
+		found := describeLane(messages, firstRow, first)
+		isSame := func(d outboxadmin.Destination) bool { return d.Name == found.Name && d.Name != "" }
+		if i := slices.IndexFunc(backlog.Destinations, isSame); i >= 0 {
+			backlog.Destinations[i].Messages += messages
+		} else {
+			backlog.Destinations = append(backlog.Destinations, found)
+		}
 	}
 	err = a.read(ctx, func() error {
 		return a.d.transact(ctx, 0, func(b *pgx.Batch) {
@@ -102,9 +116,10 @@ func (a admin) Serves(ctx context.Context, at core.Destination) (bool, error) {
 }
 
 func (a admin) outboxCondition(f outboxadmin.Filter) *condition {
+	toDestination := fmt.Sprintf("(lane = %d OR %s = ?)", hash(f.Destination), keyLaneDestination)
 	return new(condition).andIf(true, "service = ?", cmp.Or(f.Service, a.d.service)).
 		andIf(f.Endpoint != "", "endpoint = ?", []byte(f.Endpoint)).
-		andIf(f.Destination != "", "lane = ?", hash(f.Destination)).
+		andIf(f.Destination != "", toDestination, []byte(f.Destination)).
 		andIf(len(f.Rows) > 0, "id = ANY(?)", f.Rows).
 		andIf(f.AfterID != 0, "id > ?", f.AfterID).
 		andIf(f.LastID != 0, "id <= ?", f.LastID)
@@ -153,12 +168,30 @@ func (a admin) setOwner(c *condition, endpoint string) string {
 	return set
 }
 
-// redirectOutbox moves messages to another destination. The name is part of each stored message, so
-// it rewrites them a page at a time, oldest first.
+// redirectOutbox moves messages to another destination. Those in the lane of a key stay there.
 func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (total int, err error) {
 	// A program may still be adding messages, which would keep the loop from ending.
 	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
 		return 0, err
+	}
+	ownLanes := fmt.Sprint("lane >= ", int64(shared.KeyLanes))
+	if f.Destination != "" { // lets the index find each page
+		ownLanes = fmt.Sprint("lane = ", hash(f.Destination))
+	}
+	if total, err = a.redirectLanes(ctx, f, to, ownLanes, new(hash(to.Name))); err != nil {
+		return total, err
+	}
+	keyed, err := a.redirectLanes(ctx, f, to, fmt.Sprint("lane < ", int64(shared.KeyLanes)), nil)
+	return total + keyed, err
+}
+
+// redirectLanes redirects the messages that match f and the SQL term lanes, and moves them to newLane
+// unless that is nil. The name is part of each message, so it rewrites them a page at a time, oldest first.
+func (a admin) redirectLanes(ctx context.Context, f outboxadmin.Filter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
+	selection := func() *condition {
+		c := a.outboxCondition(f)
+		c.terms = append(c.terms, lanes)
+		return c
 	}
 	for {
 		var (
@@ -167,15 +200,15 @@ func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core
 			ids      []int64
 			messages [][]byte
 		)
-		c := a.outboxCondition(f)
+		c := selection()
 		if err := a.eachRow(ctx, outboxPage("id, message", c, stored.PageEntries), c, []any{&id, &message}, func() {
 			ids, messages = append(ids, id), append(messages, redirected(message, to.Name))
 		}); err != nil || len(ids) == 0 {
 			return total, err
 		}
-		c = a.outboxCondition(f).andIf(true, "id = ANY(?)", ids)
-		update := fmt.Sprintf("UPDATE longshore.outbox SET %s, lane = %s, message = u.body FROM unnest(%s::bigint[], %s::bytea[]) u (entry, body) WHERE id = entry AND ",
-			a.setOwner(c, to.Endpoint), c.arg(hash(to.Name)), c.arg(ids), c.arg(messages))
+		c = selection().andIf(true, "id = ANY(?)", ids)
+		update := fmt.Sprintf("UPDATE longshore.outbox SET %s, lane = coalesce(%s, lane), message = u.body FROM unnest(%s::bigint[], %s::bytea[]) u (entry, body) WHERE id = entry AND ",
+			a.setOwner(c, to.Endpoint), c.arg(newLane), c.arg(ids), c.arg(messages))
 		n, err := a.changeOutbox(ctx, update+c.String(), c)
 		total += n
 		if err != nil {

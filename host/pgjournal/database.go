@@ -33,6 +33,7 @@ type database struct {
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
 	abandoned abandonedTxs
+	keyLanes  atomic.Bool // see shared.Outbox.UseKeyLanes
 
 	// Callers wait for these locks before they take a connection, so that one stays
 	// free for the heartbeat.

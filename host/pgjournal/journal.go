@@ -30,12 +30,16 @@ type Journal struct {
 // Option configures [Open].
 type Option func(*options)
 
-type options struct{ noMigration bool }
+type options struct{ noMigration, keyLanes bool }
 
 // WithoutMigration makes [Open] fail if the schema is missing or too old to use, instead of
 // updating it. Use it when the service's role may not create tables, and run [Migrate] or
 // "longshore journal migrate" before each deploy.
 func WithoutMigration() Option { return func(o *options) { o.noMigration = true } }
+
+// WithOutboxOrderAcrossNames is like [host.WithOutboxOrderAcrossNames], for a program that writes
+// to the outbox and runs no host.
+func WithOutboxOrderAcrossNames() Option { return func(o *options) { o.keyLanes = true } }
 
 var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`)
 
@@ -63,6 +67,7 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 		db.close()
 		return nil, db.wrapError(err)
 	}
+	db.keyLanes.Store(o.keyLanes)
 	return &Journal{db: db, replica: newReplica(db)}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
@@ -70,5 +71,16 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	if !due.IsZero() {
 		nanos = d.toDBNanos(due)
 	}
-	return []any{d.service, []byte(c.To.Endpoint), hash(c.To.Name), nanos, stored.AppendCopy(nil, c)}
+	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, c)}
+}
+
+// UseKeyLanes implements shared.Outbox.
+func (s sharedStore) UseKeyLanes() { s.j.db.keyLanes.Store(true) }
+
+// laneOf returns the lane of a new message. Relays of all releases keep the order within a lane.
+func (d *database) laneOf(c *host.Copy) int64 {
+	if key := shared.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
+		return hash(key) % shared.KeyLanes
+	}
+	return hash(c.To.Name)
 }

@@ -129,9 +129,8 @@ func entryOf(o *shared.Outgoing) host.JournalEntry {
 	return e
 }
 
-// SettleOutbox implements shared.Outbox. It does not check that this replica still owns
-// the endpoint's outbox. That is safe, because each message was either published or is
-// stored as a copy here.
+// SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that
+// the next relay starts after the commit.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
 	var (
 		endpoints  [][]byte
@@ -145,17 +144,19 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 			copies = append(copies, entryOf(o))
 		}
 	}
-	d := s.j.db
+	d, owner := s.j.db, s.View().Lease.Owner
 	settle := func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
 		b.Queue(asyncCommit) // if this commit is lost, the messages are only published again
 		d.insertCopies(b, copyRows(copies))
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
-			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)))`, d.service, endpoints, lanes, ids)
+			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)
+			WHERE d.endpoint = ANY(ARRAY(SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $5 AND endpoint = ANY($2) FOR SHARE))))`,
+			d.service, endpoints, lanes, ids, owner)
 	}
 	if len(copies) > 0 {
 		return s.j.writeUnfenced(ctx, settle)
 	}
-	return d.wrapError(d.transact(ctx, s.View().Lease.Owner, settle))
+	return d.wrapError(d.transact(ctx, owner, settle))
 }

@@ -175,6 +175,18 @@ func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	return finder.FindDestination(ctx, to)
 }
 
+// AbortPublishes also reaches a session that has failed, because it may not have closed yet.
+func (c *conn) AbortPublishes(ctx context.Context) error {
+	c.link.mu.Lock()
+	s := c.link.latest
+	c.link.mu.Unlock()
+	aborter, ok := s.Session.(pluginapi.PublishAborter)
+	if !ok {
+		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot abort publishes"}
+	}
+	return aborter.AbortPublishes(ctx)
+}
+
 // Close lets every Read finish while the connection is still open, so that it can commit and
 // leave its group.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {

@@ -3,6 +3,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -38,6 +39,7 @@ type link struct {
 
 	mu       sync.Mutex
 	session  *session      // nil while disconnected
+	latest   *session      // the current session, or the one that failed last
 	outage   *core.Fault   // why session is nil
 	failedAt time.Time     // when the last session failed
 	changed  chan struct{} // closed and replaced when session changes
@@ -136,7 +138,7 @@ func (l *link) set(s *session, cause error) {
 	if l.session != nil {
 		l.failedAt = time.Now()
 	}
-	l.session = s
+	l.session, l.latest = s, cmp.Or(s, l.latest)
 	if cause != nil {
 		l.outage = toFault(cause)
 		l.outage.Transient = true

@@ -11,6 +11,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// producers are the clients that publish, until AbortPublishes replaces them.
+type producers struct {
+	ctx    context.Context //nolint:containedctx // canceled by close
+	cancel context.CancelFunc
+	normal producer
+	gate   responseGate // of normal
+	large  producer     // publishes the records above max_message_size; see largeOptions
+}
+
+func (s *session) newProducers() *producers {
+	p := new(producers)
+	p.ctx, p.cancel = context.WithCancel(s.ctx)
+	p.normal.newClient = func() (*kgo.Client, error) {
+		return s.newClient(p.ctx, append(s.producerOptions(), kgo.WithHooks(&p.gate))...)
+	}
+	p.large.newClient = func() (*kgo.Client, error) { return s.newClient(p.ctx, s.largeOptions()...) }
+	return p
+}
+
+// AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions have their own clients, so they
+// stay in their groups.
+func (s *session) AbortPublishes(context.Context) error {
+	s.producers.Swap(s.newProducers()).close()
+	return nil
+}
+
+func (p *producers) close() {
+	p.cancel()
+	p.normal.close()
+	p.large.close()
+}
+
 // producer owns a client that only publishes. It replaces the client if a broker refuses it a
 // producer ID, because the client keeps that error and never asks again.
 type producer struct {

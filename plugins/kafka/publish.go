@@ -34,6 +34,7 @@ const (
 type destination struct {
 	name    string
 	id      [16]byte    // the topic's ID at the last successful check
+	via     *producers  // of that check
 	client  *kgo.Client // the producer's client at that check
 	checked bool        // the last check succeeded, and no publish has had an unknown outcome since
 	next    link        // continues the latest chain since that check; zero if there was none
@@ -42,7 +43,8 @@ type destination struct {
 // publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
-	large  bool // above max_message_size
+	via    *producers // the session's when the record was queued
+	large  bool       // above max_message_size
 	link   link
 	index  int
 	done   func(int, pluginapi.Receipt)
@@ -89,10 +91,11 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	records := make([]kgo.Record, len(msgs))
 	byTopic := make(map[string][]publish)
 	limit := int(s.settings.MaxMessageSize) - batchOverhead
+	via := s.producers.Load()
 	for i := range msgs {
 		m, r := &msgs[i], &records[i]
 		*r = toRecord(&m.Message)
-		p := publish{record: r, large: m.Message.Size() > limit, link: link{m.Chain, m.ChainIndex}, index: i, done: done}
+		p := publish{record: r, via: via, large: m.Message.Size() > limit, link: link{m.Chain, m.ChainIndex}, index: i, done: done}
 		byTopic[r.Topic] = append(byTopic[r.Topic], p)
 	}
 	// Add a topic's records together, or its first record would take a round of its own.
@@ -105,14 +108,18 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 // round is in flight, so if the broker rejects a batch, its records can be resent before any later
 // round.
 func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
-	d, f := s.openDestination(name)
+	via := round[len(round)-1].via
+	for ; round[0].via != via; round = round[1:] { // AbortPublishes was called after these were queued
+		round[0].done(round[0].index, pluginapi.Refused(fault("publish to "+name, kgo.ErrClientClosed)))
+	}
+	d, f := s.openDestination(name, via)
 	if f != nil {
 		for _, p := range round {
 			p.done(p.index, pluginapi.Refused(f))
 		}
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
+	ctx, cancel := context.WithTimeout(via.ctx, publishTimeout)
 	defer cancel()
 	for len(round) > 0 {
 		n := d.nextRun(round)
@@ -137,19 +144,19 @@ func (d *destination) nextRun(round []publish) int {
 // definitely not sent. The same error from a produce request would leave their outcome unknown.
 //
 // It remembers only topics that exist, because handlers can publish to any number of others.
-func (s *session) openDestination(name string) (*destination, *core.Fault) {
+func (s *session) openDestination(name string, via *producers) (*destination, *core.Fault) {
 	s.mu.Lock()
 	known := s.destinations[name]
 	s.mu.Unlock()
-	if known != nil && known.checked {
+	if known != nil && known.checked && known.via == via {
 		return known, nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, publishTimeout)
+	ctx, cancel := context.WithTimeout(via.ctx, publishTimeout)
 	defer cancel()
 	t, err := s.openTopic(ctx, name, kmsg.ACLOperationWrite)
 	var client *kgo.Client
 	if err == nil {
-		client, err = s.producer.open(ctx)
+		client, err = via.normal.open(ctx)
 	}
 	if err != nil {
 		f := fault("publish to "+name, err)
@@ -159,10 +166,10 @@ func (s *session) openDestination(name string) (*destination, *core.Fault) {
 	}
 	if known != nil && t.id != known.id {
 		// The topic was recreated. The client cannot publish to it until it forgets the old one.
-		s.producer.forget(name)
-		s.large.forget(name)
+		via.normal.forget(name)
+		via.large.forget(name)
 	}
-	d := &destination{name: name, id: t.id, client: client, checked: true}
+	d := &destination{name: name, id: t.id, via: via, client: client, checked: true}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.destinations[name] = d
@@ -179,7 +186,7 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 		round = refuseChained(round, publish.chained)
 	}
 	failed := make(map[*kgo.Record]error)
-	for _, result := range s.produceOnce(ctx, d.client, round) {
+	for _, result := range d.produceOnce(ctx, round) {
 		if result.Err != nil {
 			failed[result.Record] = result.Err
 		}
@@ -213,20 +220,20 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 }
 
 // produceOnce passes records to the right client, and waits for their results.
-func (s *session) produceOnce(ctx context.Context, client *kgo.Client, round []publish) kgo.ProduceResults {
+func (d *destination) produceOnce(ctx context.Context, round []publish) kgo.ProduceResults {
 	records := make([]*kgo.Record, len(round))
 	for i, p := range round {
 		records[i] = p.record
 	}
 	switch {
 	case len(round) == 1 && round[0].large:
-		large, err := s.large.open(ctx)
+		large, err := d.via.large.open(ctx)
 		if err != nil {
 			return kgo.ProduceResults{{Record: records[0], Err: err}}
 		}
 		return large.ProduceSync(ctx, records...)
 	case slices.ContainsFunc(round, publish.chained):
-		return s.gate.produce(ctx, client, records)
+		return d.via.gate.produce(ctx, d.client, records)
 	}
-	return client.ProduceSync(ctx, records...)
+	return d.client.ProduceSync(ctx, records...)
 }

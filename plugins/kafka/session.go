@@ -4,7 +4,6 @@ package kafka
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -20,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/internal/abortive"
 	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -50,10 +50,8 @@ type session struct {
 	lost       *pluginapi.LossCounter
 	client     *kgo.Client
 	admin      *kadm.Client // uses client
-	producer   producer
-	gate       responseGate // of producer
-	large      producer     // publishes the records above max_message_size; see largeOptions
-	pinger     pinger       // used only by Ping
+	producers  atomic.Pointer[producers]
+	pinger     pinger // used only by Ping
 
 	ctx    context.Context //nolint:containedctx // canceled by Close
 	cancel context.CancelFunc
@@ -83,10 +81,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.I
 		s.cancel()
 		return nil, err
 	}
-	s.producer.newClient = func() (*kgo.Client, error) {
-		return s.newClient(s.ctx, append(s.producerOptions(), kgo.WithHooks(&s.gate))...)
-	}
-	s.large.newClient = func() (*kgo.Client, error) { return s.newClient(s.ctx, s.largeOptions()...) }
+	s.producers.Store(s.newProducers())
 	s.admin = kadm.NewClient(s.client)
 	if err := s.client.Ping(ctx); err != nil {
 		_ = s.Close(ctx) // never fails
@@ -146,22 +141,22 @@ func (s *session) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clien
 
 // connect opens one connection. It rereads the TLS files, so that users can rotate them.
 func (s *session) connect(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: dialTimeout}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
 	if !s.brokers.encrypts(s.settings) {
-		return dialer.DialContext(ctx, network, address)
+		return abortive.Dial(ctx, address)
 	}
 	config, err := s.settings.Load()
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err} // the client retries after dial errors
 	}
-	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
+	return abortive.DialTLS(ctx, address, config)
 }
 
 func (s *session) Close(context.Context) error {
 	s.cancel()
 	s.client.Close()
-	s.producer.close()
-	s.large.close()
+	s.producers.Load().close()
 	s.queue.Close()
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/internal/abortive"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
@@ -96,8 +97,10 @@ func (s *session) connect(ctx context.Context) error {
 	defer cancel()
 	var dialErr error
 	keepSocket := func() bool { return false }
-	dialer := dialerFunc(func(network, address string) (net.Conn, error) {
-		socket, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
+	dialer := dialerFunc(func(_, address string) (net.Conn, error) {
+		dialing, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		socket, err := abortive.Dial(dialing, address)
 		dialErr = err
 		if err == nil {
 			s.socket, keepSocket = socket, context.AfterFunc(ctx, func() { _ = socket.Close() })

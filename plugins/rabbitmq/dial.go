@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/internal/abortive"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
@@ -119,7 +120,7 @@ func connect(ctx context.Context, set *settings.Settings, s server, name string)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	address := net.JoinHostPort(s.Host, strconv.Itoa(s.Port))
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	socket, err := abortive.Dial(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("%w; check url, and that the broker is running", err)
 	}

@@ -119,6 +119,18 @@ func (s *session) Ping(context.Context) error {
 	return nil
 }
 
+// AbortPublishes implements [pluginapi.PublishAborter]. Ping then makes the driver reconnect.
+//
+// During a resource alarm, the messages already wait on the broker's side of the connection. A
+// reconnect would not recall them, and would interrupt the consumers that can end the alarm.
+func (s *session) AbortPublishes(context.Context) error {
+	if blocked := s.blocked.Load(); blocked != nil {
+		return blocked
+	}
+	_ = s.publishing.socket.Close() // fails if it is already closed
+	return nil
+}
+
 func (s *session) Close(ctx context.Context) error {
 	close(s.closing)
 	s.stopWatching()

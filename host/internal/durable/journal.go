@@ -76,3 +76,10 @@ func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte,
 
 // InboxLimit calls shared.Store.InboxLimit. The journal must be shared.
 func (j *Journal) InboxLimit() int { return j.shared.InboxLimit() }
+
+// UseKeyLanes calls shared.Outbox.UseKeyLanes, if the journal has an outbox.
+func (j *Journal) UseKeyLanes() {
+	if j.IsShared() {
+		j.shared.UseKeyLanes()
+	}
+}

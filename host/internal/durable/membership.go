@@ -18,11 +18,10 @@ import (
 // membership registers a host as a replica, and acts on what its heartbeats find. A nil
 // membership does nothing.
 type membership struct {
-	store     shared.Membership
-	log       *slog.Logger
-	endpoints map[string]Endpoint
-	changed   func()
-	guard     *crash.Guard
+	store   shared.Membership
+	log     *slog.Logger
+	changed func()
+	guard   *crash.Guard
 
 	self          shared.Member
 	subscriptions []Subscription
@@ -53,7 +52,6 @@ func (m *membership) join(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
-	m.self.Connected = func(endpoint string) bool { return m.endpoints[endpoint].Ready() }
 	m.self.Changed = m.onHeartbeat
 	err := m.store.Join(ctx, m.self)
 	m.joined = err == nil

@@ -43,11 +43,9 @@ type Options struct {
 
 // Endpoint is a place where stored messages are published.
 type Endpoint struct {
-	Name   string
-	Window *publish.Window
-	Caps   core.Publishing
-	// Ready reports whether the endpoint can publish now, and Lost whether it never will again.
-	Ready, Lost func() bool
+	relay.Endpoint
+	// Lost reports whether the endpoint will never publish again.
+	Lost func() bool
 }
 
 // Subscription is a consumer of stored retries and dead letters.
@@ -110,7 +108,7 @@ func New(o Options) *Runtime {
 	}
 	if j.IsShared() {
 		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
-		r.member = &membership{store: j.shared, log: o.Log, endpoints: r.endpoints, changed: o.Changed, guard: r.guard}
+		r.member = &membership{store: j.shared, log: o.Log, self: shared.Member{Connected: r.relay.Claim}, changed: o.Changed, guard: r.guard}
 	}
 	return r
 }
@@ -140,7 +138,7 @@ func (r *Runtime) newCopyStore() copies.Store {
 // AddEndpoint adds an endpoint.
 func (r *Runtime) AddEndpoint(e Endpoint) {
 	r.endpoints[e.Name] = e
-	r.relay.Add(relay.Endpoint{Name: e.Name, Window: e.Window, Caps: e.Caps})
+	r.relay.Add(e.Endpoint)
 	r.member.addEndpoint(e.Name)
 }
 
@@ -224,14 +222,17 @@ func (r *Runtime) Drain(ctx context.Context) []copies.Count {
 // Release writes the results of retries and replays, gives up the remaining claims, and deletes the
 // crash marks. It gives up when ctx ends.
 func (r *Runtime) Release(ctx context.Context) {
-	r.relay.Close()
+	r.relay.Abandon()
 	r.replayer.Close(ctx)
 	r.feeder.Close(ctx)
 	r.guard.Close(ctx)
 }
 
 // Close abandons the remaining copies, and waits for their journal calls until ctx ends.
-func (r *Runtime) Close(ctx context.Context) { r.copies.Close(ctx) }
+func (r *Runtime) Close(ctx context.Context) {
+	r.relay.Close()
+	r.copies.Close(ctx)
+}
 
 // Leave hands this host's claims to the other replicas. If that fails, they take over the claims
 // once its lease has expired. Leave then stops counting dead letters, so that a count that hangs

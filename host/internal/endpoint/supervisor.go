@@ -98,7 +98,8 @@ type Generation struct {
 	// FindsDestinations reports that the plugin answers FindDestination.
 	FindsDestinations bool
 
-	cancel context.CancelFunc
+	abortsPublishes bool
+	cancel          context.CancelFunc
 }
 
 // New returns a supervisor that has not started.

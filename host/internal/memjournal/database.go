@@ -29,10 +29,11 @@ import (
 
 // Database holds what the replicas of one service share. It is safe for concurrent use.
 type Database struct {
-	mu      sync.Mutex // held for each transaction, and never while waiting
-	lastID  int64
-	watcher func(Change)
-	onSQL   func()
+	mu       sync.Mutex // held for each transaction, and never while waiting
+	lastID   int64
+	watcher  func(Change)
+	onSQL    func()
+	keyLanes bool
 
 	entries []*entry // oldest first, like the other lists
 	letters []localretry.DeadLetter

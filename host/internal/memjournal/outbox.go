@@ -15,6 +15,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
+// UseKeyLanes implements [shared.Outbox]. It applies to the whole database.
+func (j *Journal) UseKeyLanes() {
+	j.db.mu.Lock()
+	defer j.db.mu.Unlock()
+	j.db.keyLanes = true
+}
+
 // ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
 // lane gets its turn.
 func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
@@ -58,11 +65,13 @@ func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted 
 
 // SettleOutbox implements [shared.Outbox].
 func (j *Journal) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
-	d := j.db
+	d, owner := j.db, j.View().Lease.Owner
 	return j.transact(ctx, CallSettleOutbox, func() {
 		for i := range done {
 			o := &done[i]
-			d.outbox = slices.DeleteFunc(d.outbox, func(other shared.Outgoing) bool { return other.ID == o.ID })
+			if d.relays[o.Endpoint] == owner {
+				d.outbox = slices.DeleteFunc(d.outbox, func(other shared.Outgoing) bool { return other.ID == o.ID })
+			}
 			if o.Due.IsZero() {
 				continue
 			}
@@ -77,7 +86,10 @@ func (j *Journal) SettleOutbox(ctx context.Context, done []shared.Outgoing) erro
 
 func (d *Database) addOutgoing(o *shared.Outgoing) {
 	added := cloneOutgoing(o)
-	added.ID, added.Lane = d.newID(), int64(crc32.ChecksumIEEE([]byte(o.Out.Message.Name)))
+	added.ID, added.Lane = d.newID(), shared.KeyLanes+int64(crc32.ChecksumIEEE([]byte(o.Out.Message.Name)))
+	if key := shared.KeyOf(&o.Out.Message); d.keyLanes && key != "" {
+		added.Lane = int64(crc32.ChecksumIEEE([]byte(key)))
+	}
 	d.outbox = append(d.outbox, added)
 }
 

@@ -45,6 +45,16 @@ const (
 	connDetached
 )
 
+// LastID returns the ID of the latest publish that a plugin generation has been sent, or 0.
+func (w *Window) LastID(generation uint64) uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.conn == nil || w.conn.generation != generation {
+		return 0
+	}
+	return w.conn.lastID
+}
+
 func (c *conn) write() {
 	batch := make([]*Item, 0, frame.MaxItems)
 	var answers []answer

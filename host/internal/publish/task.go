@@ -70,12 +70,13 @@ type Task struct {
 
 // Outcome is how a Task ended.
 type Outcome struct {
-	Result   core.Result
-	Fault    *core.Fault // of the last try
-	Unrouted bool        // confirmed, but the destination has no reader
-	Outage   bool        // the task has left an outage; see Task.LeaveOutages
-	Blame    Blame       // for Fault; only valid with Outage
-	Resent   int         // inconclusive receipts before Result
+	Result    core.Result
+	Fault     *core.Fault // of the last try
+	Unrouted  bool        // confirmed, but the destination has no reader
+	Outage    bool        // the task has left an outage; see Task.LeaveOutages
+	Blame     Blame       // for Fault; only valid with Outage
+	MaybeSent bool        // a try has had no conclusive receipt
+	Resent    int         // inconclusive receipts before Result
 }
 
 type taskState uint8
@@ -116,8 +117,8 @@ func (t *Task) Interrupt(r core.Result) {
 func (t *Task) Abandon() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.state == taskSending {
-		t.Window.Cancel(t.current)
+	if t.state == taskSending && !t.Window.Cancel(t.current) {
+		t.outcome.MaybeSent = true
 	}
 	if t.state != taskDone {
 		t.finish(core.ResultCut)
@@ -158,6 +159,7 @@ func (t *Task) onReceipt(r frame.Receipt) {
 		r = refusal(&core.Fault{Code: core.FaultNotFound, Message: "nobody subscribes to the destination"})
 	}
 	t.outcome.Fault = r.Fault
+	t.noteStatus(r.Status)
 	switch refused := r.Status == frame.ReceiptRefused; {
 	case r.Status == frame.ReceiptConfirmed:
 		t.outcome.Unrouted = r.Unrouted
@@ -173,6 +175,12 @@ func (t *Task) onReceipt(r frame.Receipt) {
 	default:
 		t.outcome.Resent++
 		t.backOff(t.takesTurn(r))
+	}
+}
+
+func (t *Task) noteStatus(s frame.ReceiptStatus) {
+	if s != frame.ReceiptConfirmed && s != frame.ReceiptRefused {
+		t.outcome.MaybeSent = true
 	}
 }
 
@@ -258,6 +266,7 @@ func (t *Task) fire() {
 func (t *Task) onTimeout() {
 	unsent := t.Window.Cancel(t.current)
 	r := TimeoutReceipt(unsent)
+	t.noteStatus(r.Status)
 	if !unsent || t.outcome.Fault == nil {
 		t.outcome.Fault = r.Fault
 	}

@@ -12,18 +12,17 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-const (
-	// parkDelay is when a parked message is tried again.
-	parkDelay = 5 * time.Second
-	keyHeader = "partition-key"
-)
+// parkDelay is when a parked message is tried again.
+const parkDelay = 5 * time.Second
 
 // lane publishes the messages of one read from a lane, until an outage stops it. Only a message
 // that is itself at fault is parked.
 type lane struct {
-	p     *pump
-	id    int64
-	width int // how many messages may be in flight
+	p      *pump
+	term   *term
+	id     int64
+	width  int             // how many messages may be in flight
+	silent map[string]bool // see pump.silent
 
 	mu      sync.Mutex
 	done    []shared.Outgoing
@@ -42,6 +41,8 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 		pending[i] = m
 	}
 	switch {
+	case shared.IsKeyLane(l.id): // a destination has only one chain at a time, so keys cannot use them
+		l.publishSerially(pending)
 	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
 		l.publishChains(pending)
 	case l.p.r.ByKey && l.width > 1:
@@ -49,7 +50,7 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 	default:
 		l.publishSerially(pending)
 	}
-	return result{lane: l.id, done: l.done, blocked: l.blocked, outage: l.outage, backlog: isLargeRead(messages)}
+	return result{lane: l.id, tenure: l.term.tenure, done: l.done, blocked: l.blocked, outage: l.outage, backlog: isLargeRead(messages)}
 }
 
 // isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
@@ -77,7 +78,7 @@ func (l *lane) publishSerially(messages []*shared.Outgoing) {
 			l.finish(m, m.Due)
 			continue
 		}
-		switch o := l.p.send(m)[0]; {
+		switch o := l.send(m)[0]; {
 		case o.Result == core.ResultDone:
 			l.finish(m, time.Time{})
 		case stopsLane(o):
@@ -94,7 +95,7 @@ func (l *lane) publishByKey(messages []*shared.Outgoing) {
 	byKey := make(map[string][]*shared.Outgoing, len(messages))
 	keys := make(chan string, len(messages))
 	for _, m := range messages {
-		key := m.Out.Message.Headers.Value(keyHeader)
+		key := shared.KeyOf(&m.Out.Message)
 		if byKey[key] == nil {
 			keys <- key
 		}
@@ -124,7 +125,7 @@ func (l *lane) publishChains(messages []*shared.Outgoing) {
 		}
 		chain := l.nextChain(messages)
 		messages = messages[len(chain):]
-		for i, o := range l.p.send(chain...) {
+		for i, o := range l.send(chain...) {
 			switch {
 			case o.Result == core.ResultDone:
 				l.finish(chain[i], time.Time{})

@@ -24,10 +24,12 @@ const (
 	storeTimeout  = 30 * time.Second
 	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
 	stopTimeout = 5 * time.Second
-	// maxLanes is how many destinations of an endpoint are published side by side.
+	// maxLanes is how many lanes of an endpoint are published side by side.
 	maxLanes = 64
 	// maxRetried is how many of those may be failing ones, which can take long to fail again.
 	maxRetried = maxLanes - maxLanes/4
+	// maxBusy also counts the lanes of keys whose receipt is overdue.
+	maxBusy = 8 * maxLanes
 	// pollPerRest is added to pollInterval for each resting lane, because a read must skip them all.
 	pollPerRest = 50 * time.Microsecond
 )
@@ -36,20 +38,27 @@ const (
 type pump struct {
 	Endpoint
 	r       *Relay
+	role    *role
 	results chan result
 	err     atomic.Pointer[error]
 	chains  atomic.Uint64 // the latest chain's ID
 
 	// Used by run alone.
 	busy     map[int64]struct{} // lanes that are being published or recorded
-	finished []int64            // of those, the ones to record
-	done     []shared.Outgoing  // their messages
+	finished []result           // of those, the ones to record
 	resting  rests
 	nextRead time.Time // zero if messages are probably waiting
+	term     *term     // of the current round
+
+	// The keys of one destination that does not answer could fill all lanes. Lanes whose receipt is
+	// overdue therefore take no room, and further keys rest while their destination is silent.
+	overdue map[int64]bool
+	silent  map[string]bool
 }
 
 type result struct {
 	lane    int64
+	tenure  tenure
 	done    []shared.Outgoing
 	blocked *shared.Outgoing // the oldest message that an outage has stopped, or nil
 	outage  publish.Outcome  // of that message
@@ -58,15 +67,9 @@ type result struct {
 
 func newPump(r *Relay, e Endpoint) *pump {
 	return &pump{
-		Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{}),
+		Endpoint: e, r: r, role: &role{Endpoint: e, r: r}, results: make(chan result, maxBusy), busy: make(map[int64]struct{}),
 		resting: rests{window: e.Window, lanes: make(map[int64]*rest)},
 	}
-}
-
-// leads reports whether this replica is the endpoint's relay.
-func (p *pump) leads() bool {
-	view := p.r.Store.View()
-	return p.r.running.Err() == nil && view.Lease.Valid() && slices.Contains(view.Relays, p.Name)
 }
 
 func (p *pump) run() {
@@ -102,7 +105,7 @@ func (p *pump) run() {
 }
 
 func (p *pump) note(r result) {
-	p.finished, p.done = append(p.finished, r.lane), append(p.done, r.done...)
+	p.finished = append(p.finished, r)
 	if r.backlog && r.blocked == nil {
 		p.nextRead = time.Time{}
 	}
@@ -113,26 +116,22 @@ func (p *pump) note(r result) {
 func (p *pump) round() (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(p.r.open, storeTimeout)
 	defer cancel()
-	if len(p.done) > 0 {
-		if err := p.r.Store.SettleOutbox(ctx, p.done); err != nil {
-			return 0, err
-		}
+	if err := p.record(ctx); err != nil {
+		return 0, err
 	}
-	for _, lane := range p.finished {
-		delete(p.busy, lane)
-	}
-	p.finished, p.done = nil, nil
-	if !p.leads() {
-		p.resting.clear() // the next relay reports them
+	p.term = p.role.lead()
+	if p.term == nil || !p.Ready() {
+		p.resting.clear() // the next relay reports them, or the endpoint reports its outage
 		return idleInterval, nil
 	}
 	if down, _ := p.Window.Outage(); down {
 		return idleInterval, nil
 	}
+	p.overdue, p.silent = p.term.overdueKeys()
 	if err := p.retryLanes(ctx); err != nil {
 		return 0, err
 	}
-	if len(p.busy) == maxLanes {
+	if p.room() == 0 {
 		return idleInterval, nil
 	}
 	var err error
@@ -142,15 +141,39 @@ func (p *pump) round() (time.Duration, error) {
 	return min(time.Until(p.nextRead), pollInterval), err
 }
 
+// record deletes the messages that the finished lanes have published. It keeps those of an earlier
+// tenure: another relay may have repeated only the first of them, so the rest must follow again.
+func (p *pump) record(ctx context.Context) error {
+	var done []shared.Outgoing
+	for _, r := range p.finished {
+		if r.tenure == p.role.tenure() {
+			done = append(done, r.done...)
+		}
+	}
+	if len(done) > 0 {
+		if err := p.r.Store.SettleOutbox(ctx, done); err != nil {
+			return err
+		}
+	}
+	for _, r := range p.finished {
+		delete(p.busy, r.lane)
+	}
+	p.finished = nil
+	return nil
+}
+
+// room returns how many more lanes may start.
+func (p *pump) room() int { return max(min(maxLanes+len(p.overdue), maxBusy)-len(p.busy), 0) }
+
 // retryLanes starts the resting lanes whose turn has come.
 func (p *pump) retryLanes(ctx context.Context) error {
 	room := maxRetried
 	for lane := range p.busy {
-		if p.resting.has(lane) {
+		if p.resting.has(lane) && !p.overdue[lane] {
 			room--
 		}
 	}
-	due := p.resting.takeDue(min(room, maxLanes-len(p.busy)))
+	due := p.resting.takeDue(min(room, p.room()))
 	if len(due) == 0 {
 		return nil
 	}
@@ -173,7 +196,7 @@ func (p *pump) retryLanes(ctx context.Context) error {
 // findLanes starts lanes that are neither busy nor resting.
 func (p *pump) findLanes(ctx context.Context) error {
 	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
-	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, maxLanes-len(p.busy))
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, p.room())
 	p.start(lanes)
 	p.nextRead = time.Time{}
 	if !more {
@@ -187,7 +210,7 @@ func (p *pump) start(lanes [][]shared.Outgoing) {
 		p.busy[messages[0].Lane] = struct{}{}
 	}
 	for _, messages := range lanes {
-		l := &lane{p: p, id: messages[0].Lane, width: p.widthOf(messages[0].Lane)}
+		l := &lane{p: p, term: p.term, id: messages[0].Lane, width: p.widthOf(messages[0].Lane), silent: p.silent}
 		p.r.goroutines.Go(func() { p.results <- l.publish(messages) })
 	}
 }

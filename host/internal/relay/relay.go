@@ -32,6 +32,10 @@ type Endpoint struct {
 	Name   string
 	Window *publish.Window
 	Caps   core.Publishing
+	// Ready reports whether the endpoint can publish now.
+	Ready func() bool
+	// AbortPublishes keeps the publishes that the plugin has from reaching the broker later.
+	AbortPublishes func(context.Context) error
 }
 
 // Options configure a Relay.
@@ -46,19 +50,21 @@ type Options struct {
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.
 type Relay struct {
 	Options
-	running, open context.Context // until Stop, and until Close
-	stop, close   context.CancelFunc
-	goroutines    sync.WaitGroup
-	pumps         []*pump
-	parks         *lograte.Limiter
-	expected      atomic.Pointer[time.Time]
+	running, open, watching context.Context // until Stop, Abandon and Close
+	stop, abandon, close    context.CancelFunc
+	goroutines              sync.WaitGroup // the pumps and their lanes
+	watchers                sync.WaitGroup // see role.watch
+	pumps                   []*pump
+	parks                   *lograte.Limiter
+	expected                atomic.Pointer[time.Time]
 }
 
 // New returns a relay that has not started.
 func New(o Options) *Relay {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
 	r := &Relay{Options: o, parks: lograte.NewLimiter(o.Log, o.Clock, core.LogCopy, parkLogBurst)}
-	r.open, r.close = context.WithCancel(context.Background())
+	r.watching, r.close = context.WithCancel(context.Background())
+	r.open, r.abandon = context.WithCancel(r.watching)
 	r.running, r.stop = context.WithCancel(r.open)
 	r.expected.Store(new(time.Time))
 	return r
@@ -78,6 +84,13 @@ func (r *Relay) Start() {
 			r.goroutines.Go(p.run)
 		}
 	}
+}
+
+// Claim reports whether a heartbeat should make or keep this replica the relay of an endpoint. If it
+// returns false, another replica may take over.
+func (r *Relay) Claim(endpoint string) bool {
+	i := slices.IndexFunc(r.pumps, func(p *pump) bool { return p.Name == endpoint })
+	return r.pumps[i].role.claim()
 }
 
 // Expect notes that this host has added to the outbox, which the latest heartbeat has not counted.
@@ -120,11 +133,19 @@ func (r *Relay) Stop(ctx context.Context) {
 	}
 }
 
-// Close abandons the publishes in flight.
+// Abandon stops waiting for the publishes in flight.
+func (r *Relay) Abandon() {
+	if r != nil {
+		r.abandon()
+		r.goroutines.Wait()
+		r.parks.Flush()
+	}
+}
+
+// Close must follow Abandon once the plugins have exited, so that no publish is left to abort.
 func (r *Relay) Close() {
 	if r != nil {
 		r.close()
-		r.goroutines.Wait()
-		r.parks.Flush()
+		r.watchers.Wait()
 	}
 }

@@ -33,6 +33,7 @@ type rests struct {
 // rest is the wait of one lane. It lasts until a message leaves the lane.
 type rest struct {
 	lane   int64
+	name   string // of the failing destination
 	waiter *publish.Waiter
 	delays backoff.Sequence
 }
@@ -50,11 +51,15 @@ func (rs *rests) note(tried result) {
 		return
 	}
 	m, r := &tried.blocked.Out.Message, rs.lanes[tried.lane]
+	if r != nil && r.name != m.Name { // an operator has moved or removed a key's message
+		rs.end(r.lane, false)
+		r = nil
+	}
 	if r == nil {
 		if len(rs.lanes) == maxResting {
 			return
 		}
-		r = &rest{lane: tried.lane, delays: restDelays}
+		r = &rest{lane: tried.lane, name: m.Name, delays: restDelays}
 		r.waiter = rs.window.NewWaiter(m.Name, func() { rs.onTurn(r) })
 		rs.lanes[r.lane] = r
 	}

@@ -11,21 +11,24 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
+// errSilent is why a key waits without a try.
+var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the destination has not confirmed earlier messages yet"}
+
 // send publishes one message, or several as a chain, and returns their outcomes. It tries until an
-// outage or the publish timeout, or until this replica is no longer the relay.
-func (p *pump) send(messages ...*shared.Outgoing) []publish.Outcome {
-	if !p.leads() {
-		return slices.Repeat([]publish.Outcome{{Result: core.ResultCut}}, len(messages))
+// outage or the publish timeout, or until the lane's term ends.
+func (l *lane) send(messages ...*shared.Outgoing) []publish.Outcome {
+	p := l.p
+	if shared.IsKeyLane(l.id) && l.silent[messages[0].Out.Message.Name] {
+		return []publish.Outcome{{Result: core.ResultTransient, Outage: true, Blame: publish.BlameDestination, Fault: errSilent}}
 	}
+	f := &flight{messages: messages, tasks: make([]*publish.Task, len(messages)), began: time.Now()}
 	outcomes := make([]publish.Outcome, len(messages))
-	tasks := make([]*publish.Task, len(messages))
 	ended := make(chan struct{}, len(messages))
-	deadline := time.Now().Add(p.r.PublishTimeout)
 	chain := p.chains.Add(1)
 	for i, m := range messages {
 		t := &publish.Task{
 			Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out,
-			ResendUnknown: true, LeaveOutages: true, Deadline: deadline,
+			ResendUnknown: true, LeaveOutages: true, Deadline: f.began.Add(p.r.PublishTimeout),
 			Done: func(o publish.Outcome) {
 				outcomes[i] = o
 				ended <- struct{}{}
@@ -34,31 +37,31 @@ func (p *pump) send(messages ...*shared.Outgoing) []publish.Outcome {
 		if len(messages) > 1 {
 			t.Message.Chain, t.Message.ChainIndex = chain, uint64(i)
 		}
-		tasks[i] = t
+		f.tasks[i] = t
+	}
+	if p.r.running.Err() != nil || !p.role.lasts(l.term) || !l.term.add(f) {
+		return slices.Repeat([]publish.Outcome{{Result: core.ResultCut}}, len(messages))
+	}
+	for _, t := range f.tasks {
 		t.Start()
 	}
-	p.await(tasks, ended)
+	p.r.await(f.tasks, ended)
+	l.term.remove(f, outcomes)
 	return outcomes
 }
 
 // await returns once each task has signaled its end.
-func (p *pump) await(tasks []*publish.Task, ended <-chan struct{}) {
-	check := time.NewTicker(idleInterval)
-	defer check.Stop()
-	closed := p.r.open.Done()
+func (r *Relay) await(tasks []*publish.Task, ended <-chan struct{}) {
+	stopped, abandoned := r.running.Done(), r.open.Done()
 	for missing := len(tasks); missing > 0; {
 		select {
 		case <-ended:
 			missing--
-		case <-check.C:
-			if p.leads() {
-				continue
-			}
-			for _, t := range tasks {
-				t.Interrupt(core.ResultCut)
-			}
-		case <-closed:
-			closed = nil
+		case <-stopped:
+			stopped = nil
+			interrupt(tasks)
+		case <-abandoned:
+			abandoned = nil
 			for _, t := range tasks {
 				t.Abandon()
 			}

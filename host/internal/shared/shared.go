@@ -70,7 +70,8 @@ type Membership interface {
 type Member struct {
 	Endpoints     []string
 	Subscriptions []core.Destination
-	// Connected reports whether an endpoint can publish now.
+	// Connected is called before each heartbeat. It reports whether the replica takes or keeps the
+	// role of an endpoint's relay.
 	Connected func(endpoint string) bool
 	// Changed is called after each heartbeat, one call at a time.
 	Changed func(*View)
@@ -128,16 +129,29 @@ const (
 )
 
 // Outbox holds the messages that transactions have committed. A lane is the messages of one
-// destination, or rarely of several, in commit order.
+// destination or key, or rarely of several, in commit order.
 type Outbox interface {
+	// UseKeyLanes puts each new message that has a key in the lane of that key.
+	UseKeyLanes()
 	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
 	// may have missed others. Successive calls take the lanes in turn.
 	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]Outgoing, more bool, err error)
 	// ReadOutboxLanes returns the first messages of the given lanes, except those that are empty.
 	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]Outgoing, error)
-	// SettleOutbox deletes messages. Those with a Due time become ordinary copies.
+	// SettleOutbox deletes messages. Those with a Due time become ordinary copies. It deletes
+	// nothing unless the replica is their relay, because the next one must repeat all or none.
 	SettleOutbox(ctx context.Context, done []Outgoing) error
 }
+
+// KeyLanes is the number of lanes for keys, which are the lowest ones. The lane of a destination is a
+// 63-bit hash, so it is almost never among them. If it is, it only publishes one message at a time.
+const KeyLanes = 1 << 40
+
+// IsKeyLane reports whether a lane has the messages of a key, for any destinations.
+func IsKeyLane(lane int64) bool { return lane < KeyLanes }
+
+// KeyOf returns the key of an outbox message, or "".
+func KeyOf(m *core.Message) string { return m.Headers.Value("partition-key") }
 
 // Outgoing is a message in the outbox.
 type Outgoing struct {

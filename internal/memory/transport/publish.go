@@ -48,6 +48,16 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	batch.send()
 }
 
+// AbortPublishes closes the connection, and the link then reconnects.
+func (c *conn) AbortPublishes(context.Context) error {
+	c.link.mu.Lock()
+	defer c.link.mu.Unlock()
+	if c.link.conn != nil {
+		_ = c.link.conn.Close() // fails if it is already closed
+	}
+	return nil
+}
+
 // checkMessage returns the headers to send, or a fault if the destination refuses the
 // message. A destination without header support refuses messages that have headers.
 // Dead letters must not fail for that reason, so their headers are dropped instead.

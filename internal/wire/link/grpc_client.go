@@ -56,6 +56,10 @@ func (c *client) FindDestination(ctx context.Context, r *transportpb.FindDestina
 	return call[transportpb.FindDestinationResponse](ctx, c, "FindDestination", r)
 }
 
+func (c *client) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
+	return call[transportpb.AbortPublishesResponse](ctx, c, "AbortPublishes", r)
+}
+
 func (c *client) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	return call[transportpb.CloseResponse](ctx, c, "Close", r)
 }

@@ -62,6 +62,10 @@ func (s *server) FindDestination(context.Context, *pb.FindDestinationRequest) (*
 	return nil, errUnsupported
 }
 
+func (s *server) AbortPublishes(context.Context, *pb.AbortPublishesRequest) (*pb.AbortPublishesResponse, error) {
+	return nil, errUnsupported
+}
+
 func (s *server) Close(context.Context, *pb.CloseRequest) (*pb.CloseResponse, error) {
 	return &pb.CloseResponse{Resume: []byte("port 4711")}, nil
 }

@@ -156,6 +156,11 @@ func (l *LocalLink) FindDestination(ctx context.Context, r *transportpb.FindDest
 	return localCall(ctx, l, r, l.server.FindDestination)
 }
 
+// AbortPublishes implements [Link].
+func (l *LocalLink) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
+	return localCall(ctx, l, r, l.server.AbortPublishes)
+}
+
 // Close implements [Link].
 func (l *LocalLink) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	return localCall(ctx, l, r, l.server.Close)

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nats_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
+)
+
+func TestAbortResetsAConnectionThatDoesNotAnswer(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	proxy := tcpproxy.Start(t, strings.TrimPrefix(string(f.settings.URL), "nats://"), tcpproxy.Chunks)
+	f.settings.URL = settings.URL("nats://" + proxy.Address())
+	conn := f.connect()
+	proxy.Stall()
+	receipt := make(chan pluginapi.Receipt, 1)
+	conn.Publish(t.Context(), []pluginapi.Outgoing{servicetest.Message(f.name, "late")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
+	check(t, conn.(pluginapi.PublishAborter).AbortPublishes(t.Context()))
+	if r := <-receipt; r.Status != pluginapi.ReceiptUnknown || !strings.Contains(r.Fault.Message, "cannot arrive late") {
+		t.Errorf("got the status %v with %v, want an unknown outcome because of the reset", r.Status, r.Fault)
+	}
+}
+
+func TestFullStreamDoesNotTakeAResentMessageForADuplicate(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{MaxMsgs: 1, Discard: jetstream.DiscardNew})
+	f.produce("fills the stream")
+	conn, m := f.connect(), servicetest.Message(f.name, "refused")
+	m.DedupID = "id"
+	for range 2 {
+		if r := servicetest.Publish(t.Context(), t, conn, m)[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultExhausted {
+			t.Errorf("got the status %v with %v, want a refusal by the full stream", r.Status, r.Fault)
+		}
+	}
+}
