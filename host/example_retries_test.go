@@ -212,5 +212,5 @@ func ExampleHost_Explain() {
 	//   not run (redelivered after attempt 3)  publish to orders/dead, ack
 	//
 	//   On a crash  Unacked messages are redelivered, so duplicates are possible. Waiting retries survive.
-	//   Window      1 to 1024 in flight, following the handler's pace; at most 8 MiB
+	//   Window      1 to 1024 in flight (4096 if distant), following the handler's pace; at most 8 MiB
 }

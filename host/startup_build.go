@@ -77,8 +77,10 @@ func (s *servedSubscription) build() {
 	s.hooks = newHooks(s)
 	s.config.handler.runner.bind(s)
 	s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), a.spec.GetSeeks())
+	registration := a.usage.request.Registrations[s.id]
+	registration.MaxWindow = s.registration().GetMaxWindow() // it depends on the profiles, which Inspect has returned since
 	s.stream = a.supervisor.AddSubscription(endpoint.SubscriptionOptions{
-		Registration: a.usage.request.Registrations[s.id], Consumer: s.consumer, Profiles: s.profiles, Check: s.checkOpened,
+		Registration: registration, Consumer: s.consumer, Profiles: s.profiles, Check: s.checkOpened,
 	})
 }
 

@@ -18,7 +18,8 @@ import (
 // batch for each of the [Workers], plus the messages that the handler gets through in 5
 // ms, or in four round trips if the transport waits for its acks to reach a distant broker.
 // It grows while messages are snoozed, or wait for their key or for a publish. Its maximum
-// is 1024 messages, or twice the number that the workers handle at once if that is more.
+// is 1024 messages, or twice the number that the workers handle at once if that is more. If the
+// source acks each message singly and that takes 5 ms or more, fast handlers can raise it to 4096.
 //
 // With [KeepOrder] and a PostgreSQL journal, the window also covers twice the time that the lookup
 // of held keys takes. In all, it covers at most 200 ms of work.
@@ -39,8 +40,12 @@ func (s *servedSubscription) concurrencyConfig() *dispatch.Config {
 	return &dispatch.Config{Batch: s.config.handler.runner.batch(), Workers: s.rules().workers}
 }
 
+func (s *servedSubscription) maxWindow() frame.Credit {
+	return engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig(), s.profiles)
+}
+
 func (s *servedSubscription) describeWindow() string {
-	limit := engine.MaxWindow(s.declaredWindow(), s.concurrencyConfig())
+	limit := engine.UsualWindow(s.declaredWindow(), s.concurrencyConfig())
 	size := fmt.Sprintf("%d bytes", limit.Bytes)
 	if limit.Bytes%(1<<20) == 0 {
 		size = fmt.Sprintf("%d MiB", limit.Bytes>>20)
@@ -48,5 +53,9 @@ func (s *servedSubscription) describeWindow() string {
 	if s.config.window.messages > 0 {
 		return fmt.Sprintf("fixed at %d in flight, at most %s", limit.Messages, size)
 	}
-	return fmt.Sprintf("%d to %d in flight, following the handler's pace; at most %s", s.concurrencyConfig().Concurrency(), limit.Messages, size)
+	var distant string
+	if most := s.maxWindow().Messages; most > limit.Messages {
+		distant = fmt.Sprintf(" (%d if distant)", most)
+	}
+	return fmt.Sprintf("%d to %d in flight%s, following the handler's pace; at most %s", s.concurrencyConfig().Concurrency(), limit.Messages, distant, size)
 }

@@ -31,6 +31,8 @@ const maxUntimed = 16
 // AutoWindow describes a credit window that follows the pace of the handlers.
 type AutoWindow struct {
 	Max int // messages
+	// MaxDistant replaces Max as far as the handlers need that to cover a distant broker's round trip.
+	MaxDistant int
 	// MaxWaiting bounds the growth for deliveries that use credit but cannot run: they are
 	// snoozed, queued behind their key, or waiting for a publish or the journal.
 	MaxWaiting int
@@ -113,7 +115,15 @@ func (d *Dispatcher) resize() {
 		extra += concurrency // a new message can go first only if it is here when a worker is free
 	}
 	d.pace.widened = ahead == 0 && waiting > 0
-	source.Resize(concurrency, extra)
+	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // twice, for messages that are being settled
+}
+
+// maxWindow returns the limit of the window if the pace of the handlers calls for n messages.
+func (d *Dispatcher) maxWindow(n int) int {
+	if n <= d.auto.Max || d.executor.Source.RoundTrip() < ReadAhead {
+		return d.auto.Max
+	}
+	return min(n, d.auto.MaxDistant)
 }
 
 // narrow takes back the room of a delivery that no longer waits, because a message that filled it
@@ -159,7 +169,7 @@ func (w *worker) reportPace() {
 			fit = min(fit, d.c.Rate*readAhead.Seconds())
 		}
 		// Round up, unless handlers are so slow that a round trip to the plugin is negligible.
-		target := int(min(fit+0.9, float64(d.auto.Max)))
+		target := int(min(fit+0.9, float64(d.maxWindow(d.auto.MaxDistant))))
 		// Change gradually, so that one odd sample does little harm.
 		p.ahead, p.handled, p.busy = min(max(target, p.ahead/2), p.ahead+p.handled), 0, 0
 	}

@@ -26,6 +26,8 @@ import (
 const (
 	creditMessages = 1024
 	creditBytes    = 8 << 20
+	// Fast handlers need more to cover the round trip to a distant broker.
+	creditMessagesDistant = 4096
 	// A crash loses the window of a source without acks, so only fast handlers take it further.
 	creditMessagesNoAcks = 64
 )
@@ -118,8 +120,19 @@ func NewConsumer(o Options) *Consumer {
 	return c
 }
 
-// MaxWindow returns the largest credit that a subscription grants.
-func MaxWindow(window frame.Credit, c *dispatch.Config) frame.Credit {
+// MaxWindow returns the largest credit that a subscription grants to a source with the given profiles.
+// Only single acks allow more than UsualWindow. Otherwise a crash would lose or repeat more messages.
+func MaxWindow(window frame.Credit, c *dispatch.Config, profiles []core.Capabilities) frame.Credit {
+	limit := UsualWindow(window, c)
+	acksSingly := len(profiles) > 0 && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Ack != core.AckSingle })
+	if window.Messages == 0 && acksSingly {
+		limit.Messages = max(limit.Messages, creditMessagesDistant)
+	}
+	return limit
+}
+
+// UsualWindow returns the largest credit that a subscription grants unless its broker is distant.
+func UsualWindow(window frame.Credit, c *dispatch.Config) frame.Credit {
 	// Twice what the workers hold, so that they refill while earlier work is settled.
 	messages := max(creditMessages, 2*uint64(c.Concurrency()))
 	return frame.Credit{Messages: cmp.Or(window.Messages, messages), Bytes: cmp.Or(window.Bytes, creditBytes)}
@@ -133,15 +146,16 @@ func (c *Consumer) Attach(a stream.Attachment) {
 		c.mu.After(a.Cancel)
 		return
 	}
-	limit := MaxWindow(c.o.Window, &c.o.Config)
+	limit := MaxWindow(c.o.Window, &c.o.Config, a.Profiles)
 	c.source.Attach(a, limit, c.dispatcher.NewSink())
 	if c.o.Window.Messages == 0 {
-		auto := dispatch.AutoWindow{Max: int(limit.Messages), MaxWaiting: int(limit.Messages)}
+		usual := int(UsualWindow(c.o.Window, &c.o.Config).Messages)
+		auto := dispatch.AutoWindow{Max: usual, MaxDistant: int(limit.Messages), MaxWaiting: usual}
 		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
 			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
 		}
 		if c.o.FixedWindow {
-			c.source.Resize(0, c.o.Concurrency()+auto.MaxWaiting)
+			c.source.Resize(0, min(c.o.Concurrency()+auto.MaxWaiting, usual))
 		} else {
 			c.dispatcher.SizeWindow(auto)
 		}

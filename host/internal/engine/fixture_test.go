@@ -119,7 +119,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 		f(&s)
 	}
 	if s.fixed {
-		s.o.Window = MaxWindow(s.o.Window, &s.o.Config)
+		s.o.Window = UsualWindow(s.o.Window, &s.o.Config)
 	}
 	b.caps = s.caps
 	b.p = newPlugin()

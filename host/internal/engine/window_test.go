@@ -109,6 +109,34 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 	}
 }
 
+func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
+	cumulative := core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance}
+	for name, tt := range map[string]struct {
+		source    core.Capabilities
+		roundTrip time.Duration
+		want      uint64
+	}{
+		"distant":         {kindA, 10 * time.Millisecond, 4096},
+		"near":            {kindA, 2 * time.Millisecond, 1024},
+		"cumulative acks": {cumulative, 10 * time.Millisecond, 1024},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newFixture(t, tt.source, sleeps, func(s *setup) {
+					s.plugin = func(p *plugin) { p.lag = func() time.Duration { return tt.roundTrip } }
+				})
+				for _, burst := range []int{1, 1, 1, 1, 1, 6000} { // the first ones measure the round trip
+					b.flood(burst, time.Millisecond, "1us")
+					time.Sleep(time.Second)
+				}
+				if got := creditOf(b.p).Messages; got != tt.want {
+					t.Errorf("window %d, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func TestWindowCoversTheLookupOfHeldKeys(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {
