@@ -43,7 +43,7 @@ func newGroup(t *testing.T, change ...func(*setup)) *group {
 }
 
 // send delivers messages such as "a1 5s" to a partition. The letter is the key, and the handler
-// takes that long. It then does "snooze" or "forward", if that follows.
+// takes that long. It then does "snooze", "fail" or "forward", if that follows.
 // With "deaf" it ignores its context, and
 // with "exit" it calls runtime.Goexit when it is cancelled.
 func (g *group) send(partition string, texts ...string) {
@@ -77,6 +77,9 @@ func (g *group) handle(ctx context.Context, d *settlement.Delivery) settlement.H
 		return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
 	}
 	g.record(words[0])
+	if slices.Contains(words, "fail") {
+		return settlement.HandlerResult{Outcome: retryNow()}
+	}
 	if slices.Contains(words, "forward") {
 		return settlement.HandlerResult{
 			Outcome:   core.Outcome{Kind: core.OutcomeAck},
@@ -330,6 +333,20 @@ func TestHandoverDoesNotWaitForAnOutage(t *testing.T) {
 		if n := g.box.Missing(); n != 0 {
 			t.Errorf("got %d waiting publishes, want none", n)
 		}
+	})
+}
+
+func TestHandoverLeavesTheKeyOfAWaitingDeadLetterToTheNextOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, func(s *setup) {
+			s.o.KeepOrder, s.o.Dead = true, open("q", stored)
+			s.o.Policy.MaxAttempts, s.o.Policy.DeadLetter = 1, true
+		})
+		g.box.Detach(nil)
+		g.send("p0", "a1 1s fail", "a2 1s", "b1 1s")
+		g.expectAfter(time.Hour, "a1@1s, b1@1s", "b1 ack")
+		g.handOver("p0", time.Minute)
+		g.expectAfter(time.Minute, "", "a1 release, a2 release")
 	})
 }
 
