@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -94,6 +95,9 @@ func (t *Transport) DialEarly(ctx context.Context) error {
 	return l.reachPoint(ctx, memory.AtExec, "")
 }
 
+// settingsSchema is built once, because tests start thousands of these transports.
+var settingsSchema = sync.OnceValue(pluginapi.SchemaOf[settings.Settings])
+
 // Describe declares every capability.
 func (t *Transport) Describe() pluginapi.Spec {
 	if t.earlyLink != nil {
@@ -103,7 +107,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
 		Name:       Name,
 		Version:    "0.1.0",
-		Settings:   pluginapi.SchemaOf[settings.Settings](),
+		Settings:   settingsSchema(),
 		Ceilings:   ceilings(),
 		Publishing: core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: 1 << 62, Dedups: true, Headers: core.HeadersNativeBytes, Repeats: true},
 		Requests:   true,

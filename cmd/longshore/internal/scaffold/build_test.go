@@ -29,6 +29,7 @@ func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as make builds programs, so that what they import is compiled once
+	cmd.Env = append(cmd.Env, "GOGC=400")            // vet and the linker otherwise spend much of their time on garbage
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
