@@ -19,6 +19,7 @@ const (
 	outputQueue  = "shipped" // forwards and a handler's publishes
 	sideQueue    = "billed"  // a handler's publishes for sideKey
 	eventQueue   = "events"  // from an application's transactions
+	otherEvents  = "changes" // likewise; never broken
 	effectQueue  = "effects" // from inbox handlers
 )
 
@@ -54,6 +55,7 @@ type config struct {
 	Inbox        bool
 	Outbox       bool
 	OutboxByKey  bool
+	AcrossNames  bool // the outbox keeps a key's order across eventQueue and otherEvents
 	Chains       bool // the transport keeps the order of a chain of publishes, as Kafka's does
 	PublishLimit time.Duration
 
@@ -154,6 +156,7 @@ func drawConfig(d dice) config {
 	}
 	if c.Outbox {
 		c.OutboxByKey = d.of("outbox order").chance(0.5)
+		c.AcrossNames = d.of("across names").chance(0.3)
 		c.PublishLimit = pick(d.of("publish limit"), 300*time.Millisecond, time.Second, time.Minute)
 	}
 	c.Chains = (c.Outbox || c.Inbox) && d.of("chains").chance(0.5)

@@ -153,6 +153,9 @@ func drawPlan(d dice, c config) plan {
 			p.faults = append(p.faults, p.drawFault(d.of("rebalance").at(i), rebalance, c))
 		}
 	}
+	if c.Outbox && c.Replicas > 1 && len(kinds) > 0 && d.of("isolates").chance(0.4) {
+		p.faults = append(p.faults, p.drawIsolation(d.of("isolation"), c)...)
+	}
 	switch {
 	case d.of("is endless").chance(endlessShare):
 		p.endless = p.drawEndless(d.of("endless"), c)
@@ -161,6 +164,14 @@ func drawPlan(d dice, c config) plan {
 	}
 	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
 	return p
+}
+
+// drawIsolation cuts a replica off from the broker, and then from the journal until another has taken
+// over the outbox. The publishes in its cable arrive late, unless it aborts them.
+func (p *plan) drawIsolation(d dice, c config) []fault {
+	cut := fault{kind: cutOff, at: p.busyMoment(d.of("at")), length: 18 * time.Second, replica: d.of("replica").between(0, c.Replicas-1)}
+	delay := d.of("delay").duration(100*time.Millisecond, 4*time.Second)
+	return []fault{cut, {kind: journalFails, at: cut.at + delay, length: cut.length - delay, replica: cut.replica, share: 1}}
 }
 
 // prolong makes a fault last long. If none can, it picks a handler run or a retry delay.

@@ -66,6 +66,9 @@ func (w *world) newProcess(replica, number int) *process {
 	if w.OutboxByKey {
 		opts = append(opts, host.WithOutboxOrderByKey())
 	}
+	if w.AcrossNames {
+		opts = append(opts, host.WithOutboxOrderAcrossNames())
+	}
 	if w.NoDefaults { // a default that would dead-letter healthy messages
 		opts = append(opts, host.WithDefaults(host.Timeout(time.Nanosecond)))
 	}

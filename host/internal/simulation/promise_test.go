@@ -22,6 +22,8 @@ func (x *excuses) promises() history.Promises {
 		KeyOrder:     w.keepsOrder(),
 		Inbox:        w.Inbox,
 		Forwards:     w.Output != "none",
+
+		OutboxEndsOnNewest: true,
 	}
 }
 

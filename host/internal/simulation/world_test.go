@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -203,11 +204,14 @@ func (w *world) publish() {
 // commitEvent stores a message in the outbox, as a program without a host does.
 func (w *world) commitEvent(name, key string) {
 	line := eventQueue
-	if w.OutboxByKey {
+	if w.OutboxByKey || w.AcrossNames {
 		line += "/" + key
 	}
 	w.commit(name, line)
 	to := core.Destination{Endpoint: endpointName, Name: eventQueue}
+	if w.AcrossNames && key != "" {
+		to.Name = pick(w.dice.of("event queue").of(name), eventQueue, otherEvents)
+	}
 	if err := host.PublishTx(context.Background(), w.db, to, []byte(name), host.WithKey(key)); err != nil {
 		panic(err)
 	}
@@ -353,6 +357,8 @@ func (w *world) outputs() (events []history.Event) {
 	}
 	add(history.DeadLettered, deadQueue)
 	add(history.Forwarded, outputQueue, sideQueue)
-	add(history.Arrived, eventQueue, effectQueue)
+	others := len(events)
+	add(history.Arrived, eventQueue, otherEvents, effectQueue)
+	slices.SortStableFunc(events[others:], func(a, b history.Event) int { return cmp.Compare(a.At, b.At) })
 	return events
 }

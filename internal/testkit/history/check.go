@@ -31,6 +31,10 @@ type Promises struct {
 	// Forwards promises that a message is forwarded unless it is dropped or dead-lettered. With
 	// KeyOrder, the forwards of a key first arrive in the order of their versions.
 	Forwards bool
+
+	// OutboxEndsOnNewest promises that an outbox message arrives again only if the later ones of its
+	// key then do too, so that the destination ends on the newest one.
+	OutboxEndsOnNewest bool
 }
 
 // message holds the positions of one message's events.

@@ -131,6 +131,8 @@ func TestCheck(t *testing.T) {
 		{"outbox repeats", once, "commit:a1 commit:a2 arrive:a1 arrive:a2 arrive:a1", ""},
 		{"outbox destinations are independent", once, "arrive:a2 arrive:b1 commit:b1 commit:a2", ""},
 		{"outbox out of order", once, "commit:a1 commit:a2 arrive:a2 arrive:a1 arrive:a2", "overtaken a1"},
+		{"outbox repeats all", Promises{OutboxEndsOnNewest: true}, "commit:a1 commit:a2 arrive:a1 arrive:a2 arrive:a1 arrive:a2", ""},
+		{"outbox ends on an old message", Promises{OutboxEndsOnNewest: true}, "commit:a1 commit:a2 arrive:a1 arrive:a2 arrive:a1", "rewound a1"},
 		{"outbox loses", once, "commit:a1 commit:a2 arrive:a2", "lost a1"},
 		{"outbox strands", once, "commit:a1 remain:a1", "stranded a1"},
 		{"rolled-back message arrives", once, "arrive:a1", "invented a1"},

@@ -63,7 +63,7 @@ func (l line) finishesBetween(from, to int) (positions []int) {
 	return positions
 }
 
-// checkOutboxOrder looks at first arrivals, because a relay that takes over repeats messages.
+// checkOutboxOrder looks at first and last arrivals, because a relay that takes over repeats messages.
 func (c *checker) checkOutboxOrder() {
 	arrived := func(m *message) *Event {
 		if len(m.arrivals) == 0 {
@@ -72,10 +72,16 @@ func (c *checker) checkOutboxOrder() {
 		return m.committed
 	}
 	first := func(m *message) int { return m.arrivals[0] }
+	last := func(m *message) int { return m.arrivals[len(m.arrivals)-1] }
 	for _, l := range c.lines(arrived) {
 		l.inversions(first, first, func(old, newer versioned) {
 			c.report(Overtaken, old.message, "first arrived after "+newer.name+", which was committed later", newer.events...)
 		})
+		if c.OutboxEndsOnNewest {
+			l.inversions(last, last, func(old, newer versioned) {
+				c.report(Rewound, old.message, "arrived after "+newer.name+", which was committed later and did not arrive again", newer.events...)
+			})
+		}
 	}
 }
 
