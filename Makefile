@@ -186,8 +186,8 @@ crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and
 		-seed $(or $(SEED),1) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all
-# How many partitions are tested at once. They mostly wait.
-PARALLEL ?= 6
+# How many partitions are tested at once. Each needs about a sixth of a core.
+PARALLEL ?= 5
 
 .PHONY: chaos
 chaos: FAULTS = all

@@ -29,9 +29,8 @@ const (
 	effectsSchema = `
 		CREATE TABLE state (key text PRIMARY KEY, version int NOT NULL);
 		CREATE TABLE effects (number serial PRIMARY KEY, key text NOT NULL, version int NOT NULL, replica text NOT NULL)`
-	addEffect = `
-		WITH s AS (INSERT INTO state VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET version = $2 RETURNING *)
-		INSERT INTO effects (key, version, replica) SELECT key, version, $3::text FROM s`
+	setState    = `INSERT INTO state VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET version = $2`
+	addEffect   = `INSERT INTO effects (key, version, replica) VALUES ($1, $2, $3)`
 	takeEffects = `WITH e AS (DELETE FROM effects RETURNING *) SELECT key, version, replica FROM e ORDER BY number`
 )
 
@@ -63,45 +62,55 @@ func (c child) registerOrdered(h *host.Host) {
 	settings, _, _ := b.configure(c.job)
 	e := h.Endpoint(endpointName, c.Plugin, settings)
 	host.To[update](h, e.To(c.Topics.of(outboxFlow)))
-	subscribe := func(f flow, rules ...host.Rule) {
+	subscribe := func(f flow, handle host.Handler[update], rules ...host.Rule) {
 		topic := c.Topics.of(f)
 		rules = append(rules, host.Workers(orderedWorkers), host.ByKey(), host.KeepOrder())
-		host.Handle(e.Subscription(topic, host.Options(b.orderedOptions(topic))), func(ctx context.Context, m *host.Message[update]) error {
-			return c.handleUpdate(ctx, f, m)
-		}, rules...)
+		host.Handle(e.Subscription(topic, host.Options(b.orderedOptions(topic))), c.reporting(f, handle), rules...)
 	}
 	if c.Role == consumerRole {
-		subscribe(plainFlow)
-		subscribe(inboxFlow, host.Inbox())
+		subscribe(plainFlow, work)
+		subscribe(inboxFlow, c.transact, host.Inbox())
 	}
 	go c.watchHealth(h)
 }
 
-func (c child) handleUpdate(ctx context.Context, f flow, m *host.Message[update]) error {
-	c.send(report{Step: &step{Flow: f, Update: m.Value, Kind: history.Started}})
-	end := step{Flow: f, Update: m.Value, Kind: history.Finished}
-	err := c.apply(ctx, f, m)
-	if err != nil {
-		end.Outcome = history.Failed
+// reporting returns a handler that reports each run of handle.
+func (c child) reporting(f flow, handle host.Handler[update]) host.Handler[update] {
+	return func(ctx context.Context, m *host.Message[update]) error {
+		c.send(report{Step: &step{Flow: f, Update: m.Value, Kind: history.Started}})
+		end := step{Flow: f, Update: m.Value, Kind: history.Finished}
+		err := handle(ctx, m)
+		if err != nil {
+			end.Outcome = history.Failed
+		}
+		c.send(report{Step: &end})
+		return err
 	}
-	c.send(report{Step: &end})
+}
+
+// transact has a statement on each side of the work. A cut then leaves a row locked on the server,
+// and the handler waiting for a reply.
+func (c child) transact(ctx context.Context, m *host.Message[update]) error {
+	u, tx := m.Value, pgjournal.InboxTx(ctx)
+	if _, err := tx.Exec(ctx, setState, u.Key, u.Version); err != nil {
+		return err
+	}
+	if err := work(ctx, m); err != nil {
+		return err
+	}
+	_, err := tx.Exec(ctx, addEffect, u.Key, u.Version, c.Name)
 	return err
 }
 
-// apply stops when ctx ends, as the manual asks of handlers.
-func (c child) apply(ctx context.Context, f flow, m *host.Message[update]) error {
+// work stops when ctx ends, as the manual asks of handlers.
+func work(ctx context.Context, m *host.Message[update]) error {
 	u := m.Value
-	if f == inboxFlow {
-		if _, err := pgjournal.InboxTx(ctx).Exec(ctx, addEffect, u.Key, u.Version, c.Name); err != nil {
-			return err
-		}
-	}
-	work := handlerTime
+	takes := handlerTime
 	if time.Now().Before(u.SlowUntil) {
-		work = slowHandlerTime
+		takes = slowHandlerTime
 	}
 	select {
-	case <-time.After(work):
+	case <-time.After(takes):
 	case <-ctx.Done():
 	}
 	// A slow update does not fail, because its key's backlog would then be stored and acked.
