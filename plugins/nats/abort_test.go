@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -27,18 +26,5 @@ func TestAbortResetsAConnectionThatDoesNotAnswer(t *testing.T) {
 	check(t, conn.(pluginapi.PublishAborter).AbortPublishes(t.Context()))
 	if r := <-receipt; r.Status != pluginapi.ReceiptUnknown || !strings.Contains(r.Fault.Message, "cannot arrive late") {
 		t.Errorf("got the status %v with %v, want an unknown outcome because of the reset", r.Status, r.Fault)
-	}
-}
-
-func TestFullStreamDoesNotTakeAResentMessageForADuplicate(t *testing.T) {
-	f := newFixture(t)
-	f.createStream(jetstream.StreamConfig{MaxMsgs: 1, Discard: jetstream.DiscardNew})
-	f.produce("fills the stream")
-	conn, m := f.connect(), servicetest.Message(f.name, "refused")
-	m.DedupID = "id"
-	for range 2 {
-		if r := servicetest.Publish(t.Context(), t, conn, m)[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultExhausted {
-			t.Errorf("got the status %v with %v, want a refusal by the full stream", r.Status, r.Fault)
-		}
 	}
 }

@@ -61,9 +61,19 @@ func (p *publisher) init(s *session) {
 func (p *publisher) options() []jetstream.JetStreamOpt {
 	return []jetstream.JetStreamOpt{
 		jetstream.WithPublishAsyncTimeout(confirmTimeout), jetstream.WithPublishAsyncMaxPending(math.MaxInt),
-		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) { p.finish(m, nil) }),
+		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, ack *jetstream.PubAck) { p.finish(m, checkStored(m, ack)) }),
 		jetstream.WithPublishAsyncErrHandler(func(_ jetstream.JetStream, m *nats.Msg, err error) { p.fail(m, err) }),
 	}
+}
+
+// checkStored returns a fault if ack does not prove that the stream has m. A cluster of version 2.10
+// remembers the ID of a message that it has refused, and confirms a resend as a duplicate of sequence 0.
+func checkStored(m *nats.Msg, ack *jetstream.PubAck) error {
+	if ack.Duplicate && ack.Sequence == 0 {
+		return transient(core.FaultTimeout,
+			"publish to %s: the stream knows the deduplication ID but has not stored its message; wait for its duplicate_window, or upgrade NATS", m.Subject)
+	}
+	return nil
 }
 
 // Send implements [driver.Session].
