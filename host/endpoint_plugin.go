@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -157,10 +158,12 @@ func (a *attachedEndpoint) reconfigure(ctx context.Context, p process.Generation
 
 // checkOpened validates the capabilities that the plugin reports when it opens the subscription.
 func (s *servedSubscription) checkOpened(profiles []core.Capabilities) error {
-	found := s.checkWithinDeclared(profiles)
-	found = append(found, errorsOnly(s.checkPolicy(profiles, nil))...)
-	if len(found) > 0 {
-		return &refusedError{found}
+	unfit := errorsOnly(s.checkPolicy(profiles, nil))
+	if wider := s.checkWithinDeclared(profiles); len(wider) > 0 {
+		return &refusedError{append(wider, unfit...)}
+	}
+	if len(unfit) > 0 {
+		return &endpoint.PolicyError{Reason: unfit[0].String(), Err: &refusedError{unfit}}
 	}
 	return nil
 }

@@ -24,12 +24,14 @@ type topicBroker struct {
 	faults sync.Map      // by topic or destination
 	ticks  chan struct{} // each makes a message for the topic "ticks"
 	sent   atomic.Int64
+	counts core.CountMode
+	limit  atomic.Uint32 // the delivery limit of the topic "ticks"
 }
 
 func (b *topicBroker) attach(s *service, optional bool) *host.Endpoint {
 	d := driver.Driver[struct{}]{
 		Name: "topics", Version: "1",
-		Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect},
+		Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect, Counts: b.counts},
 		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes},
 		Dial:         func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return b, b.fault("dial") },
 	}
@@ -46,6 +48,9 @@ func (b *topicBroker) Read(_ context.Context, sub *driver.Subscription) error {
 	if err := b.fault(sub.Name); err != nil {
 		return err
 	}
+	if sub.Name == "ticks" {
+		sub.Capabilities.MaxDeliveries = b.limit.Load()
+	}
 	return sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
 		var ticks chan struct{}
 		if sub.Name == "ticks" {
@@ -53,7 +58,7 @@ func (b *topicBroker) Read(_ context.Context, sub *driver.Subscription) error {
 		}
 		select {
 		case <-ticks:
-			sub.Put(pluginapi.Delivery{Message: core.Message{Name: sub.Name}})
+			sub.Put(pluginapi.Delivery{Message: core.Message{Name: sub.Name}, Attempt: 1})
 		case <-time.After(time.Second):
 		case <-ctx.Done():
 		}
@@ -165,4 +170,45 @@ func TestTransientFaultAtTheFirstReadIsRetriedUntilTheConnectTimeout(t *testing.
 			})
 		})
 	}
+}
+
+func TestNewDeliveryLimitStopsOnlyASubscriptionWhosePolicyDoesNotFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s := &topicBroker{ticks: make(chan struct{}, 10), counts: core.CountNative}, newService()
+		e := b.attach(s, false)
+		host.Handle(e.Subscription("ticks"), acks, host.MaxAttempts(5), host.Forward(e.To("out")))
+		host.Handle(e.Subscription("other"), acks)
+		s.serve(t)
+		reconnect := func() {
+			b.faults.Store("ticks", errors.New("connection reset"))
+			time.Sleep(2 * time.Second)
+			b.faults.Delete("ticks")
+		}
+		for i, step := range []struct {
+			limit   uint32
+			then    func()
+			handled int64
+			reason  string
+		}{
+			{10, reconnect, 1, ""},
+			{3, reconnect, 1, "after 3 deliveries"},
+			{2, func() { s.Crash("e") }, 1, "after 2 deliveries"},
+			{5, func() {}, 4, ""},
+		} {
+			b.limit.Store(step.limit)
+			step.then()
+			time.Sleep(time.Minute)
+			b.ticks <- struct{}{}
+			time.Sleep(time.Second)
+			health := s.Health()
+			ticks, other := health.Endpoints[0].Subscriptions[0], health.Endpoints[0].Subscriptions[1]
+			if health.Ready != (step.reason == "") || !strings.Contains(ticks.Reason, step.reason) || other.Reason != "" {
+				t.Fatalf("step %d: got ready %v and the reasons %q and %q, want only %q", i, health.Ready, ticks.Reason, other.Reason, step.reason)
+			}
+			if got := b.sent.Load(); got != step.handled {
+				t.Fatalf("step %d: got %d handled messages, want %d", i, got, step.handled)
+			}
+		}
+		s.shutDown(t)
+	})
 }

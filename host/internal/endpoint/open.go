@@ -183,10 +183,10 @@ func isTransient(err error) bool {
 }
 
 // mayRecover reports whether a subscription that was open before should wait after err. Its topic
-// may be created again, and its permissions restored.
+// may be created again, and its permissions or limits restored.
 func mayRecover(err error) bool {
 	f, ok := errors.AsType[*core.Fault](err)
-	return ok && (f.Transient || f.Code == core.FaultNotFound || f.Code == core.FaultDenied)
+	return isPolicyError(err) || ok && (f.Transient || f.Code == core.FaultNotFound || f.Code == core.FaultDenied)
 }
 
 func (sub *Subscription) attach(at *stream.Attachment) {

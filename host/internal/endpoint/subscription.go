@@ -42,7 +42,7 @@ type Subscription struct {
 	fatalErr    error // guarded by the supervisor's lock
 	stats       atomic.Pointer[transportpb.SubscriptionStats]
 	problem     atomic.Pointer[problem] // as the plugin reports it; nil while there is none
-	unopened    atomic.Pointer[problem] // why a restarted plugin has not opened the subscription yet; otherwise nil
+	unopened    atomic.Pointer[problem] // why the subscription could not be opened again; otherwise nil
 	staleBefore atomic.Uint64           // the value of Counters.Stale when the current generation came up
 }
 
@@ -144,7 +144,7 @@ func (sub *Subscription) keepReopening() {
 		}
 		var f *core.Fault
 		switch {
-		case (unopened != nil || state.Left) && mayRecover(err):
+		case (unopened != nil || state.Left) && mayRecover(err), isPolicyError(err):
 			sub.setUnopened(unopened, err)
 		case errors.As(err, &f) && !f.Transient:
 			sub.failPermanently(err)

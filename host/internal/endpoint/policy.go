@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package endpoint
+
+import "errors"
+
+// PolicyError reports that a subscription's rules do not fit what its source can do. It fails
+// startup. Later it stops only that subscription, until the source fits again.
+type PolicyError struct {
+	Reason string
+	Err    error
+}
+
+func (e *PolicyError) Error() string { return e.Reason }
+
+func (e *PolicyError) Unwrap() error { return e.Err }
+
+func isPolicyError(err error) bool {
+	_, ok := errors.AsType[*PolicyError](err)
+	return ok
+}
