@@ -44,7 +44,7 @@ func TestGuaranteesHoldOnPulsar(t *testing.T) {
 func TestGuaranteesHoldOnNATS(t *testing.T) {
 	testWithGroups(t, natsbroker.Config{}.Setup, func(t *testing.T, url string) source {
 		settings := object{"url": url, "auto_create": true}
-		return source{Plugin: plugin(t, "nats"), Settings: settings, Options: object{"group": "service", "ack_wait": takeover}, sender: settings}
+		return source{Plugin: plugin(t, "nats"), Settings: settings, Options: object{"group": "service", "ack_wait": takeover}, sender: settings, keepsOrder: true}
 	})
 }
 
@@ -52,7 +52,10 @@ func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
 	testWithGroups(t, rabbitmqbroker.Config{}.Setup, func(t *testing.T, url string) source {
 		settings := object{"url": url, "auto_create": true}
 		// auto_create would choose a delivery limit that no test reaches. This is the broker's default.
-		return source{Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings}
+		return source{
+			Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings,
+			keepsOrder: true,
+		}
 	})
 }
 

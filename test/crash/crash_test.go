@@ -44,6 +44,7 @@ type source struct {
 	sender      object // the settings of the endpoint that sends the load
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind
 	partitioned bool   // order is kept only among messages with the same partition-key
+	keepsOrder  bool   // one instance keeps key order through restarts, although Explain cannot tell
 }
 
 func TestMain(m *testing.M) {

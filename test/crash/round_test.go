@@ -77,9 +77,10 @@ func (r *round) explain() {
 			r.guarantees[g.Stage] = g
 		}
 	}
-	r.keepsOrder = r.mode.Ordered && !slices.ContainsFunc(tables[0].Findings, func(f core.Finding) bool {
+	warned := slices.ContainsFunc(tables[0].Findings, func(f core.Finding) bool {
 		return strings.Contains(f.Message, "only within one run")
 	})
+	r.keepsOrder = r.mode.Ordered && (!warned || r.service.Source.keepsOrder)
 	r.copies = tables[0].Copies != "" && !r.mode.Local
 }
 
