@@ -190,7 +190,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 	case host.State == StateStarting:
 		out.State, out.Since = SubscriptionWaiting, host.Since
 	case consumer.Ended:
-		down(consumer.Since, consumer.Fault.Error())
+		down(consumer.Since, problem)
 	case st.State != endpoint.Up:
 		down(st.DownSince, st.Reason)
 	case problem != "":
