@@ -78,10 +78,14 @@ func (e *entry) void() bool { return e.expired || e.scope.revoked }
 // lease has expired, since it can prevent a redelivery. After a revoke it may not,
 // because its handle could now refer to another message.
 func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
-	if e.expired {
-		return kind == core.VerdictAck && !e.rewound && e.revokesBefore == l.revokes
+	return !l.revoked(e) && (!e.expired || kind == core.VerdictAck && !e.rewound)
+}
+
+func (l *ledger) revoked(e *entry) bool {
+	if e.expired { // its scope may have been forgotten
+		return e.revokesBefore != l.revokes
 	}
-	return !e.scope.revoked
+	return e.scope.revoked
 }
 
 // add records deliveries and replaces their handles.
@@ -128,7 +132,7 @@ func (l *ledger) identify(e *entry, identity string) {
 // settle records the result of a verdict.
 func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
-	if l.ordered && done && isFinal(v.Kind) && !e.scope.revoked {
+	if l.ordered && done && isFinal(v.Kind) && !l.revoked(e) {
 		l.acks.remember(e.identity, *v) // a dead connection or a failover can lose an ack without an error
 	}
 	switch {

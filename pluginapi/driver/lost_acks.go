@@ -77,7 +77,7 @@ func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) 
 func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
 	buf.mu.Lock()
 	first := len(buf.ledger.acks.unsent) == 0
-	if !e.scope.revoked {
+	if !buf.ledger.revoked(e) {
 		buf.ledger.acks.remember(e.identity, v)
 		buf.queueAck(v)
 	}
