@@ -54,7 +54,8 @@ func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
 		// auto_create would choose a delivery limit that no test reaches. This is the broker's default.
 		return source{
 			Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings,
-			keepsOrder: true,
+			// A quorum queue reorders messages that are returned repeatedly.
+			OrderedOptions: object{"queue_type": "classic"}, keepsOrder: true,
 		}
 	})
 }

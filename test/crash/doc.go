@@ -10,7 +10,7 @@
 // The rounds cover native requeues, copies, and local retries with and without a journal.
 // Each round records a history, which package history checks. Where Explain promises key order
 // through restarts, an old message may finish after a newer one only if the newer one runs again.
-// NATS and RabbitMQ make no such promise.
+// The same is checked for one instance on NATS, and on a classic queue of RabbitMQ.
 //
 // Fixed scenarios cover a burst of due retries, attempt limits across restarts, and a message
 // that crashes the host. Brokers keep their default queue limits.
