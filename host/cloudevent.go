@@ -37,7 +37,7 @@ type CloudEvent struct {
 // Any other message is undecodable, and by default dead-lettered; see [OnUndecodable]. For events
 // without data, see [AllowNull].
 //
-// [Forward] publishes the event in the same mode, with its destination's header names.
+// [Forward] publishes the event in the same mode if it fits, with its destination's header names.
 // [Message.Replace] then sets the data, and [Message.ReplaceHeaders] can set attributes such as ce-type.
 func CloudEvents() Rule {
 	return Rule{"CloudEvents", caller(), func(s *ruleSet) *problem {
@@ -58,8 +58,9 @@ func (m *Message[T]) CloudEvent() CloudEvent {
 // defaults to a new random string for each message, and Time to the current time. DataContentType
 // works like [WithContentType].
 //
-// The event is structured if e says so or the destination has no headers. The function [PublishTx]
-// also sends structured events, because header names depend on the transport, which it does not know.
+// The event is structured if e says so or the destination allows too few headers. The function
+// [PublishTx] also sends structured events, because header names depend on the transport, which it
+// does not know.
 func WithCloudEvent(e CloudEvent) SendOption {
 	return func(s *send) {
 		s.event = &e
@@ -82,7 +83,7 @@ func (dest *boundDestination) newEvent(attributes *CloudEvent, m core.Message, c
 	}
 	if dest.endpoint == nil { // the program runs no host
 		e.Structured = true
-		return e.Encode(m, "", dest.caps.Headers)
+		return e.Encode(m, cloudevent.DefaultPrefix, &dest.caps)
 	}
-	return e.Encode(m, dest.endpoint.declaredTransport(), dest.caps.Headers)
+	return e.Encode(m, dest.endpoint.eventPrefix, &dest.caps)
 }

@@ -23,8 +23,9 @@ type Plugin struct {
 	// empty, the executable is not verified.
 	Checksum string
 	// Env names environment variables to pass to the plugin, in addition to the few
-	// that every plugin inherits. The Kafka plugin also inherits the AWS_ variables if
-	// its settings choose the IAM login.
+	// that every plugin inherits. A final * matches a prefix, as in "AWS_*". The host warns
+	// if a variable is not set, or if the plugin asks for one that is set but not listed.
+	// The Kafka plugin also inherits the AWS_ variables if its settings choose the IAM login.
 	Env []string
 	// Stdio passes standard input and output to the plugin. Two endpoints of a host
 	// cannot share the same files.

@@ -5,10 +5,13 @@ package host
 import (
 	"slices"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/process"
 )
 
 func TestAWSVariablesReachOnlyAKafkaPluginWithIAM(t *testing.T) {
 	t.Setenv("AWS_ROLE_ARN", "role")
+	t.Setenv("LISTED", "yes")
 	t.Setenv("OTHER_SECRET", "secret")
 	for _, tt := range []struct {
 		plugin, settings string
@@ -20,7 +23,7 @@ func TestAWSVariablesReachOnlyAKafkaPluginWithIAM(t *testing.T) {
 		{"kafka", `{}`, false},
 		{"nats", `{"sasl":"aws-msk-iam"}`, false},
 	} {
-		got := pluginEnv(Plugin{Name: tt.plugin, Env: []string{"LISTED"}}, []byte(tt.settings))
+		got := process.Inherited(pluginEnv(Plugin{Name: tt.plugin, Env: []string{"LISTED"}}, []byte(tt.settings)))
 		if slices.Contains(got, "AWS_ROLE_ARN") != tt.want || slices.Contains(got, "OTHER_SECRET") || !slices.Contains(got, "LISTED") {
 			t.Errorf("%s with %s: got %q, want AWS variables: %v", tt.plugin, tt.settings, got, tt.want)
 		}

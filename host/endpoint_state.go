@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/internal/fallback"
 	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
@@ -30,6 +32,7 @@ type attachedEndpoint struct {
 	created               time.Time
 	settings              []byte
 	spec                  *transportpb.DescribeResponse
+	eventPrefix           string             // starts the header names of a binary CloudEvent
 	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it
 	configured, inspected bool
 	usage                 usage
@@ -52,6 +55,7 @@ type servedSubscription struct {
 	options         []byte
 	hasStartupError bool // if set, profiles may be empty
 	profiles        []core.Capabilities
+	profileNames    []string // the transport's labels for the profiles, if any
 	queues          []string // the transport's IDs of the queues that it reads
 	policy          core.Policy
 	declared        core.Declared
@@ -92,12 +96,17 @@ func (a *attachedEndpoint) plugin() string {
 	return a.config.plugin.Name
 }
 
-// declaredTransport is like plugin, but sees through a test's in-memory broker.
-func (a *attachedEndpoint) declaredTransport() string {
-	if _, fake := a.config.plugin.InProcess.(kit.Repeatable); fake && a.config.replaced != "" {
-		return a.config.replaced
+// chooseEventPrefix returns the transport's CloudEvents prefix. A test's in-memory broker gets that
+// of the transport that it replaces.
+func (a *attachedEndpoint) chooseEventPrefix() string {
+	prefix := a.spec.CloudEventsPrefix
+	if _, fake := a.config.plugin.InProcess.(kit.Repeatable); fake && prefix == nil {
+		prefix = fallback.For(a.config.replaced).CloudEventsPrefix
 	}
-	return a.plugin()
+	if prefix == nil {
+		return cloudevent.DefaultPrefix
+	}
+	return *prefix
 }
 
 func (a *attachedEndpoint) onStateChanged(st endpoint.Status) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 )
 
 // Explain describes, for each subscription, what happens after each handler
@@ -58,7 +59,9 @@ func (s *servedSubscription) explain(found []Finding) core.Table {
 		}
 	}
 	t.Transport, t.Window = s.endpoint.plugin(), s.describeWindow()
-	nameProfiles(&t, s.profiles)
+	for i := range min(len(t.Profiles), len(s.profileNames)) {
+		t.Profiles[i].Name = errtext.OneLine(s.profileNames[i], errtext.Short)
+	}
 	t.Findings = s.appendWarnings(found, t.Findings)
 	return t
 }
@@ -93,20 +96,6 @@ func (s *servedSubscription) describeComputedRetries(t *core.Table) {
 	unnamed.To.Name = ""
 	for i, p := range core.Explain(s.policy, s.profiles, unnamed, s.deadLetterRoute, s.declared).Profiles {
 		t.Profiles[i].Overview = p.Overview
-	}
-}
-
-// nameProfiles gives MQTT's capability sets the names that its users know. The
-// plugin protocol carries no names, so other transports keep the generic ones.
-func nameProfiles(t *core.Table, profiles []core.Capabilities) {
-	if t.Transport != mqttTransport {
-		return
-	}
-	for i, c := range profiles {
-		t.Profiles[i].Name = "QoS 1 and 2"
-		if c.Ack == core.AckNone {
-			t.Profiles[i].Name = "QoS 0"
-		}
 	}
 }
 

@@ -61,7 +61,7 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 		}
 		publishes = append(publishes, settlement.Publish{
 			To: to, Message: m, Purpose: purposeApplication, Options: om.served.forwardOptions, Fixed: om.rules.forwardTemplate == nil,
-			WithCarry: om.served.forwardsCarry,
+			WithCarry: om.served.forwardsCarry, Caps: &om.served.declared.Forward.Caps,
 		})
 	}
 	return publishes, nil

@@ -34,8 +34,8 @@ func (om *outcomeMapper) forwardedEvent(e *envelope, m core.Message, to core.Des
 		return core.Message{}, fmt.Errorf("forward: %w", err)
 	}
 	m.Payload, event.Structured = data, e.content.event.Structured
-	transport := om.served.endpoint.run.byName[to.Endpoint].declaredTransport()
-	return event.Encode(m, transport, om.served.declared.Forward.Caps.Headers)
+	prefix := om.served.endpoint.run.byName[to.Endpoint].eventPrefix
+	return event.Encode(m, prefix, &om.served.declared.Forward.Caps)
 }
 
 // withNumberedEventID appends "/n" to the id of an event in binary mode.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/shared"
@@ -169,6 +170,7 @@ func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResu
 		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: outboxDedupID(p.DedupID), Options: p.Options}
 		m.Out.Message.Name = p.To.Name
 		ensureID(&m.Out.Message, e.headers().Value(core.IDHeader))
+		cloudevent.Fit(&m.Out.Message, p.Caps)
 		if p.WithCarry {
 			m.Out.Carry = e.delivery.Carry
 		}

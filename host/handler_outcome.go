@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/schemacodec"
@@ -176,6 +177,10 @@ func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) 
 		if ok {
 			result.Publishes = append(result.Publishes, reply)
 		}
+	}
+	for i := range result.Publishes {
+		p := &result.Publishes[i]
+		cloudevent.Fit(&p.Message, p.Caps)
 	}
 	if len(result.Publishes) > 0 {
 		result.Failed = om.publishFailureFunc(e.undo)

@@ -145,21 +145,23 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 	if err != nil {
 		return fail(core.FaultInvalid, err)
 	}
-	route := om.served.declared.Reply
+	caps := &om.served.declared.Reply.Caps
 	if named {
-		if route, err = r.routes.resolve(to); err != nil {
+		route, err := r.routes.resolve(to)
+		if err != nil {
 			return fail(core.FaultNotFound, err)
 		}
+		caps = new(route.Caps)
 	}
 	if id, ok := lastHeader(e.headers(), headerCorrelationID); ok {
 		if _, own := lastHeader(m.Headers, headerCorrelationID); !own {
 			m.Headers = append(m.Headers[:len(m.Headers):len(m.Headers)], core.Header{Name: headerCorrelationID, Value: id})
 		}
 	}
-	addTrace(&m, route.Caps, e.traceHeaders()...)
+	addTrace(&m, *caps, e.traceHeaders()...)
 	m.Name = to.Name
 	return settlement.Publish{
-		To: to, Message: m, Purpose: purposeReply, Type: r.typeName, WithCarry: to.Endpoint == om.subscription.endpoint.name,
+		To: to, Caps: caps, Message: m, Purpose: purposeReply, Type: r.typeName, WithCarry: to.Endpoint == om.subscription.endpoint.name,
 	}, true, nil
 }
 

@@ -45,7 +45,7 @@ func (c *content) unwrap(received *core.Message) core.Message {
 		return m
 	}
 	m.Payload = c.payload(received)
-	return c.event.Binary(m, "")
+	return c.event.Binary(m, cloudevent.DefaultPrefix)
 }
 
 // payload returns an event's data, or the payload of any other message.

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/cloudevent"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -99,8 +100,9 @@ func (r *run) unbindPublishers() {
 }
 
 // validate validates a message against the destination's known limits. The transport
-// validates names and payload encoding.
+// validates names and payload encoding. A CloudEvent with too many headers becomes structured.
 func (dest *boundDestination) validate(out *frame.Outgoing) *core.Fault {
+	cloudevent.Fit(&out.Message, &dest.caps)
 	headers := out.Message.Headers
 	switch size := int64(frame.Weight(&out.Message)); {
 	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= dest.caps.MaxDelay && !dest.canDelayInJournal():

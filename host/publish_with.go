@@ -162,7 +162,8 @@ func (s *ruleSet) declaresPublish(endpoint string, d core.Destination) bool {
 
 // add validates a message and buffers it.
 func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *frame.Outgoing) error {
-	caps, err := dest.validateAndGetCaps(ctx, out, 0)
+	fitted := *out // an event must stay binary until fillAck has numbered its ID
+	caps, err := dest.validateAndGetCaps(ctx, &fitted, 0)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/destination"
+	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -38,6 +40,15 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.host.mergeDefaults()...)
 	found = append(found, r.assemble()...)
 	found = append(found, r.eachEndpoint(func(a *attachedEndpoint) []Finding { return a.startPlugin(ctx) })...)
+	for _, a := range r.endpoints {
+		identity.Report(ctx, a.config.name, a.spec)
+		for _, f := range a.checkEnv() {
+			found = append(found, f)
+			if !a.configured { // a StartError omits warnings, but this one may be the cause
+				r.logWarning(f)
+			}
+		}
+	}
 	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
 	found = append(found, r.check(found)...)
@@ -150,7 +161,8 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	if err != nil {
 		return a.errorFindings("Plugin", err)
 	}
-	a.initialPlugin, a.spec = g, g.Description()
+	a.initialPlugin, a.spec = g, fallback.Description(g.Description())
+	a.eventPrefix = a.chooseEventPrefix()
 	a.log = a.log.With("plugin", a.plugin())
 	a.settings = convertToSchema(a.config.settings, a.settings, a.spec.GetSettingsSchema())
 	found := a.checkStdio()
@@ -279,7 +291,9 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 	}
 	for i, r := range report.GetRegistrations() {
 		s := a.subs[i]
+		fallback.CompleteReport(a.initialPlugin.Description(), s.options, r)
 		s.profiles = convert.ToProfiles(r.GetProfiles())
+		s.profileNames = r.GetProfileNames()
 		s.queues = r.GetQueues()
 		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
@@ -289,7 +303,6 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 			s.hasStartupError = s.hasStartupError || !f.GetWarning()
 		}
 	}
-	a.addLegacyCapabilities()
 	a.targetReports = report.GetDestinations()
 	for i, t := range a.targetReports {
 		to := core.Destination{Endpoint: a.config.name, Name: a.usage.request.Destinations[i].GetName()}

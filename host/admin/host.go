@@ -60,7 +60,7 @@ func capabilities(d host.EndpointDescription) map[string]bool {
 		"nacks":           some(func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone }),
 		"delayed_nacks":   some(func(c core.Capabilities) bool { return c.Requeue == core.RequeueDelayed }),
 		"delivery_counts": some(func(c core.Capabilities) bool { return c.Counts == core.CountNative }),
-		"ordering":        some(func(c core.Capabilities) bool { return c.Order != core.OrderNone }),
+		"ordering":        some(func(c core.Capabilities) bool { return c.Order != core.OrderNone || c.OrdersKeys }),
 		"headers":         d.Publishing.Headers != core.HeadersNone,
 		"delayed_publish": d.Publishing.MaxDelay > 0,
 		"deduplication":   d.Publishing.Dedups,

@@ -131,8 +131,9 @@ func ReplaceEach(brokers map[string]*Broker) host.Option {
 
 // substitute returns the broker's replacement for an endpoint's plugin and settings.
 func (b *Broker) substitute(p host.Plugin, s any, source ...core.Capabilities) (host.Plugin, any) {
-	plugin := b.Plugin(source...)
-	plugin.Optional = p.Optional
+	fake := newTransport(b, source)
+	fake.eventPrefix = specOf(p).CloudEventsPrefix
+	plugin := host.Plugin{Name: transportName, InProcess: fake, Optional: p.Optional}
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
 		return plugin, s // keep settings that cannot be encoded, so that startup reports them
 	}

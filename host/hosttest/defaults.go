@@ -3,11 +3,14 @@
 package hosttest
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // HostBuilder is implemented by service.Service. This package does not import that one, so that
@@ -21,7 +24,8 @@ type HostBuilder interface {
 //
 // Subscriptions get the usual capabilities of their transport, unless [Broker.Source] sets others:
 // [Kafka], [NATS], [RabbitMQ], [CountingTopic] for Pulsar, [Session] for MQTT, [Group] for files,
-// [Stream] for pipes and ZeroMQ, and [Queue] for any other.
+// [Stream] for pipes and ZeroMQ, and [Queue] for any other. An in-process transport can declare
+// its own, in [pluginapi.Spec.Typical].
 //
 // The journal has the retries, dead letters, inbox and outbox of the PostgreSQL journal, but cannot
 // run SQL. A query on pgjournal.InboxTx fails the test. To use a real database, pass
@@ -47,25 +51,19 @@ func StartService(tb testing.TB, service HostBuilder, b *Broker, opts ...host.Op
 }
 
 func usualSource(p host.Plugin) core.Capabilities {
-	name := p.Name
-	if p.InProcess != nil {
-		name = p.InProcess.Describe().Name
+	spec := specOf(p)
+	c := *cmp.Or(spec.Typical, fallback.For(spec.Name).Typical, new(Queue()))
+	if c.Address != "" {
+		c.Address = Own
 	}
-	switch name {
-	case "kafka":
-		return Kafka()
-	case "nats":
-		return NATS()
-	case "rabbitmq":
-		return RabbitMQ()
-	case "pulsar":
-		return CountingTopic()
-	case "mqtt":
-		return Session()
-	case "file":
-		return Group()
-	case "pipe", "zmq":
-		return Stream()
+	return c
+}
+
+// specOf returns what is known about p without running it, since a test must not depend on which
+// plugins are installed.
+func specOf(p host.Plugin) pluginapi.Spec {
+	if p.InProcess == nil {
+		return pluginapi.Spec{Name: p.Name}
 	}
-	return Queue()
+	return p.InProcess.Describe()
 }

@@ -3,9 +3,8 @@
 package hosttest
 
 import (
-	"time"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fallback"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 )
 
@@ -41,12 +40,7 @@ func Log() core.Capabilities { return settings.Log() }
 // Group returns the capabilities of a stream file read by a consumer group. Each
 // delivery can be acked or requeued with any delay, and deliveries are counted.
 // Unsettled messages are redelivered when the group resumes. Its address is [Own].
-func Group() core.Capabilities {
-	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: Own,
-		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
-	}
-}
+func Group() core.Capabilities { return fallback.Group() }
 
 // Session returns the capabilities of a persistent session that can only ack.
 // Unsettled messages are redelivered when the session resumes.
@@ -66,31 +60,15 @@ func CountingLease() core.Capabilities {
 
 // Kafka returns the capabilities of a Kafka consumer group. Acks are cumulative, and
 // retries are local.
-func Kafka() core.Capabilities {
-	return core.Capabilities{
-		Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
-	}
-}
+func Kafka() core.Capabilities { return fallback.Kafka() }
 
 // NATS returns the capabilities of a JetStream consumer with the default ack wait of 30 s.
 // Deliveries are counted, and can be requeued with a delay or extended.
-func NATS() core.Capabilities {
-	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
-		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
-		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true,
-	}
-}
+func NATS() core.Capabilities { return fallback.NATS() }
 
 // RabbitMQ returns the capabilities of a quorum queue with the broker's default limits.
 // For a classic queue, clear Counts, Overcounts and MaxDeliveries.
-func RabbitMQ() core.Capabilities {
-	const consumerTimeout = 30 * time.Minute
-	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: consumerTimeout, MaxHold: consumerTimeout, Reject: core.RejectDrops,
-		Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21, Address: Own, Unsettled: core.UnsettledOnDisconnect, Durable: true,
-	}
-}
+func RabbitMQ() core.Capabilities { return fallback.RabbitMQ() }
 
 // Stream returns the capabilities of a source without acks, such as a socket or
 // pipe. Messages are never redelivered. Retries are copies published to the

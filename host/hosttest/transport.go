@@ -18,6 +18,8 @@ type fakeTransport struct {
 	broker *Broker
 	memory *transport.Transport
 	source []core.Capabilities
+
+	eventPrefix *string // the CloudEvents prefix of the replaced transport, if known
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)
@@ -32,6 +34,7 @@ func newTransport(b *Broker, source []core.Capabilities) *fakeTransport {
 func (t *fakeTransport) Describe() pluginapi.Spec {
 	s := t.memory.Describe()
 	s.Name = transportName
+	s.CloudEventsPrefix = t.eventPrefix
 	s.Settings, s.Subscription, s.Publish = pluginapi.AnySchema(), pluginapi.AnySchema(), pluginapi.AnySchema()
 	return s
 }

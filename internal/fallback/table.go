@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	memory "github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -16,21 +15,21 @@ func For(name string) Transport {
 	switch name {
 	case "file":
 		return Transport{
-			Typical: new(memory.Group()),
+			Typical: new(Group()),
 			Tools:   &transportpb.Tools{Identity: []string{"end_with_eos"}, Watches: []*transportpb.Watch{{}}, LocalFile: true},
 			report:  completeFileReport,
 		}
 	case "kafka":
 		return Transport{
 			CloudEventsPrefix: new("ce_"),
-			Typical:           new(memory.Kafka()),
+			Typical:           new(Kafka()),
 			Tools:             &transportpb.Tools{Watches: []*transportpb.Watch{{Options: temporary}}, Groups: []string{"group"}},
 			env:               kafkaEnv,
 		}
 	case "mqtt":
 		return Transport{
 			CloudEventsPrefix: new(""),
-			Typical:           new(memory.Session()),
+			Typical:           new(session()),
 			Tools: &transportpb.Tools{
 				Identity:       []string{"client_id", "clean_start", "session_expiry", "will"},
 				Timeout:        "connect_timeout",
@@ -42,14 +41,14 @@ func For(name string) Transport {
 		}
 	case "nats":
 		return Transport{
-			Typical: new(memory.NATS()),
+			Typical: new(NATS()),
 			Tools:   &transportpb.Tools{Watches: []*transportpb.Watch{{Options: temporary}}, Groups: []string{"group"}},
 		}
 	case "pipe":
-		return Transport{Typical: new(memory.Stream())}
+		return Transport{Typical: new(stream())}
 	case "pulsar":
 		return Transport{
-			Typical: new(memory.CountingTopic()),
+			Typical: new(sharedTopic()),
 			Tools: &transportpb.Tools{
 				Identity: []string{"producer_name"},
 				Timeout:  "connect_timeout",
@@ -62,7 +61,7 @@ func For(name string) Transport {
 	case "rabbitmq":
 		return Transport{
 			CloudEventsPrefix: new("cloudEvents:"),
-			Typical:           new(memory.RabbitMQ()),
+			Typical:           new(RabbitMQ()),
 			Tools: &transportpb.Tools{
 				Watches:  []*transportpb.Watch{{Names: "^[^/]+/", Options: temporary}},
 				WatchFix: "name EXCHANGE/KEY to watch through a temporary queue",
@@ -70,7 +69,7 @@ func For(name string) Transport {
 		}
 	case "zmq":
 		return Transport{
-			Typical: new(memory.Stream()),
+			Typical: new(stream()),
 			Tools:   &transportpb.Tools{Watches: []*transportpb.Watch{{}}, Sockets: true},
 		}
 	}

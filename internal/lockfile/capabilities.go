@@ -38,6 +38,7 @@ func Capabilities(d *transportpb.DescribeResponse) []string {
 		add("redelivery", c.Unsettled != core.UnsettledLost)
 		add("durable", c.Durable)
 		add("order", c.Order >= core.OrderPerScope)
+		add("order-keys", c.OrdersKeys)
 		add("order-total", c.Order >= core.OrderTotal)
 	}
 	p := convert.ToPublishing(d.GetPublishing())

@@ -8,8 +8,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
+// DefaultPrefix starts the header names on a transport that declares no prefix, as on HTTP.
+const DefaultPrefix = "ce-"
+
 // prefixes are read on every transport, because a bridge usually keeps a message's header names.
-var prefixes = [...]string{"ce_", "ce-", "cloudEvents:", "cloudEvents_"}
+var prefixes = [...]string{"ce_", DefaultPrefix, "cloudEvents:", "cloudEvents_"}
 
 // headerStyle says how a message's headers name attributes.
 type headerStyle uint8
@@ -21,9 +24,8 @@ const (
 )
 
 // Binary is like [Event.Encode], but always uses binary mode.
-func (e *Event) Binary(m core.Message, transport string) core.Message {
+func (e *Event) Binary(m core.Message, prefix string) core.Message {
 	m.Headers = withoutAttributes(m.Headers)
-	prefix := prefixOf(transport)
 	for name, value := range e.attributes() {
 		header := prefix + name
 		if name == "datacontenttype" && e.BinaryContentType() != "" {
@@ -52,21 +54,6 @@ func IDHeader(hs core.Headers) int {
 		}
 	}
 	return -1
-}
-
-// prefixOf returns the prefix that a transport's protocol binding prescribes. A transport without
-// a binding gets that of NATS and HTTP.
-func prefixOf(transport string) string {
-	switch transport {
-	case "kafka":
-		return "ce_"
-	case "rabbitmq":
-		return "cloudEvents:"
-	case "mqtt":
-		return ""
-	default:
-		return "ce-"
-	}
 }
 
 func styleOf(hs core.Headers) headerStyle {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -42,20 +43,44 @@ func Decode(m core.Message) (e Event, data []byte, err error) {
 	return e, data, nil
 }
 
-// Encode returns m as the event e, for a transport with the given kind of headers. m's payload is
-// the event's data. Any attributes and content type in m's headers are replaced.
-func (e *Event) Encode(m core.Message, transport string, headers core.HeaderMode) (core.Message, error) {
-	if !e.Structured && headers != core.HeadersNone {
-		return e.Binary(m, transport), nil
+// Encode returns m as the event e. m's payload is the event's data. Any attributes and content type
+// in m's headers are replaced. The event is structured if it says so, if the destination cannot
+// carry its headers, or if [Decode] would not recognize their prefix.
+func (e *Event) Encode(m core.Message, prefix string, to *core.Publishing) (core.Message, error) {
+	readable := prefix == "" || slices.Contains(prefixes[:], prefix)
+	if !e.Structured && to.Headers != core.HeadersNone && readable {
+		if binary := e.Binary(m, prefix); fits(binary.Headers, to) {
+			return binary, nil
+		}
 	}
 	m.Headers = withoutAttributes(m.Headers)
 	// A header would make a file or pipe wrap the event in an envelope, which other programs cannot read.
-	if headers == core.HeadersNativeText || headers == core.HeadersNativeBytes {
+	if to.Headers == core.HeadersNativeText || to.Headers == core.HeadersNativeBytes {
 		m.Headers = append(m.Headers, core.Header{Name: headerContentType, Value: []byte(structuredType)})
 	}
 	var err error
 	m.Payload, err = e.structured(m.Payload)
 	return m, err
+}
+
+// Fit makes a binary event structured if it has more headers than its destination allows. Call it
+// after adding headers. It leaves any other message unchanged, and never modifies m's slices.
+func Fit(m *core.Message, to *core.Publishing) {
+	if fits(m.Headers, to) {
+		return
+	}
+	e, _, err := Decode(*m)
+	if err != nil || e.Structured {
+		return
+	}
+	e.Structured = true
+	if structured, err := e.Encode(*m, DefaultPrefix, to); err == nil {
+		*m = structured
+	}
+}
+
+func fits(hs core.Headers, to *core.Publishing) bool {
+	return to.MaxHeaders == 0 || len(hs) <= to.MaxHeaders
 }
 
 func isEventFormat(contentType string) bool {

@@ -80,7 +80,7 @@ func TestMalformedEventsNameTheirFault(t *testing.T) {
 
 func TestEventForADestinationWithoutHeadersIsStructured(t *testing.T) {
 	e := Event{ID: "1", Source: "/s", Type: "t"}
-	got, err := e.Encode(message("content-type=application/json", "7"), "", core.HeadersNone)
+	got, err := e.Encode(message("content-type=application/json", "7"), "", &core.Publishing{})
 	if want := `{"data":7,"id":"1","source":"/s","specversion":"1.0","type":"t"}`; err != nil || string(got.Payload) != want || len(got.Headers) > 0 {
 		t.Errorf("got %v %s, %v, want %s", got.Headers, got.Payload, err, want)
 	}
@@ -102,7 +102,7 @@ func FuzzDecodedEventSurvivesEncoding(f *testing.F) {
 		}
 		m.Payload = data
 		for _, want.Structured = range []bool{false, true} {
-			encoded, err := want.Encode(m, "kafka", core.HeadersNativeBytes)
+			encoded, err := want.Encode(m, "ce_", &core.Publishing{Headers: core.HeadersNativeBytes})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -114,7 +114,7 @@ func (in *Intake) hasUnread() bool {
 	case !alone:
 		// An ordered source gives each partition to one replica. A replica that has never had a
 		// delivery may be a standby.
-		return grown && r.Delivered > 0 && !some(func(c core.Capabilities) bool { return c.Order != core.OrderNone })
+		return grown && r.Delivered > 0 && !some(func(c core.Capabilities) bool { return c.Order != core.OrderNone || c.OrdersKeys })
 	default:
 		// An earlier run may have delayed messages, and a log has offsets without a message.
 		return grown || !some(func(c core.Capabilities) bool { return c.Requeue == core.RequeueDelayed || c.Ack == core.AckCumulative })

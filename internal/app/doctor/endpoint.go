@@ -31,15 +31,15 @@ func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bo
 	if err != nil {
 		return "", err
 	}
-	transport := e.transport()
+	transport, tools := e.description.GetName(), e.description.GetTools()
 	switch peers, _ := settings["connect"].([]any); {
 	case e.plugin.Stdio != nil:
 		return "uses standard input and output", nil
-	case transport == "file":
+	case tools.GetLocalFile():
 		return s.checkStreamFile(ctx, e, settings, isRead)
-	case transport == "zmq" && len(peers) > 0:
+	case tools.GetSockets() && len(peers) > 0:
 		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: s.Timeout}, peers)
-	case transport == "zmq":
+	case tools.GetSockets():
 		bind := fmt.Sprint(settings["bind"])
 		return "can listen on " + bind, checkBind(ctx, bind)
 	}
@@ -49,8 +49,8 @@ func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bo
 		return "", inUseWarning(err)
 	case ok && fault.Transient && e.plugin.Optional:
 		return "", warning{err}
-	case transport == "mqtt": // its topics need not exist
-		return "connected to mqtt", err
+	case tools.GetImplicitTopics():
+		return "connected to " + transport, err
 	case len(e.destinations.results) > 0:
 		return "connected to " + transport + "; subscriptions were not checked", err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -29,14 +30,8 @@ type endpoint struct {
 	plugin   host.Plugin
 	settings any
 
+	description  *transportpb.DescribeResponse
 	destinations *destinations
-}
-
-func (e endpoint) transport() string {
-	if e.plugin.InProcess != nil {
-		return e.plugin.InProcess.Describe().Name
-	}
-	return e.plugin.Name
 }
 
 // anonymousSettings returns a copy of the settings that is safe to use beside the service.
@@ -51,7 +46,7 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 	if err := decoder.Decode((*map[string]any)(&settings)); err != nil {
 		return nil, err
 	}
-	identity.Remove(e.transport(), settings, timeout)
+	identity.Remove(e.description.GetTools(), settings, timeout)
 	return settings, nil
 }
 
@@ -65,7 +60,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if subscribe != nil {
 		subscribe(attached)
 	}
-	if settings["connect_timeout"] != nil {
+	if identity.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
 	var finder link.Link // set before the host is ready, if the plugin can look for destinations

@@ -20,7 +20,9 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/destination"
+	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // The help texts and defaults of the command's flags.
@@ -52,6 +54,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 	}))
 	fixed := map[string][]destination.Fixed{}
 	listing := destination.WithLister(ctx, func(endpoint string, all []destination.Fixed) { fixed[endpoint] = all })
+	described := map[string]*transportpb.DescribeResponse{}
+	listing = identity.WithListener(listing, func(endpoint string, d *transportpb.DescribeResponse) { described[endpoint] = d })
 	broken := r.checkConfiguration(listing, h, problems, s.Format)
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
@@ -68,7 +72,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		r.checkJournal(ctx, s.Journal.Path, names)
 	}
 	for _, e := range endpoints {
-		if broken[e.name] {
+		e.description = described[e.name]
+		if broken[e.name] || e.description == nil {
 			r.Skip("endpoint "+e.name, "fix its configuration first")
 			continue
 		}

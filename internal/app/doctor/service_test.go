@@ -3,6 +3,8 @@
 package doctor
 
 import (
+	"context"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,28 +14,34 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// namedTransport is a transport that has only a name.
-type namedTransport struct {
-	pluginapi.Transport
-	name string
-}
-
-func (n namedTransport) Describe() pluginapi.Spec { return pluginapi.Spec{Name: n.name} }
-
-func TestProbeOfAnInProcessTransportHasNoIdentity(t *testing.T) {
-	settings := struct {
-		ClientID string `json:"client_id"`
-		Size     int64  `json:"size"`
-	}{"service", 1<<53 + 1}
-	got, err := endpoint{plugin: host.Plugin{InProcess: namedTransport{name: "mqtt"}}, settings: settings}.anonymousSettings(DefaultTimeout)
-	if err != nil {
-		t.Fatal(err)
+func TestProbeOmitsTheIdentityThatATransportDeclares(t *testing.T) {
+	type settings struct {
+		Member string `json:"member"`
+		Wait   string `json:"wait"`
+		Size   int64  `json:"size"`
 	}
-	encoded, err := pluginapi.EncodeSettings(got)
-	if want := `{"connect_timeout":"10s","size":9007199254740993}`; err != nil || string(encoded) != want {
-		t.Errorf("got %s, %v, want %s", encoded, err, want)
+	var got settings
+	transport := driver.Driver[settings]{
+		Name: "other", Tools: &pluginapi.Tools{Identity: []string{"member"}, Timeout: "wait"},
+		Dial: func(_ context.Context, e driver.Endpoint[settings]) (driver.Session, error) {
+			got = *e.Settings
+			return nil, &core.Fault{Code: core.FaultDenied, Message: "denied"}
+		},
+	}.Transport()
+	var r Report
+	r.CheckService(t.Context(), Service{
+		NewHost: func(opts ...host.Option) (*host.Host, []host.Finding) {
+			h := host.New(opts...)
+			h.Endpoint("e", host.Plugin{InProcess: transport}, settings{Member: "service", Size: 1<<53 + 1})
+			return h, nil
+		},
+		Format: host.Finding.String, Log: slog.New(slog.DiscardHandler), Timeout: DefaultTimeout,
+	})
+	if want := (settings{Wait: "10s", Size: 1<<53 + 1}); got != want {
+		t.Errorf("got %+v, want %+v; checks: %+v", got, want, r.Checks)
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 type shellFlags struct {
 	transport         string
 	settings, options []string
+	env               []string
 	timeout           time.Duration
 	count             int
 	output            string
@@ -37,6 +38,7 @@ func (f *shellFlags) addTargetFlags(cmd *cobra.Command, optionKind, timeoutScope
 	cmd.Flags().StringVarP(&f.transport, "transport", "t", "", "transport to use instead of SERVICE_FILE and ENDPOINT")
 	cmd.Flags().StringArrayVarP(&f.settings, "set", "s", nil, "endpoint setting as `key=value` (repeatable)")
 	cmd.Flags().StringArrayVar(&f.options, "option", nil, optionKind+" option as `key=value` (repeatable)")
+	cmd.Flags().StringArrayVar(&f.env, "env", nil, "variable to pass to the plugin, as `NAME` or PREFIX* (repeatable)")
 	durationFlag(cmd, &f.timeout, "timeout", 30*time.Second, "timeout for "+timeoutScope)
 }
 
@@ -90,7 +92,7 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 	if err != nil {
 		return nil, err
 	}
-	t := shell.Target{Endpoint: f.transport, Name: args[f.targetArgCount()-1], Mode: mode, Timeout: f.timeout}
+	t := shell.Target{Endpoint: f.transport, Name: args[f.targetArgCount()-1], Env: f.env, Mode: mode, Timeout: f.timeout}
 	if t.Settings, err = a.parseKeyValues("--set", f.settings); err != nil {
 		return nil, &usageError{cmd.CommandPath(), err}
 	}
@@ -106,7 +108,7 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 			log.Warn(warning, "code", core.LogCheck.String())
 		}
 	}
-	client, err := shell.New(t, log)
+	client, err := shell.New(cmd.Context(), t, log)
 	if err != nil {
 		return nil, &usageError{cmd.CommandPath(), err}
 	}

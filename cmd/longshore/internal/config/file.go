@@ -34,7 +34,7 @@ type Endpoint struct {
 	Transport string         `json:"transport" required:"true" doc:"Transport name, as in longshore-transport-<name>." like:"^[a-z0-9][a-z0-9_-]*$" as:"lower-case letters, digits, - and _"`
 	Path      string         `json:"path" env:"true" doc:"Plugin executable to use instead of searching by name."`
 	Checksum  string         `json:"checksum" doc:"Expected checksum of the plugin executable. Startup fails on a mismatch." like:"^sha256:[0-9a-f]{64}$" as:"sha256: and 64 hexadecimal digits, as sha256sum prints them"`
-	Env       []string       `json:"env" doc:"Environment variables to pass to the plugin, in addition to a small default set." like:"^[A-Za-z_][A-Za-z0-9_]*$" as:"the name of a variable"`
+	Env       []string       `json:"env" doc:"Environment variables to pass to the plugin, in addition to a small default set. A final * matches a prefix, as in AWS_*." like:"^[A-Za-z_][A-Za-z0-9_]*[*]?$" as:"the name of a variable, or a prefix such as AWS_*"`
 	Stdio     bool           `json:"stdio" doc:"Give the plugin this process's standard input and output. At most one endpoint can have them."`
 	Optional  bool           `json:"optional" doc:"Keep the service running if this plugin keeps crashing, and retry it once a minute."`
 	Settings  map[string]any `json:"settings" env:"true" doc:"Transport settings. Run longshore plugin describe NAME to list them."`

@@ -26,6 +26,7 @@ type Plugin struct {
 	Sources    []Source    `json:"sources"`    // best-case subscription capabilities
 	Publishing Destination `json:"publishing"` // best-case publishing capabilities
 	Schemas    Schemas     `json:"schemas"`
+	Env        []string    `json:"env,omitempty"` // environment variables that it asks for
 }
 
 // Schemas holds the JSON Schemas of a plugin's settings and options. A missing schema
@@ -55,6 +56,7 @@ type Source struct {
 	Overcounts    bool   `json:"overcounts,omitempty"`     // the count includes prefetched messages
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many
 	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
+	OrdersKeys    bool   `json:"orders_keys,omitempty"`    // the broker keeps each key's order
 }
 
 // Destination is a set of publishing capabilities.
@@ -78,6 +80,7 @@ func From(d *transportpb.DescribeResponse) Plugin {
 		Requests:   d.GetRequests(),
 		Seeks:      d.GetSeeks(),
 		LinkStates: d.GetLinkStates(),
+		Env:        d.GetEnv(),
 		Sources:    []Source{},
 		Publishing: destination(convert.ToPublishing(d.GetPublishing())),
 		Schemas: Schemas{
@@ -105,6 +108,7 @@ func source(c core.Capabilities) Source {
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: formatLimit(c.MaxDelay), MaxHold: formatLimit(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, OwnAddress: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable,
 		Order: c.Order, Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
+		OrdersKeys: c.OrdersKeys,
 	}
 }
 

@@ -53,6 +53,9 @@ func (p Plugin) features() []string {
 	if p.LinkStates {
 		lines = append(lines, "reports its connection state")
 	}
+	if len(p.Env) > 0 {
+		lines = append(lines, "asks for environment variables: "+strings.Join(p.Env, ", "))
+	}
 	return lines
 }
 
@@ -110,6 +113,9 @@ func (c Source) phrases() []string {
 	phrases = append(phrases, unsettled)
 	if c.Durable {
 		phrases = append(phrases, "survives broker restarts")
+	}
+	if c.OrdersKeys {
+		phrases = append(phrases, "keeps each key's order")
 	}
 	return append(phrases, "order: "+c.Order.String())
 }

@@ -16,8 +16,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/destination"
+	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 const (
@@ -37,20 +40,40 @@ type Client struct {
 	target   Target
 	endpoint config.Endpoint
 	options  any // nil if there are none
+	tools    *transportpb.Tools
 	log      *slog.Logger
+	startErr error // why the plugin could not describe itself
 }
 
 // New returns a client. It fails if using t could disturb a running service.
-func New(t Target, log *slog.Logger) (*Client, error) {
-	e, options, err := t.resolve()
+func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
+	e, err := t.endpoint()
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{target: t, endpoint: e, log: slog.New(quietHandler{log.Handler()})}
+	d := c.describe(ctx)
+	settings, options, err := t.resolve(e, d)
+	if err != nil {
+		return nil, err
+	}
+	c.endpoint.Settings, c.tools = settings, d.GetTools()
 	if len(options) > 0 {
 		c.options = settingvalue.Object(options)
 	}
 	return c, nil
+}
+
+// describe starts the plugin without connecting it, and returns its description. If the plugin does
+// not start, it sets startErr. That is reported later, so that usage errors come first.
+func (c *Client) describe(ctx context.Context) (described *transportpb.DescribeResponse) {
+	h, _ := c.newHost(slog.New(slog.DiscardHandler))
+	_, err := h.Check(identity.WithListener(ctx, func(_ string, d *transportpb.DescribeResponse) { described = d }))
+	if described == nil {
+		c.startErr = err
+		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
+	}
+	return described // err may concern settings that the command line has yet to supply
 }
 
 // Sent counts confirmed publishes.
@@ -61,11 +84,11 @@ type Sent struct {
 
 // Publish publishes m count times and stops at the first failure.
 func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent Sent, err error) {
-	h, e := c.newHost()
+	h, e := c.newHost(c.log)
 	publisher, opts := host.To[core.Message](h, e.To(c.target.Name)), c.sendOptions()
 	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
-		// A ZeroMQ socket that was just bound discards messages until a subscriber reconnects.
-		bound := c.endpoint.Transport == "zmq" && c.endpoint.Settings["bind"] != nil
+		// A socket that was just bound discards messages until a subscriber reconnects.
+		bound := c.tools.GetSockets() && c.endpoint.Settings["bind"] != nil
 		deadline := time.Now().Add(c.target.Timeout)
 		for sent.Published < count {
 			receipt, err := publisher.Publish(ctx, m, opts...)
@@ -88,7 +111,7 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 
 // Request sends m count times and calls onReply with every reply.
 func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply func(core.Message) error) error {
-	h, e := c.newHost()
+	h, e := c.newHost(c.log)
 	return c.whileRunning(ctx, h, func(ctx context.Context) error {
 		for range count {
 			reply, err := host.Request[core.Message, core.Message](ctx, h, e.To(c.target.Name), m, c.sendOptions()...)
@@ -124,13 +147,13 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessa
 	if c.options != nil {
 		opts = append(opts, host.Options(c.options))
 	}
-	if c.target.Mode == Consume || c.target.hasExplicitGroup() {
+	if c.target.Mode == Consume || c.target.choosesGroup(c.tools) || c.target.Options["group"] != nil {
 		// Other consumers share these messages, so do not prefetch any, and do not drop
 		// undecodable ones.
 		opts = append(opts, host.Window(1, 0))
 		rules = append(rules, host.OnUndecodable(host.FailFast))
 	}
-	h, e := c.newHost()
+	h, e := c.newHost(c.log)
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	sub, failed := e.Subscription(c.target.Name, opts...), make(chan error, 1)
@@ -160,8 +183,8 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessa
 	return err
 }
 
-func (c *Client) newHost() (*host.Host, *host.Endpoint) {
-	opts := []host.Option{host.WithLogger(c.log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(drainLimit)}
+func (c *Client) newHost(log *slog.Logger) (*host.Host, *host.Endpoint) {
+	opts := []host.Option{host.WithLogger(log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(drainLimit)}
 	if c.target.File != nil {
 		opts = append(opts, service.LockOption(c.target.File))
 	}
@@ -175,6 +198,9 @@ func (c *Client) sendOptions() []host.SendOption {
 
 // whileRunning starts h, calls work once it is ready, and shuts it down.
 func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(context.Context) error) error {
+	if c.startErr != nil {
+		return c.startErr
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ran := make(chan error, 1)
@@ -183,7 +209,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 		stop()
 	}()
 	timeout := c.target.Timeout
-	if c.endpoint.Settings["connect_timeout"] != nil {
+	if identity.HasTimeout(c.tools, c.endpoint.Settings) {
 		timeout += connectGrace
 	}
 	connecting, cancel := context.WithTimeout(ctx, timeout)

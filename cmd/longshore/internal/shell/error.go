@@ -33,10 +33,10 @@ func (c *Client) Explain(err error) error {
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded):
 			f.Fix = "check the address, or raise --timeout"
-		case c.endpoint.Transport == "file" && strings.HasSuffix(f.Option, "existing_only"):
+		case c.tools.GetLocalFile() && strings.HasSuffix(f.Option, "existing_only"):
 			f.Option, f.Message = "", fmt.Sprintf("there is no stream file at %v", c.endpoint.Settings["path"])
 			f.Fix = "check the path and the working directory, or create the file with longshore pub or by starting its writer"
-		case c.endpoint.Transport == "file" && c.target.Mode == Send && inUse(f.Err):
+		case c.tools.GetLocalFile() && c.target.Mode == Send && inUse(f.Err):
 			f.Fix += ". A service leaves a file free for pub if it reads with options: {group: NAME} and publishes elsewhere"
 		}
 		lines[i] = f.String()

@@ -10,16 +10,19 @@ package shell
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Mode is what a client does with its endpoint.
@@ -40,77 +43,86 @@ type Target struct {
 	Name     string         // the topic, key or queue
 	Settings map[string]any // overrides for the endpoint's settings
 	Options  map[string]any // subscription options or publish options, depending on Mode
+	Env      []string       // variables to pass to the plugin, in addition to the endpoint's
 	Mode     Mode
 	Timeout  time.Duration // for connecting, and for each publish or request
 }
 
 var errWouldConsume = errors.New("add --consume to read anyway")
 
-// resolve returns the endpoint and the options to use. It removes the settings that
-// identify the service, such as its MQTT client ID. Settings and options from the
-// command line always take precedence.
-func (t Target) resolve() (e config.Endpoint, options map[string]any, err error) {
-	e.Transport = t.Endpoint
-	if t.File != nil {
-		found := t.File.Endpoints[t.Endpoint]
-		if found == nil {
-			names := slices.Sorted(maps.Keys(t.File.Endpoints))
-			return e, nil, fmt.Errorf("%s has no endpoint %q: use %s", t.File.Name(), t.Endpoint, strings.Join(names, " or "))
-		}
-		e = *found
+// endpoint returns the endpoint as the service has configured it, with the variables of t.Env.
+func (t Target) endpoint() (config.Endpoint, error) {
+	if t.File == nil {
+		return config.Endpoint{Transport: t.Endpoint, Env: t.Env}, nil
 	}
-	if e.Stdio || e.Transport == "pipe" {
-		return e, nil, fmt.Errorf("endpoint %s is a service's standard input and output: use a shell pipe with longshore run", t.Endpoint)
+	found := t.File.Endpoints[t.Endpoint]
+	if found == nil {
+		names := slices.Sorted(maps.Keys(t.File.Endpoints))
+		return config.Endpoint{}, fmt.Errorf("%s has no endpoint %q: use %s", t.File.Name(), t.Endpoint, strings.Join(names, " or "))
 	}
-	settings, options := map[string]any{}, map[string]any{}
+	e := *found
+	e.Env = slices.Concat(e.Env, t.Env)
+	return e, nil
+}
+
+// resolve returns the settings and options to use on e, whose plugin has the description d. It
+// removes the settings that identify the service, such as its client ID. Settings and options
+// from the command line always take precedence.
+func (t Target) resolve(e config.Endpoint, d *transportpb.DescribeResponse) (settings, options map[string]any, err error) {
+	if e.Stdio || d.GetWantsStdio() {
+		return nil, nil, fmt.Errorf("endpoint %s is a service's standard input and output: use a shell pipe with longshore run", t.Endpoint)
+	}
+	tools := d.GetTools()
+	settings, options = map[string]any{}, map[string]any{}
 	maps.Copy(settings, e.Settings)
-	identity.Remove(e.Transport, settings, t.Timeout)
-	switch e.Transport {
-	case "file":
-		if t.subscribes() || t.Mode == Request {
-			settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
+	identity.Remove(tools, settings, t.Timeout)
+	if tools.GetLocalFile() && t.Mode != Send {
+		settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
+	}
+	if t.subscribes() {
+		if err := t.addWatchOptions(options, d); err != nil {
+			return nil, nil, err
 		}
-	case "mqtt":
-		if t.subscribes() && strings.ContainsAny(t.Name, "+#") {
-			options["filter"] = true
-		}
-	case "pulsar":
-		if t.subscribes() && !t.hasExplicitGroup() {
-			options["subscription"], options["temporary"] = "longshore-sub-"+rand.Text(), true
-			// Keep the receiver queue small, because the plugin never shrinks it for a
-			// temporary subscription.
-			options["type"], options["receiver_queue"] = "exclusive", 100
-		}
-	case "kafka", "nats", "rabbitmq":
-		// A RabbitMQ name without an exchange is a queue, whose messages cannot be observed.
-		queue := e.Transport == "rabbitmq" && strings.Index(t.Name, "/") <= 0
-		if queue && t.Mode == Watch {
-			return e, nil, fmt.Errorf("reading the RabbitMQ queue %q takes its messages from other consumers: "+
-				"name EXCHANGE/KEY to watch through a temporary queue, or %w", t.Name, errWouldConsume)
-		}
-		if t.subscribes() && !queue && !t.hasExplicitGroup() {
-			options["temporary"] = true
-		}
-	case "zmq":
-		e.Settings = settings
-		return e, t.Options, t.adaptZMQ(settings)
-	default:
-		if t.Mode == Watch {
-			return e, nil, fmt.Errorf("a subscription on %s may take messages from a running service: "+
-				"choose a separate group with --option if the transport has groups, and %w", e.Transport, errWouldConsume)
-		}
+	}
+	maps.Copy(options, t.Options)
+	if tools.GetSockets() {
+		return settings, options, t.adaptSockets(settings)
 	}
 	maps.Copy(settings, t.Settings)
-	maps.Copy(options, t.Options)
-	e.Settings = settings
-	return e, options, nil
+	return settings, options, nil
+}
+
+// addWatchOptions adds the options with which a subscription takes no messages from other
+// consumers. If there are none for the name, only Consume may go ahead.
+func (t Target) addWatchOptions(options map[string]any, d *transportpb.DescribeResponse) error {
+	tools := d.GetTools()
+	for _, w := range tools.GetWatches() {
+		matches, err := regexp.MatchString(w.GetNames(), t.Name)
+		if matches && w.GetOptions() != "" && !t.choosesGroup(tools) {
+			err = json.Unmarshal([]byte(strings.ReplaceAll(w.GetOptions(), "{random}", rand.Text())), &options)
+		}
+		if err != nil {
+			return fmt.Errorf("the description of %s has an invalid watch: %w; report it to the transport's author", d.GetName(), err)
+		}
+		if matches {
+			return nil
+		}
+	}
+	if t.Mode == Consume {
+		return nil
+	}
+	fix := "choose a separate group with --option if the transport has groups, and"
+	if tools.GetWatchFix() != "" {
+		fix = tools.GetWatchFix() + ", or"
+	}
+	return fmt.Errorf("reading %q on %s may take messages from a running service: %s %w", t.Name, d.GetName(), fix, errWouldConsume)
 }
 
 func (t Target) subscribes() bool { return t.Mode == Watch || t.Mode == Consume }
 
-// hasExplicitGroup reports whether the user chose a consumer group or a Pulsar subscription.
-func (t Target) hasExplicitGroup() bool {
-	return t.Options["group"] != nil || t.Options["subscription"] != nil || t.Settings["default_subscription"] != nil
+// choosesGroup reports whether the user chose a consumer group in place of a temporary one.
+func (t Target) choosesGroup(tools *transportpb.Tools) bool {
+	return slices.ContainsFunc(tools.GetGroups(), func(name string) bool { return t.Options[name] != nil || t.Settings[name] != nil })
 }
 
 // serviceReads reports whether the service subscribes on the endpoint.
@@ -118,9 +130,9 @@ func (t Target) serviceReads() bool {
 	return slices.ContainsFunc(t.File.Subscriptions, func(s *config.Subscription) bool { return s.From == t.Endpoint })
 }
 
-// adaptZMQ adjusts bind and connect for the client. If the service binds, the client
+// adaptSockets adjusts bind and connect for the client. If the service binds, the client
 // connects to it. If the service connects, the client connects to the same peers.
-func (t Target) adaptZMQ(settings map[string]any) error {
+func (t Target) adaptSockets(settings map[string]any) error {
 	explicit := t.Settings["bind"] != nil || t.Settings["connect"] != nil
 	if explicit {
 		delete(settings, "bind")
@@ -140,7 +152,7 @@ func (t Target) adaptZMQ(settings map[string]any) error {
 		case binds && sameSide:
 			return fmt.Errorf("the service binds %s to %s, and only one process can: to replace a stopped service, add --set bind=ADDRESS", bind, verb)
 		case !binds && !sameSide:
-			return fmt.Errorf("the service connects to a ZeroMQ peer to %s and has no address of its own: to act as that peer, add --set bind=ADDRESS", verb)
+			return fmt.Errorf("the service connects to a peer to %s and has no address of its own: to act as that peer, add --set bind=ADDRESS", verb)
 		case binds:
 			address, err := dialAddress(bind)
 			if err != nil {
@@ -151,12 +163,12 @@ func (t Target) adaptZMQ(settings map[string]any) error {
 		}
 	}
 	if pattern := settings["pattern"]; t.Mode == Watch && (pattern == "queue" || pattern == "rpc") {
-		return fmt.Errorf("the ZeroMQ pattern %s gives each message to one receiver, so others would miss it: %w", pattern, errWouldConsume)
+		return fmt.Errorf("the pattern %s gives each message to one receiver, so others would miss it: %w", pattern, errWouldConsume)
 	}
 	return nil
 }
 
-// dialAddress returns the address at which this machine reaches a bound ZeroMQ socket.
+// dialAddress returns the address at which this machine reaches a bound socket.
 func dialAddress(bind string) (string, error) {
 	rest, tcp := strings.CutPrefix(bind, "tcp://")
 	host, port, _ := net.SplitHostPort(rest) // the plugin reports a malformed address

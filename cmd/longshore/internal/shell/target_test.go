@@ -11,9 +11,36 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 type values = map[string]any
+
+func resolveForOldPlugin(t Target) (settings, options values, err error) {
+	e, err := t.endpoint()
+	if err != nil {
+		return nil, nil, err
+	}
+	return t.resolve(e, fallback.Description(&transportpb.DescribeResponse{Name: e.Transport}))
+}
+
+func TestSubUsesTheWatchThatATransportDeclares(t *testing.T) {
+	d := &transportpb.DescribeResponse{Name: "other", Tools: &transportpb.Tools{
+		Watches: []*transportpb.Watch{{Names: "^topic/", Options: `{"reader": "{random}"}`}}, WatchFix: "name a topic",
+	}}
+	watch := func(name string) (values, error) {
+		_, options, err := Target{Name: name, Mode: Watch}.resolve(config.Endpoint{}, d)
+		return options, err
+	}
+	first, _ := watch("topic/a")
+	if second, err := watch("topic/a"); err != nil || first["reader"] == second["reader"] {
+		t.Errorf("got %v, %v and error %v, want two different readers", first, second, err)
+	}
+	if _, err := watch("queue/a"); !errors.Is(err, errWouldConsume) || !strings.Contains(err.Error(), "name a topic") {
+		t.Errorf("got %v, want a refusal with the transport's fix", err)
+	}
+}
 
 func TestTargetsAvoidTheRunningService(t *testing.T) {
 	file, err := config.Parse("service.yaml", []byte(`
@@ -61,12 +88,12 @@ subscriptions:
 		{endpoint: "nope", mode: Send, refusal: "use file or mqtt"},
 	} {
 		t.Run(tt.endpoint, func(t *testing.T) {
-			got, _, err := Target{File: file, Endpoint: tt.endpoint, Mode: tt.mode, Settings: tt.set, Timeout: time.Second}.resolve()
+			got, _, err := resolveForOldPlugin(Target{File: file, Endpoint: tt.endpoint, Mode: tt.mode, Settings: tt.set, Timeout: time.Second})
 			if tt.refusal != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.refusal) {
 					t.Errorf("got %v, want %q", err, tt.refusal)
 				}
-			} else if diff := cmp.Diff(tt.want, got.Settings); diff != "" || err != nil {
+			} else if diff := cmp.Diff(tt.want, got); diff != "" || err != nil {
 				t.Errorf("got error %v, settings (-want +got):\n%s", err, diff)
 			}
 		})
@@ -83,13 +110,15 @@ func TestSubTakesNoMessagesFromAGroupUnlessAsked(t *testing.T) {
 		{"kafka", "orders", Watch, nil, temporary},
 		{"kafka", "orders", Watch, group, group},
 		{"kafka", "orders", Send, nil, values{}},
+		{"mqtt", "a/#", Watch, group, values{"filter": true, "group": "g"}},
+		{"mqtt", "a", Watch, nil, values{}},
 		{"nats", "orders.>", Watch, nil, temporary},
 		{"rabbitmq", "events/order.*", Watch, nil, temporary},
 		{"rabbitmq", "orders", Watch, nil, nil},
 		{"rabbitmq", "/eu/orders", Watch, nil, nil},
 		{"rabbitmq", "orders", Consume, nil, values{}},
 	} {
-		_, got, err := Target{Endpoint: tt.transport, Name: tt.name, Mode: tt.mode, Options: tt.options}.resolve()
+		_, got, err := resolveForOldPlugin(Target{Endpoint: tt.transport, Name: tt.name, Mode: tt.mode, Options: tt.options})
 		if diff := cmp.Diff(got, tt.want); diff != "" || errors.Is(err, errWouldConsume) != (tt.want == nil) {
 			t.Errorf("%+v: got error %v, options (-got +want):\n%s", tt, err, diff)
 		}

@@ -35,6 +35,8 @@ func (t *transport) Describe() pluginapi.Spec {
 	switch t.mode {
 	case "other-name":
 		s.Name = "other"
+	case "environment", "refuses":
+		s.Env = []string{"CLOUD_*"}
 	case "large":
 		s.Requests = true
 	case "panics":

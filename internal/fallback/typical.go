@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package settings
+package fallback
 
 import (
 	"time"
@@ -8,10 +8,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
+// own is hosttest.Own, which a service must not link.
+const own = "own"
+
 // Group is a stream file that a consumer group reads.
 func Group() core.Capabilities {
 	return core.Capabilities{
-		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: Own,
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: own,
 		Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
 	}
 }
@@ -37,6 +40,18 @@ func RabbitMQ() core.Capabilities {
 	const consumerTimeout = 30 * time.Minute
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: consumerTimeout, MaxHold: consumerTimeout, Reject: core.RejectDrops,
-		Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21, Address: Own, Unsettled: core.UnsettledOnDisconnect, Durable: true,
+		Counts: core.CountNative, Overcounts: true, MaxDeliveries: 21, Address: own, Unsettled: core.UnsettledOnDisconnect, Durable: true,
 	}
 }
+
+func sharedTopic() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true,
+	}
+}
+
+func session() core.Capabilities {
+	return core.Capabilities{Ack: core.AckSingle, Address: own, Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal}
+}
+
+func stream() core.Capabilities { return core.Capabilities{Address: own, Order: core.OrderTotal} }

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+)
+
+func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
+	plugin := programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/testplugin/longshore-transport-test")
+	dir := t.TempDir()
+	service, dump := filepath.Join(dir, "service.yaml"), filepath.Join(dir, "env")
+	text := "endpoints: {e: {transport: test, path: " + plugin + ", env: [LONGSHORE_TEST_*]}}\n" +
+		"subscriptions: [{from: e, name: a, exec: {command: [cat]}}]\n"
+	if err := os.WriteFile(service, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, mode := range []string{"environment", "refuses"} { // the plugin asks for CLOUD_* in both
+		cmd := command(t, "pub", service, "e", "a", "x", "--env", "CLOUD_R*", "--env", "TYPO_*", "--env", "KEY=hunter2")
+		cmd.Env = append(cmd.Environ(), control.EnvMode+"="+mode, control.EnvArg+"="+dump, "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")
+		r := finish(t, cmd)
+		for text, want := range map[string]int{"CLOUD_SECRET": 1, "TYPO_*": 1, "has a value": 1, "CLOUD_REGION": 0, "hunter2": 0} {
+			if got := strings.Count(r.err, text); got != want {
+				t.Errorf("%s: got %q %d times, want %d, in %s", mode, text, got, want, r.err)
+			}
+		}
+	}
+	env, err := os.ReadFile(dump)
+	if err != nil || !strings.Contains(string(env), "CLOUD_REGION=north") || strings.Contains(string(env), "hunter2") {
+		t.Errorf("got %s, %v, want the region and no secret", env, err)
+	}
+}

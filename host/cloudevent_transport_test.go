@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// paidEvent has six headers in binary mode.
+var paidEvent = host.WithCloudEvent(host.CloudEvent{Source: "/shop", Type: "paid"})
+
+// prefixedQueues are queues that declare a CloudEvents prefix.
+type prefixedQueues struct {
+	namedQueues
+	prefix string
+}
+
+func (q prefixedQueues) Describe() pluginapi.Spec {
+	spec := q.namedQueues.Describe()
+	spec.CloudEventsPrefix = &q.prefix
+	return spec
+}
+
+func TestEventHasThePrefixThatItsTransportDeclares(t *testing.T) {
+	for prefix, structured := range map[string]bool{"cloudEvents_": false, "": false, "unknown-": true} {
+		synctest.Test(t, func(t *testing.T) {
+			for _, s := range []*service{newService(), newService(hosttest.NewBroker().Replace())} {
+				plugin := host.Plugin{InProcess: prefixedQueues{namedQueues{newQueues(), "kafka"}, prefix}}
+				out, tx := host.To[int](s.Host, s.Endpoint("out", plugin, nil).To("out")), new(recordingTx)
+				s.serve(t)
+				if err := out.PublishTx(t.Context(), tx, 7, paidEvent); err != nil {
+					t.Fatal(err)
+				}
+				m := tx.copies[0].Message
+				if e, _ := eventIn(t, m.Headers, m.Payload); e.Structured != structured || m.Headers.Has(prefix+"type") == structured {
+					t.Errorf("prefix %q: got %v", prefix, m.Headers)
+				}
+			}
+		})
+	}
+}
+
+func limitHeaders(b *hosttest.Broker, name string, n int) {
+	caps := hosttest.Stored()
+	caps.MaxHeaders = n
+	b.Destination(name, caps)
+}
+
+func TestPublishedEventIsStructuredOnlyIfItHasTooManyHeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, tx := newLocalRig(t, hosttest.Queue(), false), new(recordingTx)
+		limitHeaders(r.broker, "out", 6)
+		host.Handle(r.declare(), acks)
+		out := host.To[int](r.Host, dest("in", "out"))
+		r.serve(t)
+		for i, key := range []string{"", "a"} {
+			if _, err := out.Publish(t.Context(), 7, paidEvent, host.WithKey(key)); err != nil {
+				t.Fatal(err)
+			}
+			m := r.broker.Published("out")[i]
+			if e, data := eventIn(t, m.Headers, m.Payload); e.Structured != (key != "") || data != "7" || m.Header("partition-key") != key {
+				t.Errorf("key %q: got %v %s", key, m.Headers, m.Payload)
+			}
+		}
+
+		if err := out.PublishTx(t.Context(), tx, 7, paidEvent); err != nil { // the outbox adds an ID
+			t.Fatal(err)
+		}
+		m := tx.copies[0].Message
+		e, data := eventIn(t, m.Headers, m.Payload)
+		r.expect("true 7 true", e.Structured, data, m.Headers.Has(core.IDHeader))
+	})
+}
+
+func TestHandlersEventsWithTooManyHeadersAreStructured(t *testing.T) {
+	for name, tt := range map[string]struct {
+		limit int // the event arrives with four headers
+		rules []host.Rule
+	}{
+		"raw":                  {3, nil},
+		"decoded":              {3, []host.Rule{host.CloudEvents()}},
+		"the inbox adds an ID": {4, []host.Rule{host.Inbox()}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, hosttest.Queue(), false)
+				r.wrap = memjournal.New().Open("a", nil)
+				limitHeaders(r.broker, "out", tt.limit)
+				limitHeaders(r.broker, "lines", tt.limit)
+				sub := r.declare()
+				lines := host.To[core.Message](r.Host, dest("in", "lines"))
+				host.Handle(sub, func(_ context.Context, m *host.Message[core.Message]) error {
+					if err := lines.PublishWith(m, m.Value); err != nil {
+						return err
+					}
+					return lines.PublishWith(m, m.Value)
+				}, append(tt.rules, host.Publishes(lines), host.Forward(dest("in", "out")))...)
+				r.run(t)
+				r.broker.Deliver("orders", binaryEvent("a", "paid", "7"))
+				r.after(2 * time.Second)
+				var got []any
+				for _, m := range append(r.broker.Published("lines"), r.broker.Published("out")...) {
+					e, data := eventIn(t, m.Headers, m.Payload)
+					got = append(got, e.ID, e.Structured, data)
+				}
+				r.expect("a true 7 a/2 true 7 a true 7", got...)
+			})
+		})
+	}
+}
