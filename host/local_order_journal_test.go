@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -121,6 +122,35 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 		if reads.Load() >= claims.Load() {
 			t.Errorf("read the stats %d times for %d claims, want fewer", reads.Load(), claims.Load())
 		}
+	})
+}
+
+func TestFailingClaimsStayAStallWhileAnotherReplicaHasTheEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, db := newLocalRig(t, acksOnly(), false), memjournal.New()
+		var repaired atomic.Bool
+		r.wrap = db.Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
+			if c == memjournal.CallClaim && !repaired.Load() {
+				return errBroken
+			}
+			transact()
+			return nil
+		})
+		r.start(failsAsNamed, every(time.Second))
+		r.send("a!1")
+		r.after(5 * time.Second)
+		other, entry := db.Open("b", nil), db.Contents().LocalRetries[0]
+		defer other.Kill()
+		joinErr := other.Join(t.Context(), shared.Member{})
+		claimed, err := other.ClaimLocal(t.Context(), localretry.Claim{
+			Endpoint: entry.Endpoint, Subscription: entry.Subscription, Now: time.Now(), Messages: 1, Bytes: 1,
+		})
+		r.expect("1 <nil>", len(claimed), errors.Join(joinErr, err))
+		r.after(70 * time.Second)
+		r.expect("1", len(r.Health().Stalls))
+		repaired.Store(true)
+		r.after(20 * time.Second)
+		r.expect("0", len(r.Health().Stalls))
 	})
 }
 

@@ -59,7 +59,7 @@ func (p *pace) get(now time.Time) int {
 func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
 	q.busy = false
 	now := time.Now()
-	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 {
+	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 && !q.claimFailed {
 		return wait, nil
 	}
 	queued, running := q.Target.Queued()
@@ -75,6 +75,7 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	}
 	lease := q.f.lease()
 	entries, err := q.f.store.ClaimLocal(ctx, c)
+	q.claimFailed = err != nil
 	if err != nil {
 		return 0, err
 	}

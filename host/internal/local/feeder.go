@@ -173,7 +173,7 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 		return wait, cmp.Or(writeErr, err)
 	}
 	for _, s := range stats {
-		if q := f.queueOf(&s); q != nil && !s.NextDue.IsZero() {
+		if q := f.queueOf(&s); q != nil && (!s.NextDue.IsZero() || q.claimFailed) {
 			next, claimErr := q.feed(ctx, s.NextDue)
 			wait, err = min(wait, next), cmp.Or(err, claimErr)
 		}

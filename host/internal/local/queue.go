@@ -25,6 +25,9 @@ type Queue struct {
 	// Only the feeder's goroutine uses these fields.
 	nextClaim, nextCorrection time.Time
 	busy                      bool // the latest round claimed at least busyPace entries
+	// claimFailed makes the next round claim even if nothing is due. The entries may be with another
+	// replica whose claim hangs too, so only a successful claim shows that the journal has recovered.
+	claimFailed bool
 	// undercounted means that the counts may be too low, because a failed write may have taken
 	// effect. Its repeat would store an entry twice, or free a key twice. No key is freed until the
 	// counts are reloaded with no such write in the queue.
