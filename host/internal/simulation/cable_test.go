@@ -56,9 +56,9 @@ func (p *process) dial(ctx context.Context, address string) (net.Conn, error) {
 // cut breaks the cable at the broker's end. The plugin notices once it has read what was on the way.
 func (c *cable) cut() { c.Conn.Close() }
 
-// awaitArrival returns false if the process has died.
-func (c *cable) awaitArrival(at time.Duration) bool {
-	return c.p.awaitTime(func() time.Duration { return max(at, c.p.frozenUntil, c.p.cutUntil) })
+// awaitArrival returns false if ctx ends first.
+func (c *cable) awaitArrival(ctx context.Context, at time.Duration) bool {
+	return c.p.awaitTime(ctx, func() time.Duration { return max(at, c.p.frozenUntil, c.p.cutUntil) })
 }
 
 func (c *cable) send(to chan<- packet, data []byte) bool {
@@ -75,12 +75,12 @@ func (c *cable) carryUp() {
 	for {
 		select {
 		case next := <-c.up:
-			if !c.awaitArrival(next.arrival) || c.open.Err() != nil {
+			if !c.awaitArrival(c.p.life, next.arrival) || c.open.Err() != nil {
 				return
 			}
 			c.Conn.Write(next.data) // Read reports a broken connection
 		case <-c.open.Done():
-			c.awaitArrival(0)
+			c.awaitArrival(c.p.life, 0)
 			return
 		}
 	}
@@ -108,7 +108,7 @@ func (c *cable) Read(into []byte) (int, error) {
 	for len(c.unread) == 0 {
 		select {
 		case next, ok := <-c.down:
-			if !ok || !c.awaitArrival(next.arrival) {
+			if !ok || !c.awaitArrival(c.open, next.arrival) { // as on a socket, Close ends a read
 				return 0, io.EOF
 			}
 			c.unread = next.data

@@ -177,11 +177,12 @@ func (p *process) hasStalled() bool { return p != nil && max(p.frozenUntil, p.cu
 
 // awaitThaw waits while the process is frozen. It returns false if the process is dead.
 func (p *process) awaitThaw() bool {
-	return p.awaitTime(func() time.Duration { return p.frozenUntil })
+	return p.awaitTime(p.life, func() time.Duration { return p.frozenUntil })
 }
 
-// awaitTime waits until a time that faults can postpone. It calls until with w.mu held.
-func (p *process) awaitTime(until func() time.Duration) bool {
+// awaitTime waits until a time that faults can postpone. It returns false if ctx ends first, and
+// calls until with w.mu held.
+func (p *process) awaitTime(ctx context.Context, until func() time.Duration) bool {
 	w := p.w
 	for {
 		w.mu.Lock()
@@ -191,8 +192,8 @@ func (p *process) awaitTime(until func() time.Duration) bool {
 			w.record(history.Event{Kind: history.Thawed, Process: p.name})
 		}
 		w.mu.Unlock()
-		if !sleep(p.life, wait) || wait <= 0 {
-			return p.life.Err() == nil
+		if !sleep(ctx, wait) || wait <= 0 {
+			return ctx.Err() == nil
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (p *process) loses(kind faultKind) bool {
 func (s *pullSession) travel(loss faultKind) bool {
 	p := s.p
 	arrival := p.w.now() + time.Millisecond
-	p.awaitTime(func() time.Duration { return max(arrival, p.frozenUntil, p.cutUntil) })
+	p.awaitTime(p.life, func() time.Duration { return max(arrival, p.frozenUntil, p.cutUntil) })
 	if p.loses(loss) {
 		sleep(s.open, answerTimeout)
 		s.fail()
