@@ -179,6 +179,17 @@ func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
 			waiting[m.name()] = true
 		}
 	}
+	if w.AcrossNames && w.Inbox && w.Output == "forward" { // a key's forwards and events share a lane
+		blocked := make(map[string]bool)
+		for _, m := range w.messages {
+			blocked[m.key] = blocked[m.key] || x.needsBrokenQueue(m.name()) || x.needsBrokenQueue("event-"+m.name())
+		}
+		for _, m := range w.messages {
+			if m.key != "" && blocked[m.key] {
+				waiting[m.name()], waiting["event-"+m.name()] = true, true
+			}
+		}
+	}
 	return waiting
 }
 
