@@ -121,8 +121,9 @@ func (l *flowLedger) audit(t *testing.T, r *partitionResult) {
 		}
 	}
 	reportViolations(t, string(l.flow), history.Check(l.events, history.Promises{
-		MayDuplicate: func(string) bool { return true },
-		KeyOrder:     true,
-		Inbox:        l.flow == inboxFlow,
+		MayDuplicate:       func(string) bool { return true },
+		KeyOrder:           true,
+		Inbox:              l.flow == inboxFlow,
+		OutboxEndsOnNewest: true,
 	}))
 }

@@ -26,25 +26,26 @@ const (
 
 // partition is one way to cut a replica off.
 type partition struct {
-	name     string
-	database bool // cut it from PostgreSQL instead of the broker
-	traffic  netns.Traffic
-	lasts    time.Duration // at least
+	name             string
+	broker, database bool // the servers that it loses
+	traffic          netns.Traffic
+	lasts            time.Duration // at least
 }
 
 func (p partition) String() string { return p.name }
 
 var partitions = []partition{
-	{name: "broker-both", traffic: netns.Both, lasts: normalCut},
-	{name: "broker-out", traffic: netns.Outgoing, lasts: normalCut},
-	{name: "broker-in", traffic: netns.Incoming, lasts: normalCut},
-	{name: "broker-existing", traffic: netns.Existing, lasts: normalCut},
-	{name: "broker-short", traffic: netns.Both, lasts: shortCut},
-	{name: "broker-long", traffic: netns.Both, lasts: longCut},
+	{name: "broker-both", broker: true, traffic: netns.Both, lasts: normalCut},
+	{name: "broker-out", broker: true, traffic: netns.Outgoing, lasts: normalCut},
+	{name: "broker-in", broker: true, traffic: netns.Incoming, lasts: normalCut},
+	{name: "broker-existing", broker: true, traffic: netns.Existing, lasts: normalCut},
+	{name: "broker-short", broker: true, traffic: netns.Both, lasts: shortCut},
+	{name: "broker-long", broker: true, traffic: netns.Both, lasts: longCut},
 	{name: "postgres-both", database: true, traffic: netns.Both, lasts: normalCut},
 	{name: "postgres-out", database: true, traffic: netns.Outgoing, lasts: normalCut},
 	{name: "postgres-in", database: true, traffic: netns.Incoming, lasts: normalCut},
 	{name: "postgres-existing", database: true, traffic: netns.Existing, lasts: normalCut},
+	{name: "isolated", broker: true, database: true, traffic: netns.Both, lasts: normalCut},
 }
 
 // The trials share their servers, and run in parallel. Each drops only its own replica's packets.

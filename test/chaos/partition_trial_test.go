@@ -116,11 +116,13 @@ func (tr *partitionTrial) occupyVictim() {
 // cut drops packets until the work has been taken over, and the partition has lasted its time.
 func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	p := tr.partition
-	server := tr.brokerURL
-	if p.database {
-		server = tr.databaseURL
+	var heals []func()
+	if p.broker {
+		heals = append(heals, victimHost.Drop(tr, p.traffic, portOf(tr.T, tr.brokerURL)))
 	}
-	heal := victimHost.Drop(tr, p.traffic, portOf(tr.T, server))
+	if p.database {
+		heals = append(heals, victimHost.Drop(tr, p.traffic, portOf(tr.T, tr.databaseURL)))
+	}
 	began := time.Now()
 	tr.note("the cut begins")
 	tr.load.run(began.Add(quietAfter))
@@ -134,7 +136,9 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	}
 	tr.load.run(began.Add(p.lasts))
 	tr.load.changeKeys()
-	heal()
+	for _, heal := range heals {
+		heal()
+	}
 	tr.note("the cut has healed")
 }
 
