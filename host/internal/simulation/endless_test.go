@@ -179,7 +179,7 @@ func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
 			waiting[m.name()] = true
 		}
 	}
-	if w.AcrossNames && w.Inbox && w.Output == "forward" { // a key's forwards and events share a lane
+	if w.AcrossNames && w.Inbox && (w.Output == "forward" || w.Output == "template") { // a key's forwards and events share a lane
 		blocked := make(map[string]bool)
 		for _, m := range w.messages {
 			blocked[m.key] = blocked[m.key] || x.needsBrokenQueue(m.name()) || x.needsBrokenQueue("event-"+m.name())
