@@ -167,7 +167,7 @@ func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResu
 	messages := make([]shared.Outgoing, len(result.Publishes))
 	for i, p := range result.Publishes {
 		m := &messages[i]
-		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: outboxDedupID(p.DedupID), Options: p.Options}
+		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: p.DedupID, Options: p.Options}
 		m.Out.Message.Name = p.To.Name
 		ensureID(&m.Out.Message, e.headers().Value(core.IDHeader))
 		cloudevent.Fit(&m.Out.Message, p.Caps)

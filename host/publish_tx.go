@@ -143,20 +143,11 @@ func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoin
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: outboxDedupID(out.DedupID), Options: out.Options}
+	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: out.DedupID, Options: out.Options}
 	if err := tx.Enqueue(ctx, c, out.DeliverAfter); err != nil {
 		return notSentError(to, err)
 	}
 	return nil
-}
-
-// outboxDedupID returns the ID by which a broker can discard a resent outbox message. It is random
-// unless the user has set one, because message IDs and row numbers can repeat.
-func outboxDedupID(given string) string {
-	if given != "" {
-		return given
-	}
-	return rand.Text()
 }
 
 // ensureID gives m a random ID if it has none. It also replaces an ID equal to

@@ -233,6 +233,7 @@ func TestOutboxMessageKeepsItsOwnDedupIDWhenItIsResent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		q.publishing.Dedups = true
 		ids, tries := make(chan string, 4), 0
 		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 			ids <- m.DedupID
@@ -245,6 +246,32 @@ func TestOutboxMessageKeepsItsOwnDedupIDWhenItIsResent(t *testing.T) {
 		startRelay(t, db, q)
 		if first, again, second, given := <-ids, <-ids, <-ids, <-ids; first == "" || again != first || second == first || given != "mine" {
 			t.Errorf("got %q, want one ID twice, another one, and the user's", []string{first, again, second, given})
+		}
+	})
+}
+
+// oldNATS describes itself as the released NATS plugins do.
+type oldNATS struct{ *queues }
+
+func (o oldNATS) Describe() pluginapi.Spec {
+	spec := o.queues.Describe()
+	spec.Name, spec.Publishing.Dedups = "nats", true
+	return spec
+}
+
+func TestOutboxGivesNoDedupIDToAPluginThatConfirmsFalseDuplicates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, q, ids := memjournal.New(), newQueues(), make(chan string, 1)
+		outbox{t, db}.commit(dest("out", "events"), "x")
+		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			ids <- m.DedupID
+			return nil
+		}
+		s := newService(host.WithJournal(db.Open("a", nil)))
+		s.Endpoint("out", host.Plugin{Name: "nats", InProcess: oldNATS{q}}, nil)
+		s.serve(t)
+		if id := <-ids; id != "" {
+			t.Errorf("got the ID %q, want none", id)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/fallback"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
@@ -60,11 +61,13 @@ func (a *attachedEndpoint) build() {
 		StateChanged: a.onStateChanged,
 		Failed:       a.onFailure,
 	})
+	caps := convert.ToPublishing(a.spec.GetPublishing())
+	caps.Dedups = caps.Dedups && !fallback.HasFalseDuplicates(a.initialPlugin.Description())
 	a.initialPlugin, a.window = nil, a.supervisor.Window()
 	a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 	r.durable.AddEndpoint(durable.Endpoint{
 		Endpoint: relay.Endpoint{
-			Name: name, Window: a.window, Caps: convert.ToPublishing(a.spec.GetPublishing()),
+			Name: name, Window: a.window, Caps: caps,
 			Ready: a.supervisor.Ready, AbortPublishes: a.supervisor.AbortPublishes,
 		},
 		Lost: a.supervisor.Lost,

@@ -39,6 +39,7 @@ func (a admin) ListOutbox(ctx context.Context, f outboxadmin.Filter, limit int) 
 		e.ID, e.Due = outboxid.Format(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)
 		e.Copy.To.Endpoint = endpoint // a move changes only the column
+		e.Copy.Endpoint = ""          // see outboxRow
 		page = append(page, e)
 	})
 	return page, err

@@ -4,6 +4,7 @@ package pgjournal
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -71,7 +72,11 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	if !due.IsZero() {
 		nanos = d.toDBNanos(due)
 	}
-	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, c)}
+	// The outbox has no other use for Endpoint, and older relays ignore it. They must not send the
+	// token, because their NATS plugin can take a refused message for a duplicate.
+	withToken := *c
+	withToken.Endpoint = rand.Text()
+	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, &withToken)}
 }
 
 // UseKeyLanes implements shared.Outbox.

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/internal/outboxadmin"
 )
 
@@ -63,4 +64,22 @@ func TestOnlyTheRelayDeletesFromTheOutbox(t *testing.T) {
 	succeed(t, err)
 	succeed(t, store.SettleOutbox(t.Context(), lanes[0]))
 	n.wantOutbox("waiting")
+}
+
+func TestOutboxSendsDedupIDsExceptBehindARowOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	n := newNode(t, pool)
+	to := n.bus.To("events")
+	old := host.Copy{To: to, Message: core.Message{Payload: []byte("old")}}
+	n.store(to, "before")
+	_, err := pool.Exec(t.Context(), insertOutbox, n.journal.db.service, []byte(to.Endpoint), hash(to.Name), nil, stored.AppendCopy(nil, &old))
+	succeed(t, err)
+	n.store(to, "after")
+	n.start(nil).awaitPublished(to.Name, "before", "old", "after")
+	for i, m := range n.broker.Published(to.Name) {
+		if (m.DedupID != "") != (i == 0) {
+			t.Errorf("got the ID %q on message %d, want one only on the first", m.DedupID, i)
+		}
+	}
 }

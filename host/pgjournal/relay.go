@@ -106,6 +106,7 @@ func (d *database) decodeOutgoing(message []byte, due *int64) shared.Outgoing {
 	}
 	c.Message.Name = c.To.Name
 	o := shared.Outgoing{Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options}}
+	o.Token = c.Endpoint // see outboxRow
 	if due != nil {
 		o.Due = d.fromDBNanos(*due)
 	}

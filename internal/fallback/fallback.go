@@ -22,9 +22,10 @@ type Transport struct {
 	Tools             *transportpb.Tools
 	Typical           *core.Capabilities // what package hosttest imitates
 
-	drops  bool
-	env    func(settings []byte) []string
-	report func(d *transportpb.DescribeResponse, options []byte, r *transportpb.RegistrationReport)
+	drops           bool
+	falseDuplicates bool
+	env             func(settings []byte) []string
+	report          func(d *transportpb.DescribeResponse, options []byte, r *transportpb.RegistrationReport)
 }
 
 // Env returns the variables that the user has allowed by choosing these settings.
@@ -46,6 +47,12 @@ func Description(d *transportpb.DescribeResponse) *transportpb.DescribeResponse 
 	full.CloudEventsPrefix = cmp.Or(full.CloudEventsPrefix, t.CloudEventsPrefix)
 	full.Tools = cmp.Or(full.Tools, t.Tools)
 	return full
+}
+
+// HasFalseDuplicates reports whether an old plugin can confirm a resend as a duplicate although the
+// broker has refused the first try. d must be the plugin's own description.
+func HasFalseDuplicates(d *transportpb.DescribeResponse) bool {
+	return For(d.GetName()).falseDuplicates && d.GetTools() == nil // the release that added Tools has the fix
 }
 
 // CompleteReport adds the fields that an old plugin omits to the report on a subscription with the

@@ -41,8 +41,9 @@ func For(name string) Transport {
 		}
 	case "nats":
 		return Transport{
-			Typical: new(NATS()),
-			Tools:   &transportpb.Tools{Watches: []*transportpb.Watch{{Options: temporary}}, Groups: []string{"group"}},
+			Typical:         new(NATS()),
+			Tools:           &transportpb.Tools{Watches: []*transportpb.Watch{{Options: temporary}}, Groups: []string{"group"}},
+			falseDuplicates: true,
 		}
 	case "pipe":
 		return Transport{Typical: new(stream())}

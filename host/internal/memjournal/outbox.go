@@ -4,6 +4,7 @@ package memjournal
 
 import (
 	"context"
+	"crypto/rand"
 	"hash/crc32"
 	"slices"
 
@@ -86,6 +87,7 @@ func (j *Journal) SettleOutbox(ctx context.Context, done []shared.Outgoing) erro
 
 func (d *Database) addOutgoing(o *shared.Outgoing) {
 	added := cloneOutgoing(o)
+	added.Token = rand.Text()
 	added.ID, added.Lane = d.newID(), shared.KeyLanes+int64(crc32.ChecksumIEEE([]byte(o.Out.Message.Name)))
 	if key := shared.KeyOf(&o.Out.Message); d.keyLanes && key != "" {
 		added.Lane = int64(crc32.ChecksumIEEE([]byte(key)))
@@ -122,7 +124,7 @@ func (d *Database) countOutbox() map[string]int {
 
 func cloneOutgoing(o *shared.Outgoing) shared.Outgoing {
 	clone := outgoingOf(new(cloneCopy(new(copyOf(o)))))
-	clone.ID, clone.Lane, clone.Due = o.ID, o.Lane, o.Due
+	clone.ID, clone.Lane, clone.Due, clone.Token = o.ID, o.Lane, o.Due, o.Token
 	return clone
 }
 

@@ -33,8 +33,14 @@ type lane struct {
 func (l *lane) publish(messages []shared.Outgoing) result {
 	l.done = make([]shared.Outgoing, 0, len(messages))
 	pending := make([]*shared.Outgoing, len(messages))
+	dedups := l.p.Caps.Dedups
 	for i := range messages {
 		m := &messages[i]
+		// If the broker may store a message twice, it must not discard the repeats of later ones.
+		dedups = dedups && m.Token != ""
+		if !dedups {
+			m.Token = ""
+		}
 		if l.p.Caps.Headers == core.HeadersNone {
 			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
 		}

@@ -3,6 +3,7 @@
 package relay
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -34,6 +35,7 @@ func (l *lane) send(messages ...*shared.Outgoing) []publish.Outcome {
 				ended <- struct{}{}
 			},
 		}
+		t.Message.DedupID = cmp.Or(m.Out.DedupID, m.Token)
 		if len(messages) > 1 {
 			t.Message.Chain, t.Message.ChainIndex = chain, uint64(i)
 		}

@@ -160,6 +160,9 @@ type Outgoing struct {
 	Out      frame.Outgoing
 	Due      time.Time // zero unless it is delayed or parked
 	Reason   string    // why it is parked
+	// Token is a random deduplication ID that the store assigns. Message IDs and row numbers would not
+	// do, because they can repeat. It is empty in the rows of earlier releases.
+	Token string
 }
 
 // InboxTx is the transaction of one handler call.
