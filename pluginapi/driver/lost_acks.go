@@ -36,7 +36,8 @@ type lostAcks struct {
 type unsentAck struct {
 	verdict pluginapi.Verdict // with the driver's handle
 	resends int
-	revokes int // of the ledger; after another revoke, the handle could refer to another message
+	counted time.Time // when resends last grew
+	revokes int       // of the ledger; after another revoke, the handle could refer to another message
 }
 
 func isFinal(kind core.VerdictKind) bool {
@@ -143,7 +144,10 @@ func (buf *receiveBuffer) resendAcks(ctx context.Context, session *session) {
 	var left []unsentAck
 	var abandoned []error
 	for i, a := range acks {
-		a.resends++
+		if time.Since(a.counted) >= resendInterval { // every Settle resends too, and must not use them up
+			a.resends++
+			a.counted = time.Now()
+		}
 		if worthResending(errs[i]) && a.resends < maxResends {
 			left = append(left, a)
 		} else if errs[i] != nil {

@@ -77,6 +77,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
+			s.flushAcks() // the next subscription does not know them
 			return fmt.Errorf("%w (%s)", errNarrowed, field)
 		}
 	}
