@@ -44,14 +44,12 @@ func Decode(m core.Message) (e Event, data []byte, err error) {
 }
 
 // Encode returns m as the event e. m's payload is the event's data. Any attributes and content type
-// in m's headers are replaced. The event is structured if it says so, if the destination cannot
-// carry its headers, or if [Decode] would not recognize their prefix.
+// in m's headers are replaced. The event is structured if it says so, if the destination has no
+// headers, or if [Decode] would not recognize their prefix.
 func (e *Event) Encode(m core.Message, prefix string, to *core.Publishing) (core.Message, error) {
 	readable := prefix == "" || slices.Contains(prefixes[:], prefix)
 	if !e.Structured && to.Headers != core.HeadersNone && readable {
-		if binary := e.Binary(m, prefix); fits(binary.Headers, to) {
-			return binary, nil
-		}
+		return e.Binary(m, prefix), nil
 	}
 	m.Headers = withoutAttributes(m.Headers)
 	// A header would make a file or pipe wrap the event in an envelope, which other programs cannot read.
@@ -66,7 +64,7 @@ func (e *Event) Encode(m core.Message, prefix string, to *core.Publishing) (core
 // Fit makes a binary event structured if it has more headers than its destination allows. Call it
 // after adding headers. It leaves any other message unchanged, and never modifies m's slices.
 func Fit(m *core.Message, to *core.Publishing) {
-	if fits(m.Headers, to) {
+	if to.MaxHeaders == 0 || len(m.Headers) <= to.MaxHeaders {
 		return
 	}
 	e, _, err := Decode(*m)
@@ -77,10 +75,6 @@ func Fit(m *core.Message, to *core.Publishing) {
 	if structured, err := e.Encode(*m, DefaultPrefix, to); err == nil {
 		*m = structured
 	}
-}
-
-func fits(hs core.Headers, to *core.Publishing) bool {
-	return to.MaxHeaders == 0 || len(hs) <= to.MaxHeaders
 }
 
 func isEventFormat(contentType string) bool {
