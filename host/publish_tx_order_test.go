@@ -250,25 +250,17 @@ func TestOutboxMessageKeepsItsOwnDedupIDWhenItIsResent(t *testing.T) {
 	})
 }
 
-// oldNATS describes itself as the released NATS plugins do.
-type oldNATS struct{ *queues }
-
-func (o oldNATS) Describe() pluginapi.Spec {
-	spec := o.queues.Describe()
-	spec.Name, spec.Publishing.Dedups = "nats", true
-	return spec
-}
-
 func TestOutboxGivesNoDedupIDToAPluginThatConfirmsFalseDuplicates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, q, ids := memjournal.New(), newQueues(), make(chan string, 1)
 		outbox{t, db}.commit(dest("out", "events"), "x")
+		q.publishing.Dedups = true
 		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 			ids <- m.DedupID
 			return nil
 		}
 		s := newService(host.WithJournal(db.Open("a", nil)))
-		s.Endpoint("out", host.Plugin{Name: "nats", InProcess: oldNATS{q}}, nil)
+		s.Endpoint("out", host.Plugin{Name: "nats", InProcess: namedQueues{q, "nats"}}, nil)
 		s.serve(t)
 		if id := <-ids; id != "" {
 			t.Errorf("got the ID %q, want none", id)

@@ -50,6 +50,23 @@ func TestRedeliveryIsAckedUnseenIfResendsKeepFailing(t *testing.T) {
 	})
 }
 
+func TestOtherVerdictsDoNotUseUpTheResendsOfAnAck(t *testing.T) {
+	run(t, leased, func(t *testing.T, b *broker) {
+		b.set(&b.settleErr, errBroken)
+		var acks []string
+		for _, key := range "abcdefghijkl" {
+			name := string(key) + "1"
+			b.deliver(name)
+			b.settle(ack, name, done)
+			acks = append(acks, "ack "+name)
+		}
+		b.forget(acks...)
+		b.set(&b.settleErr, nil)
+		time.Sleep(2 * time.Second)
+		b.wantCalls(acks...)
+	})
+}
+
 func TestLostAckDoesNotRemoveANewMessageWithTheSameIdentity(t *testing.T) {
 	for attempt, recreate := range []func(*driver.Subscription){(*driver.Subscription).SourceLost, func(*driver.Subscription) {}} {
 		run(t, leased, func(t *testing.T, b *broker) {
