@@ -32,9 +32,12 @@ ended() { # waits for any run and returns its status; macOS's bash 3.2 has no wa
 }
 mosquitto() { # starts Mosquitto on a port that is free and sets port
 	local try
+	echo 'topic readwrite #' >"$scratch/mosquitto.acl"
 	for try in 1 2 3 4 5; do
 		port=$((20000 + RANDOM % 10000))
-		printf '%s\n' "listener $port 127.0.0.1" 'allow_anonymous true' 'max_queued_messages 0' 'max_inflight_messages 0' >"$scratch/mosquitto.conf"
+		# With an unlimited queue, Mosquitto disconnects a client after each message that it refuses.
+		printf '%s\n' "listener $port 127.0.0.1" 'allow_anonymous true' 'max_queued_messages 1000000' 'max_inflight_messages 0' \
+			"user $(id -un)" "acl_file $scratch/mosquitto.acl" >"$scratch/mosquitto.conf"
 		command mosquitto -c "$scratch/mosquitto.conf" 2>"$scratch/mosquitto.log" &
 		mosquitto=$!
 		while kill -0 "$mosquitto" 2>/dev/null; do
@@ -67,18 +70,23 @@ for settings in tools/conformance/*.yaml; do
 		[ -n "$mosquitto" ] || mosquitto
 		sed "s,mqtt://127.0.0.1:1883,mqtt://127.0.0.1:$port," "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
-		args+=(--collect 'bin/longshore-mqtt-outside collect')
+		args+=(--collect 'bin/longshore-mqtt-outside collect' --broker "127.0.0.1:$port")
+		args+=(--refuse "tools/conformance/hook.sh mosquitto-refuse '$scratch/mosquitto.acl' $mosquitto")
 	fi
 	if [ "${name%%-*}" = pulsar ]; then
 		broker pulsar bin/longshore-pulsar
 		sed "s,pulsar://127.0.0.1:6650,$url," "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
-		args+=(--collect 'bin/longshore-pulsar-outside collect')
+		admin=$(sed -n 2p "$scratch/pulsar.url")
+		tools/conformance/hook.sh pulsar-setup "$admin"
+		args+=(--collect 'bin/longshore-pulsar-outside collect' --broker "${url#*://}")
+		args+=(--create "tools/conformance/hook.sh pulsar-create $admin" --refuse "tools/conformance/hook.sh pulsar-refuse $admin")
 	fi
 	if grep -q BROKER_URL "$settings"; then
 		broker "${name%%-*}" bin/longshore-broker "${name%%-*}"
 		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
+		args+=(--broker "${url#*://}" --create "bin/longshore-broker ${name%%-*} create" --refuse "bin/longshore-broker ${name%%-*} refuse")
 	fi
 	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
 	report "$name" "${args[@]}" &
@@ -86,7 +94,7 @@ for settings in tools/conformance/*.yaml; do
 done
 while [ "${#running[@]}" -gt 0 ]; do ended; done
 
-measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-RUN" for each report
+measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-PROVED" for each report
 	for settings in tools/conformance/*.yaml; do
 		name=$(basename "$settings" .yaml)
 		awk -v name="$name" '/^\*\*[0-9]+ passed/ { gsub(/[^0-9]+/, " "); print name, $1, $2, $3, $4 }' "$dir/$name.md"

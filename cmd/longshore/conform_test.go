@@ -257,7 +257,7 @@ func TestConformCommands(t *testing.T) {
 	}
 	r := finish(t, command(t, "conform", plugin("pipe"), "--inject", "'"+self+"' "+injectorWord, "--collect", "'"+self+"' "+collectorWord,
 		"--run", "^(credit/messages|settle/results-in-order|publish/(receipts|order))$"))
-	if r.status != 0 || !strings.Contains(r.out, "4 passed, 0 failed, 0 not applicable, 0 not run") {
+	if r.status != 0 || !strings.Contains(r.out, "4 passed, 0 failed, 0 not applicable, 0 not proved") {
 		t.Errorf("got %+v, want that all pass", r)
 	}
 }

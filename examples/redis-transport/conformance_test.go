@@ -5,7 +5,10 @@
 package main
 
 import (
+	"context"
+	"net"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,16 +19,31 @@ import (
 // LONGSHORE_CARD to save the conformance report.
 func TestConformance(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
-	s := startServer(t, "--appendonly", "yes", "--appendfsync", "no")
+	port := freePort(t)          // the suite's proxy needs TCP
+	address := "127.0.0.1:" + port
+	s := startServer(t, "--bind", "127.0.0.1", "--port", port, "--appendonly", "yes", "--appendfsync", "no")
 	var opts []plugintest.Option
 	if card := os.Getenv("LONGSHORE_CARD"); card != "" {
 		opts = append(opts, plugintest.Card(card))
 	}
 	plugintest.Run(t, plugintest.Subject{
-		Path:       plugintest.Build(t, "redis", "."),
-		Settings:   map[string]any{"address": s.address(), "hold": "2s", "durable": true, "delete_acked": true},
-		Disconnect: s.disconnect,
-		Restart:    s.restart,
-		Late:       1500 * time.Millisecond, // below the hold, so an expired hold cannot pass for a requeue
+		Path:     plugintest.Build(t, "redis", "."),
+		Settings: map[string]any{"address": address, "hold": "2s", "durable": true, "delete_acked": true},
+		Broker:   address,
+		Refuse: func(ctx context.Context, at plugintest.Place) error {
+			return s.client.Set(ctx, at.Name, "not a stream", 0).Err()
+		},
+		Restart: s.restart,
+		Late:    1500 * time.Millisecond, // below the hold, so an expired hold cannot pass for a requeue
 	}, opts...)
+}
+
+func freePort(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }

@@ -15,6 +15,15 @@ type Case struct {
 	// test setup, such as an injector.
 	Needs     func(info *PluginInfo) string
 	Exclusive bool // the case must not run in parallel with any other
+	// Proxied is set if the case breaks the network. The plugin then connects through a proxy,
+	// if Subject.Broker is set.
+	Proxied bool
+	// Disconnects is set if the case calls Subject.Disconnect, which would disturb other cases.
+	Disconnects bool
+	// KeepsOrder is set if the case subscribes like a host with KeepOrder.
+	KeepsOrder bool
+	// SkipsCreate is set if the case starts without its topics or queues.
+	SkipsCreate bool
 	// ReadsBacklog is set if the case subscribes only after it has published.
 	ReadsBacklog bool
 	// Names returns any extra topic or queue names that the case uses, so that
@@ -23,12 +32,16 @@ type Case struct {
 	Run   func(t *Trial)
 }
 
+// runsAlone reports whether c must not run in parallel with other cases.
+func (c *Case) runsAlone(s Subject) bool { return c.Exclusive || c.Disconnects && s.Disconnect != nil }
+
 // Cases returns all cases in report order.
 func Cases() []Case {
 	var all []Case
 	for _, area := range [][]Case{
 		lifecycleCases(), settingsCases(), processCases(), creditCases(), settleCases(), unsupportedCases(),
-		publishCases(), roundTripCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
+		publishFailureCases(), missingDestinationCases(), publishCases(), roundTripCases(),
+		orderCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
 	} {
 		all = append(all, area...)
 	}

@@ -17,12 +17,6 @@ func publishCases() []Case {
 		}
 		return info.whyCannotCollect()
 	}
-	ifRetained := func(info *PluginInfo) string {
-		if !info.messagesOutliveProcess() {
-			return "the destination does not retain messages for another process"
-		}
-		return ""
-	}
 	all := append(headerCases(), payloadCases()...)
 	return append(all,
 		Case{
@@ -124,6 +118,13 @@ func publishCases() []Case {
 			Applies: allConditions(ifPublishes, ifChains), Needs: needReadBack, Run: caseChains,
 		},
 	)
+}
+
+func ifRetained(info *PluginInfo) string {
+	if !info.messagesOutliveProcess() {
+		return "the destination does not retain messages for another process"
+	}
+	return ""
 }
 
 // caseOneReceiptPerMessage publishes single messages, full frames and messages larger

@@ -19,6 +19,9 @@ func TestCasesAreUniqueAndComplete(t *testing.T) {
 			t.Errorf("duplicate id %s", c.ID)
 		}
 		seen[c.ID] = true
+		if c.risk() == "" {
+			t.Errorf("%s does not say what a user risks if it is not proved", c.ID)
+		}
 		if c.Section == "" || !strings.HasSuffix(c.Claim, ".") || !strings.HasSuffix(c.Fix, ".") || c.Run == nil {
 			t.Errorf("%s needs a section, a claim and a fix that are sentences, and a Run function", c.ID)
 		}

@@ -20,21 +20,38 @@ func ownershipCases() []Case {
 			ID: "unsettled/handover", Section: sectionHandover,
 			Claim:   "After announcing a handover, a plugin keeps the scopes until the host has settled their deliveries. The next consumer gets the released messages, but not the acked ones.",
 			Fix:     "Wait for the host's verdicts or the timeout, commit the acks, and only then let the scopes go.",
-			Applies: allConditions(ifSubscribes, ifAnyProfile("redelivery on rebalance", survivesReconnect)),
-			Needs:   needFeed, Run: caseHandover,
+			Applies: allConditions(ifSubscribes, ifKeysCanMove),
+			Needs:   allNeeds(needFeed, needRebalances), Run: caseHandover,
 		},
 		{
 			ID: "unsettled/ownership", Section: sectionOwnership,
 			Claim:   "A plugin that declares confirms_ownership confirms it while healthy, also with a full window and after stop.",
 			Fix:     "Answer confirm_ownership with the time for which the source waits for a silent consumer, until the host half-closes.",
-			Applies: allConditions(ifSubscribes, ifConfirmsOwnership), Needs: needFeed, Run: caseConfirmsOwnership,
+			Applies: allConditions(ifSubscribes, ifKeysCanMove), Needs: allNeeds(needFeed, needOwnership), Run: caseConfirmsOwnership,
 		},
 	}
 }
 
-func ifConfirmsOwnership(info *PluginInfo) string {
+// ifKeysCanMove limits a case to sources that can give a key to another consumer while this one
+// still has messages of it.
+func ifKeysCanMove(info *PluginInfo) string {
+	shared := func(c core.Capabilities) bool { return redelivers(c) && !c.Exclusive && !c.OrdersKeys }
+	if info.ConfirmsOwnership || info.Any(survivesReconnect) {
+		return ""
+	}
+	return allConditions(ifAnyProfile("keys that can move to another consumer", shared), ifHasBroker)(info)
+}
+
+func needRebalances(info *PluginInfo) string {
+	if !info.Any(survivesReconnect) {
+		return "a plugin that hands over partitions at a rebalance"
+	}
+	return ""
+}
+
+func needOwnership(info *PluginInfo) string {
 	if !info.ConfirmsOwnership {
-		return "the plugin does not confirm ownership"
+		return "a plugin that confirms ownership"
 	}
 	return ""
 }
@@ -114,7 +131,7 @@ func caseHandover(t *Trial) {
 	second.Close()
 	s.shutDown()
 	if len(moved) == 0 {
-		t.NotApplicablef("the plugin announced no handover when a second process subscribed")
+		t.Skipf("the plugin announced no handover when a second process subscribed")
 	}
 }
 

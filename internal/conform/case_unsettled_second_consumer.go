@@ -89,10 +89,8 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 // partition that a rebalance moves is likely to contain one of them.
 func (t *Trial) messagesAcrossScopes() []core.Message {
 	ms := t.Messages(t.feedTarget(), 32, 0)
-	if p := t.Info.Publishing; p != nil && p.Headers != core.HeadersNone {
-		for i := range ms {
-			ms[i].Headers = core.Headers{{Name: "partition-key", Value: fmt.Appendf(nil, "key-%d", i)}}
-		}
+	for i := range ms {
+		t.setPartitionKey(&ms[i], fmt.Sprint("key-", i))
 	}
 	return ms
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -23,23 +22,24 @@ func unsettledVoidCases() []Case {
 			ID: "unsettled/void", Section: sectionVoid,
 			Claim:   "Voided deliveries free their credit, get STALE for later verdicts, and are redelivered only if the void's returns field is set.",
 			Fix:     "When voiding a delivery, forget it and free its credit. Set returns only if the source will redeliver it.",
-			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck)),
-			Needs:   allNeeds(needFeed, needVoidTrigger), Exclusive: true, Run: caseVoidFreesCredit,
+			Applies: allConditions(ifSubscribes, ifAnyProfile("ack support", canAck), ifCanVoid),
+			Needs:   allNeeds(needFeed, needVoidTrigger), Proxied: true, Disconnects: true, Run: caseVoidFreesCredit,
 		},
 		{
 			ID: "unsettled/disconnect", Section: sectionVoid,
 			Claim:   "After a reconnect, deliveries are voided before they are redelivered, and the subscription continues.",
 			Fix:     "When the connection drops, void the unsettled deliveries, with returns set if the profile declares redelivery. Then reconnect and resubscribe. With ON_REBALANCE, deliveries may stay valid instead, and their acks must still reach the source.",
-			Applies: ifSubscribes, Needs: allNeeds(needFeed, needDisconnect), Exclusive: true, Run: caseVoidOnDisconnect,
+			Applies: allConditions(ifSubscribes, ifHasBroker), Needs: allNeeds(needFeed, needDisconnect), Proxied: true, Disconnects: true, Run: caseVoidOnDisconnect,
 		},
 	}
 }
 
-func needDisconnect(info *PluginInfo) string {
-	if info.Subject.Disconnect == nil {
-		return "a way to drop the plugin's connection (--disconnect)"
+// ifCanVoid excludes a plugin that has neither leases nor a connection to lose.
+func ifCanVoid(info *PluginInfo) string {
+	if info.Any(hasLease) {
+		return ""
 	}
-	return ""
+	return ifHasBroker(info)
 }
 
 // needVoidTrigger requires a way to void deliveries: a disconnect or a short lease.
@@ -47,7 +47,7 @@ func needVoidTrigger(info *PluginInfo) string {
 	if needDisconnect(info) == "" || needShortLease(hasLease)(info) == "" {
 		return ""
 	}
-	return "a way to drop the plugin's connection (--disconnect), or a lease within --max-hold"
+	return "a way to drop the plugin's connection (--broker or --disconnect), or a lease within --max-hold"
 }
 
 // caseVoidOnLeaseExpiry lets the leases of a full window expire.
@@ -160,15 +160,7 @@ func caseVoidFreesCredit(t *Trial) {
 	s := p.Open(t.registration())
 	s.Credit(window, defaultWindowBytes)
 	ds := t.requireProfile(s.feedAndTake(window), "ack support", canAck)
-	timeout := t.longestLease(ds) + t.Subject.Late
-	if t.Subject.Disconnect != nil {
-		t.disconnect(p)
-		timeout = t.Subject.Wait
-		if t.Info.All(survivesReconnect) {
-			timeout = t.Subject.Quiet // these deliveries may stay valid, so wait only briefly for a void
-		}
-	}
-	s.awaitVoid(ds, timeout)
+	s.provokeVoid(ds)
 	void := 0
 	for _, d := range ds {
 		if s.isVoid(d) {
@@ -193,6 +185,24 @@ func caseVoidFreesCredit(t *Trial) {
 	s.shutDown()
 }
 
+// provokeVoid waits for the void of ds, after a disconnect if possible.
+func (s *Sub) provokeVoid(ds []*Delivery) {
+	switch t := s.t; {
+	case needDisconnect(t.Info) != "":
+		s.awaitVoid(ds, t.longestLease(ds)+t.Subject.Late)
+	case !t.Info.All(survivesReconnect):
+		t.disconnect(s.p)
+		s.awaitVoid(ds, t.Subject.Wait)
+	case t.proxy != nil: // these deliveries may stay valid until the group's session expires
+		t.proxy.Cut()
+		s.awaitVoid(ds, scaleByLoad(t.Subject.Late))
+		t.proxy.Restore()
+	default:
+		t.disconnect(s.p)
+		s.awaitVoid(ds, t.Subject.Quiet)
+	}
+}
+
 // ackDuringOutage acks d during a disconnect or rebalance, and reports whether the
 // result is DONE. It also allows STALE, because d may be voided first, and FAILED with a
 // transient fault.
@@ -213,14 +223,6 @@ func (s *Sub) expectSettles(d *Delivery) {
 	s.expectResult(d, frame.VerdictRun{Kind: finalVerdict(d.Caps)}, frame.SettleDone)
 }
 
-func (t *Trial) disconnect(p *Process) {
-	ctx, cancel := t.stepContext()
-	defer cancel()
-	if err := t.Subject.Disconnect(ctx, t.place(p, t.Subscription())); err != nil {
-		t.abortf(fixTestSetup, "could not drop the plugin's connection: %v", err)
-	}
-}
-
 // feedAfterDisconnect feeds n messages and returns their keys. It retries publishes
 // while the plugin reconnects.
 func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
@@ -229,19 +231,7 @@ func (t *Trial) feedAfterDisconnect(p *Process, n int) []string {
 		t.FeedMessages(p, ms)
 		return Keys(ms)
 	}
-	until := time.Now().Add(t.Subject.Wait)
-	for _, m := range ms {
-		for {
-			r := p.Publisher().PublishAndWait(Outgoing(m)...)[0].Receipt
-			if r.Status == frame.ReceiptConfirmed {
-				break
-			}
-			if time.Now().After(until) {
-				t.Fatalf("no message could be published within %v after a disconnect: the last receipt was %s%s", t.Subject.Wait, receiptName(r.Status), faultSuffix(r.Fault))
-			}
-			backoff.Sleep(t.Ctx, 20*time.Millisecond)
-		}
-	}
+	p.Publisher().publishUntilConfirmed(ms, "a disconnect")
 	return Keys(ms)
 }
 

@@ -56,6 +56,9 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 		if c.ContinuesCount {
 			lines[i] += " continues_count=true"
 		}
+		if c.OrdersKeys {
+			lines[i] += " orders_keys=true"
+		}
 	}
 	slices.Sort(lines)
 	lines = append([]string{"longshore capabilities 1"}, slices.Compact(lines)...)

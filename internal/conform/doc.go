@@ -13,7 +13,7 @@
 //     which works like testing.T and has its own plugin processes, directory and
 //     messages.
 //  3. It returns a [Report], in which each case is passed, failed, not applicable or
-//     not run.
+//     not proved. The last comes with what a user of the plugin risks.
 //
 // # The path of a message
 //

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // keyPrefix starts the key of every test message. A key identifies one message and is
@@ -31,6 +30,13 @@ func (t *Trial) Messages(name string, n, size int) []core.Message {
 		ms[i] = core.Message{Name: name, Payload: payload}
 	}
 	return ms
+}
+
+// setPartitionKey gives m a partition key, unless the destination has no headers.
+func (t *Trial) setPartitionKey(m *core.Message, key string) {
+	if p := t.Info.Publishing; p != nil && p.Headers != core.HeadersNone {
+		m.Headers = core.Headers{{Name: "partition-key", Value: []byte(key)}}
+	}
 }
 
 // keyOf returns the key at the start of payload, or "" if it has none.
@@ -119,13 +125,7 @@ func (t *Trial) feedAsync(p *Process, ms []core.Message) (wait func() []string) 
 		sent := pub.Publish(Outgoing(ms...)...)
 		return func() []string {
 			pub.Await(sent)
-			var keys []string
-			for _, s := range sent {
-				if s.Receipt.Status == frame.ReceiptConfirmed {
-					keys = append(keys, keyOf(s.Message.Payload))
-				}
-			}
-			return keys
+			return keysOfConfirmed(sent)
 		}
 	}
 	ctx, cancel := t.stepContext()

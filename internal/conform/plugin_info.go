@@ -130,6 +130,7 @@ func hasAddress(c core.Capabilities) bool        { return c.Address != "" }
 func redelivers(c core.Capabilities) bool        { return c.Unsettled != core.UnsettledLost }
 func survivesReconnect(c core.Capabilities) bool { return c.Unsettled == core.UnsettledOnRebalance }
 func isOrdered(c core.Capabilities) bool         { return c.Order != core.OrderNone }
+func ordersKeys(c core.Capabilities) bool        { return c.OrdersKeys }
 func hasLease(c core.Capabilities) bool          { return c.MaxHold > 0 }
 
 // allNeeds is allConditions for Case.Needs.

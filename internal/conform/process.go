@@ -40,6 +40,8 @@ type Process struct {
 
 	// acceptsHandover makes subscriptions accept handovers. Set it before the first one opens.
 	acceptsHandover bool
+	// findsDestinations is set if the answer to Connect declared it.
+	findsDestinations bool
 
 	ctx         context.Context // parent of the stream contexts
 	cancel      context.CancelFunc
@@ -173,13 +175,19 @@ func (t *Trial) InspectRequest() *transportpb.InspectRequest {
 		req.Registrations = append(req.Registrations, t.registration())
 	}
 	if t.Info == nil || t.Info.Publishing != nil {
-		req.Destinations = append(req.Destinations, &transportpb.Target{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.SendOptions})
+		req.Destinations = append(req.Destinations, t.target())
 	}
 	return req
 }
 
+func (t *Trial) target() *transportpb.Target {
+	return &transportpb.Target{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.SendOptions}
+}
+
 func (t *Trial) registration() *transportpb.Registration {
-	return newRegistration(0, t.Subscription(), t.Options)
+	r := newRegistration(0, t.Subscription(), t.Options)
+	r.KeepOrder = t.keepsOrder
+	return r
 }
 
 func newRegistration(id uint32, name string, options []byte) *transportpb.Registration {
@@ -219,6 +227,7 @@ func (p *Process) connect(ctx context.Context) error {
 	r, err := p.link.Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
 	if err == nil {
 		p.t.saveResume(r.GetResume())
+		p.findsDestinations = r.GetFindsDestinations()
 	}
 	return err
 }
@@ -234,7 +243,7 @@ func (t *Trial) StartConnected() *Process {
 // StartConfigured starts a plugin process and calls Configure.
 func (t *Trial) StartConfigured() *Process {
 	p := t.Start()
-	if fault := p.Configure(t.Settings); fault != nil {
+	if fault := p.Configure(t.pluginSettings()); fault != nil {
 		t.abortf(fixConfigure, "Configure rejected settings that it accepted earlier: %v", fault)
 	}
 	return p

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -208,6 +209,37 @@ func (pub *Publisher) Await(sent []*SentMessage) {
 			pub.t.abortf(fixReceipts, "the Publish stream ended with %d of %d receipts missing: %v", n, len(sent), err)
 		}
 		pub.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(sent), pub.t.Subject.Wait)
+	}
+}
+
+// answeredWithin waits up to timeout for all receipts, and returns the messages that have one.
+func (pub *Publisher) answeredWithin(timeout time.Duration, sent []*SentMessage) (answered []*SentMessage) {
+	ctx, cancel := context.WithTimeout(pub.t.Ctx, timeout)
+	defer cancel()
+	eventually(ctx, pub.nextChange, func() bool {
+		pub.mu.Lock()
+		defer pub.mu.Unlock()
+		answered = slices.DeleteFunc(slices.Clone(sent), func(s *SentMessage) bool { return !s.HasReceipt })
+		return len(answered) == len(sent) || pub.streamDone
+	})
+	return answered
+}
+
+// publishUntilConfirmed repeats each publish while the plugin recovers from the named event. A
+// timeout ends the case.
+func (pub *Publisher) publishUntilConfirmed(ms []core.Message, event string) {
+	t := pub.t
+	more := t.poller(t.Subject.Wait)
+	for _, m := range ms {
+		for {
+			r := pub.PublishAndWait(Outgoing(m)...)[0].Receipt
+			if r.Status == frame.ReceiptConfirmed {
+				break
+			}
+			if !more() {
+				t.Fatalf("no message could be published within %v after %s: the last receipt was %s%s", t.Subject.Wait, event, receiptName(r.Status), faultSuffix(r.Fault))
+			}
+		}
 	}
 }
 

@@ -16,8 +16,16 @@ const (
 	Passed        Status = "passed"
 	Failed        Status = "failed"
 	NotApplicable Status = "not applicable" // the case does not match the plugin's capabilities
-	NotRun        Status = "not run"        // the test setup cannot exercise the case
+	NotRun        Status = "not run"        // the run did not prove the case's claim
 )
+
+// Label returns the status as people read it. Stored reports keep the value "not run".
+func (s Status) Label() string {
+	if s == NotRun {
+		return "not proved"
+	}
+	return string(s)
+}
 
 // Result is the status of one case, with its details.
 type Result struct {
@@ -26,6 +34,7 @@ type Result struct {
 	Section string // heading in docs/internals/protocol.md
 	Status  Status
 	Reason  string   // why the case was skipped
+	Risk    string   // what a user risks, if the status is NotRun
 	Faults  []string // failure messages in order, with advice on fixing them
 	Notes   []string // observations such as duplicates and timings
 	Log     []string // last lines of the plugin's log, if the case failed

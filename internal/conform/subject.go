@@ -49,6 +49,13 @@ type Subject struct {
 	Destination string // name to publish to; defaults to Subscription
 	SendOptions any    // options for each published message
 
+	// Broker is the broker's host and port, as written in Settings. Cases that break the
+	// network replace it with the address of a proxy. If it is empty, they are not run.
+	Broker string
+	// Refuse makes the broker refuse some or all messages for at.Name. If it is nil, the
+	// case that needs it is not run.
+	Refuse func(ctx context.Context, at Place) error
+
 	// Create creates the topic or queue at.Name unless it exists. It is called before
 	// each case, once for each name that the case uses, and may be called concurrently.
 	// Its duration does not count toward the case's timeout. It may be nil.
@@ -62,7 +69,7 @@ type Subject struct {
 	// the suite reads through the plugin.
 	Collect func(ctx context.Context, at Place, ready func(), got func(core.Message)) error
 	// Disconnect drops the plugin's broker connection. The broker must accept a new one
-	// immediately. If Disconnect is nil, cases that need it are not run.
+	// immediately. If Disconnect is nil, the suite uses its proxy for Broker.
 	Disconnect func(ctx context.Context, at Place) error
 	// Restart restarts the broker and returns when it accepts connections again. If
 	// Restart is nil, the case that needs it is not run.

@@ -71,6 +71,9 @@ func transportName(path string) string {
 // *SubjectError, *SettingsError or *ConnectError, or the context's error.
 func Run(ctx context.Context, s Subject, o Options) (*Report, error) {
 	s = s.withDefaults()
+	if err := s.checkBroker(); err != nil {
+		return nil, err
+	}
 	start := time.Now()
 	runID, err := newRunID()
 	if err != nil {
@@ -147,7 +150,7 @@ func (r *runner) runAll(cases []Case) []Result {
 	slots := make(chan struct{}, n)
 	var wait sync.WaitGroup
 	for i := range cases {
-		if cases[i].Exclusive {
+		if cases[i].runsAlone(r.info.Subject) {
 			continue
 		}
 		slots <- struct{}{}
@@ -158,7 +161,7 @@ func (r *runner) runAll(cases []Case) []Result {
 	}
 	wait.Wait()
 	for i := range cases {
-		if cases[i].Exclusive {
+		if cases[i].runsAlone(r.info.Subject) {
 			results[i] = r.runCase(&cases[i])
 		}
 	}
@@ -186,6 +189,9 @@ func (r *runner) runCase(c *Case) Result {
 	}
 	if result.Reason == "" {
 		result = r.runTrial(c)
+	}
+	if result.Status == NotRun {
+		result.Risk = c.risk()
 	}
 	if r.ctx.Err() != nil {
 		return result // do not report failures caused by canceling the run
@@ -280,7 +286,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 func (info *PluginInfo) inspect(t *Trial, p *Process) error {
 	s := info.Subject
 	req := &transportpb.InspectRequest{
-		Destinations: []*transportpb.Target{{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.SendOptions}},
+		Destinations: []*transportpb.Target{t.target()},
 	}
 	if s.SendOnly {
 		info.NoSubscribeReason = "the endpoint is send-only"

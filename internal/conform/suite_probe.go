@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fallback"
 )
 
 // checkSetup runs short probes to find mistakes in the subject that would make many
@@ -26,6 +27,10 @@ func (r *runner) checkSetup(cases []Case) (mistake error) {
 	if mistake == nil && readsBacklog && info.Loopback && info.Subject.Collect == nil {
 		r.runTrial(&Case{ID: "probe/backlog", Run: func(t *Trial) { mistake = probeBacklog(t) }})
 	}
+	proxied := slices.ContainsFunc(cases, func(c Case) bool { return c.Proxied })
+	if mistake == nil && proxied && info.Subject.Broker != "" {
+		r.runTrial(&Case{ID: "probe/proxy", Proxied: true, Run: func(t *Trial) { mistake = probeProxy(t) }})
+	}
 	return mistake
 }
 
@@ -39,7 +44,8 @@ func probeParallel(first, second *Trial) error {
 	var settings struct {
 		ClientID string `json:"client_id"`
 	}
-	if first.Info.Describe.GetName() == "mqtt" && json.Unmarshal(first.Settings, &settings) == nil && settings.ClientID != "" {
+	identity := fallback.Description(first.Info.Describe).GetTools().GetIdentity()
+	if slices.Contains(identity, "client_id") && json.Unmarshal(first.Settings, &settings) == nil && settings.ClientID != "" {
 		return &SubjectError{Field: "settings", Reason: "parallel cases would share one session", Fix: `use client_id: "{case}"`}
 	}
 	first.StartConnected()

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/conform/proxy"
 )
 
 // Trial is one run of one case. Like testing.T, it records failures and cleans up
@@ -31,7 +33,9 @@ type Trial struct {
 	options      Options
 	started      time.Time
 	fix          string // the Fix of the running case
+	keepsOrder   bool   // the KeepsOrder of the running case
 	log          *pluginLog
+	proxy        *proxy.Proxy  // nil unless the case is Proxied and Subject.Broker is set
 	messageCount atomic.Uint64 // numbers the test messages
 	killed       atomic.Bool   // the case has killed a plugin process
 	// payloadHashes maps the key of each test message to the SHA-256 of its payload.
@@ -149,6 +153,7 @@ func (t *Trial) Destination() string { return t.expand(t.Subject.Destination) }
 
 func (t *Trial) run(c *Case) {
 	t.fix = c.Fix
+	t.keepsOrder = c.KeepsOrder
 	dir, err := os.MkdirTemp("", "longshore-conform-")
 	if err != nil {
 		t.failf(fixEnvironment, "create the case's directory: %v", err)
@@ -167,8 +172,11 @@ func (t *Trial) run(c *Case) {
 	if err := t.expandSettings(); err != nil {
 		t.abortf(fixEnvironment, "the suite cannot prepare the case: %v", err)
 	}
-	if err := t.create(c.Names); err != nil {
-		t.abortf(fixTestSetup, "%v", err)
+	if !c.SkipsCreate {
+		t.mustCreate(c.Names)
+	}
+	if c.Proxied && t.Subject.Broker != "" {
+		t.startProxy()
 	}
 	ctx, cancel := context.WithTimeout(t.Ctx, caseTimeoutFactor*t.Subject.Wait)
 	t.cleanup(cancel)
@@ -201,6 +209,13 @@ func (t *Trial) create(extra func(t *Trial) []string) error {
 		}
 	}
 	return nil
+}
+
+// mustCreate is like create, but a failure ends the case.
+func (t *Trial) mustCreate(extra func(t *Trial) []string) {
+	if err := t.create(extra); err != nil {
+		t.abortf(fixTestSetup, "%v", err)
+	}
 }
 
 // drainLeftovers acks messages that earlier cases left in a shared subscription.

@@ -75,8 +75,8 @@ type Subject struct {
 
 	// Create creates the topic or queue at.Name unless it exists. It is called before
 	// each case, once for each name that the case uses, and may be called concurrently.
-	// Its duration does not count toward the case's timeout. Leave it nil if the broker
-	// creates names on first use.
+	// Its duration does not count toward the case's timeout. If the broker can create
+	// names on first use, turn that off, so that the suite can test a missing destination.
 	Create func(ctx context.Context, at Place) error
 	// Inject sends messages to the subscription in order and returns once the broker
 	// has them. It may be called concurrently. If Inject is nil, the suite publishes
@@ -88,7 +88,7 @@ type Subject struct {
 	// is nil, the suite reads through the plugin.
 	Collect func(ctx context.Context, at Place, ready func(), got func(core.Message)) error
 	// Disconnect drops the plugin's connection to the broker, which must accept a new
-	// one immediately. If nil, cases that need it are skipped.
+	// one immediately. It is not needed if Broker is set.
 	Disconnect func(ctx context.Context, at Place) error
 	// Restart restarts the broker and returns when it accepts connections again. If
 	// nil, cases that need it are skipped.
@@ -104,6 +104,16 @@ type Subject struct {
 	Quiet   time.Duration // how long to check that nothing arrives; default 500ms
 	Late    time.Duration // how late a delayed event or a rebalance may be; default 10s
 	MaxHold time.Duration // skip cases that wait for a longer lease; default 1m
+
+	// Broker is the broker's host and port, exactly as written in Settings. Cases that
+	// break the network replace it with the address of their own TCP proxy. If the broker
+	// advertises its address to clients, use a single node on this machine, without TLS.
+	// If Broker is empty, those cases are skipped.
+	Broker string
+	// Refuse makes the broker refuse some messages for at.Name, which only one case uses.
+	// That case publishes five tiny messages and five of 8 KiB in one batch, so limit
+	// either each message or the whole queue to 2 KiB. If nil, the case is skipped.
+	Refuse func(ctx context.Context, at Place) error
 }
 
 // toConform converts s to the suite's internal type.
@@ -111,7 +121,7 @@ func (s Subject) toConform() conform.Subject {
 	c := conform.Subject{
 		Path: s.Path, Settings: s.Settings, Env: s.Env,
 		Subscription: s.Subscription, Options: s.Options, SendOnly: s.SendOnly, Destination: s.Destination, SendOptions: s.SendOptions,
-		Stalled: s.Stalled, Echo: s.Echo,
+		Broker: s.Broker, Stalled: s.Stalled, Echo: s.Echo,
 		Wait: s.Wait, Quiet: s.Quiet, Late: s.Late, MaxHold: s.MaxHold,
 	}
 	if f := s.Inject; f != nil {
@@ -121,6 +131,9 @@ func (s Subject) toConform() conform.Subject {
 	}
 	if f := s.Create; f != nil {
 		c.Create = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }
+	}
+	if f := s.Refuse; f != nil {
+		c.Refuse = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }
 	}
 	if f := s.Disconnect; f != nil {
 		c.Disconnect = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }
@@ -164,7 +177,7 @@ func Run(t *testing.T, s Subject, opts ...Option) {
 	}
 	run := conform.Options{
 		Host:     sync.OnceValues(func() ([]string, error) { return buildHost(t) }),
-		Progress: func(r conform.Result) { t.Logf("%-14s %s", r.Status, r.Case) },
+		Progress: func(r conform.Result) { t.Logf("%-14s %s", r.Status.Label(), r.Case) },
 	}
 	if o.only != nil {
 		run.Only = o.only.MatchString
@@ -189,8 +202,10 @@ func reportResult(t *testing.T, r conform.Result) {
 		t.Log(n)
 	}
 	switch r.Status {
-	case conform.NotApplicable, conform.NotRun:
-		t.Skip(string(r.Status) + ": " + r.Reason)
+	case conform.NotApplicable:
+		t.Skipf("%s: %s", r.Status.Label(), r.Reason)
+	case conform.NotRun:
+		t.Skipf("%s: %s\nrisk: %s", r.Status.Label(), r.Reason, r.Risk)
 	case conform.Failed:
 		t.Logf("%s (docs/internals/protocol.md, %s)", r.Claim, r.Section)
 		for _, f := range r.Faults {

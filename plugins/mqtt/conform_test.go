@@ -56,7 +56,7 @@ func TestConformance(t *testing.T) {
 		o             settings.SubscribeOptions
 		only          string
 	}{
-		{"persistent session", address, keptSession, settings.SubscribeOptions{}, "^(request/|unsettled/(void|disconnect))"},
+		{"persistent session", address, keptSession, settings.SubscribeOptions{}, "^request/"},
 		{"clean session", address, cleanSession, settings.SubscribeOptions{}, "^(inspect|unsettled|stop)/"},
 		{"QoS 2", address, keptSession, settings.SubscribeOptions{QoS: new(2)}, "^(settle|copy|unsettled)/"},
 		{"ordered acks", address, func(s *settings.Settings) { keptSession(s); s.OrderedAcks = true }, settings.SubscribeOptions{}, "^(settle|unsettled)/"},

@@ -27,7 +27,7 @@ func TestConformance(t *testing.T) {
 		options settings.SubscribeOptions
 		cases   string
 	}{
-		"shared":                  {settings.SubscribeOptions{}, `unsettled/(void|disconnect|durable)|publish/stalled`},
+		"shared":                  {settings.SubscribeOptions{}, `unsettled/durable|publish/stalled`},
 		"key_shared":              {settings.SubscribeOptions{Type: settings.TypeKeyShared}, `settle/(order|requeue.*)|unsettled/(after-kill|disconnect)`},
 		"failover":                {settings.SubscribeOptions{Type: settings.TypeFailover}, `settle/(order|rewind|requeue.*|release)|unsettled/(after-.*|disconnect)|seek/positions`},
 		"key_shared, ack timeout": {settings.SubscribeOptions{Type: settings.TypeKeyShared, AckTimeout: timeout}, timeoutCases},

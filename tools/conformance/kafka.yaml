@@ -1,5 +1,4 @@
 # A consumer group, named in options/kafka.yaml. Give the broker several partitions per topic.
 brokers: BROKER_URL
-auto_create: true
 # Cases that kill the plugin wait for its session to expire.
 session_timeout: 3s

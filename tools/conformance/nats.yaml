@@ -1,3 +1,2 @@
 # reports.sh substitutes the URL of the server it starts.
 url: BROKER_URL
-auto_create: true

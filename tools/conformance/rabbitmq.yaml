@@ -1,3 +1,2 @@
 # Quorum queues. reports.sh substitutes the URL of the broker it starts.
 url: BROKER_URL
-auto_create: true

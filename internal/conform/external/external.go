@@ -92,6 +92,12 @@ func Create(command []string) func(ctx context.Context, place conform.Place) err
 	return runOnce("create command", command)
 }
 
+// Refuse returns a function for conform.Subject that runs a command. The command must
+// exit with status 0 once the broker refuses messages for the destination.
+func Refuse(command []string) func(ctx context.Context, place conform.Place) error {
+	return runOnce("refuse command", command)
+}
+
 // Disconnect returns a function for conform.Subject that runs a command. The command
 // must exit with status 0 once it has cut the plugin's connection.
 func Disconnect(command []string) func(ctx context.Context, place conform.Place) error {

@@ -87,5 +87,5 @@ func (r *Report) validate() error {
 
 // String returns the counts in one line.
 func (r Run) String() string {
-	return fmt.Sprintf("%d passed, %d failed, %d not applicable, %d not run", r.Passed, r.Failed, r.NotApplicable, r.NotRun)
+	return fmt.Sprintf("%d passed, %d failed, %d not applicable, %d not proved", r.Passed, r.Failed, r.NotApplicable, r.NotRun)
 }

@@ -13,12 +13,13 @@ import (
 )
 
 // Markdown returns the report as a page: the tested plugin, its failures, its
-// capabilities, and all cases by area.
+// unproved cases, its capabilities, and all cases by area.
 func (r *Report) Markdown() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Conformance report for %s\n\n%s\n", escapeText(strings.TrimSpace(r.Plugin.Name+" "+r.Plugin.Version)), r.summary())
 	r.writeOverview(&b)
 	r.writeFailures(&b)
+	r.writeUnproved(&b)
 	r.writeCapabilities(&b)
 	r.writeCases(&b)
 	r.writeNotes(&b)
@@ -122,8 +123,12 @@ func (r *Report) writeProfiles(b *strings.Builder) {
 		if p.FansOut {
 			address += ", a copy would reach other consumer groups"
 		}
+		order := p.Order.String()
+		if p.OrdersKeys {
+			order += ", kept for each key"
+		}
 		for j, text := range []string{
-			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, address, p.Unsettled.String(), yesNo(p.Durable), p.Order.String(),
+			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, address, p.Unsettled.String(), yesNo(p.Durable), order,
 		} {
 			lines[j] = append(lines[j], text)
 		}
@@ -157,6 +162,20 @@ func (r *Report) writeFailures(b *strings.Builder) {
 	}
 }
 
+func (r *Report) writeUnproved(b *strings.Builder) {
+	if r.Run.NotRun == 0 {
+		return
+	}
+	b.WriteString("\n## Not proved\n\n")
+	writeRow(b, "case", "why", "what you risk")
+	writeSeparator(b, 3)
+	for i := range r.Cases {
+		if tc := &r.Cases[i]; tc.Status == conform.NotRun {
+			writeRow(b, escapeText(tc.ID), escapeText(tc.Reason), escapeText(tc.Risk))
+		}
+	}
+}
+
 func (r *Report) writeCases(b *strings.Builder) {
 	b.WriteString("\n## Cases\n")
 	timed := false
@@ -186,7 +205,7 @@ func (r *Report) writeCases(b *strings.Builder) {
 }
 
 func (c *Case) statusCell() string {
-	text := string(c.Status)
+	text := c.Status.Label()
 	if c.Status == conform.Failed {
 		text = "**" + text + "**"
 	}

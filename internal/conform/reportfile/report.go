@@ -76,6 +76,7 @@ type Profile struct {
 
 	Exclusive      bool `json:"exclusive,omitempty"`       // no other consumer competes for the messages
 	ContinuesCount bool `json:"continues_count,omitempty"` // the count continues from the retry count header
+	OrdersKeys     bool `json:"orders_keys,omitempty"`     // the broker keeps each key's order
 }
 
 // Publishing holds the destination's capabilities.
@@ -114,6 +115,7 @@ type Case struct {
 	Section string         `json:"section,omitempty"` // heading in docs/internals/protocol.md
 	Status  conform.Status `json:"status"`
 	Reason  string         `json:"reason,omitempty"` // why it does not apply or was not run
+	Risk    string         `json:"risk,omitempty"`   // what a user risks because it was not run
 	Faults  []string       `json:"faults,omitempty"`
 	Notes   []string       `json:"notes,omitempty"`
 	Log     []string       `json:"log,omitempty"` // for a failed case, the end of the plugin's log
@@ -151,7 +153,7 @@ func newProfile(c *core.Capabilities) Profile {
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: core.Duration(c.MaxDelay), MaxHold: core.Duration(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, Address: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable, Order: c.Order,
 		Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
-		Exclusive: c.Exclusive, ContinuesCount: c.ContinuesCount,
+		Exclusive: c.Exclusive, ContinuesCount: c.ContinuesCount, OrdersKeys: c.OrdersKeys,
 	}
 }
 
@@ -168,7 +170,7 @@ func newPublishing(p *core.Publishing) *Publishing {
 
 func newCase(r *conform.Result) Case {
 	c := Case{
-		ID: r.Case, Claim: r.Claim, Section: r.Section, Status: r.Status, Reason: r.Reason,
+		ID: r.Case, Claim: r.Claim, Section: r.Section, Status: r.Status, Reason: r.Reason, Risk: r.Risk,
 		Faults: r.Faults, Notes: r.Notes, Log: r.Log,
 	}
 	if r.Status == conform.Passed || r.Status == conform.Failed {

@@ -48,7 +48,7 @@ func fullReport() *conform.Report {
 				Log:    []string{"[warn] a line of the plugin"},
 			},
 			{Case: "settle/requeue", Claim: "A requeued delivery comes back.", Section: "Verdicts", Status: conform.NotApplicable, Reason: "no profile has a requeue"},
-			{Case: "kill/disconnect", Claim: "Void tells the truth.", Section: "Void", Status: conform.NotRun, Reason: "Disconnect is not given"},
+			{Case: "kill/disconnect", Claim: "Void tells the truth.", Section: "Void", Status: conform.NotRun, Reason: "Disconnect is not given", Risk: "A reconnect may lose messages."},
 		},
 	}
 }

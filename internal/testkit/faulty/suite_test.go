@@ -110,7 +110,6 @@ func TestCorrectVariantsPass(t *testing.T) {
 		"group": {
 			"inspect/ceilings", "settle/cumulative", "settle/random-order", "settle/results-in-order", "settle/release",
 			"unsettled/living", "unsettled/disconnect", "unsettled/void", "unsettled/after-cancel", "kill/plugin",
-			"unsettled/handover", "unsettled/ownership",
 		},
 		"group-voids":    {"unsettled/disconnect"},
 		"header-map":     {"publish/headers-repeats", "publish/headers-many", "settle/requeue", "unsettled/after-close"},
@@ -127,6 +126,15 @@ func TestHandoverAndOwnershipCasesPassWhereTheyApply(t *testing.T) {
 	for _, r := range run(t, s, func() {}, "unsettled/living", "unsettled/handover", "unsettled/ownership") {
 		if r.Status != conform.Passed {
 			t.Errorf("%s is %v: %s%s\n%s", r.Case, r.Status, r.Reason, r.Faults, r.Log)
+		}
+	}
+}
+
+func TestPluginWithoutHandoverReportsTheRiskToKeyOrder(t *testing.T) {
+	t.Parallel()
+	for _, r := range run(t, subject(t, faulty.Defect{Name: "group"}), func() {}, "unsettled/handover", "unsettled/ownership") {
+		if r.Status != conform.NotRun || !strings.Contains(r.Risk, "KeepOrder") {
+			t.Errorf("%s is %v with the risk %q, want it unproved with a risk for KeepOrder", r.Case, r.Status, r.Risk)
 		}
 	}
 }

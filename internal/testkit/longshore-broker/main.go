@@ -3,7 +3,8 @@
 //go:build integration
 
 // Command longshore-broker runs a NATS, RabbitMQ or Kafka test broker until SIGINT or SIGTERM,
-// and prints its address.
+// and prints its address. With the second argument "create" or "refuse", it is instead the command
+// for that flag of "longshore conform".
 package main
 
 import (
@@ -12,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
@@ -34,11 +36,14 @@ func main() {
 }
 
 func run(args []string) (err error) {
-	if len(args) != 1 || setups[args[0]] == nil {
-		return errors.New("name one broker: nats, rabbitmq or kafka")
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if hook := hooks[strings.Join(args, " ")]; hook != nil {
+		return runHook(ctx, hook)
+	}
+	if len(args) != 1 || setups[args[0]] == nil {
+		return errors.New("usage: longshore-broker nats|rabbitmq|kafka [create|refuse]")
+	}
 	s, err := daemon.New(setups[args[0]])
 	if err != nil {
 		return err

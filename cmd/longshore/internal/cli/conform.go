@@ -55,7 +55,14 @@ as file descriptor 3.
 
 If topics or queues must exist before they are used, --create runs before each
 case, once for each name, with the same variables. It must also exit with 0 if
-the name exists.
+the name exists. Turn automatic creation off to test a missing destination.
+
+With --broker, cases put their own proxy in front of the broker to cause outages.
+--refuse runs once, with the same variables. It should limit the destination, or
+each of its messages, to 2 KiB, so that the broker refuses part of a batch.
+
+A case that could not run is listed as "not proved", with what a user of the
+plugin risks. Its status in JSON is "not run".
 
 ` + conformStatuses,
 		Example: `  longshore conform ./longshore-transport-mine --settings mine.yaml --card mine.md

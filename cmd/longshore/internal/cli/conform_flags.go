@@ -22,6 +22,7 @@ type conformFlags struct {
 	settings, options                    string
 	subscription, to                     string
 	inject, collect, disconnect, restart string
+	broker, refuse                       string
 	create, stalled, echo                string
 	env, reportPaths                     []string
 	pattern                              string
@@ -41,6 +42,8 @@ func (f *conformFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "topic, key or queue to subscribe to")
 	flags.StringVar(&f.options, "options", "", "YAML or JSON file with subscription options")
 	flags.StringVar(&f.to, "to", "", "topic, key or queue to publish to (default: same as --subscription)")
+	flags.StringVar(&f.broker, "broker", "", "the broker's host:port as written in the settings, to test outages")
+	flags.StringVar(&f.refuse, "refuse", "", "command that makes the broker refuse some messages for a destination")
 	flags.StringVar(&f.create, "create", "", "command that creates a topic or queue before a case uses it")
 	flags.StringVar(&f.inject, "inject", "", "command that sends messages to the subscription")
 	flags.StringVar(&f.collect, "collect", "", "command that reads published messages")
@@ -109,7 +112,7 @@ func (f *conformFlags) newSuiteRun(path string, lookup func(string) (string, boo
 	run := &suiteRun{reportPaths: f.reportPaths, stable: f.stable, output: f.output}
 	run.options = conform.Options{Parallel: f.parallel, Host: hostCommand}
 	run.subject = conform.Subject{
-		Path: path, Env: f.env, Subscription: f.subscription, Destination: f.to, Stalled: f.stalled, Echo: f.echo,
+		Path: path, Env: f.env, Subscription: f.subscription, Destination: f.to, Broker: f.broker, Stalled: f.stalled, Echo: f.echo,
 		Wait: f.wait, Quiet: f.quiet, Late: f.late, MaxHold: f.maxHold,
 	}
 	if err := f.setCommands(&run.subject); err != nil {
@@ -131,13 +134,14 @@ func (f *conformFlags) newSuiteRun(path string, lookup func(string) (string, boo
 	return run, nil
 }
 
-// setCommands parses --create, --inject, --collect, --disconnect and --restart into s.
+// setCommands parses the flags that name commands into s.
 func (f *conformFlags) setCommands(s *conform.Subject) error {
 	for _, c := range []struct {
 		flag, line string
 		use        func(command []string)
 	}{
 		{"--create", f.create, func(command []string) { s.Create = external.Create(command) }},
+		{"--refuse", f.refuse, func(command []string) { s.Refuse = external.Refuse(command) }},
 		{"--inject", f.inject, func(command []string) { s.Inject = external.Inject(command) }},
 		{"--collect", f.collect, func(command []string) { s.Collect = external.Collect(command) }},
 		{"--disconnect", f.disconnect, func(command []string) { s.Disconnect = external.Disconnect(command) }},

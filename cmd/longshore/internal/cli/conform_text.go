@@ -47,7 +47,7 @@ func (p *progressPrinter) printResult(r *conform.Result) error {
 	if p.to == nil || p.err != nil {
 		return p.err
 	}
-	label, color, detail := "-", p.style.Faint, string(r.Status)+": "+reportfile.OneLine(r.Reason)
+	label, color, detail := "-", p.style.Faint, r.Status.Label()+": "+reportfile.OneLine(r.Reason)
 	switch r.Status {
 	case conform.Passed:
 		label, color, detail = "ok", p.style.Green, formatElapsed(r.Time)
@@ -56,6 +56,9 @@ func (p *progressPrinter) printResult(r *conform.Result) error {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s%*s%-*s  %s\n", color(label), len("FAIL  ")-len(label), "", p.width, r.Case, detail)
+	if r.Risk != "" {
+		fmt.Fprintf(&b, "      risk: %s\n", r.Risk)
+	}
 	for i, f := range r.Faults {
 		if i == maxShownFaults && len(r.Faults) > maxShownFaults+1 {
 			fmt.Fprintf(&b, "      and %d more\n", len(r.Faults)-i)

@@ -113,7 +113,7 @@ var inapplicableCases = []string{"publish/stalled", "settle/identity", "unsettle
 // passSuite runs the module's own test and checks that every applicable case passes.
 func passSuite(t *testing.T, dir string) {
 	out := output(t, command(t, dir, "go", "test", "-vet=off", "-v", "./..."))
-	cases := regexp.MustCompile(`(?m)^ +plugintest\.go:\d+: (passed|not run) +(\S+)$`).FindAllStringSubmatch(out, -1)
+	cases := regexp.MustCompile(`(?m)^ +plugintest\.go:\d+: (passed|not proved) +(\S+)$`).FindAllStringSubmatch(out, -1)
 	passed := 0
 	for _, c := range cases {
 		switch {

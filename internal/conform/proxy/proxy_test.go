@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package proxy
+
+import "testing"
+
+func TestAdvertisedAddressPointsToTheProxy(t *testing.T) {
+	p := &Proxy{broker: address{"127.0.0.1", 9092}, own: address{"127.0.0.1", 4096}}
+	for reply, want := range map[string]string{
+		"pulsar://127.0.0.1:9092":       "pulsar://127.0.0.1:4096",
+		"\x0a127.0.0.1\x00\x00\x23\x84": "\x0a127.0.0.1\x00\x00\x10\x00",
+		"127.0.0.1:9093":                "127.0.0.1:9093",
+	} {
+		if got := string(p.redirect([]byte(reply))); got != want {
+			t.Errorf("got %q for %q, want %q", got, reply, want)
+		}
+	}
+}
+
+// A reply's length prefix would be wrong otherwise. No client connects, so nothing is dialed.
+func TestAddressIsAsLongAsTheBrokers(t *testing.T) {
+	for _, broker := range []string{"127.0.0.1:6650", "localhost:26650"} {
+		p, err := Start(t.Context(), broker)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Close()
+		if got := p.Address(); len(got) != len(broker) {
+			t.Errorf("got %s for the broker %s, want the same length", got, broker)
+		}
+	}
+}

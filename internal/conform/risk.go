@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"cmp"
+	"strings"
+)
+
+// risks says what a user of the plugin risks if a case is not proved. A case without an entry has
+// that of its area.
+var risks = map[string]string{
+	"describe":  "The service may not start, or may rely on capabilities that the plugin lacks.",
+	"inspect":   "The service may rely on capabilities that the plugin lacks, and lose messages.",
+	"settings":  "A wrong setting may be ignored, or a secret may be logged.",
+	"setup":     "Checking a configuration may contact the broker, or startup may fail.",
+	"process":   "The plugin may hang, exit early or leave processes behind.",
+	"credit":    "A subscription may stall, or use unbounded memory.",
+	"settle":    "An ack or a retry may not take effect, so messages may be lost or handled twice.",
+	"honesty":   "The plugin may silently ignore an operation that it does not support.",
+	"publish":   "Published messages may be lost, changed or delayed.",
+	"copy":      "A republished retry may be lost, or exceed its attempt limit.",
+	"request":   "A request may hang, or get another request's reply.",
+	"seek":      "A seek may skip or repeat messages.",
+	"unsettled": "Unacked messages may be lost or handled twice after a failure.",
+	"stop":      "A shutdown may hang or lose messages.",
+	"kill":      "A crash may lose messages, or leave the plugin running.",
+	"leak":      "The plugin may run out of memory or file descriptors.",
+
+	"settle/identity":          "The inbox may not recognize a redelivered message that has no message ID.",
+	"publish/stalled":          "One blocked destination may stop publishes to all others.",
+	"publish/missing":          "If a destination can be missing, its messages may be lost or dead-lettered instead of waiting for it.",
+	"publish/find-destination": "Startup and doctor may not report a mistyped or deleted destination.",
+	"publish/partial-batch":    "Messages that the broker refuses may be reported as sent, and lost.",
+	"publish/broker-down":      "Messages published during a broker outage may be lost or dead-lettered.",
+	"unsettled/void":           "A subscription may stall after the broker takes messages back.",
+	"unsettled/disconnect":     "A subscription may stall or lose messages after a reconnect.",
+	"unsettled/durable":        "A broker restart may lose unacked messages.",
+	"unsettled/handover": "With KeepOrder, another replica may get a key while its handler still runs here, so the key can end on an old message. " +
+		"Keep one replica active, or check a version number in the handler.",
+	"unsettled/ownership": "With KeepOrder, a replica that was frozen or cut off may handle old messages after another has handled newer ones. " +
+		"Run one replica, or use the inbox.",
+	"order/disconnect": "With KeepOrder, a key may end on an old message after a lost connection. Check a version number in the handler.",
+	"order/restart":    "With KeepOrder, a restart may delay a key or make it end on an old message. Check a version number in the handler.",
+}
+
+// risk returns what a user risks if c is not proved.
+func (c *Case) risk() string {
+	area, _, _ := strings.Cut(c.ID, "/")
+	return cmp.Or(risks[c.ID], risks[area])
+}

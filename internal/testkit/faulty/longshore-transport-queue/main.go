@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command longshore-transport-queue is a transport for package queuebroker. Its setting "defect"
+// plants one of the mistakes that are easy to make with package driver.
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/rpc"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/testkit/faulty/queuebroker"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+const pollInterval = 20 * time.Millisecond
+
+type settings struct {
+	Address string        `json:"address"`
+	Lease   core.Duration `json:"lease"`
+	Defect  string        `json:"defect,omitempty"`
+}
+
+type session struct {
+	*settings
+	client *rpc.Client
+}
+
+type handle struct {
+	queue string
+	id    int
+}
+
+func main() {
+	pluginapi.Serve(driver.Driver[settings]{
+		Name: "queue", Version: "0.1.0",
+		Capabilities: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour},
+		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport},
+		Dial:         dial,
+		CheckSource: func(s *settings, _ pluginapi.Registration, source *driver.Source) error {
+			source.Capabilities.MaxHold = time.Duration(s.Lease)
+			return nil
+		},
+	}.Transport())
+}
+
+func dial(ctx context.Context, e driver.Endpoint[settings]) (driver.Session, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", e.Settings.Address)
+	if err != nil {
+		return nil, err
+	}
+	return &session{e.Settings, rpc.NewClient(conn)}, nil
+}
+
+func (s *session) call(method string, r queuebroker.Request) (reply queuebroker.Reply, err error) {
+	err = s.client.Call("Broker."+method, r, &reply)
+	switch {
+	case !errors.Is(err, queuebroker.ErrNoQueue):
+		return reply, err
+	case s.Defect == "missing-is-invalid":
+		return reply, &core.Fault{Code: core.FaultInvalid, Message: err.Error()}
+	}
+	return reply, &core.Fault{Code: core.FaultNotFound, Message: err.Error() + "; create it"}
+}
+
+func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
+	if s.Defect != "keeps-leases" {
+		sub.OnHandBack(func(_ context.Context, handles []any) error {
+			r := queuebroker.Request{Queue: sub.Name}
+			for _, h := range handles {
+				r.IDs = append(r.IDs, h.(handle).id)
+			}
+			_, err := s.call("Release", r)
+			return err
+		})
+	}
+	return sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
+		if !backoff.Sleep(ctx, pollInterval) {
+			return nil
+		}
+		reply, err := s.call("Receive", queuebroker.Request{Queue: sub.Name, Lease: time.Duration(s.Lease)})
+		for _, m := range reply.Messages {
+			sub.Put(pluginapi.Delivery{
+				Handle: handle{sub.Name, m.ID}, Identity: []byte(strconv.Itoa(m.ID)), Message: core.Message{Name: sub.Name, Payload: m.Payload},
+			})
+		}
+		return err
+	})
+}
+
+func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	for i, v := range verdicts {
+		h := v.Handle.(handle)
+		_, err := s.call("Delete", queuebroker.Request{Queue: h.queue, IDs: []int{h.id}})
+		if s.Defect != "ignores-failed-acks" {
+			fail(i, err)
+		}
+	}
+}
+
+// Send assumes that all messages have the same destination.
+func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	r := queuebroker.Request{Queue: msgs[0].Message.Name}
+	for i := range msgs {
+		r.Payloads = append(r.Payloads, msgs[i].Message.Payload)
+	}
+	reply, err := s.call("Send", r)
+	switch {
+	case s.Defect == "confirms-failed-send":
+		err = nil
+	case s.Defect == "outage-is-internal" && err != nil:
+		err = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
+	case s.Defect == "ignores-failed-entries":
+		reply.Failed = nil
+	}
+	for i := range msgs {
+		if slices.Contains(reply.Failed, i) {
+			done(i, pluginapi.Refused(&core.Fault{Code: core.FaultTooLarge, Message: "the message exceeds the queue's limit"}))
+			continue
+		}
+		done(i, driver.Receipt(err))
+	}
+}
+
+func (s *session) FindDestination(_ context.Context, to pluginapi.Target) error {
+	if s.Defect == "finds-everything" {
+		return nil
+	}
+	_, err := s.call("Find", queuebroker.Request{Queue: to.Name})
+	return err
+}
+
+func (s *session) Close(context.Context) error { return s.client.Close() }

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package queuebroker is a small broker with leases and batched sends, served with net/rpc. Unlike
+// the faulty plugin's files, it can be unreachable, lack a queue or refuse part of a batch.
+package queuebroker
+
+import (
+	"net/rpc"
+	"sync"
+	"time"
+)
+
+// ErrNoQueue is the error of every call for a queue that was not created.
+const ErrNoQueue = rpc.ServerError("there is no such queue")
+
+// Broker holds the queues. Its zero value is ready to register with an rpc.Server.
+type Broker struct {
+	mu     sync.Mutex
+	queues map[string]*queue
+}
+
+type queue struct {
+	maxSize  int // 0 means no limit
+	messages []Message
+}
+
+// Message is a stored message.
+type Message struct {
+	ID      int // its index in the queue
+	Payload []byte
+
+	leasedUntil time.Time
+	deleted     bool
+}
+
+// Request is the argument of every call.
+type Request struct {
+	Queue    string
+	Payloads [][]byte      // for Send
+	Lease    time.Duration // for Receive
+	IDs      []int         // for Delete and Release
+}
+
+// Reply is the result of every call.
+type Reply struct {
+	Failed   []int     // from Send: the indexes of the payloads that were too large
+	Messages []Message // from Receive
+}
+
+// Create creates an empty queue. A maxSize of 0 allows any payload.
+func (b *Broker) Create(name string, maxSize int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.queues == nil {
+		b.queues = map[string]*queue{}
+	}
+	b.queues[name] = &queue{maxSize: maxSize}
+}
+
+// Find only checks that the queue exists.
+func (b *Broker) Find(r Request, _ *Reply) error { return b.with(r.Queue, func(*queue) {}) }
+
+// Send stores the payloads that fit.
+func (b *Broker) Send(r Request, reply *Reply) error {
+	return b.with(r.Queue, func(q *queue) {
+		for i, payload := range r.Payloads {
+			if q.maxSize > 0 && len(payload) > q.maxSize {
+				reply.Failed = append(reply.Failed, i)
+				continue
+			}
+			q.messages = append(q.messages, Message{ID: len(q.messages), Payload: payload})
+		}
+	})
+}
+
+// Receive leases all available messages.
+func (b *Broker) Receive(r Request, reply *Reply) error {
+	return b.with(r.Queue, func(q *queue) {
+		now := time.Now()
+		for i, m := range q.messages {
+			if !m.deleted && now.After(m.leasedUntil) {
+				q.messages[i].leasedUntil = now.Add(r.Lease)
+				reply.Messages = append(reply.Messages, m)
+			}
+		}
+	})
+}
+
+// Delete acks messages.
+func (b *Broker) Delete(r Request, _ *Reply) error {
+	return b.with(r.Queue, func(q *queue) {
+		for _, id := range r.IDs {
+			q.messages[id].deleted = true
+		}
+	})
+}
+
+// Release ends the leases of messages.
+func (b *Broker) Release(r Request, _ *Reply) error {
+	return b.with(r.Queue, func(q *queue) {
+		for _, id := range r.IDs {
+			q.messages[id].leasedUntil = time.Time{}
+		}
+	})
+}
+
+func (b *Broker) with(name string, use func(*queue)) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.queues[name] == nil {
+		return ErrNoQueue
+	}
+	use(b.queues[name])
+	return nil
+}
