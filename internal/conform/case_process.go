@@ -105,7 +105,13 @@ func caseOlderHostProtocol(t *Trial) {
 // expectStartupRefusal checks that the plugin prints an explanation, but no handshake,
 // and exits with status 1.
 func (t *Trial) expectStartupRefusal(how string, raw *rawProcess) {
-	if limit := scaleByLoad(startupRefusalTimeout); !raw.waitExit(limit) {
+	limit := scaleByLoad(startupRefusalTimeout)
+	start := time.Now()
+	if raw.handshakeWithin(limit) != nil {
+		t.Errorf("when started %s, the plugin still printed a handshake; %s", how, raw.describeOutput())
+		return
+	}
+	if !raw.waitExit(limit - time.Since(start)) {
 		t.Errorf("when started %s, the plugin did not exit within %v; %s", how, limit, raw.describeOutput())
 		raw.checkExitOnEOF()
 		return
@@ -114,9 +120,6 @@ func (t *Trial) expectStartupRefusal(how string, raw *rawProcess) {
 		t.Errorf("when started %s, the plugin ended with %s instead of exit status 1; %s", how, raw.exitStatus(), raw.describeOutput())
 	}
 	stdout, stderr := raw.output()
-	if findHandshake(stdout) != nil {
-		t.Errorf("when started %s, the plugin still printed a handshake; %s", how, raw.describeOutput())
-	}
 	switch n := len(stdout) + len(stderr); {
 	case n == 0:
 		t.Errorf("when started %s, the plugin printed no explanation", how)

@@ -239,7 +239,7 @@ func caseStalledDestination(t *Trial) {
 		t.Notef("the destination %s confirmed all messages: it does not stall", stalled)
 	}
 	c.Stop()
-	p.Close() // the stalled messages get the receipt UNKNOWN
+	p.closeWithin(scaleByLoad(t.Subject.Quiet)) // the stalled messages use up the limit, and get the receipt UNKNOWN
 }
 
 // caseInvalidDestinationName publishes to names that most brokers reject. Valid

@@ -250,9 +250,11 @@ func (t *Trial) StartConfigured() *Process {
 }
 
 // Close shuts the plugin down as a host does: it calls Close and then closes stdin.
-func (p *Process) Close() {
+func (p *Process) Close() { p.closeWithin(scaleByLoad(closeTimeout)) }
+
+// closeWithin is like Close, with the given time to flush.
+func (p *Process) closeWithin(limit time.Duration) {
 	p.markStopping()
-	limit := scaleByLoad(closeTimeout)
 	ctx, cancel := context.WithTimeout(p.t.Ctx, limit+p.t.Subject.Wait)
 	defer cancel()
 	r, err := p.link.Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})

@@ -4,6 +4,7 @@ package conform
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -174,8 +175,10 @@ func (raw *rawProcess) kill() {
 
 // awaitHandshake returns the fields of the handshake line. It returns nil if stdout
 // closes or Subject.Wait passes first.
-func (raw *rawProcess) awaitHandshake() []string {
-	ctx, cancel := raw.t.stepContext()
+func (raw *rawProcess) awaitHandshake() []string { return raw.handshakeWithin(raw.t.Subject.Wait) }
+
+func (raw *rawProcess) handshakeWithin(timeout time.Duration) []string {
+	ctx, cancel := context.WithTimeout(raw.t.Ctx, timeout)
 	defer cancel()
 	var fields []string
 	eventually(ctx, raw.nextChange, func() bool {
@@ -226,8 +229,7 @@ func (raw *rawProcess) checkExitOnEOF() {
 	_ = raw.stdin.Close()
 	since := time.Now()
 	if limit := scaleByLoad(exitTimeout); !raw.waitExit(limit) {
-		raw.t.failf(fixExit, "the plugin did not exit within %v of stdin closing", limit)
-		return
+		raw.t.abortf(fixExit, "the plugin did not exit within %v of stdin closing", limit)
 	}
 	raw.t.expectExit(pids, since)
 	if status, ok := raw.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
