@@ -400,7 +400,19 @@ func caseDelayedPublish(t *Trial) {
 	}
 	p := t.StartConnected()
 	c := t.Collect(p)
-	pub := p.Publisher()
+	// A busy broker may stall until both messages are due. A plugin that blocks does so at any delay.
+	longDelay := min(t.Subject.Late, t.Subject.Wait/2, t.Info.Publishing.MaxDelay/2)
+	if !p.delayedMessageIsOvertaken(c, delay) && !p.delayedMessageIsOvertaken(c, max(longDelay, delay)) {
+		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")
+	}
+	c.Stop()
+	p.Close()
+}
+
+// delayedMessageIsOvertaken publishes a delayed message and then a normal one. It checks that the
+// first is on time, and reports whether the second arrives before it.
+func (p *Process) delayedMessageIsOvertaken(c *Collector, delay time.Duration) bool {
+	t, pub := p.t, p.Publisher()
 	ms := t.Messages(t.Destination(), 2, 0)
 	out := Outgoing(ms...)
 	out[0].DeliverAfter = delay
@@ -418,12 +430,8 @@ func caseDelayedPublish(t *Trial) {
 	if late > delay+t.Subject.Late {
 		t.Errorf("a message with deliver_after %v arrived after %v, more than %v late", delay, late, t.Subject.Late)
 	}
-	if !first[keys[1]].At.Before(first[keys[0]].At) {
-		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")
-	}
 	t.Notef("deliver_after %v was %v late", delay, (late - delay).Round(time.Millisecond))
-	c.Stop()
-	p.Close()
+	return first[keys[1]].At.Before(first[keys[0]].At)
 }
 
 func caseDeduplication(t *Trial) {
