@@ -330,7 +330,8 @@ func (c *queueConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done f
 			}
 		}
 		confirm := func() { done(i, pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed}) }
-		if wait, report := time.Until(c.q.silentUntil[m.Message.Name]), confirm; wait > 0 {
+		if wait := time.Until(c.q.silentUntil[m.Message.Name]); wait > 0 {
+			report := confirm
 			confirm = func() { time.AfterFunc(wait, report) }
 		}
 		if !c.q.publish(m.Message, m.Carry, confirm) {

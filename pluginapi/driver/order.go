@@ -139,7 +139,8 @@ func (s *Subscription) searchGap(g *gap, fetch fetchFunc) error {
 		probe, cancel := context.WithTimeout(ctx, probeInterval)
 		defer cancel()
 		demand.Messages = min(demand.Messages, room)
-		if err := fetch(probe, demand); probe.Err() == nil {
+		err := fetch(probe, demand)
+		if probe.Err() == nil {
 			return err
 		}
 		return nil

@@ -54,7 +54,8 @@ func (t *term) remove(f *flight, outcomes []publish.Outcome) {
 	defer t.mu.Unlock()
 	delete(t.flights, f)
 	for i, o := range outcomes {
-		if id := f.messages[i].ID; o.Result == core.ResultDone {
+		id := f.messages[i].ID
+		if o.Result == core.ResultDone {
 			delete(t.unconfirmed, id)
 		} else if o.MaybeSent {
 			t.unconfirmed[id] = struct{}{}
