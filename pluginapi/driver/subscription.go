@@ -138,7 +138,7 @@ func (s *Subscription) fetchOnce(g *gap, fetch fetchFunc) (found bool, err error
 	canceled := ctx.Err() != nil
 	found = buf.endFetch()
 	if canceled {
-		return false, nil
+		return false, nil //nolint:nilerr // the error of an interrupted fetch means nothing
 	}
 	if err == nil && !found {
 		backoff.Sleep(s.ctx, emptyFetchInterval-time.Since(began))
