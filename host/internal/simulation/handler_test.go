@@ -35,8 +35,9 @@ type handlerRun struct {
 	name   string
 	length time.Duration
 	err    error
-	snooze bool // err is a snooze
-	hangs  bool // it lasts as long as the endless fault
+	delay  time.Duration // the long retry delay that err asks for, which begins when the whole batch ends
+	snooze bool          // err is a snooze
+	hangs  bool          // it lasts as long as the endless fault
 }
 
 func (p *process) handle(ctx context.Context, m delivery) error {
@@ -174,8 +175,7 @@ func (w *world) drawRun(name string) handlerRun {
 	}
 	switch fails := d.of("fails").chance(w.load.Failures); {
 	case w.runs[name] == 1 && name == w.load.LongDelay:
-		r.err = host.RetryAfter(longWait, errHandler)
-		w.activeUntil = max(w.activeUntil, w.now()+r.length+longWait)
+		r.err, r.delay = host.RetryAfter(longWait, errHandler), longWait
 	case fails && w.Special != "none" && d.of("special").chance(0.4):
 		r.err = errSpecial
 	case fails:
@@ -201,7 +201,7 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 	if r.hangs {
 		p.hanging--
 	}
-	w.activeUntil = max(w.activeUntil, w.now())
+	w.activeUntil = max(w.activeUntil, w.now()+r.delay)
 	if interruption != nil {
 		r.err, r.snooze = interruption, false
 	}
