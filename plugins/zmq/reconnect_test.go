@@ -5,6 +5,7 @@ package zmq_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -21,6 +22,14 @@ func (s *service) again(e testPeer, kind, prefix string) testPeer {
 	at := e.address()
 	e.close()
 	s.Eventually("the loss is seen", func() bool { return len(s.Log.Lines("no connection")) > lost })
+	// A process that another test is starting shares the closed listener until its exec.
+	s.Eventually("the port is free", func() bool {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(at, "tcp://"))
+		if err == nil {
+			conn.Close()
+		}
+		return err != nil
+	})
 	e = s.p.open(s.t, kind, peerOptions{bind: at, prefix: prefix})
 	s.Eventually("it is connected again", func() bool { return len(s.Log.Lines("connection is up")) > back })
 	return e
