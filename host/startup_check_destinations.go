@@ -75,6 +75,7 @@ func (a *attachedEndpoint) fixedDestinations() []destination.Fixed {
 	var all []destination.Fixed
 	for i, target := range a.usage.request.GetDestinations() {
 		d := destination.Fixed{To: core.Destination{Endpoint: a.config.name, Name: target.GetName()}, Target: target}
+		d.Subscribed = i < len(a.targetReports) && len(a.targetReports[i].GetExactly()) > 0
 		for _, u := range a.usage.users[i] {
 			if u.namesDestination() {
 				f := u.newFinding(a)

@@ -31,7 +31,7 @@ func (s *server) FindDestination(ctx context.Context, r *transportpb.FindDestina
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	target := Target{Name: to.GetName(), Purpose: purposeFromProto(to.GetPurpose()), Options: options}
+	target := Target{Name: to.GetName(), Purpose: purposeFromProto(to.GetPurpose()), Options: options, Subscribed: r.GetSubscribed()}
 	if f := guard.Transport(s.log, "FindDestination", func() { err = finder.FindDestination(ctx, target) }); f != nil {
 		return nil, f
 	}

@@ -237,7 +237,7 @@ func (r *receiver) applyVoid(v *Void) {
 	}
 	sub.wakeHandovers()
 	sub.mu.Unlock()
-	r.sendVoid(r.ids, v.Returns)
+	r.sendVoid(r.ids, v)
 	if len(deferred) > 0 {
 		r.sub.sendOrFail(&frame.SubscribeResponse{Settled: deferred})
 	}
@@ -246,13 +246,14 @@ func (r *receiver) applyVoid(v *Void) {
 // sendVoid tells the host that the deliveries with these ascending ids are void, in one
 // message for each range of consecutive ids. It does not send a scope instead, because
 // that could include deliveries whose verdict was already accepted.
-func (r *receiver) sendVoid(ids []uint64, returns bool) {
+func (r *receiver) sendVoid(ids []uint64, v *Void) {
 	for len(ids) > 0 {
 		n := 1
 		for n < len(ids) && ids[n] == ids[0]+uint64(n) {
 			n++
 		}
-		r.sub.sendOrFail(&frame.SubscribeResponse{Void: &transportpb.Void{First: ids[0], Count: uint64(n), Returns: returns}})
+		void := &transportpb.Void{First: ids[0], Count: uint64(n), Returns: v.Returns, Reassigned: v.Reassigned}
+		r.sub.sendOrFail(&frame.SubscribeResponse{Void: void})
 		ids = ids[n:]
 	}
 }

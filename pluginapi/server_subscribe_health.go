@@ -84,7 +84,10 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	}
 	s, problemChanged := h.supervision, problem != h.problem
 	h.stats, h.problem = stats, problem
-	m := &transportpb.SubscriptionStats{Registration: h.id, Uncommitted: uint64(max(stats.Uncommitted, 0)), Problem: problem}
+	m := &transportpb.SubscriptionStats{
+		Registration: h.id, Uncommitted: uint64(max(stats.Uncommitted, 0)), Problem: problem,
+		Stall: reasonText(stats.Stall), BacklogIndirect: stats.BacklogIndirect,
+	}
 	if stats.HasBacklog {
 		m.Backlog = new(uint64(max(stats.Backlog, 0)))
 	}

@@ -354,7 +354,7 @@ func (r *receiver) seek() {
 	// Only a seek to the beginning is certain to redeliver everything. After any other
 	// seek, report that the deliveries will not be redelivered. The host then retries
 	// failed ones itself, which risks a duplicate instead of a loss.
-	r.sendVoid(r.ids, to.Kind == PositionBeginning)
+	r.sendVoid(r.ids, &Void{Returns: to.Kind == PositionBeginning})
 	r.sub.sendOrFail(&frame.SubscribeResponse{Sought: &transportpb.Sought{Next: next}})
 }
 

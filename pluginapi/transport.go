@@ -222,6 +222,9 @@ type Target struct {
 	Purpose Purpose  // a destination with several purposes appears once for each
 	For     []uint32 // ids of the registrations that use it, for copies and dead letters
 	Options Options
+	// Subscribed reports that the service also subscribes to the destination. It is set only for
+	// a [DestinationFinder].
+	Subscribed bool
 }
 
 // Inspection is the result of Inspect. Its reports match the entries of [Usage] by
@@ -374,6 +377,9 @@ type Void struct {
 	Scope   string // all outstanding deliveries in this scope
 	All     bool   // all outstanding deliveries
 	Returns bool   // the source will redeliver them
+	// Reassigned reports that another consumer may already have the messages. The host then
+	// cancels their running handlers, at no cost in attempts. It needs Returns.
+	Reassigned bool
 }
 
 // Report is an error that is not tied to a delivery. The subscription continues.

@@ -121,10 +121,13 @@ type ProblemReporter interface {
 // uses it to warn of missing destinations at startup and in "longshore doctor".
 //
 // FindDestination must not create or publish anything. It returns nil if the destination exists,
-// or if a publish would create it. If the destination is missing, it returns a [*Fault] with
-// [core.FaultNotFound], whose message ends with the fix. Any other error means that the transport
-// cannot tell. Calls may overlap, and must return when ctx is done or the connection closes.
-// Inspect may never have seen the destination, so its For field is empty.
+// or if a publish would create it. Otherwise it returns a [*Fault] whose message ends with the fix:
+//   - [core.FaultNotFound] if the destination is missing, or is sure to refuse or discard every message
+//   - [core.FaultConflict] if it may do so, which is only a warning in doctor
+//
+// Any other error means that the transport cannot tell. Calls may overlap, and must return when ctx
+// is done or the connection closes. Inspect may never have seen the destination, so its For field
+// is empty.
 type DestinationFinder interface {
 	FindDestination(ctx context.Context, destination Target) error
 }
@@ -161,4 +164,10 @@ type Stats struct {
 	// be refreshed.
 	Backlog    int
 	HasBacklog bool
+	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
+	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.
+	BacklogIndirect bool
+	// Stall says why new messages are held back although the subscription works, and ends with the
+	// fix. The host reports a stall once it has been set for a minute, and stays ready.
+	Stall string
 }

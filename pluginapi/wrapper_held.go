@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -68,6 +69,7 @@ type held struct {
 
 	sourceLock chan struct{} // serializes Settle, Hold, Release and AckLate on the source
 	dueChanged chan struct{} // wakes the requeue goroutine after the heap changes
+	windowFull atomic.Bool   // the latest Receive had no room
 
 	mu             sync.Mutex
 	delayedProfile int // index of the first source profile with RequeueDelayed; -1 if none
@@ -87,9 +89,23 @@ type held struct {
 // ReportProblem lets a transport's tests watch the wrapped subscription without a host.
 func (h *held) ReportProblem(report func(error)) { h.sourceFeatures.reportProblem(report) }
 
+// Stats returns the source's statistics, and a stall while requeues over the limit fill the window.
+func (h *held) Stats() (stats Stats) {
+	if source := h.sourceFeatures.stats; source != nil {
+		stats = source.Stats()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.unaccepted) > 0 && h.windowFull.Load() {
+		stats.Stall = fmt.Sprintf("new messages wait, because the limit of %d unacked retries is reached; "+
+			"fix what makes the handler fail, or use local retries", h.limit)
+	}
+	return stats
+}
+
 func (h *held) features() features {
 	f := h.sourceFeatures.passedThrough()
-	f.deferrer, f.checkWrapped = h, h.checkWrapped
+	f.deferrer, f.stats, f.checkWrapped = h, h, h.checkWrapped
 	if h.sourceFeatures.seeker != nil {
 		f.seeker = h
 	}
@@ -144,6 +160,7 @@ func (h *held) checkWrapped(subject string) *core.Fault {
 // Receive calls the source and drops the waiting requeues of deliveries that the batch
 // voids.
 func (h *held) Receive(ctx context.Context, room Room) (Batch, error) {
+	h.windowFull.Store(room.Messages == 0)
 	b, err := h.source.Receive(ctx, room)
 	h.notifyAccepted(h.trackBatch(&b))
 	return b, err

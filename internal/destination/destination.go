@@ -25,6 +25,8 @@ type Fixed struct {
 	To     core.Destination
 	Target *transportpb.Target
 	Uses   []Use
+	// Subscribed reports that the service also subscribes to the destination.
+	Subscribed bool
 }
 
 // Use is a rule or publisher that names a destination. Its fields are those of host.Finding.
@@ -36,14 +38,17 @@ type Use struct {
 // Result is what a plugin has found out about a destination.
 type Result struct {
 	Fixed
-	// Missing reports that the destination does not exist, and that a publish would not create it.
+	// Missing reports that the destination does not exist and a publish would not create it, or
+	// that it cannot take messages.
 	Missing bool
-	// Err describes a missing destination, or why the plugin cannot tell. It is nil if the
-	// destination exists or would be created.
+	// Doubtful reports that the destination may refuse or discard messages.
+	Doubtful bool
+	// Err describes a missing or doubtful destination, or why the plugin cannot tell. It is nil
+	// if the destination exists or would be created.
 	Err error
 }
 
-// Problem returns what is wrong with a missing destination, and the fix.
+// Problem returns what is wrong with a missing or doubtful destination, and the fix.
 func (r Result) Problem() (message, fix string) {
 	message, fix, _ = strings.Cut(r.Err.Error(), "; ")
 	return r.To.String() + ": " + message, fix
@@ -69,7 +74,7 @@ var errNoAnswer = errors.New("the broker did not answer in time")
 
 func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 	target := &transportpb.Target{Name: d.Target.GetName(), Purpose: d.Target.GetPurpose(), Options: d.Target.GetOptions()}
-	r, err := plugin.FindDestination(ctx, &transportpb.FindDestinationRequest{Destination: target})
+	r, err := plugin.FindDestination(ctx, &transportpb.FindDestinationRequest{Destination: target, Subscribed: d.Subscribed})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return Result{Fixed: d, Err: errNoAnswer}
@@ -77,5 +82,5 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 		return Result{Fixed: d, Err: err}
 	}
 	fault := convert.ToFault(r.GetFault())
-	return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Err: fault}
+	return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Doubtful: fault.Code == core.FaultConflict, Err: fault}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/host/internal/stream"
@@ -133,7 +134,8 @@ func (c *Consumer) intakeWaits(flow *stream.Flow, n *settlement.Counters, around
 	w, waits := c.progress.intake.Sample(stall.Reading{
 		Profiles: flow.Profiles, Delivered: flow.Delivered, Busy: flow.Unsettled > 0, Released: n.Released + n.Failed,
 		Delaying: time.Now().Before(c.source.RetriesDue()), Alone: around.Alone,
-		Backlog: around.Stats.Backlog, Uncommitted: around.Stats.GetUncommitted(),
+		Backlog: around.Stats.Backlog, Indirect: around.Stats.GetBacklogIndirect(), Uncommitted: around.Stats.GetUncommitted(),
+		Withheld: errtext.Screenful(around.Stats.GetStall()),
 	})
 	if !waits {
 		return nil

@@ -21,6 +21,7 @@ var ErrReassigned = errors.New("the message is being reassigned")
 
 var (
 	errHandoverTimeout = fmt.Errorf("%w: a rebalance cannot wait any longer for its handler", ErrReassigned)
+	errTaken           = fmt.Errorf("%w: the broker may have given it to another replica", ErrReassigned)
 	errOwnershipEnded  = fmt.Errorf("%w: this replica may no longer own its key", ErrReassigned)
 )
 
@@ -96,6 +97,8 @@ func (a *attempt) reassigned() error {
 	switch until, limited := a.item.OwnedUntil(); {
 	case a.item.Overdue():
 		return errHandoverTimeout
+	case a.item.Taken():
+		return errTaken
 	case !limited:
 	case time.Now().Before(until):
 		a.e.watchOwnership(until)

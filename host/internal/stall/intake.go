@@ -27,7 +27,9 @@ type Reading struct {
 	Alone     bool   // the journal shows that no other replica has the subscription
 
 	Backlog     *uint64 // nil if unknown
+	Indirect    bool    // the backlog comes from another service than the messages
 	Uncommitted uint64
+	Withheld    string // why the plugin says that new messages are held back
 }
 
 // Intake judges why a subscription gets no deliveries. Its zero value is ready to use.
@@ -53,11 +55,13 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	in.note(r)
 	w = Wait{For: Broker, Progress: in.moves}
 	switch {
+	case r.Withheld != "": // redeliveries are no progress
+		w.Check, w.Reason, w.Progress = "withheld", r.Withheld, nil
 	case r.Busy:
 		return w, false
 	case in.blocked():
 		w.Check, w.Reason = "commit", in.blockedReason()
-	case r.Backlog == nil && in.known:
+	case r.Backlog == nil && in.known && !r.Indirect:
 		w.Check, w.Reason = "silence", "the broker delivers nothing, and no longer reports the backlog"
 	case r.Backlog != nil && in.hasUnread():
 		w.Check, w.Reason = "backlog", fmt.Sprintf("the broker reports a backlog of %d, but delivers nothing", *r.Backlog)

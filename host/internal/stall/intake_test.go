@@ -45,6 +45,8 @@ func TestIntakeStallsOnlyIfTheMessagesAreForThisReplica(t *testing.T) {
 		"partitions of other replicas":        {stall.Reading{Profiles: log, Delivered: 1}, growing, ""},
 		"transport without a backlog":         {stall.Reading{Profiles: queue}, never, ""},
 		"broker stops answering":              {stall.Reading{Profiles: queue}, vanishing, "no longer reports"},
+		"admin API stops answering":           {stall.Reading{Profiles: queue, Indirect: true}, vanishing, ""},
+		"withheld beside retries in flight":   {stall.Reading{Profiles: delays, Busy: true, Withheld: "a limit"}, wavering, "a limit"},
 		"unsettled record stops reading":      {stall.Reading{Profiles: log, Uncommitted: 4096}, constant, "reading has stopped"},
 		"unsettled record with nothing after": {stall.Reading{Profiles: log, Uncommitted: 9000}, constant, ""},
 	} {

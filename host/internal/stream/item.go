@@ -43,6 +43,7 @@ type Item struct {
 
 	handover *handover // nil unless its scope is being handed over
 	revoked  bool      // it is void, and its key may have gone to another replica
+	taken    bool      // it is void, and the plugin reports that another consumer may have it
 	settled  bool      // its verdict was sent
 
 	awaited    bool // the answer to its verdict is outstanding
@@ -82,6 +83,9 @@ func (i *Item) Generation() uint64 { return i.conn.Number }
 
 // Void says whether the delivery has ended without a verdict.
 func (i *Item) Void() core.Void { return core.Void(i.void.Load()) }
+
+// Taken reports whether another consumer may already be handling the message.
+func (i *Item) Taken() bool { return i.taken && i.revoked }
 
 // Returns reports whether the broker redelivers the message if it gets no verdict.
 func (i *Item) Returns() bool {
@@ -209,7 +213,7 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(core.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
-	i.revoked, i.settled = false, false
+	i.revoked, i.taken, i.settled = false, false, false
 	c.source.free = append(c.source.free, i)
 }
 

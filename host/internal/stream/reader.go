@@ -155,6 +155,7 @@ func (c *conn) onVoid(v *transportpb.Void) {
 			if v.GetReturns() && i.OrderKey != "" && i.Void() == core.VoidLive && returning[i.OrderKey] == 0 {
 				returning[i.OrderKey] = i.ID
 			}
+			i.taken = i.taken || v.GetReassigned()
 			i.markVoid(v.GetReturns())
 		}
 	}

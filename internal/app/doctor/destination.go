@@ -43,11 +43,11 @@ func (r *Report) addDestinations(results []destination.Result, format func(host.
 	}
 	for _, result := range results {
 		switch {
-		case result.Missing:
+		case result.Missing, result.Doubtful:
 			message, fix := result.Problem()
 			for _, u := range result.Uses {
 				f := host.Finding{Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places, Message: message, Fix: fix}
-				add(Check{Status: "warn", Detail: format(f), Risk: true})
+				add(Check{Status: "warn", Detail: format(f), Risk: result.Missing})
 			}
 		case result.Err != nil:
 			add(Check{Status: "skip", Detail: result.To.String() + " was not checked: " + result.Err.Error()})

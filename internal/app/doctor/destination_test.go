@@ -29,6 +29,8 @@ func (finder) FindDestination(ctx context.Context, to pluginapi.Target) error {
 		return &core.Fault{Code: core.FaultNotFound, Message: "no such queue; create it"}
 	case "secret":
 		return &core.Fault{Code: core.FaultDenied, Message: "no permission"}
+	case "doubtful":
+		return &core.Fault{Code: core.FaultConflict, Message: "it may have no reader; add one"}
 	case "silent":
 		<-ctx.Done()
 		return ctx.Err()
@@ -45,6 +47,7 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 	}{
 		{name: "present", want: "ok present@e exists or will be created"},
 		{name: "missing", want: "warn To: missing@e: no such queue; create it", fails: true},
+		{name: "doubtful", want: "warn To: doubtful@e: it may have no reader; add one"},
 		{name: "secret", want: "skip secret@e was not checked: no permission"},
 		{name: "silent", want: "skip silent@e was not checked: the broker did not answer in time"},
 		{name: "missing", offline: true},

@@ -4021,7 +4021,10 @@ type Void struct {
 	// Selects all unsettled deliveries.
 	All bool `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
 	// The source will redeliver them.
-	Returns       bool `protobuf:"varint,5,opt,name=returns,proto3" json:"returns,omitempty"`
+	Returns bool `protobuf:"varint,5,opt,name=returns,proto3" json:"returns,omitempty"`
+	// Another consumer may already have them, so the host cancels their running
+	// handlers. Ignored without returns.
+	Reassigned    bool `protobuf:"varint,6,opt,name=reassigned,proto3" json:"reassigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4087,6 +4090,13 @@ func (x *Void) GetAll() bool {
 func (x *Void) GetReturns() bool {
 	if x != nil {
 		return x.Returns
+	}
+	return false
+}
+
+func (x *Void) GetReassigned() bool {
+	if x != nil {
+		return x.Reassigned
 	}
 	return false
 }
@@ -4819,7 +4829,9 @@ func (x *RequestResponse) GetReply() *Message {
 type FindDestinationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The destination. Inspect may never have seen it, so its "for" is empty.
-	Destination   *Target `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
+	Destination *Target `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
+	// The service also subscribes to the destination, on this endpoint.
+	Subscribed    bool `protobuf:"varint,2,opt,name=subscribed,proto3" json:"subscribed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4861,12 +4873,20 @@ func (x *FindDestinationRequest) GetDestination() *Target {
 	return nil
 }
 
+func (x *FindDestinationRequest) GetSubscribed() bool {
+	if x != nil {
+		return x.Subscribed
+	}
+	return false
+}
+
 // FindDestinationResponse answers FindDestination.
 type FindDestinationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset if the destination exists, or a publish would create it. NOT_FOUND if it
-	// is missing; the message then ends with "; " and the fix. Any other code, or an
-	// RPC error, means that the plugin cannot tell.
+	// is missing, or is sure to refuse or discard every message. CONFLICT if it may
+	// do so. Those two messages end with "; " and the fix. Any other code, or an RPC
+	// error, means that the plugin cannot tell.
 	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5388,9 +5408,15 @@ type SubscriptionStats struct {
 	Backlog *uint64 `protobuf:"varint,3,opt,name=backlog,proto3,oneof" json:"backlog,omitempty"`
 	// Why the subscription cannot receive although its stream is open, in one line.
 	// Empty if it can. The plugin keeps trying by itself.
-	Problem       string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problem string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Why new messages are held back although the subscription works, in one line
+	// that ends with the fix. The host reports a stall once that has lasted a minute.
+	Stall string `protobuf:"bytes,5,opt,name=stall,proto3" json:"stall,omitempty"`
+	// The backlog does not come through the connection that delivers messages, so
+	// its absence is no sign of a silent broker.
+	BacklogIndirect bool `protobuf:"varint,6,opt,name=backlog_indirect,json=backlogIndirect,proto3" json:"backlog_indirect,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
@@ -5449,6 +5475,20 @@ func (x *SubscriptionStats) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *SubscriptionStats) GetStall() string {
+	if x != nil {
+		return x.Stall
+	}
+	return ""
+}
+
+func (x *SubscriptionStats) GetBacklogIndirect() bool {
+	if x != nil {
+		return x.BacklogIndirect
+	}
+	return false
 }
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
@@ -5698,13 +5738,16 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06status\x18\x03 \x01(\x0e2$.longshore.transport.v1.SettleStatusR\x06status\x123\n" +
 	"\x05fault\x18\x04 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"I\n" +
 	"\aSettled\x12>\n" +
-	"\aresults\x18\x01 \x03(\v2$.longshore.transport.v1.SettleResultR\aresults\"t\n" +
+	"\aresults\x18\x01 \x03(\v2$.longshore.transport.v1.SettleResultR\aresults\"\x94\x01\n" +
 	"\x04Void\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05scope\x18\x03 \x01(\tR\x05scope\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x18\n" +
-	"\areturns\x18\x05 \x01(\bR\areturns\"<\n" +
+	"\areturns\x18\x05 \x01(\bR\areturns\x12\x1e\n" +
+	"\n" +
+	"reassigned\x18\x06 \x01(\bR\n" +
+	"reassigned\"<\n" +
 	"\bHandover\x12\x16\n" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x03R\atimeout\"]\n" +
@@ -5749,9 +5792,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\boutgoing\x18\x01 \x01(\v2 .longshore.transport.v1.OutgoingR\boutgoing\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x03R\atimeout\"H\n" +
 	"\x0fRequestResponse\x125\n" +
-	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"Z\n" +
+	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"z\n" +
 	"\x16FindDestinationRequest\x12@\n" +
-	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\"N\n" +
+	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\x12\x1e\n" +
+	"\n" +
+	"subscribed\x18\x02 \x01(\bR\n" +
+	"subscribed\"N\n" +
 	"\x17FindDestinationResponse\x123\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"0\n" +
 	"\x15AbortPublishesRequest\x12\x17\n" +
@@ -5775,12 +5821,14 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\x9e\x01\n" +
+	"\x04part\"\xdf\x01\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
 	"\abacklog\x18\x03 \x01(\x04H\x00R\abacklog\x88\x01\x01\x12\x18\n" +
-	"\aproblem\x18\x04 \x01(\tR\aproblemB\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x14\n" +
+	"\x05stall\x18\x05 \x01(\tR\x05stall\x12)\n" +
+	"\x10backlog_indirect\x18\x06 \x01(\bR\x0fbacklogIndirectB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +
