@@ -47,6 +47,7 @@ func (e *endpoint) check() []core.Diagnostic {
 	} else {
 		wrong.tls(e.address, s)
 	}
+	wrong.adminURL(s.AdminURL)
 	wrong.auth(s)
 	for _, f := range []struct{ path, value string }{
 		{"default_subscription", s.DefaultSubscription}, {"producer_name", s.ProducerName},
@@ -92,9 +93,28 @@ func (w *diagnostics) url(err error) {
 	w.add("url", fault.DisplayName(bad.Text)+": "+bad.Reason, bad.Fix)
 }
 
+// adminURL checks the address of the admin API.
+func (w *diagnostics) adminURL(address settings.URL) {
+	if address == "" {
+		return
+	}
+	if !isHTTP(address) || strings.ContainsAny(string(address), "?#") {
+		w.add("admin_url", "is not one HTTP URL without credentials or a query", "use a URL such as http://broker:8080")
+	}
+}
+
+// isHTTP reports whether address is an http or https URL with one host and no credentials.
+func isHTTP(address settings.URL) bool {
+	u, err := url.Parse(string(address))
+	if err != nil || u.Host == "" || u.User != nil || strings.Contains(u.Host, ",") {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
+}
+
 // tls checks the TLS settings.
 func (w *diagnostics) tls(cluster client.Address, s *settings.Settings) {
-	if !cluster.TLS {
+	if !cluster.TLS && !client.AdminUsesTLS(s) {
 		for _, f := range []struct {
 			path  string
 			given bool
@@ -164,7 +184,7 @@ func (w *diagnostics) auth(s *settings.Settings) {
 	if o == nil {
 		return
 	}
-	if u, err := url.Parse(string(o.IssuerURL)); err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
+	if !isHTTP(o.IssuerURL) {
 		w.add("oauth2.issuer_url", "is not an HTTP URL without credentials", "use a URL such as https://auth.example.com")
 	}
 	if inline := o.KeyFile == ""; inline != (o.ClientID != "") || inline == o.ClientSecret.IsZero() {

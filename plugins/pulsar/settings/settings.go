@@ -16,6 +16,10 @@ type Settings struct {
 	// URL is the cluster address, such as pulsar://a:6650,b:6650 or pulsar+ssl://broker:6651. Those
 	// are the default ports. TLS needs version 1.2 or later. The URL cannot include credentials.
 	URL URL `json:"url" required:"true" doc:"The cluster address, such as pulsar://a:6650,b:6650 or pulsar+ssl://broker:6651."`
+	// AdminURL is the address of the admin API, such as http://broker:8080. It supplies backlogs,
+	// schemas and parts of the destination check. Requests use the endpoint's credentials and TLS
+	// settings, and change nothing.
+	AdminURL URL `json:"admin_url,omitempty" doc:"The address of the admin API, such as http://broker:8080. It supplies backlogs, schemas and parts of the destination check."`
 	// Token is a JWT for authentication. It is sent unencrypted over pulsar://.
 	Token core.Secret `json:"token,omitempty" doc:"A JWT for authentication. It is sent unencrypted over pulsar://."`
 	// TokenFile is a file with the token, reread for each connection and broker challenge.

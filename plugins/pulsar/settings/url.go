@@ -15,7 +15,9 @@ import (
 type URL string
 
 // String returns the URL with everything between the scheme and the last @ masked.
-func (u URL) String() string { return userinfo.Redact(string(u), "pulsar", "pulsar+ssl") }
+func (u URL) String() string {
+	return userinfo.Redact(string(u), "pulsar", "pulsar+ssl", "http", "https")
+}
 
 // GoString returns what String returns.
 func (u URL) GoString() string { return u.String() }

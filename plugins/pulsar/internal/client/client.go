@@ -36,6 +36,7 @@ type Client struct {
 	Settings *settings.Settings
 	Log      *slog.Logger
 	Link     *Link
+	Admin    *Admin
 
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -92,9 +93,11 @@ func (c *Client) open(address Address) error {
 	if err != nil {
 		return err
 	}
-	if o.Authentication, err = newCredentials(c.ctx, s, c.events.tokens); err != nil {
+	login, err := newCredentials(c.ctx, s, c.events.tokens)
+	if err != nil {
 		return err
 	}
+	o.Authentication, c.Admin = login, newAdmin(login)
 	c.Client, err = lib.NewClient(o)
 	return err
 }
@@ -128,6 +131,15 @@ func (c *Client) ProducerRefusal(n topic.Name) *core.Fault {
 // policy of its topic. It must not block.
 func (c *Client) OnForbiddenMessage(f func(topic.Name, *core.Fault)) { c.events.onForbidden.Store(&f) }
 
+// OnDisconnect calls f as soon as the consumer with these options loses its broker, until ctx is
+// done. f must not block. The library's own reaction can come an operation_timeout later, because
+// it first waits for the answer to an ack that the broker has ignored.
+func (c *Client) OnDisconnect(ctx context.Context, o *lib.ConsumerOptions, f func()) {
+	w := &consumerWatch{o.Topic, o.SubscriptionName, o.Name, f}
+	c.events.consumers.Store(w, nil)
+	context.AfterFunc(ctx, func() { c.events.consumers.Delete(w) })
+}
+
 // MaxMessageSize returns the largest message size that a broker has announced.
 func (c *Client) MaxMessageSize() int { return int(c.events.maxMessageSize.Load()) }
 
@@ -136,6 +148,7 @@ func (c *Client) Shutdown(ctx context.Context) {
 	c.Link.stop()
 	c.cancel(fault.Closed("use the Pulsar client"))
 	c.redialer.Wait()
+	c.Admin.transport.CloseIdleConnections()
 	c.Dispose(ctx, c.Client)
 }
 

@@ -37,6 +37,7 @@ type observer struct {
 	listing        atomic.Pointer[listing]
 	denials        sync.Map // by topic: why a producer could not reconnect, until its backoff asks
 	producers      sync.Map // by ID: the topic of each open producer
+	consumers      sync.Map // by *consumerWatch; see Client.OnDisconnect
 	onForbidden    atomic.Pointer[func(topic.Name, *core.Fault)]
 }
 
@@ -88,6 +89,21 @@ func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 	o.link.failed(f)
 }
 
+// consumerWatch waits for the disconnect of a consumer.
+type consumerWatch struct {
+	topic, subscription, name string
+	disconnected              func()
+}
+
+func (o *observer) onDisconnect(fields liblog.Fields) {
+	for key := range o.consumers.Range {
+		w := key.(*consumerWatch)
+		if fields["topic"] == w.topic && fields["subscription"] == w.subscription && fields["name"] == w.name {
+			w.disconnected()
+		}
+	}
+}
+
 // sendError is the broker's answer to a message that it has not stored.
 type sendError interface {
 	GetProducerId() uint64
@@ -128,6 +144,9 @@ func (l *logger) SubLogger(fields liblog.Fields) liblog.Logger {
 }
 
 func (l *logger) Debug(args ...any) {
+	if len(args) == 1 && args[0] == "connection closed and send to connectClosedCh" {
+		l.onDisconnect(l.fields)
+	}
 	if len(args) != 2 {
 		return
 	}

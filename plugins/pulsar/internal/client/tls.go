@@ -25,14 +25,19 @@ func configureTLS(o *lib.ClientOptions, s *settings.Settings) error {
 	o.TLSTrustCertsFilePath = s.TLSCA
 	o.TLSMinVersion = tls.VersionTLS12
 	if !*s.TLSVerifyHostname {
-		o.TLSConfig = &tls.Config{
-			MinVersion:           tls.VersionTLS12,
-			InsecureSkipVerify:   true, // VerifyConnection checks everything but the name
-			VerifyConnection:     func(c tls.ConnectionState) error { return verifyChain(c.PeerCertificates, s) },
-			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return loadCertificate(s) },
-		}
+		o.TLSConfig = anyHostname(s)
 	}
 	return nil
+}
+
+// anyHostname returns a configuration that accepts a trusted certificate for any name.
+func anyHostname(s *settings.Settings) *tls.Config {
+	return &tls.Config{
+		MinVersion:           tls.VersionTLS12,
+		InsecureSkipVerify:   true, // VerifyConnection checks everything but the name
+		VerifyConnection:     func(c tls.ConnectionState) error { return verifyChain(c.PeerCertificates, s) },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return loadCertificate(s) },
+	}
 }
 
 func verifyChain(chain []*x509.Certificate, s *settings.Settings) error {

@@ -136,11 +136,15 @@ func (n Name) String() string {
 	if n.NonPersistent {
 		domain = nonPersistent
 	}
-	s := domain + scheme + n.Tenant + "/" + n.Namespace + "/" + n.Local
-	if n.Partition >= 0 {
-		s += partitionSuffix + strconv.Itoa(n.Partition)
+	return domain + scheme + n.NamespacePath() + "/" + n.LocalName()
+}
+
+// LocalName returns the name within the namespace, including the suffix of a partition.
+func (n Name) LocalName() string {
+	if n.Partition < 0 {
+		return n.Local
 	}
-	return s
+	return n.Local + partitionSuffix + strconv.Itoa(n.Partition)
 }
 
 // Base returns the topic that a partition belongs to.

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
+)
+
+// Subscription holds a broker's figures for a subscription on one partition.
+type Subscription struct {
+	// Backlog counts unacked entries that are not delayed. A batch is one entry.
+	Backlog   int  `json:"msgBacklogNoDelayed"`
+	Blocked   bool `json:"blockedSubscriptionOnUnackedMsgs"`
+	Consumers []struct {
+		Name    string `json:"consumerName"`
+		Blocked bool   `json:"blockedConsumerOnUnackedMsgs"`
+	} `json:"consumers"`
+}
+
+// Subscriptions returns the subscriptions of a partition, or of a topic without partitions, by name.
+func (a *Admin) Subscriptions(ctx context.Context, n topic.Name) (map[string]Subscription, error) {
+	var stats struct {
+		Subscriptions map[string]Subscription `json:"subscriptions"`
+	}
+	err := a.Get(ctx, topicPath(n)+"/stats?getPreciseBacklog=true&subscriptionBacklogSize=false&excludePublishers=true", &stats)
+	return stats.Subscriptions, err
+}
+
+// Retains reports whether a retention policy keeps a topic's messages without a subscription.
+func (a *Admin) Retains(ctx context.Context, n topic.Name) (bool, error) {
+	var policy struct {
+		Minutes int64 `json:"retentionTimeInMinutes"`
+		Size    int64 `json:"retentionSizeInMB"`
+	}
+	err := a.Get(ctx, topicPath(n.Base())+"/retention?applied=true", &policy)
+	return policy.Minutes != 0 && policy.Size != 0, err
+}
+
+func topicPath(n topic.Name) string {
+	return "persistent/" + n.NamespacePath() + "/" + url.PathEscape(n.LocalName())
+}
