@@ -108,18 +108,25 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 		l.refuse(rejection)
 	// This quota policy asks for an error. The other one asks producers to wait.
 	case !why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException"):
-		if why.Code == core.FaultUnsupported && strings.Contains(why.Message, "NotAllowedError") {
-			why.Code = core.FaultDenied // a policy forbids the producer, whatever its messages
-		}
-		// A forbidden topic must not stop the others, but it may be allowed later.
-		why.Transient = why.Transient || why.Code == core.FaultDenied
 		l.accept()
-		l.fail(why, func(*post) bool { return true })
+		l.fail(blameTopic(why), func(*post) bool { return true })
 		return false
 	case !l.refused:
 		l.setObstacle(why)
 	}
 	return true
+}
+
+// blameTopic makes the host wait after a broker has refused a producer. The broker has seen no
+// message yet, so none is at fault, and the topic's policies or schemas can change.
+func blameTopic(why *core.Fault) *core.Fault {
+	switch {
+	case why.Code == core.FaultDenied, strings.Contains(why.Message, "NotAllowedError"):
+		why.Code, why.Transient = core.FaultDenied, true
+	case why.Code == core.FaultUnsupported, strings.Contains(why.Message, "InvalidSchemaData"):
+		why.Code, why.Transient = core.FaultConflict, true
+	}
+	return why
 }
 
 // refuse reports the link as down until the lane has a producer again, because brokers reject new
