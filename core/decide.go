@@ -36,7 +36,7 @@ func saturatingIncrement(n uint64) uint64 {
 // c.Outcome. It returns false if the source's delivery count exceeds the attempt
 // limit. In that case, skip the handler and execute the plan from [Decide].
 func Admit(p *Policy, c *Case) bool {
-	return p.MaxAttempts == 0 || c.Source.Counts != CountNative || c.Attempt.Native <= p.MaxAttempts
+	return c.Source.Counts != CountNative || !p.rules().IsOver(uint64(c.Attempt.Native))
 }
 
 // Decide builds the plan for the case c under the policy p, and writes it to dst.
@@ -88,17 +88,22 @@ func (pl *planner) planOutcome() {
 	}
 }
 
+// rules returns the policy's limits, for package fate to apply.
+func (p *Policy) rules() *fate.Rules {
+	rules := &fate.Rules{MaxAttempts: p.MaxAttempts, DeadLetter: p.DeadLetter}
+	if p.Elapsed {
+		rules.MaxElapsed = math.MaxInt64 // Case.Spent says whether it has passed
+	}
+	return rules
+}
+
 // fateOf returns the fate of a message whose outcome is a retry.
 func fateOf(p *Policy, c *Case) fate.Fate {
-	rules := fate.Rules{MaxAttempts: p.MaxAttempts, DeadLetter: p.DeadLetter}
-	if p.Elapsed {
-		rules.MaxElapsed = math.MaxInt64 // c.Spent says whether it has passed
-	}
 	failure := fate.Case{Attempt: c.Attempt.Number(c.Source, c.Retry.State != RouteNone)}
 	if c.Spent {
 		failure.Blame = fate.BlamePermanent
 	}
-	return fate.Decide(&rules, &fate.Source{}, &failure)
+	return fate.Decide(p.rules(), &fate.Source{}, &failure)
 }
 
 // neverRetries reports whether the policy dead-letters every failure.

@@ -84,4 +84,4 @@ type Policy struct {
 func (p Policy) Empty() bool { return !p.hasLimit() && !p.DeadLetter && !p.Backoff && !p.Local }
 
 // hasLimit reports whether attempts are limited in number or time.
-func (p *Policy) hasLimit() bool { return p.MaxAttempts > 0 || p.Elapsed }
+func (p *Policy) hasLimit() bool { return p.rules().Limited() }

@@ -141,6 +141,9 @@ func (r *Rules) IsLast(attempt uint64) bool {
 	return r.MaxAttempts > 0 && attempt >= uint64(r.MaxAttempts)
 }
 
+// IsOver reports whether an attempt is past the attempt limit, so that its handler must not run.
+func (r *Rules) IsOver(attempt uint64) bool { return attempt > 0 && r.IsLast(attempt-1) }
+
 // Limited reports whether the attempts are limited in number or time.
 func (r *Rules) Limited() bool { return r.MaxAttempts > 0 || r.MaxElapsed > 0 }
 

@@ -129,11 +129,11 @@ func (a *attempt) correctCount() {
 	// With local retries the journal counts failures. The broker's count then matters only for a
 	// handler that keeps missing a fixed ack timeout, since its results are void.
 	local := e.o.Policy.Local
-	if limit := e.o.Policy.MaxAttempts; limit > 0 && d.Attempt.Native >= limit && (!local || stream.AckTimeout(a.caps) > 0) {
-		if _, made := e.history.lastAttempts.get(a.identity()); made && d.Attempt.Native > limit {
+	if count := uint64(d.Attempt.Native); e.rules.IsLast(count) && (!local || stream.AckTimeout(a.caps) > 0) {
+		if _, made := e.history.lastAttempts.get(a.identity()); made && e.rules.IsOver(count) {
 			return
 		}
-		d.Attempt.Native, a.corrected = limit, true
+		d.Attempt.Native, a.corrected = e.rules.MaxAttempts, true
 	}
 	if local {
 		d.Attempt.Native = 1

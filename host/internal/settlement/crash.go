@@ -86,8 +86,8 @@ func (a *attempt) suspect(watch *crash.Watch) bool {
 	if !a.item.Returns() && a.ticket == nil || a.replayed() { // replays count their own crashes
 		return false
 	}
-	count, limit := a.item.Delivery().Attempt, a.e.o.Policy.MaxAttempts
-	if a.stored() && a.item.Local.Recovered || limit > 0 && count > limit {
+	count := a.item.Delivery().Attempt
+	if a.stored() && a.item.Local.Recovered || a.e.rules.IsOver(uint64(count)) {
 		return true
 	}
 	d := crash.Delivery{
