@@ -44,10 +44,11 @@ linters:
           allow:
             - github.com/longshore-go/longshore/internal/backoff
             - github.com/longshore-go/longshore/internal/deadpeer
+            - github.com/longshore-go/longshore/internal/redact
           deny:
-            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
-            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
-            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core, internal/backoff and internal/deadpeer"}
+            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
+            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
+            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
         pluginapi:
           files: ["**/pluginapi/**/*.go", "!$test"]
           deny:

@@ -6,6 +6,9 @@ import "strings"
 
 // RedactURL replaces the password in a URL with "[redacted]", even if it is not
 // percent-encoded. A string without "://" is returned unchanged.
+//
+// Deprecated: It does not hide a token in the user name or the query. Use [Secret] for a URL that
+// may contain credentials.
 func RedactURL(text string) string {
 	const separator = "://"
 	from := strings.Index(text, separator)

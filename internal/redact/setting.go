@@ -25,20 +25,32 @@ func Setting(name, value string) string {
 	return address(value)
 }
 
-// address hides everything up to the last @, because a user name may be a token, a password may
-// contain any character, and a list may have several logins. The scheme is optional.
+// address hides the login and the query, if text looks like an address. The scheme is optional.
 func address(text string) string {
 	prefix := scheme.FindString(text)
 	rest := text[len(prefix):]
-	at, query := strings.LastIndexByte(rest, '@'), strings.IndexByte(rest, '?')
+	switch at := strings.LastIndexByte(rest, '@'); {
+	case prefix == "" && at <= 0:
+		return text
+	case at == 0: // an abstract socket
+		return prefix + "@" + Login(rest[1:])
+	}
+	return prefix + Login(rest)
+}
+
+// Login hides the login and the query of an address whose scheme has been removed. It hides everything
+// up to the last @, because a user name may be a token, a password may contain any character, and a
+// list may have several logins.
+func Login(text string) string {
+	at, query := strings.LastIndexByte(text, '@'), strings.IndexByte(text, '?')
 	switch {
 	case query >= 0 && query < at: // either may be part of the other
-		return prefix + placeholder
-	case query >= 0 && prefix != "":
-		rest = rest[:query+1] + placeholder
+		return placeholder
+	case query >= 0:
+		text = text[:query+1] + placeholder
 	}
-	if at > 0 {
-		rest = placeholder + rest[at:]
+	if at >= 0 {
+		return placeholder + text[at:]
 	}
-	return prefix + rest
+	return text
 }

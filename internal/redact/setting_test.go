@@ -13,6 +13,8 @@ func TestSettingHidesWhatMayBeASecret(t *testing.T) {
 		{"url", "nats://a:4222,tls://[::1]", "nats://a:4222,tls://[::1]"},
 		{"url", "nats://s3cret@a", "nats://[redacted]@a"},
 		{"url", "s3cret@a:4222", "[redacted]@a:4222"},
+		{"url", "ann@a/mqtt?token=s3cret", "[redacted]@a/mqtt?[redacted]"},
+		{"pattern", "orders?", "orders?"},
 		{"url", "ann:s3c://r@t@a", "[redacted]@a"},
 		{"url", "nats://a,nats://s3cret@b", "nats://[redacted]@b"},
 		{"url", "wss://s3cret@a/mqtt?token=s3cret", "wss://[redacted]@a/mqtt?[redacted]"},
