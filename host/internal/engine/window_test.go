@@ -114,11 +114,13 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source    core.Capabilities
 		roundTrip time.Duration
+		handler   string
 		want      uint64
 	}{
-		"distant":         {kindA, 10 * time.Millisecond, 4096},
-		"near":            {kindA, 2 * time.Millisecond, 1024},
-		"cumulative acks": {cumulative, 10 * time.Millisecond, 1024},
+		"distant":         {kindA, 10 * time.Millisecond, "1us", 4096},
+		"slower handler":  {kindA, 10 * time.Millisecond, "1ms", 41},
+		"near":            {kindA, 2 * time.Millisecond, "1us", 1024},
+		"cumulative acks": {cumulative, 10 * time.Millisecond, "1us", 1024},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -126,7 +128,7 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 					s.plugin = func(p *plugin) { p.lag = func() time.Duration { return tt.roundTrip } }
 				})
 				for _, burst := range []int{1, 1, 1, 1, 1, 6000} { // the first ones measure the round trip
-					b.flood(burst, time.Millisecond, "1us")
+					b.flood(burst, time.Millisecond, tt.handler)
 					time.Sleep(time.Second)
 				}
 				if got := creditOf(b.p).Messages; got != tt.want {
