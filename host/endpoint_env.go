@@ -3,9 +3,7 @@
 package host
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/fallback"
@@ -25,28 +23,11 @@ func (a *attachedEndpoint) checkEnv() (found []Finding) {
 	if p.InProcess != nil {
 		return nil
 	}
-	warn := func(message, fix string) {
+	for _, problem := range process.CheckEnv(p.Env, fallback.For(p.Name).Env(a.settings), a.spec.GetEnv()) {
 		f := a.newFinding()
 		f.Warning, f.Option, f.Places = true, "Plugin.Env", locationStrings(a.config.location)
-		f.Message, f.Fix = errtext.Screenful(message), fix
+		f.Message, f.Fix = errtext.Screenful(problem.Message), problem.Fix
 		found = append(found, f)
-	}
-	for _, pattern := range p.Env {
-		switch name, _, hasValue := strings.Cut(pattern, "="); {
-		case hasValue: // the value may be a secret
-			warn(fmt.Sprintf("the entry for %q has a value, and passes nothing", name), "list only the name, and set the variable for the host")
-		case pattern == "*":
-			warn(`"*" passes nothing`, `list names, or prefixes such as "AWS_*"`)
-		case len(process.MatchEnv(pattern)) == 0:
-			warn(fmt.Sprintf("no environment variable %q is set", pattern), "set it, or remove it from the list")
-		}
-	}
-	inherited := process.Inherited(pluginEnv(p, a.settings))
-	withheld := slices.DeleteFunc(process.MatchEnv(a.spec.GetEnv()...), func(name string) bool { return slices.Contains(inherited, name) })
-	if len(withheld) > 0 {
-		slices.Sort(withheld)
-		warn("the plugin asks for environment variables that it does not get: "+strings.Join(slices.Compact(withheld), ", "),
-			"list those that you trust it with in Plugin.Env, the endpoint's env or --env")
 	}
 	return found
 }

@@ -36,7 +36,7 @@ type Place struct {
 type Subject struct {
 	Path     string   // the plugin's binary
 	Settings any      // a settings struct, a map, or JSON; nil is {}
-	Env      []string // names of environment variables to pass to the plugin
+	Env      []string // environment variables to pass to the plugin, by name or as PREFIX*
 
 	// Subscription is the name to subscribe to. The default is "conform-{case}". If
 	// Subscription, Destination, Settings and Options contain no placeholder, cases run

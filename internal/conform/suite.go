@@ -30,6 +30,8 @@ type Options struct {
 	Parallel int                  // number of concurrent cases; default 4
 	Progress func(r Result)       // optional; called after each case, never concurrently
 	Logger   *slog.Logger         // receives the plugin's log; nil discards it
+	// Warn, if not nil, is told of likely mistakes in the subject that do not stop the run.
+	Warn func(message, fix string)
 	// Host returns the command line of a program that calls HostMain. The suite kills
 	// that program to simulate a host crash. If Host is nil, cases that need it are not
 	// run.
@@ -53,6 +55,16 @@ func (Options) processOptions(s Subject) process.Options {
 	return process.Options{
 		Name: transportName(s.Path), Path: s.Path, Env: s.Env, Endpoint: "conform", Host: "longshore conform",
 		StartTimeout: startTimeout, EndTimeout: scaleByLoad(exitTimeout), Heartbeat: -1,
+	}
+}
+
+// warnOfEnv names missing variables, which would otherwise show only as a failed login.
+func (o Options) warnOfEnv(s Subject, d *transportpb.DescribeResponse) {
+	if o.Warn == nil {
+		return
+	}
+	for _, problem := range process.CheckEnv(s.Env, nil, d.GetEnv()) {
+		o.Warn(problem.Message, problem.Fix)
 	}
 }
 
@@ -240,6 +252,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	}
 	d := first.Description()
 	info = &PluginInfo{Subject: s, Describe: d}
+	o.warnOfEnv(s, d)
 	if err := checkSettings(d, t.Settings); err != nil {
 		return nil, err
 	}

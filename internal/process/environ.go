@@ -3,6 +3,7 @@
 package process
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -25,12 +26,39 @@ func allowedEnv() []string {
 // Inherited returns the names of the host's variables that a plugin gets, if the user has allowed
 // the given ones.
 func Inherited(allowed []string) []string {
-	return MatchEnv(append(allowedEnv(), allowed...)...)
+	return matchEnv(append(allowedEnv(), allowed...)...)
 }
 
-// MatchEnv returns the names of the host's variables that match a pattern. A pattern is a name, or
+// EnvProblem is a likely mistake in the variables that the user has allowed a plugin to inherit.
+type EnvProblem struct{ Message, Fix string }
+
+// CheckEnv returns a problem for each pattern in listed that passes nothing, and one if the plugin
+// asks for variables that are set but withheld. implied are allowed without being listed.
+func CheckEnv(listed, implied, asked []string) (problems []EnvProblem) {
+	add := func(message, fix string) { problems = append(problems, EnvProblem{message, fix}) }
+	for _, pattern := range listed {
+		switch name, _, hasValue := strings.Cut(pattern, "="); {
+		case hasValue: // the value may be a secret
+			add(fmt.Sprintf("the entry for %q has a value, and passes nothing", name), "list only the name, and set the variable for the host")
+		case pattern == "*":
+			add(`"*" passes nothing`, `list names, or prefixes such as "AWS_*"`)
+		case len(matchEnv(pattern)) == 0:
+			add(fmt.Sprintf("no environment variable %q is set", pattern), "set it, or remove it from the list")
+		}
+	}
+	passed := Inherited(slices.Concat(listed, implied))
+	withheld := slices.DeleteFunc(matchEnv(asked...), func(name string) bool { return slices.Contains(passed, name) })
+	if len(withheld) > 0 {
+		slices.Sort(withheld)
+		add("the plugin asks for environment variables that it does not get: "+strings.Join(slices.Compact(withheld), ", "),
+			"list those that you trust it with in Plugin.Env, the endpoint's env or --env")
+	}
+	return problems
+}
+
+// matchEnv returns the names of the host's variables that match a pattern. A pattern is a name, or
 // a prefix followed by *. A * alone matches nothing, because it would pass every secret.
-func MatchEnv(patterns ...string) []string {
+func matchEnv(patterns ...string) []string {
 	var names []string
 	entries := os.Environ()
 	for _, pattern := range patterns {

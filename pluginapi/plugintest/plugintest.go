@@ -58,7 +58,7 @@ type Subject struct {
 	// Settings are the endpoint's settings: a struct, a map or a json.RawMessage. Nil
 	// means {}. Keep leases and timeouts short, because cases wait for them.
 	Settings any
-	// Env lists the names of environment variables to pass to the plugin.
+	// Env lists the names of environment variables to pass to the plugin. A final * matches a prefix.
 	Env []string
 
 	// Subscription is the name to subscribe to, by default "conform-{case}". Options
@@ -178,6 +178,7 @@ func Run(t *testing.T, s Subject, opts ...Option) {
 	run := conform.Options{
 		Host:     sync.OnceValues(func() ([]string, error) { return buildHost(t) }),
 		Progress: func(r conform.Result) { t.Logf("%-14s %s", r.Status.Label(), r.Case) },
+		Warn:     func(message, fix string) { t.Logf("warning: %s; %s", message, fix) },
 	}
 	if o.only != nil {
 		run.Only = o.only.MatchString

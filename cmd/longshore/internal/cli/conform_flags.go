@@ -51,7 +51,7 @@ func (f *conformFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.restart, "restart", "", "command that restarts the broker")
 	flags.StringVar(&f.stalled, "stalled", "", "destination where publishes block forever")
 	flags.StringVar(&f.echo, "echo", "", "destination that replies to each request with its payload")
-	flags.StringArrayVar(&f.env, "env", nil, "environment variable to pass to the plugin (repeatable)")
+	flags.StringArrayVar(&f.env, "env", nil, "variable to pass to the plugin, as `NAME` or PREFIX* (repeatable)")
 	flags.StringVar(&f.pattern, "run", "", "run only the cases whose id matches this regular expression")
 	flags.StringArrayVar(&f.reportPaths, "card", nil, "write the conformance report to this .json or .md file (repeatable)")
 	flags.BoolVar(&f.stable, "stable", false, "omit times, notes, logs, version and checksum from reports")
