@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
@@ -36,7 +37,12 @@ func (s *server) FindDestination(ctx context.Context, r *transportpb.FindDestina
 		return nil, f
 	}
 	response := new(transportpb.FindDestinationResponse)
-	if err != nil {
+	switch found, ok := errors.AsType[*Finding](err); {
+	case ok && found.Risk:
+		response.Risk = findingToProto(found)
+	case ok:
+		response.Warning = findingToProto(found)
+	case err != nil:
 		response.Fault = convert.FromFault(truncateFault(toFault(call, err)))
 	}
 	return response, nil

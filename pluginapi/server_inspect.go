@@ -209,13 +209,17 @@ func risksToProto(fs []Finding) []*transportpb.Finding {
 func selectFindings(fs []Finding, selected func(Finding) bool) (out []*transportpb.Finding) {
 	for _, f := range fs {
 		if selected(f) {
-			out = append(out, &transportpb.Finding{
-				Warning: f.Warning || f.Risk, Option: convert.ValidUTF8(truncate(f.Option, maxFieldText)),
-				Message: convert.ValidUTF8(truncate(f.Message, maxFaultText)), Fix: convert.ValidUTF8(truncate(f.Fix, maxFaultText)),
-			})
+			out = append(out, findingToProto(&f))
 		}
 	}
 	return out
+}
+
+func findingToProto(f *Finding) *transportpb.Finding {
+	return &transportpb.Finding{
+		Warning: f.Warning || f.Risk, Option: convert.ValidUTF8(truncate(f.Option, maxFieldText)),
+		Message: convert.ValidUTF8(truncate(f.Message, maxFaultText)), Fix: convert.ValidUTF8(truncate(f.Fix, maxFaultText)),
+	}
 }
 
 // inspectionValidator checks an Inspection against the transport contract and the Spec.

@@ -271,6 +271,9 @@ type Finding struct {
 	Risk bool
 }
 
+// Error returns the message and the fix, so that a [DestinationFinder] can return a finding.
+func (f *Finding) Error() string { return f.Message + "; " + f.Fix }
+
 // Purpose says why a message is published.
 type Purpose uint8
 

@@ -121,13 +121,13 @@ type ProblemReporter interface {
 // uses it to warn of missing destinations at startup and in "longshore doctor".
 //
 // FindDestination must not create or publish anything. It returns nil if the destination exists,
-// or if a publish would create it. Otherwise it returns a [*Fault] whose message ends with the fix:
-//   - [core.FaultNotFound] if the destination is missing, or is sure to refuse or discard every message
-//   - [core.FaultConflict] if it may do so, which is only a warning in doctor
+// or if a publish would create it. If the destination is missing, it returns a [*Fault] with
+// [core.FaultNotFound], whose message ends with the fix. If it is not missing but may refuse or
+// discard messages, it returns a [*Finding], with Risk set if that is certain. Any other error means
+// that the transport cannot tell.
 //
-// Any other error means that the transport cannot tell. Calls may overlap, and must return when ctx
-// is done or the connection closes. Inspect may never have seen the destination, so its For field
-// is empty.
+// Calls may overlap, and must return when ctx is done or the connection closes. Inspect may never
+// have seen the destination, so its For field is empty.
 type DestinationFinder interface {
 	FindDestination(ctx context.Context, destination Target) error
 }

@@ -213,6 +213,27 @@ func testHeldBound(t *testing.T) {
 	st.finish()
 }
 
+func TestHeldReportsAStallWhileRetriesOverItsLimitFillTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := Held(newSource(requeueNow()), 1)
+		defer h.Close(t.Context())
+		h.Profiles()
+		featuresOf(h).deferrer.setAcceptFunc(func([]uint64) {})
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		for i, step := range []struct {
+			room   int
+			stalls bool
+		}{{0, false}, {1, false}, {0, true}} {
+			h.Settle(t.Context(), []Verdict{{Handle: i, Kind: core.VerdictRequeue, Delay: time.Hour, id: uint64(i + 1)}})
+			h.Receive(ctx, Room{Messages: step.room})
+			if got := featuresOf(h).stats.Stats().Stall; (got != "") != step.stalls {
+				t.Errorf("%d retries and room for %d: got stall %q", i+1, step.room, got)
+			}
+		}
+	})
+}
+
 // A verdict that was not accepted yet is stale when its delivery becomes void.
 func TestHeldVoidBeforeItIsAccepted(t *testing.T) {
 	tr := newQueueTransport(HeldCapabilities(requeueNow()))

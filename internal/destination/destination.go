@@ -78,9 +78,18 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return Result{Fixed: d, Err: errNoAnswer}
-	case err != nil, r.GetFault() == nil:
+	case err != nil:
 		return Result{Fixed: d, Err: err}
+	case r.GetFault() != nil:
+		fault := convert.ToFault(r.GetFault())
+		return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Err: fault}
+	case r.GetRisk() != nil:
+		return Result{Fixed: d, Missing: true, Err: asError(r.GetRisk())}
+	case r.GetWarning() != nil:
+		return Result{Fixed: d, Doubtful: true, Err: asError(r.GetWarning())}
+	default:
+		return Result{Fixed: d}
 	}
-	fault := convert.ToFault(r.GetFault())
-	return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Doubtful: fault.Code == core.FaultConflict, Err: fault}
 }
+
+func asError(f *transportpb.Finding) error { return errors.New(f.GetMessage() + "; " + f.GetFix()) }

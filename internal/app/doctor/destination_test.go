@@ -30,7 +30,9 @@ func (finder) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	case "secret":
 		return &core.Fault{Code: core.FaultDenied, Message: "no permission"}
 	case "doubtful":
-		return &core.Fault{Code: core.FaultConflict, Message: "it may have no reader; add one"}
+		return &pluginapi.Finding{Message: "it may have no reader", Fix: "add one"}
+	case "unread":
+		return &pluginapi.Finding{Message: "it has no reader", Fix: "add one", Risk: true}
 	case "silent":
 		<-ctx.Done()
 		return ctx.Err()
@@ -47,6 +49,7 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 	}{
 		{name: "present", want: "ok present@e exists or will be created"},
 		{name: "missing", want: "warn To: missing@e: no such queue; create it", fails: true},
+		{name: "unread", want: "warn To: unread@e: it has no reader; add one", fails: true},
 		{name: "doubtful", want: "warn To: doubtful@e: it may have no reader; add one"},
 		{name: "secret", want: "skip secret@e was not checked: no permission"},
 		{name: "silent", want: "skip silent@e was not checked: the broker did not answer in time"},

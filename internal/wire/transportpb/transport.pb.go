@@ -4884,10 +4884,13 @@ func (x *FindDestinationRequest) GetSubscribed() bool {
 type FindDestinationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset if the destination exists, or a publish would create it. NOT_FOUND if it
-	// is missing, or is sure to refuse or discard every message. CONFLICT if it may
-	// do so. Those two messages end with "; " and the fix. Any other code, or an RPC
-	// error, means that the plugin cannot tell.
-	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
+	// is missing; the message then ends with "; " and the fix. Any other code, or an
+	// RPC error, means that the plugin cannot tell.
+	Fault *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
+	// Without a fault: why the destination would refuse or discard every message.
+	Risk *Finding `protobuf:"bytes,2,opt,name=risk,proto3" json:"risk,omitempty"`
+	// Without a fault or a risk: why it may do so. Only doctor shows this.
+	Warning       *Finding `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4925,6 +4928,20 @@ func (*FindDestinationResponse) Descriptor() ([]byte, []int) {
 func (x *FindDestinationResponse) GetFault() *Fault {
 	if x != nil {
 		return x.Fault
+	}
+	return nil
+}
+
+func (x *FindDestinationResponse) GetRisk() *Finding {
+	if x != nil {
+		return x.Risk
+	}
+	return nil
+}
+
+func (x *FindDestinationResponse) GetWarning() *Finding {
+	if x != nil {
+		return x.Warning
 	}
 	return nil
 }
@@ -5797,9 +5814,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\x12\x1e\n" +
 	"\n" +
 	"subscribed\x18\x02 \x01(\bR\n" +
-	"subscribed\"N\n" +
+	"subscribed\"\xbe\x01\n" +
 	"\x17FindDestinationResponse\x123\n" +
-	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"0\n" +
+	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\x123\n" +
+	"\x04risk\x18\x02 \x01(\v2\x1f.longshore.transport.v1.FindingR\x04risk\x129\n" +
+	"\awarning\x18\x03 \x01(\v2\x1f.longshore.transport.v1.FindingR\awarning\"0\n" +
 	"\x15AbortPublishesRequest\x12\x17\n" +
 	"\alast_id\x18\x01 \x01(\x04R\x06lastId\"\x18\n" +
 	"\x16AbortPublishesResponse\"$\n" +
@@ -6096,35 +6115,37 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	17, // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
 	30, // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
 	21, // 71: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
-	71, // 72: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	73, // 73: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 74: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	26, // 75: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	31, // 76: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	35, // 77: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	37, // 78: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	59, // 79: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	62, // 80: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	64, // 81: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	66, // 82: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
-	68, // 83: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	70, // 84: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 85: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	27, // 86: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	34, // 87: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	36, // 88: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	45, // 89: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	61, // 90: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	63, // 91: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	65, // 92: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	67, // 93: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
-	69, // 94: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	72, // 95: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	85, // [85:96] is the sub-list for method output_type
-	74, // [74:85] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	28, // 72: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
+	28, // 73: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
+	71, // 74: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	73, // 75: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 76: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	26, // 77: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	31, // 78: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	35, // 79: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	37, // 80: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	59, // 81: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	62, // 82: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	64, // 83: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	66, // 84: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	68, // 85: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	70, // 86: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 87: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	27, // 88: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	34, // 89: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	36, // 90: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	45, // 91: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	61, // 92: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	63, // 93: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	65, // 94: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	67, // 95: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	69, // 96: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	72, // 97: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	87, // [87:98] is the sub-list for method output_type
+	76, // [76:87] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
