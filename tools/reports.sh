@@ -78,6 +78,7 @@ for settings in tools/conformance/*.yaml; do
 		sed "s,pulsar://127.0.0.1:6650,$url," "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
 		admin=$(sed -n 2p "$scratch/pulsar.url")
+		echo "admin_url: $admin" >>"$scratch/$name.yaml"
 		tools/conformance/hook.sh pulsar-setup "$admin"
 		args+=(--collect 'bin/longshore-pulsar-outside collect' --broker "${url#*://}")
 		args+=(--create "tools/conformance/hook.sh pulsar-create $admin" --refuse "tools/conformance/hook.sh pulsar-refuse $admin")
