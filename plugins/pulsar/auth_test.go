@@ -58,6 +58,7 @@ func TestSecuredBroker(t *testing.T) {
 		"revoked forward":           testRevokedForward,
 		"refused second connection": testRefusedSecondConnection,
 		"forbidden dead letter":     testForbiddenDeadLetter,
+		"backlog":                   testBacklogWithoutPermission,
 		"batch index acks":          func(t *testing.T, b *pulsarbroker.Broker) { testBatches(t, b, true) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,6 +92,9 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.set.URL, tt.set.TLSCA = settings.URL(b.URL()), cmp.Or(tt.set.TLSCA, b.CA())
+			if tt.set.TLSCert == "" { // the test broker's admin API has no TLS
+				tt.set.AdminURL = settings.URL(b.WebURL())
+			}
 			s := newService(t, serviceOptions{broker: b, set: func(set *settings.Settings) { *set = tt.set }})
 			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 			var err error
@@ -98,6 +102,7 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 				s.Start()
 				s.put("t", texts("x")...)
 				s.handled(1, "x")
+				s.Eventually("the admin API accepts the login", func() bool { return tt.set.AdminURL == "" || s.backlog() != nil })
 				s.stop(0)
 			} else {
 				s.Launch()

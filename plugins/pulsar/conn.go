@@ -52,6 +52,9 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	if !e.address.TLS && len(credentials(s)) > 0 {
 		e.log.Warn("credentials are sent unencrypted", "url", e.address.String(), "fix", "use pulsar+ssl:// in url")
 	}
+	if s.AdminURL != "" && !client.AdminUsesTLS(s) && len(credentials(s)) > 0 {
+		e.log.Warn("credentials are sent unencrypted", "url", s.AdminURL, "fix", "use https:// in admin_url")
+	}
 	e.retainDeadLetters(ctx, c)
 	return &conn{publisher: newPublisher(c, schemas), endpoint: e, open: map[*subscription]struct{}{}}, nil
 }
@@ -113,6 +116,8 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 		return nil, errors.Join(fault.Closed(doing), f.Close(ctx))
 	case r.nonPersistent():
 		return s, nil
+	case config.Intake.KeepOrder:
+		return pluginapi.Held(orderedSubscription{s}, 0), nil
 	}
 	return pluginapi.Held(s, 0), nil
 }
@@ -153,4 +158,12 @@ func (s *subscription) Close(ctx context.Context) error {
 	defer s.conn.mu.Unlock()
 	delete(s.conn.open, s)
 	return err
+}
+
+// orderedSubscription is a subscription whose keys belong to one consumer at a time.
+type orderedSubscription struct{ *subscription }
+
+// ConfirmOwnership implements [pluginapi.OwnershipConfirmer].
+func (s orderedSubscription) ConfirmOwnership(ctx context.Context) (time.Duration, error) {
+	return feed.OwnershipTime, s.ConfirmConsumers(ctx)
 }

@@ -56,6 +56,8 @@ func TestConfigureRefuses(t *testing.T) {
 		{"bare IPv6", `{"url":"pulsar://::1"}`, []string{"url: brackets"}},
 		{"a path", `{"url":"pulsar://broker/public"}`, []string{"url: path; remove it"}},
 		{"a user", `{"url":"pulsar://ann:x@broker"}`, []string{"url: user; token"}},
+		{"the broker as the admin API", `{` + url + `,"admin_url":"pulsar://broker"}`, []string{"admin_url: http://broker:8080"}},
+		{"two admin APIs", `{` + url + `,"admin_url":"http://a:8080,b:8080"}`, []string{"admin_url: one HTTP URL"}},
 		{"two tokens", `{` + url + `,"token":"x","token_file":"y"}`, []string{"token_file: combined with token"}},
 		{"a token with its line end", `{` + url + `,"token":"x\n"}`, []string{"token: as it was issued"}},
 		{"control characters", `{` + url + `,"default_subscription":"\u0007","producer_name":"a\u0000","dead_letter_subscription":"\n","listener_name":"\u0001"}`,
@@ -109,6 +111,7 @@ func TestConfigureHidesSecrets(t *testing.T) {
 		`"url":"pulsar://ann:hunter2@broker"`, `"url":"pulsar://hunter2@broker"`, `"url":"ann:hunter2@broker"`, `"url":"http://hunter2@broker"`,
 		`"url":"pulsar://ann:hunter2/3@broker/x"`, `"url":"pulsar://a,ann:hunter2@"`, `"url":"hunter2@pulsar://broker"`,
 		`"url":"pulsar://broker","token":"hunter2\n","tls_ca":"x"`, `"url":"pulsar://broker","token":["hunter2"]`,
+		`"url":"pulsar://broker","admin_url":"http://ann:hunter2@broker"`, `"url":"pulsar://broker","admin_url":"http://broker?token=hunter2"`,
 		`"url":"pulsar://broker","password":"hunter2","oauth2":{"issuer_url":"https://a:hunter2@x","client_secret":"hunter2"}`,
 	} {
 		_, err := pulsar.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(`{` + s + `}`))})

@@ -124,8 +124,8 @@ func TestPublishUnderEnforcedSchemas(t *testing.T) {
 			return with(t, to(name, tt.payload), settings.PublishOptions{Schema: schema})
 		}
 		for _, r := range publish(t, c, under(nil), under(&settings.Schema{Type: "avro", Definition: strings.Replace(record, "int", "string", 1)})) {
-			if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultUnsupported || r.Fault.Transient {
-				t.Errorf("%s: got %v, want a permanent refusal", tt.kind, r.Fault)
+			if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultConflict || !r.Fault.Transient {
+				t.Errorf("%s: got %v, want a refusal that blames the topic", tt.kind, r.Fault)
 			}
 		}
 		confirm(t, c, under(&settings.Schema{Type: tt.kind, Definition: tt.definition}), under(&settings.Schema{Type: tt.kind, File: tempFile(t, tt.definition)}))

@@ -28,11 +28,12 @@ type reader struct {
 	subscription string
 	topics       []topic.Name
 	pattern      *topic.Pattern // in place of topics
+	keepOrder    bool           // the host keeps the order of each key
 }
 
 // readRegistration parses and checks a registration's name and options.
 func (e *endpoint) readRegistration(g *pluginapi.Registration) (reader, []pluginapi.Finding) {
-	r := reader{id: g.ID, name: g.Name}
+	r := reader{id: g.ID, name: g.Name, keepOrder: g.KeepOrder}
 	if err := g.Options.Bind(&r.options); err != nil {
 		return r, findingsOf(err)
 	}
@@ -150,6 +151,7 @@ func (r *reader) feed(c *client.Client) feed.Config {
 		Intake: intake.Config{Profile: r.source(), Prefetch: r.options.ReceiverQueue, BatchWait: batchWait},
 	}
 	config.Intake.Shared = r.options.Type == settings.TypeShared && !r.nonPersistent()
+	config.Intake.KeepOrder = r.keepOrder && r.source().Durable && r.source().Order != core.OrderNone
 	config.Options.Subscription = r.subscription
 	names := append([]string{r.name}, r.options.Topics...)
 	for i, n := range r.topics {

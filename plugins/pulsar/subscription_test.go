@@ -35,8 +35,15 @@ type consumer struct {
 // subscribe subscribes to one of the test's topics, from its first message.
 func (s *service) subscribe(short string, o settings.SubscribeOptions) *consumer {
 	s.t.Helper()
+	return s.subscribeWith(settings.Settings{}, short, o)
+}
+
+// subscribeWith is subscribe with settings of the endpoint.
+func (s *service) subscribeWith(set settings.Settings, short string, o settings.SubscribeOptions) *consumer {
+	s.t.Helper()
 	o.Subscription, o.InitialPosition = sub, settings.PositionEarliest
-	conn := connection(s.t, s.b, settings.Settings{URL: settings.URL(s.b.PlainURL()), Token: core.NewSecret(s.b.Token("admin"))}, pluginapi.Usage{})
+	set.URL, set.Token = settings.URL(s.b.PlainURL()), core.NewSecret(s.b.Token("admin"))
+	conn := connection(s.t, s.b, set, pluginapi.Usage{})
 	subscription, err := conn.Subscribe(s.t.Context(), registration(s.t, s.topic(short), o))
 	if err != nil {
 		s.t.Fatal(err)

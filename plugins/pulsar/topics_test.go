@@ -68,11 +68,12 @@ func TestRecreatedTopicIsRead(t *testing.T) {
 			s.left(0)
 			s.b.Delete(full)
 			if wait {
-				s.logs("cannot be read for now")
+				s.AwaitDown(full, "create the tenant, namespace and topic")
 			}
 			s.b.CreateTopic(full)
 			s.put("t", numbered(10)...)
 			s.AwaitRuns(10)
+			s.Eventually("the service is ready", s.Ready)
 			s.left(0)
 			s.Stop()
 		})

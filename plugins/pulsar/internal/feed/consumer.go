@@ -5,7 +5,10 @@ package feed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -27,6 +30,8 @@ const (
 	chunkTimeout = 10 * time.Minute
 )
 
+var errDisconnected = errors.New("the broker has disconnected the consumer")
+
 var types = map[string]lib.SubscriptionType{
 	settings.TypeShared:    lib.Shared,
 	settings.TypeKeyShared: lib.KeyShared,
@@ -42,6 +47,9 @@ type consumer struct {
 	cancel    context.CancelCauseFunc // has the consumer replaced
 	reconnect chan struct{}           // signals the start of a reconnect, then its success
 	prefetch  prefetch
+	passing   sync.Mutex // held while a message moves from prefetch to the lane
+	arrivals  arrivals
+	asking    atomic.Bool // for the topic's last message, which also calls reconnecting
 }
 
 func (p *partition) subscribe(ctx context.Context) error {
@@ -75,6 +83,11 @@ func (p *partition) subscribe(ctx context.Context) error {
 		if o.InitialPosition != settings.PositionEarliest {
 			options.SubscriptionInitialPosition = lib.SubscriptionPositionLatest
 		}
+	} else {
+		// The partition reconnects with a new consumer. The library would not report why it
+		// fails, and would send old acks on the new connection.
+		options.MaxReconnectToBroker = new(uint(0))
+		p.client.OnDisconnect(c.ctx, &options, c.onDisconnect)
 	}
 	var err error
 	if c.Consumer, err = client.Call(ctx, func() (lib.Consumer, error) { return p.client.Subscribe(options) }); err != nil {
@@ -85,8 +98,22 @@ func (p *partition) subscribe(ctx context.Context) error {
 	return nil
 }
 
+func (c *consumer) onDisconnect() {
+	if c.ctx.Err() == nil { // a seek disconnects it too
+		c.startOver(c.partition.lane.Disconnect)
+		c.cancel(errDisconnected)
+	}
+}
+
 // reconnecting is called when the library starts to reconnect. It resets the policy on success.
+// Only a temporary subscription needs that, because a new consumer would lose its position.
 func (c *consumer) reconnecting() libbackoff.Policy {
+	if !c.partition.feed.config.Options.Temporary {
+		if !c.asking.Load() {
+			c.onDisconnect() // in case another version of the library has not logged it
+		}
+		return client.Backoff()
+	}
 	c.signalReconnect()
 	c.prefetch.clear()
 	return reconnectPolicy{client.Backoff(), c}
@@ -117,6 +144,7 @@ func (c *consumer) signalReconnect() {
 // BeforeConsume is called as a message enters the library's queue.
 func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 	f := c.partition.feed
+	c.arrivals.add(m.Message)
 	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
 	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary position
 		c.cancel(err)
@@ -124,7 +152,7 @@ func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 }
 
 func (c *consumer) OnConsumerClose(_ lib.Consumer, err error)      { c.cancel(err) }
-func (c *consumer) BecameInactive(lib.Consumer, string, int32)     { c.partition.lane.Reset() }
-func (*consumer) BecameActive(lib.Consumer, string, int32)         {}
+func (c *consumer) BecameInactive(lib.Consumer, string, int32)     { c.onFailover() }
+func (c *consumer) BecameActive(lib.Consumer, string, int32)       { c.onFailover() }
 func (*consumer) OnAcknowledge(lib.Consumer, lib.MessageID)        {}
 func (*consumer) OnNegativeAcksSend(lib.Consumer, []lib.MessageID) {}

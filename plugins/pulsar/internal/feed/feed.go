@@ -16,7 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
@@ -50,6 +52,7 @@ type Feed struct {
 	count   atomic.Int64    // of partitions
 
 	problems problems
+	stats    atomic.Pointer[pluginapi.Stats] // nil until it is measured
 
 	mu         sync.Mutex
 	partitions map[topic.Name]*partition
@@ -69,6 +72,9 @@ func Open(ctx context.Context, c Config) (*Feed, error) {
 		return nil, cmp.Or(context.Cause(c.Client.Context()), err)
 	}
 	f.running.Go(f.discover)
+	if c.Intake.Profile.Ack != core.AckNone {
+		f.running.Go(f.measure)
+	}
 	return f, nil
 }
 

@@ -20,12 +20,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// maxRejections is how many permanent errors in a row end the subscription. A broker
-// that is starting can reject a request by mistake. Denials are never permanent.
-const maxRejections = 3
+const (
+	// maxRejections is how many permanent errors in a row end the subscription. A broker
+	// that is starting can reject a request by mistake. Denials are never permanent.
+	maxRejections = 3
+	// moveTime is how long a partition may take to move to another broker before its
+	// subscription is reported as down.
+	moveTime = 20 * time.Second
+)
 
-// partition keeps one partition subscribed. The library reconnects its consumer. The
-// partition replaces it if the library gives up, after a seek, or to resize its queue.
+// partition keeps one partition subscribed. It replaces its consumer after a
+// disconnect or a seek, or to resize its queue.
 type partition struct {
 	*message.Source
 	feed     *Feed
@@ -74,9 +79,14 @@ func (p *partition) run() {
 	for p.consumer.Load() != nil || p.resubscribe() {
 		c := p.consumer.Load()
 		p.consume(c)
-		p.consumer.Store(nil)
 		p.lane.Disconnect()
-		if why := context.Cause(c.ctx); p.ctx.Err() == nil && !errors.Is(why, errSeek) && !errors.Is(why, errPace) {
+		p.consumer.Store(nil)
+		why := context.Cause(c.ctx)
+		if errors.Is(why, errDisconnected) {
+			go c.Close() // the broker has forgotten it, and it ends within operation_timeout
+			continue
+		}
+		if p.ctx.Err() == nil && !errors.Is(why, errSeek) && !errors.Is(why, errPace) {
 			p.log.Info("Pulsar consumer is being recreated", "error", client.Explain("consume", why))
 		}
 		p.client.Dispose(context.Background(), c)
@@ -94,7 +104,7 @@ func (p *partition) resubscribe() bool {
 	}
 	defer p.client.Link.Accept(p)
 	defer p.feed.problems.remove(p)
-	delays, rejections, warned := client.Backoff(), 0, false
+	delays, rejections, warned, began := client.Backoff(), 0, false, time.Now()
 	for p.client.Link.Await(p.ctx, true) {
 		err := p.subscribe(p.ctx)
 		if err == nil {
@@ -104,8 +114,11 @@ func (p *partition) resubscribe() bool {
 		doing := "subscribe to " + p.Scope
 		why := client.Explain(doing, err)
 		rejection := p.client.Link.Rejection()
-		if why.Code == core.FaultDenied {
+		if p.isProblem(why, time.Since(began)) {
 			p.feed.problems.add(p, why)
+		}
+		moving := why.Transient && why.Code != core.FaultConflict && rejection == nil && time.Since(began) < moveTime
+		if why.Code == core.FaultDenied {
 			why = client.Temporary(why)
 		} else if why.Transient && rejection != nil {
 			why = p.client.Link.Refuse(p, client.Explain(doing, rejection))
@@ -119,7 +132,7 @@ func (p *partition) resubscribe() bool {
 				<-p.ctx.Done()
 			}
 		}
-		if !warned && p.ctx.Err() == nil {
+		if !warned && !moving && p.ctx.Err() == nil {
 			warned = true
 			p.log.Warn("Pulsar topic cannot be read for now", "error", why)
 		}
@@ -128,10 +141,29 @@ func (p *partition) resubscribe() bool {
 	return false
 }
 
+// isProblem reports whether a failure to subscribe, after trying for so long, makes the
+// subscription down.
+func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
+	config := &p.feed.config
+	switch {
+	case p.ctx.Err() != nil:
+		return false
+	case why.Code == core.FaultDenied:
+		return true
+	case why.Code == core.FaultNotFound && config.Pattern == nil: // discovery removes a pattern's topic
+		return true
+	case why.Code == core.FaultNotFound:
+		return tried >= moveTime+time.Duration(p.client.Settings.DiscoveryInterval)
+	case why.Code == core.FaultConflict && config.Options.Type == settings.TypeExclusive: // a standby
+		return false
+	default:
+		return tried >= moveTime
+	}
+}
+
 // consume passes messages to the lane until c ends.
 func (p *partition) consume(c *consumer) {
-	var entry []intake.Message
-	var next lib.MessageID // the message that continues entry
+	var entry partialEntry
 	for c.ctx.Err() == nil {
 		var blockedAt time.Time
 		messages, blocked := c.Chan(), p.lane.Blocked()
@@ -140,19 +172,9 @@ func (p *partition) consume(c *consumer) {
 		}
 		select {
 		case m := <-messages:
-			if m.ID() != next { // the library dropped the rest, which will be redelivered
-				entry = entry[:0]
-			}
-			next = c.prefetch.take(m.Message)
-			entry = p.appendMessage(entry, m.Message)
-			if next == nil && len(entry) > 0 {
-				p.lane.Add(entry)
-				p.pace.taken += len(entry)
-				entry = slices.Delete(entry, 0, len(entry))
-				// The stand-in consumer is durable, so it cannot join a temporary subscription.
-				if p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
-					p.followPace(c)
-				}
+			// The stand-in consumer is durable, so it cannot join a temporary subscription.
+			if p.pass(c, m.Message, &entry) && p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
+				p.followPace(c)
 			}
 		case <-blocked:
 			p.pace.waited += time.Since(blockedAt)
@@ -166,6 +188,34 @@ func (p *partition) consume(c *consumer) {
 	if resize, ok := errors.AsType[resizeError](context.Cause(c.ctx)); ok {
 		p.queueSize = int(resize)
 	}
+}
+
+// partialEntry collects the messages of a batch.
+type partialEntry struct {
+	messages []intake.Message
+	next     lib.MessageID // the message that continues it
+}
+
+// pass adds m to its entry. It reports whether that completed the entry, which the lane then has.
+func (p *partition) pass(c *consumer, m lib.Message, entry *partialEntry) bool {
+	c.passing.Lock()
+	defer c.passing.Unlock()
+	next, current := c.prefetch.take(m)
+	current = current || m.GetEncryptionContext() != nil // the library does not announce those
+	if m.ID() != entry.next || !current {                // the rest was dropped, and will be redelivered
+		entry.messages = entry.messages[:0]
+	}
+	entry.next = next
+	if current {
+		entry.messages = p.appendMessage(entry.messages, m)
+	}
+	if next != nil || len(entry.messages) == 0 {
+		return false
+	}
+	p.lane.Add(entry.messages)
+	p.pace.taken += len(entry.messages)
+	entry.messages = slices.Delete(entry.messages, 0, len(entry.messages))
+	return true
 }
 
 // awaitReconnect waits until the library has cleared its queue and subscribed again.
@@ -183,6 +233,7 @@ func (p *partition) appendMessage(entry []intake.Message, m lib.Message) []intak
 	o := &p.feed.config.Options
 	if reason := message.Unreadable(m, p.client.MaxMessageSize(), o.TrustChunks); reason != "" {
 		p.unreadable++
+		p.consumer.Load().arrivals.unreadable.Add(1)
 		if time.Since(p.warnedAt) >= time.Minute {
 			p.warnedAt = time.Now()
 			p.log.Warn("Pulsar message cannot be read and stays unacked", "position", message.ID(m.ID(), p.Topic.Partition).String(),

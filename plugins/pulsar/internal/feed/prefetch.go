@@ -25,7 +25,8 @@ func (e resizeError) Error() string {
 }
 
 // prefetch mirrors the library's receiver queue. It applies receiver_bytes, since the
-// library counts only messages, and it records which messages arrived as one batch.
+// library counts only messages. It records which messages arrived as one batch, and which are
+// left from before the broker last started over.
 type prefetch struct {
 	size, maxSize int // the queue's capacity, and its limit
 
@@ -33,7 +34,7 @@ type prefetch struct {
 	messages, bytes       int64 // in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
-	next                  map[lib.MessageID]lib.MessageID
+	next                  map[lib.MessageID]lib.MessageID // for each current message, the next of its batch or nil
 }
 
 // add records an arrival. It returns a resizeError if the queue does not suit budget.
@@ -41,13 +42,13 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	id, size := m.ID(), sizeOf(m)
+	if p.next == nil {
+		p.next = map[lib.MessageID]lib.MessageID{}
+	}
 	if last := p.last; last != nil && id.BatchIdx() > last.BatchIdx() && id.EntryID() == last.EntryID() && id.LedgerID() == last.LedgerID() {
-		if p.next == nil {
-			p.next = map[lib.MessageID]lib.MessageID{}
-		}
 		p.next[last] = id
 	}
-	p.last = id
+	p.last, p.next[id] = id, nil
 	p.messages++
 	p.bytes += size
 	if p.bytes > shrinkFactor*budget {
@@ -67,14 +68,17 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 	return nil
 }
 
-// take records that m left the queue. It returns the next message of its batch, or nil.
-func (p *prefetch) take(m lib.Message) lib.MessageID {
+// take records that m left the queue. It returns the next message of its batch, or nil. current is
+// false if m arrived before the last call of clear.
+func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.messages, p.bytes = max(p.messages-1, 0), max(p.bytes-sizeOf(m), 0)
-	next := p.next[m.ID()]
-	delete(p.next, m.ID())
-	return next
+	next, current = p.next[m.ID()]
+	if current {
+		p.messages, p.bytes = p.messages-1, p.bytes-sizeOf(m)
+		delete(p.next, m.ID())
+	}
+	return next, current
 }
 
 func (p *prefetch) len() int {
@@ -83,6 +87,7 @@ func (p *prefetch) len() int {
 	return int(p.messages)
 }
 
+// clear forgets the queued messages, because the broker will send them again.
 func (p *prefetch) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

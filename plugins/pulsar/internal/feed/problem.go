@@ -28,14 +28,16 @@ func (f *Feed) ReportProblem(report func(error)) {
 	ps.notify()
 }
 
-// add records a partition's problem, unless it already has one.
+// add records or updates a partition's problem.
 func (ps *problems) add(p *partition, why error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if !slices.ContainsFunc(ps.list, func(other problem) bool { return other.partition == p }) {
+	if i := slices.IndexFunc(ps.list, func(other problem) bool { return other.partition == p }); i >= 0 {
+		ps.list[i].why = why
+	} else {
 		ps.list = append(ps.list, problem{p, why})
-		ps.notify()
 	}
+	ps.notify()
 }
 
 func (ps *problems) remove(p *partition) {

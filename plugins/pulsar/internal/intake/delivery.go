@@ -33,6 +33,8 @@ type delivery struct {
 	element  *list.Element // in Intake.inFlight
 	rewound  bool          // void because an earlier message was retried
 	acked    bool
+
+	reassigned bool // void because another consumer may have it
 }
 
 func (d *delivery) outstanding() bool { return d.state == delivered || d.state == held }

@@ -16,6 +16,7 @@ type entryID struct{ ledger, entry int64 }
 type entry struct {
 	lane  *Lane
 	id    entryID
+	epoch int // of its lane, when it arrived
 	slots []slot
 	live  int // deliveries that are not finished
 	busy  int // deliveries that are queued or being handled
@@ -27,6 +28,7 @@ type entry struct {
 	scheduled bool // it is in Lane.acks
 	sending   bool // its acks await confirmation
 	deferred  bool // its acks wait for the rest of the batch
+	behind    bool // its acks wait for an earlier batch
 
 	remembered *list.Element // in Lane.remembered
 	expires    time.Time
@@ -81,7 +83,8 @@ func (e *entry) complete() bool {
 // appendAcks appends the ids to send for the entry's acked messages.
 func (e *entry) appendAcks(ids []lib.MessageID) []lib.MessageID {
 	// A partial ack resets the broker's count, so a failing message would get extra attempts.
-	e.deferred = e.retried && !e.complete()
+	// Under KeepOrder the host counts the attempts.
+	e.deferred = e.retried && !e.complete() && !e.lane.in.config.KeepOrder
 	if e.deferred {
 		return ids
 	}

@@ -37,6 +37,7 @@ type Config struct {
 	Profile   core.Capabilities // MaxHold is the ack timeout
 	Prefetch  int               // lowers maxQueued
 	Shared    bool              // other consumers could take the queued messages, so queue only one window
+	KeepOrder bool              // the host and the subscription type keep the order of each key; see order.go
 	BatchWait time.Duration     // how long a nack waits for the rest of its batch
 }
 
@@ -104,11 +105,13 @@ func (in *Intake) poll(room pluginapi.Room) (b pluginapi.Batch, idle time.Durati
 	now := time.Now()
 	idle = in.expire(now)
 	for _, d := range in.voids {
-		if returns := !d.entry.lane.removed; len(b.Voids) == 0 || b.Voids[len(b.Voids)-1].Returns != returns {
-			b.Voids = append(b.Voids, pluginapi.Void{Returns: returns})
+		returns := !d.entry.lane.removed
+		i := slices.IndexFunc(b.Voids, func(v pluginapi.Void) bool { return v.Returns == returns && v.Reassigned == d.reassigned })
+		if i < 0 {
+			i = len(b.Voids)
+			b.Voids = append(b.Voids, pluginapi.Void{Returns: returns, Reassigned: d.reassigned})
 		}
-		last := &b.Voids[len(b.Voids)-1]
-		last.Handles = append(last.Handles, d)
+		b.Voids[i].Handles = append(b.Voids[i].Handles, d)
 	}
 	in.voids = nil
 	if in.err != nil {

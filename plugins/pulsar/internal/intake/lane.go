@@ -53,6 +53,8 @@ type Lane struct {
 	rememberedSlots       int
 	duplicatesUntil       time.Time
 	disconnected, removed bool
+	epoch                 int // grows when the lane drops its acks
+	order                 ackOrder
 }
 
 // NewLane adds a partition. Its acks are sent until ctx is done.
@@ -93,6 +95,20 @@ func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 	return n, l.in.nextProgress(), true
 }
 
+// Waiting returns how many unacked messages wait for a delayed retry, and how many do not.
+func (l *Lane) Waiting() (waiting, others int) {
+	l.in.mu.Lock()
+	defer l.in.mu.Unlock()
+	l.each(func(d *delivery) {
+		if d.state == held {
+			waiting++
+		} else {
+			others++
+		}
+	})
+	return waiting, others
+}
+
 // Add queues the messages of one entry, except those that are in flight or acked.
 func (l *Lane) Add(messages []Message) {
 	in := l.in
@@ -121,6 +137,7 @@ func (l *Lane) Add(messages []Message) {
 		}
 		in.enqueue(d)
 	}
+	l.order.advance()
 }
 
 // admit records m's arrival and reports whether to deliver it.
@@ -133,10 +150,14 @@ func (l *Lane) admit(e *entry, m *Message) bool {
 	return !s.acked && s.current == nil
 }
 
-// Disconnect drops the queued messages, which the broker will redeliver.
+// Disconnect drops the queued messages, which the broker will redeliver. Under KeepOrder it also
+// does what Reassign does, because the broker can now give the messages to another consumer.
 func (l *Lane) Disconnect() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
+	if l.in.config.KeepOrder {
+		l.reassign()
+	}
 	l.disconnected = true
 	for _, e := range l.entries {
 		// Its acks are confirmed, so it returns only if another consumer seeks.
@@ -151,14 +172,10 @@ func (l *Lane) Disconnect() {
 	})
 }
 
-// Reset voids all deliveries, after a reconnect or when another failover consumer
-// takes over. Pending acks are still sent.
+// Reset voids all deliveries, after a reconnect. Pending acks are still sent.
 func (l *Lane) Reset() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
-	if len(l.entries) > 0 {
-		l.expectDuplicates()
-	}
 	l.disconnected = false
 	l.voidAll()
 	signal(l.wake)
@@ -186,10 +203,13 @@ func (l *Lane) clear() {
 		l.forget(e)
 	}
 	l.in.unconfirmed -= len(l.acks)
-	l.acks, l.duplicatesUntil = nil, time.Time{}
+	l.acks, l.duplicatesUntil, l.order = nil, time.Time{}, ackOrder{}
 }
 
 func (l *Lane) voidAll() {
+	if len(l.entries) > 0 {
+		l.expectDuplicates()
+	}
 	l.each(func(d *delivery) {
 		if d.outstanding() {
 			l.in.voids = append(l.in.voids, d)
@@ -221,8 +241,11 @@ func (l *Lane) entry(id lib.MessageID) *entry {
 		e = nil
 	}
 	if e == nil {
-		e = &entry{lane: l, id: key, slots: make([]slot, size)}
+		e = &entry{lane: l, id: key, epoch: l.epoch, slots: make([]slot, size)}
 		l.entries[key] = e
+		if l.in.config.KeepOrder {
+			l.order.add(e)
+		}
 	}
 	l.activate(e)
 	return e
@@ -230,7 +253,7 @@ func (l *Lane) entry(id lib.MessageID) *entry {
 
 // retire forgets an idle entry, unless its acked messages may arrive again.
 func (l *Lane) retire(e *entry) {
-	if e.live > 0 || e.scheduled || e.sending || e.remembered != nil || l.entries[e.id] != e {
+	if e.live > 0 || e.scheduled || e.sending || e.behind || e.remembered != nil || l.entries[e.id] != e {
 		return
 	}
 	switch batch, complete := len(e.slots) > 1, e.complete(); {
@@ -268,7 +291,7 @@ func (l *Lane) forget(e *entry) {
 }
 
 func (l *Lane) scheduleAck(e *entry) {
-	if e.scheduled {
+	if e.scheduled || e.behind {
 		return
 	}
 	l.activate(e)

@@ -46,7 +46,7 @@ func (in *Intake) AckLate(ctx context.Context, handles []any) []pluginapi.Result
 
 func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 	e, l := d.entry, d.entry.lane
-	if d.acked || l.removed {
+	if d.acked || l.removed || e.epoch != l.epoch {
 		return pluginapi.ResultStale
 	}
 	if !d.outstanding() {
@@ -63,6 +63,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 	if c := s.current; c != nil && (c == d || !c.outstanding()) {
 		in.setState(c, finished)
 	}
+	l.order.advance()
 	return pluginapi.ResultDone
 }
 

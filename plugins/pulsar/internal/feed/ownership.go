@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+)
+
+// OwnershipTime is how long a confirmation of the consumers lasts. By default, a broker waits
+// 30 seconds for a silent consumer. A replica that joins can take partitions sooner, so this is
+// only long enough to outlast a busy machine's pauses.
+const OwnershipTime = 9 * time.Second
+
+// onFailover is called when the broker has chosen a partition's active consumer. Whichever that is,
+// the broker has gone back to the first unacked message, so it redelivers what is dropped here. The
+// library calls onFailover between the old messages and the new ones.
+func (c *consumer) onFailover() {
+	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
+		c.startOver(c.partition.lane.Reassign)
+	}
+}
+
+// startOver drops the prefetched messages, and calls end to deal with those that the lane has.
+func (c *consumer) startOver(end func()) {
+	c.passing.Lock()
+	defer c.passing.Unlock()
+	c.prefetch.clear()
+	end()
+}
+
+// ConfirmConsumers returns nil if the brokers still know every consumer that has messages to
+// deliver. A broker's answer follows any notice that it has chosen another consumer.
+func (f *Feed) ConfirmConsumers(ctx context.Context) error {
+	partitions := f.snapshot()
+	results := make(chan error, len(partitions))
+	for _, p := range partitions {
+		go func() { results <- p.confirm() }()
+	}
+	var failure error
+	for range partitions {
+		select {
+		case err := <-results:
+			failure = cmp.Or(failure, err)
+		case <-ctx.Done():
+			return fault.Transient(core.FaultTimeout, "check the network and the brokers", "a broker does not answer")
+		}
+	}
+	if failure == nil && f.HasVoids() {
+		return fault.Transient(core.FaultUnavailable, "wait for their redelivery", "the broker has taken messages back")
+	}
+	return failure
+}
+
+// confirm makes a round trip that reads nothing from the broker's storage: it acks a position
+// before the first message. A partition without a consumer has no messages.
+func (p *partition) confirm() error {
+	if p.consumer.Load() == nil {
+		return nil
+	}
+	if err := p.Ack([]lib.MessageID{lib.NewMessageID(-1, -1, -1, 0)}); err != nil {
+		return client.Explain(p.Scope, err)
+	}
+	return nil
+}

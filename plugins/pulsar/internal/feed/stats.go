@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+)
+
+const (
+	// statsInterval is the pause between measurements, and the timeout of each request.
+	statsInterval = 5 * time.Second
+	// statsPerPartition lengthens that pause for many partitions, because each takes a request.
+	statsPerPartition = 50 * time.Millisecond
+)
+
+// Stats implements [pluginapi.StatsReporter].
+func (f *Feed) Stats() pluginapi.Stats {
+	return *cmp.Or(f.stats.Load(), &pluginapi.Stats{})
+}
+
+// measure refreshes the statistics until the feed ends.
+func (f *Feed) measure() {
+	failing := false
+	for {
+		stats, err := f.measureOnce()
+		f.stats.Store(&stats)
+		// An outage of the broker or the subscription is reported by itself.
+		unexplained := err != nil && f.ctx.Err() == nil && f.config.Client.Link.Up()
+		if unexplained && !failing {
+			f.log.Warn("Pulsar backlog is unknown", "error", err)
+		}
+		failing = unexplained
+		if !backoff.Sleep(f.ctx, max(statsInterval, time.Duration(f.count.Load())*statsPerPartition)) {
+			return
+		}
+	}
+}
+
+// measureOnce returns the statistics, and why they have no backlog despite admin_url.
+func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
+	stats.HasBacklog = f.config.Client.Admin.Configured()
+	stats.BacklogIndirect = stats.HasBacklog
+	for _, p := range f.snapshot() {
+		var remote *client.Subscription
+		if stats.HasBacklog {
+			remote, err = p.remoteStats()
+			stats.HasBacklog = err == nil
+		}
+		if remote != nil {
+			stats.Backlog += remote.Backlog
+		}
+		if c := p.consumer.Load(); c != nil {
+			stats.Stall = max(stats.Stall, c.withheld(remote)) // the same partition each time
+		}
+	}
+	if !stats.HasBacklog {
+		stats.Backlog = 0
+	}
+	return stats, err
+}
+
+func (p *partition) remoteStats() (*client.Subscription, error) {
+	ctx, cancel := context.WithTimeout(p.feed.ctx, statsInterval)
+	defer cancel()
+	all, err := p.client.Admin.Subscriptions(ctx, p.Topic)
+	if err != nil {
+		return nil, err
+	}
+	name := p.feed.config.Options.Subscription
+	remote, ok := all[name]
+	if !ok {
+		return nil, fmt.Errorf("the admin API lists no subscription %q on %s; check that admin_url and url name the same cluster", name, p.Scope)
+	}
+	return &remote, nil
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+)
+
+// maxTurn is how many entries in a row a broker gives to one of several consumers, by default.
+const maxTurn = 20
+
+// The broker's limits of unacked messages.
+const (
+	consumerLimit     = "maxUnackedMessagesPerConsumer"
+	subscriptionLimit = "maxUnackedMessagesPerSubscription"
+)
+
+// arrivals tracks the new entries that a consumer receives.
+type arrivals struct {
+	unreadable atomic.Int64 // messages that were left unacked
+
+	mu     sync.Mutex
+	newest lib.MessageID
+	streak int  // entries up to newest without a gap
+	moved  bool // since the last call of sample
+}
+
+func (a *arrivals) add(m lib.Message) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	id := m.ID()
+	if !follows(id, a.newest) {
+		return
+	}
+	// A new ledger starts at entry 0.
+	if a.newest == nil || id.EntryID() != 0 && (id.LedgerID() != a.newest.LedgerID() || id.EntryID() != a.newest.EntryID()+1) {
+		a.streak = 0
+	}
+	a.newest, a.moved = id, true
+	a.streak++
+}
+
+func (a *arrivals) sample() (newest lib.MessageID, streak int, moved bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	moved, a.moved = a.moved, false
+	return a.newest, a.streak, moved
+}
+
+// follows reports whether id is in a later entry than earlier, which may be nil.
+func follows(id, earlier lib.MessageID) bool {
+	if earlier == nil || id.LedgerID() > earlier.LedgerID() {
+		return true
+	}
+	return id.LedgerID() == earlier.LedgerID() && id.EntryID() > earlier.EntryID()
+}
+
+// withheld returns why the broker sends c no new messages, if waiting messages have reached its
+// limit of unacked ones. remote is nil if the admin API has not answered.
+func (c *consumer) withheld(remote *client.Subscription) string {
+	p := c.partition
+	newest, streak, moved := c.arrivals.sample()
+	config := &p.feed.config
+	if moved || config.Intake.Profile.Counts != core.CountNative || config.Options.Temporary {
+		return ""
+	}
+	retries, others := p.lane.Waiting()
+	unreadable := int(c.arrivals.unreadable.Load())
+	// A slow handler also reaches the limit, but it has work.
+	if waiting := retries + unreadable; waiting == 0 || 2*waiting < others+c.prefetch.len() {
+		return ""
+	}
+	// Without a gap in its entries, c is the only consumer, and any newer ones are its own.
+	limit, certainty := "", ""
+	switch {
+	case remote != nil:
+		limit = reachedLimit(remote, config.Options.ConsumerName)
+	case streak > maxTurn && retries+unreadable >= maxTurn/2:
+		limit, certainty = consumerLimit+" or "+subscriptionLimit, " probably"
+	}
+	if limit == "" || !c.topicHasMore(newest) {
+		return ""
+	}
+	cause, fix := "waiting retries", "use local retries"
+	if unreadable > retries {
+		cause, fix = "unreadable messages", "remove them"
+	}
+	return fmt.Sprintf("%s delivers no new messages, because %s have%s reached the broker's limit %s; %s, or raise the limit",
+		p.Scope, cause, certainty, limit, fix)
+}
+
+// reachedLimit returns the limit that blocks the named consumer, or "".
+func reachedLimit(s *client.Subscription, name string) string {
+	if s.Blocked {
+		return subscriptionLimit
+	}
+	for _, consumer := range s.Consumers {
+		if consumer.Name == name && consumer.Blocked {
+			return consumerLimit
+		}
+	}
+	return ""
+}
+
+// topicHasMore reports whether the partition is known to have entries after id.
+func (c *consumer) topicHasMore(id lib.MessageID) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, statsInterval)
+	defer cancel()
+	last, err := client.Call(ctx, func() ([]lib.TopicMessageID, error) {
+		c.asking.Store(true)
+		defer c.asking.Store(false)
+		return c.GetLastMessageIDs()
+	})
+	return err == nil && len(last) == 1 && follows(last[0], id)
+}

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+const (
+	orderedKeys     = 32
+	orderedMessages = 1600
+)
+
+// replicas share a topic with two partitions and a backlog. The first replica's handlers wait at a
+// gate, so it still has its prefetched messages when its keys move.
+type replicas struct {
+	*service // the first replica
+	kind     string
+	rules    []host.Rule
+
+	open      func() // the gate
+	gate      chan struct{}
+	waiting   atomic.Int64 // handlers at the gate
+	cancelled atomic.Int64 // of those, the ones that were reassigned
+
+	mu   sync.Mutex
+	last map[string]int // by key
+}
+
+func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas {
+	r := &replicas{kind: kind, rules: rules, gate: make(chan struct{}), last: map[string]int{}}
+	r.open = sync.OnceFunc(func() { close(r.gate) })
+	r.service = r.add(t, "a", url, r.gate)
+	t.Cleanup(r.open)
+	r.b.CreatePartitioned(r.topic("t"), 2)
+	r.b.CreateSubscription(r.topic("t"), sub)
+	var keys []string
+	for i := range orderedKeys {
+		keys = append(keys, fmt.Sprint("order ", i))
+	}
+	messages := numbered(orderedMessages, keys...)
+	r.put("t", messages[:orderedKeys]...)
+	r.Start()
+	r.Eventually("each key has a handler at the gate", func() bool { return r.waiting.Load() == orderedKeys })
+	// Key_Shared needs batches that have one key each.
+	r.putWith(lib.ProducerOptions{BatchingMaxMessages: 10, DisableBatching: kind == settings.TypeKeyShared}, "t", messages[orderedKeys:]...)
+	return r
+}
+
+// add returns a replica that has not started. Any failed attempt would become a dead letter.
+func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *service {
+	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newService(t, serviceOptions{url: url, host: []host.Option{host.WithJournal(j)}})
+	s.CloseAtExit(j)
+	rules := append([]host.Rule{host.Workers(orderedKeys), host.ByKey(), host.LocalRetries(), host.MaxAttempts(1)}, r.rules...)
+	host.Handle(s.reads("t", settings.SubscribeOptions{Type: r.kind, ConsumerName: name}), func(ctx context.Context, m *host.Message[[]byte]) error {
+		if gate != nil {
+			if err := r.wait(ctx); err != nil {
+				return err
+			}
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.last[m.Header("partition-key")], _ = strconv.Atoi(string(m.Value))
+		return nil
+	}, s.dead(rules...)...)
+	return s
+}
+
+func (r *replicas) wait(ctx context.Context) error {
+	r.waiting.Add(1)
+	defer r.waiting.Add(-1)
+	select {
+	case <-r.gate:
+	case <-ctx.Done():
+	}
+	if errors.Is(context.Cause(ctx), host.ErrReassigned) {
+		r.cancelled.Add(1)
+	}
+	return ctx.Err()
+}
+
+// join starts a second replica, which has no gate.
+func (r *replicas) join() *service {
+	s := r.add(r.t, "b", "", nil)
+	s.Start()
+	return s
+}
+
+func (r *replicas) awaitEmpty(partitions ...int) {
+	for _, i := range partitions {
+		r.b.AwaitBacklog(r.topic(fmt.Sprint("t-partition-", i)), sub, 0)
+	}
+}
+
+// finish opens the gate, and checks each key once the replicas have shut down.
+func (r *replicas) finish(running ...*service) {
+	r.open()
+	r.awaitEmpty(0, 1)
+	for _, s := range running {
+		s.Eventually("no message is in flight", func() bool { return s.counters().InWork == 0 })
+		if n := s.counters().DeadLettered; n > 0 {
+			r.t.Errorf("%d messages used an attempt", n)
+		}
+	}
+	endAll(running...)
+	for i := orderedMessages - orderedKeys; i < orderedMessages; i++ {
+		if key := fmt.Sprint("order ", i%orderedKeys); r.last[key] != i {
+			r.t.Errorf("%s ends on message %d, want %d", key, r.last[key], i)
+		}
+	}
+}
+
+var sharedByKey = []string{settings.TypeFailover, settings.TypeKeyShared}
+
+func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
+	t.Parallel()
+	for name, rules := range map[string][]host.Rule{"KeepOrder": {host.KeepOrder()}, "ByKey alone": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := startReplicas(t, settings.TypeFailover, "", rules...)
+			second := r.join()
+			r.awaitEmpty(1) // it goes to the second consumer by name
+			r.mu.Lock()
+			moved := int64(len(r.last))
+			r.mu.Unlock()
+			r.Eventually("the moved keys' handlers are cancelled", func() bool { return r.waiting.Load() == orderedKeys-moved })
+			if got := r.cancelled.Load(); got != moved {
+				t.Errorf("%d handlers were cancelled, want %d", got, moved)
+			}
+			r.finish(r.service, second)
+		})
+	}
+}
+
+func TestKeySharedMovesKeysOnlyOnceTheyAreFinished(t *testing.T) {
+	t.Parallel()
+	r := startReplicas(t, settings.TypeKeyShared, "", host.KeepOrder())
+	r.finish(r.service, r.join())
+	if n := r.cancelled.Load(); n > 0 {
+		t.Errorf("%d handlers were cancelled", n)
+	}
+}
+
+// The second replica takes a partition and leaves without finishing it.
+func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
+	t.Parallel()
+	r := startReplicas(t, settings.TypeFailover, "", host.KeepOrder())
+	second := r.subscribe("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"})
+	r.Eventually("handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
+	if err := second.close(); err != nil {
+		t.Fatal(err)
+	}
+	r.finish(r.service)
+}
+
+func TestScaleInKeepsKeyOrder(t *testing.T) {
+	t.Parallel()
+	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+		r := startReplicas(t, o.Type, "", host.KeepOrder())
+		second := r.join()
+		r.Cancel()
+		r.open()
+		r.ExpectCleanExit()
+		r.finish(second)
+	})
+}
+
+func TestUnloadKeepsKeyOrder(t *testing.T) {
+	t.Parallel()
+	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+		r := startReplicas(t, o.Type, "", host.KeepOrder())
+		second := r.join()
+		r.b.Unload(r.topic("t"))
+		r.Eventually("all handlers are cancelled", func() bool { return r.cancelled.Load() >= orderedKeys })
+		r.open()
+		r.b.Unload(r.topic("t"))
+		r.finish(r.service, second)
+	})
+}
+
+// Like a frozen replica, the first one does not hear that the broker has dropped it.
+func TestSilentReplicaStopsHandlingKeysThatMayHaveMoved(t *testing.T) {
+	t.Parallel()
+	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+		p := proxy.Start(t, broker.Broker(t).Address())
+		r := startReplicas(t, o.Type, p.URL(), host.KeepOrder())
+		p.Stall(proxy.ToServer, proxy.ToClient)
+		r.b.Unload(r.topic("t"))
+		second := r.join()
+		r.awaitEmpty(0, 1)
+		r.Eventually("all handlers are cancelled", func() bool { return r.cancelled.Load() == orderedKeys })
+		r.open()
+		p.Resume()
+		r.finish(r.service, second)
+	})
+}
+
+// The library would wait a whole operation_timeout for the answer before it reconnects.
+func TestUnloadDoesNotWaitForAnIgnoredAck(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(10 * time.Minute) }})
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Start()
+	p.Record(proxy.Ack)
+	p.Drop(proxy.ToServer, proxy.Ack, 1)
+	s.put("t", texts("before")...)
+	s.handled(1, "before")
+	p.AwaitThat("the ack is dropped", func() bool { return len(p.Recorded()) > 0 })
+	s.b.Unload(s.topic("t"))
+	s.put("t", texts("after")...)
+	s.handled(1, "after")
+	s.stop(0)
+}
