@@ -15,7 +15,8 @@
 // message passes through the conn's output to internal/writer, which appends it to the
 // file. Each subscription or group reads records with a cursor from internal/reader,
 // and its batcher turns them into deliveries. A group tracks acks with
-// internal/position. The file format and its terms are described in internal/format.
+// internal/position, and counts its backlog in the background. The file format and its
+// terms are described in internal/format.
 //
 // # Keys and files
 //

@@ -27,6 +27,7 @@ type group struct {
 	tracker     *position.Tracker
 	cursor      *reader.Cursor
 	replays     *replayGroupSet
+	backlog     *backlog
 
 	// Owned by the goroutine that calls Receive.
 	batcher batcher
@@ -63,6 +64,9 @@ type group struct {
 func (g *group) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(g.name, &g.settings)}
 }
+
+// Stats reports the group's backlog.
+func (g *group) Stats() pluginapi.Stats { return g.backlog.stats() }
 
 // wakeReceive wakes Receive so that it checks the group's state again.
 func (g *group) wakeReceive() {
@@ -174,6 +178,7 @@ func (g *group) Finish(_ context.Context, held []any) {
 
 // Close saves and unlocks the group's position.
 func (g *group) Close(context.Context) error {
+	g.backlog.close()
 	if !g.awaitingStartTime {
 		g.tracker.Advance(position.Place(g.cursor.Place()))
 	}

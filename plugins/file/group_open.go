@@ -33,6 +33,7 @@ func (c *conn) subscribeGroup(ctx context.Context, rd *reader.Reader, r *plugina
 		_ = t.Close() // the position is unchanged, and err is the relevant error
 		return nil, groupFault(op, err)
 	}
+	g.backlog = &backlog{tracker: t, counter: g.cursor.Counter(), log: c.log.With("subscription", r.Name)}
 	if o.Replay {
 		c.replays.add(g)
 	}

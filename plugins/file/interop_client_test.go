@@ -245,8 +245,12 @@ func TestOurReaderFollowsTheClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []interop.Record
+	counter := c.Counter()
 	for i := range 4 {
 		interop.Write(t, path, interop.WriteOptions{EndMark: true}, asRecords(entries[20*i:20*i+20])...)
+		if n, err := counter.Unread(t.Context()); n != 20 || err != nil {
+			t.Errorf("got %d unread records, %v; want 20", n, err)
+		}
 		for ended := false; !ended; {
 			b, err := c.Next(t.Context(), 0, 0)
 			if err != nil || len(b.Problems) > 0 {

@@ -131,6 +131,14 @@ func (t *Tracker) Unsettled() int {
 	return t.list.savedCount
 }
 
+// Unacked returns the number of delivered records that are in flight, queued for redelivery or
+// released. Unlike Unsettled, it includes those beyond MaxUnsettled.
+func (t *Tracker) Unacked() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.list.total
+}
+
 // Idle reports whether no delivery is in flight or queued for redelivery. Released
 // deliveries do not count.
 func (t *Tracker) Idle() bool {

@@ -21,6 +21,9 @@ type Cursor struct {
 	closed    chan struct{}
 	closeOnce sync.Once
 
+	progressMu sync.Mutex
+	progress   progress // for a Counter
+
 	mu               sync.Mutex
 	src              *source // the file being read; nil while there is none
 	off              int64   // offset in src at which reading continues; never inside a record
@@ -82,6 +85,7 @@ func (f *startFilter) passes(s *source, off int64, e *entry) bool {
 func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batch, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.shareProgress(false)
 	c.dropLastBatch()
 	clear(c.recordBuf) // do not pin the previous batch's payloads
 	clear(c.problemBuf)
@@ -182,6 +186,12 @@ func (c *Cursor) step(ctx context.Context, l limits, b *Batch) error {
 	return c.handleEOF(ctx, epoch, &probed, b)
 }
 
+// waitAtEnd blocks until the stream's files may have changed since epoch.
+func (c *Cursor) waitAtEnd(ctx context.Context, epoch uint64) error {
+	c.shareProgress(true)
+	return c.r.watcher.wait(ctx, c.closed, epoch)
+}
+
 // waitForClose blocks until ctx is done or the cursor is closed.
 func (c *Cursor) waitForClose(ctx context.Context) error {
 	select {
@@ -205,6 +215,7 @@ func (c *Cursor) Resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paused = false
+	c.shareProgress(false)
 }
 
 // Close makes a running Next and all later calls return [ErrClosed].

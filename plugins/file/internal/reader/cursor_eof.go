@@ -68,7 +68,7 @@ func (c *Cursor) handleEOF(ctx context.Context, epoch uint64, probed *probeResul
 		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watcher.wait(ctx, c.closed, epoch)
+		return c.waitAtEnd(ctx, epoch)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (c *Cursor) waitForFile(ctx context.Context, epoch uint64, b *Batch) error 
 		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watcher.wait(ctx, c.closed, epoch)
+		return c.waitAtEnd(ctx, epoch)
 	}
 	return nil
 }

@@ -87,6 +87,14 @@ func (r *Reader) evictConsumed(ch *chunk) {
 	k.recycle(ch)
 }
 
+// discard recycles a chunk that was never cached or lent.
+func (c *cache) discard(ch *chunk) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ch.evicted = true
+	c.recycle(ch)
+}
+
 // recycle keeps the buffer of ch for reuse, if ch has been evicted and none of its
 // payloads is still in use. The caller holds c.mu.
 func (c *cache) recycle(ch *chunk) {

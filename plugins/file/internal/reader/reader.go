@@ -16,7 +16,7 @@
 // the stream, and a live cursor waits for more. [Cursor.Next] asks the cache for the
 // chunk at its current offset. On a cache miss, [source.readChunkAt] reads and parses a
 // new chunk. The cursor then adds the matching records to a [Batch], without copying
-// their payloads.
+// their payloads. A [Counter] tells how many records a cursor has yet to return.
 //
 // Corrupt records are never delivered. A [Problem] reports skipped bytes, and files
 // that were truncated, replaced or removed.

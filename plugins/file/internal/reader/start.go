@@ -71,6 +71,7 @@ func (c *Cursor) startAt(p startPoint) {
 	if p.atEndMark {
 		c.reportedEndAt = p.off
 	}
+	c.shareProgress(false)
 }
 
 // findStart returns the file and offset at which a cursor for m starts.

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file/internal/position"
+	"github.com/longshore-go/longshore/plugins/file/internal/reader"
+)
+
+// backlogInterval is the pause between two counts, and the timeout of each. The first count of a
+// large backlog can take several turns.
+const backlogInterval = 5 * time.Second
+
+// backlog counts the records that a group has not finished. It counts in the background, and only
+// while its result is asked for.
+type backlog struct {
+	tracker *position.Tracker
+	counter *reader.Counter
+	log     *slog.Logger
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	latest  pluginapi.Stats
+	started time.Time          // of the latest count
+	ended   time.Time          // likewise
+	cancel  context.CancelFunc // ends the running count; nil if there is none
+	closed  bool
+}
+
+// stats returns the latest result, and starts the next count if it is due.
+func (b *backlog) stats() pluginapi.Stats {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.cancel != nil && time.Since(b.started) > backlogInterval:
+		return pluginapi.Stats{} // a read hangs
+	case b.cancel == nil && !b.closed && time.Since(b.ended) >= backlogInterval:
+		ctx, cancel := context.WithTimeout(context.Background(), backlogInterval)
+		b.started, b.cancel = time.Now(), cancel
+		b.running.Go(func() { b.count(ctx) })
+	}
+	return b.latest
+}
+
+func (b *backlog) count(ctx context.Context) {
+	var result pluginapi.Stats
+	unacked := b.tracker.Unacked() // now, because Unread takes the cursor's position when it starts
+	if unread, err := b.counter.Unread(ctx); err != nil {
+		b.log.Debug("count the backlog", "error", err)
+	} else {
+		result = pluginapi.Stats{Backlog: unacked + unread, HasBacklog: true}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.cancel()
+	b.latest, b.ended, b.cancel = result, time.Now(), nil
+}
+
+// close ends the running count and prevents further ones.
+func (b *backlog) close() {
+	b.mu.Lock()
+	b.closed = true
+	if b.cancel != nil {
+		b.cancel()
+	}
+	b.mu.Unlock()
+	b.running.Wait()
+}
