@@ -167,6 +167,25 @@ func TestResubscribes(t *testing.T) {
 	}
 }
 
+// Mosquitto 2.0.11 restores a persistent session without its shared subscriptions.
+func TestGroupIsRejoinedAfterABrokerRestartWithoutRetainedMessages(t *testing.T) {
+	t.Parallel()
+	b := mosquitto.Start(t, restartable)
+	u := usage(registration(t, "jobs", settings.SubscribeOptions{Group: "g"}))
+	d := opened(t, kept(at(b.URL(), "shop")), u)
+	sub := d.subscribe(u.Registrations[0])
+	b.Publish(mosquitto.Message{Topic: "jobs", Payload: []byte("retained"), QoS: 1, Retain: true})
+	got, _ := d.receive(sub, 1)
+	d.ack(sub, got...)
+	b.Await(1, "Received PUBACK from shop")
+	b.Stop()
+	b.Start()
+	b.Await(1, "Sending SUBACK to shop")
+	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "new")
+	got, _ = d.receive(sub, 1)
+	servicetest.Expect(t, "jobs", texts(got), "new")
+}
+
 // A server that cuts the session's life short narrows what comes again.
 func TestProfileReportsWhetherSessionPersists(t *testing.T) {
 	t.Parallel()

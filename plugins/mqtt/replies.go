@@ -72,7 +72,7 @@ func (r *requests) open(ctx context.Context) *core.Fault {
 		return fault.Permanent(core.FaultConflict, "the reply topic %s already has a subscription; remove it, or set its connection option", shown(name))
 	}
 	if r.route == nil {
-		r.route = c.main.Route(session.Filter{Name: name, QoS: 1, RetainHandling: retainNever})
+		r.route = c.main.Route(session.Filter{Name: name, QoS: 1, RetainHandling: session.RetainNever})
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,9 +93,6 @@ func (c *conn) reads(name string) bool {
 	defer c.mu.Unlock()
 	return c.main.routes[name] != nil
 }
-
-// retainNever is the retain handling that skips retained messages (3.8.3.1).
-const retainNever = 2
 
 // replyTopic derives the reply topic from the client id, so that a persistent session
 // does not accumulate subscriptions. A hash keeps sanitized ids distinct.

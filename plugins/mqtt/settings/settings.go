@@ -110,8 +110,8 @@ type SubscribeOptions struct {
 	Filter bool `json:"filter,omitempty" doc:"Allow the wildcards + and # in the name."`
 	// Group names a shared subscription. Each message goes to one member.
 	Group string `json:"group,omitempty" min:"1" doc:"Shared subscription group: each message goes to one member."`
-	// RetainHandling says when the broker sends retained messages. Groups never get them.
-	// Default [RetainHandlingNew].
+	// RetainHandling says when the broker sends retained messages. MQTT sends none to
+	// groups, but Mosquitto 2.0.11 does. Default [RetainHandlingNew].
 	RetainHandling string `json:"retain_handling,omitempty" default:"new" enum:"always,new,never" doc:"When to receive retained messages: always, never, or if the subscription is new."`
 	// NoLocal skips this connection's own publishes. Not allowed with a group.
 	NoLocal bool `json:"no_local,omitempty" doc:"Skip this connection's own publishes. Not allowed with a group."`

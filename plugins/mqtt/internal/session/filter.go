@@ -19,6 +19,9 @@ type Filter struct {
 	RetainHandling    byte // 0 always, 1 if new, 2 never
 }
 
+// RetainNever is the retain handling that skips retained messages (3.8.3.1).
+const RetainNever = 2
+
 // Wire returns the filter as sent in SUBSCRIBE.
 func (f *Filter) Wire() string { return topic.Wire(f.Name, f.Group) }
 

@@ -58,6 +58,7 @@ type sub struct {
 	level   byte // QoS; it never rises after a grant
 	id      uint16
 	proven  bool      // granted at least once
+	rejoins bool      // the session may still have this shared subscription
 	again   time.Time // earliest retry
 	retries int
 	refusal *core.Fault   // of the resubscribe that is being retried
@@ -145,7 +146,7 @@ func (s *subscriptions) unsubscribe(u *sub) {
 		s.mu.Unlock()
 		return
 	}
-	u.proven = false
+	u.proven, u.rejoins = false, false
 	was := u.stage
 	s.answer(u, off, fault.Permanent(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
 	l := s.link
@@ -176,8 +177,10 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	s.link, s.limits = l, limits
 	clear(s.asks)
 	for _, u := range s.subs {
+		// After a restart, Mosquitto 2.0.11 resumes a session without its shared subscriptions.
+		u.rejoins = present && u.proven && u.filter.Group != ""
 		switch {
-		case u.stage == asked, u.stage == granted && !present:
+		case u.stage == asked, u.stage == granted && (!present || u.rejoins):
 			u.stage, u.again, u.retries = wanted, time.Time{}, 0
 		case u.stage == wanted:
 			u.again, u.retries = time.Time{}, 0
@@ -264,7 +267,11 @@ func (s *subscriptions) ask() {
 		if id == 0 {
 			break
 		}
-		if !s.link.Subscribe(id, u.filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {
+		filter := u.filter
+		if u.rejoins { // Mosquitto would repeat the retained messages
+			filter.RetainHandling = RetainNever
+		}
+		if !s.link.Subscribe(id, filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {
 			break
 		}
 		u.stage, u.id, s.asks[id] = asked, id, u
