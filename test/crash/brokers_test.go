@@ -16,16 +16,21 @@ import (
 )
 
 func TestGuaranteesHoldOnMQTT(t *testing.T) {
-	testGuarantees(t, func(t *testing.T) source {
-		url := mosquitto.Start(t, mosquitto.Config{Quiet: true, DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}}).URL()
+	t.Parallel()
+	s := newSuite(t, func(t *testing.T) source {
+		broker := mosquitto.Start(t, mosquitto.Config{Quiet: true, DefaultLimits: true, Persistent: true, Lines: []string{"set_tcp_nodelay true"}})
+		url := broker.URL()
 		return source{
 			Plugin:   plugin(t, "mqtt"),
 			Settings: object{"url": url, "client_id": "service", "clean_start": false, "session_expiry": "1h"},
 			sender:   object{"url": url, "client_id": "sender"},
 			// The default of max_queued_messages.
 			queueLimit: 1000,
+			restart:    func() { broker.Stop(); broker.Start() },
 		}
 	})
+	s.testAlone(t)
+	s.testGroup(t, gracefulRestarts, nil)
 }
 
 func TestGuaranteesHoldOnPulsar(t *testing.T) {
@@ -79,5 +84,5 @@ func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.
 	broker := daemon.Start(t, setup)
 	s := newSuite(t, func(t *testing.T) source { return newSource(t, broker.URL) })
 	t.Run("alone", s.testAlone) // returns when its parallel subtests have finished
-	s.testGroup(t, broker)
+	s.testGroup(t, consumerGroup, broker)
 }

@@ -45,6 +45,7 @@ type source struct {
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind
 	partitioned bool   // order is kept only among messages with the same partition-key
 	keepsOrder  bool   // one instance keeps key order through restarts, although Explain cannot tell
+	restart     func() // shuts the round's own broker down, and starts it again
 }
 
 func TestMain(m *testing.M) {

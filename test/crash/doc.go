@@ -25,11 +25,16 @@
 // On NATS, RabbitMQ and Kafka, three members of one consumer group join, leave and crash under
 // load, and the broker is restarted and killed. No message may be lost.
 //
+// Mosquitto is shut down and restarted under load, with persistence, while the service runs and
+// while it is down. No message may be lost. The load stays within the broker's default queue limit.
+//
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
 //	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka PostgreSQL"
 //
-// PostgreSQL selects the run with replicas, and FAULTS is the number of random faults there and in each group.
+// PostgreSQL selects the run with replicas, and FAULTS is the number of random faults there, in each
+// group and for Mosquitto.
 // The seed selects the kill points, but process scheduling still varies between runs.
-// MQTT and Pulsar brokers are not killed, and SIGKILL does not simulate a power failure.
+// Mosquitto is not killed, because it then loses confirmed messages. Pulsar is not killed either, and
+// SIGKILL does not simulate a power failure.
 package crash

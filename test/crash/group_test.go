@@ -19,24 +19,31 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-const (
-	groupSize = 3
-	// groupAttempts is more than the faults of one round can use up, so no message is dead-lettered.
-	groupAttempts = 20
-)
+// groupAttempts is more than the faults of one round can use up, so no message is dead-lettered.
+const groupAttempts = 20
 
-// groupFaults are the things that happen to a group. Each is given one of its instances.
-var groupFaults = []func(*group, *instance){
+// groupFault is something that happens to a group. It is given one of the instances.
+type groupFault func(*group, *instance)
+
+// groupPlan describes the rounds of a group.
+type groupPlan struct {
+	name   string
+	size   int
+	faults []groupFault
+}
+
+var consumerGroup = groupPlan{name: "group", size: 3, faults: []groupFault{
 	func(g *group, in *instance) { g.leave(in, syscall.SIGINT); g.awaitProgress(); g.join(in) },
 	func(g *group, in *instance) { g.leave(in, syscall.SIGKILL); g.join(in) },
 	(*group).killPlugin,
 	func(g *group, _ *instance) { g.restartBroker() },
-}
+}}
 
-// group is a round whose service has several instances, each with a journal of its own.
+// group is a round whose service has one or more instances, each with a journal of its own.
 type group struct {
 	*round
-	broker *daemon.Server
+	plan   groupPlan
+	broker *daemon.Server // nil unless a fault kills it
 }
 
 type instance struct {
@@ -47,13 +54,13 @@ type instance struct {
 }
 
 // testGroup has every fault happen once in a round. Longer runs add rounds in random order.
-func (s *suite) testGroup(t *testing.T, broker *daemon.Server) {
+func (s *suite) testGroup(t *testing.T, plan groupPlan, broker *daemon.Server) {
 	random := rand.New(rand.NewPCG(*seed, 0))
-	for i := range 1 + (*faultRounds+len(groupFaults)-1)/len(groupFaults) {
+	for i := range 1 + (*faultRounds+len(plan.faults)-1)/len(plan.faults) {
 		m := []mode{defaultMode, {Name: "no-journal", NoJournal: true}, local}[i%3]
 		config := service{Mode: m, Workload: retried, MaxAttempts: groupAttempts, Victim: core.PartySourcePlugin}
-		t.Run(fmt.Sprintf("group-%d-%s", i, m.Name), func(t *testing.T) {
-			s.runRound(t, config, func(r *round) { (&group{r, broker}).run(random) })
+		t.Run(fmt.Sprintf("%s-%d-%s", plan.name, i, m.Name), func(t *testing.T) {
+			s.runRound(t, config, func(r *round) { (&group{r, plan, broker}).run(random) })
 		})
 	}
 }
@@ -62,7 +69,7 @@ func (g *group) run(random *rand.Rand) {
 	for stage := range g.guarantees {
 		g.guarantees[stage] = core.Guarantee{MayDuplicate: true}
 	}
-	instances := make([]*instance, groupSize)
+	instances := make([]*instance, g.plan.size)
 	for i := range instances {
 		instances[i] = &instance{service: g.service}
 		instances[i].service.Dir = filepath.Join(g.service.Dir, fmt.Sprint(i))
@@ -75,9 +82,9 @@ func (g *group) run(random *rand.Rand) {
 		g.awaitProgress()
 		g.join(in)
 	}
-	for _, i := range random.Perm(len(groupFaults)) {
+	for _, i := range random.Perm(len(g.plan.faults)) {
 		g.awaitProgress()
-		groupFaults[i](g, instances[random.IntN(groupSize)])
+		g.plan.faults[i](g, instances[random.IntN(g.plan.size)])
 		g.locked(func() { g.kills++ })
 	}
 	g.awaitProgress()
@@ -102,7 +109,11 @@ func (g *group) startLoad() (stop func()) {
 				case <-stopped:
 					return
 				default:
-					g.send(false)
+					var full bool
+					g.locked(func() { full = g.queueIsFull() })
+					if !full {
+						g.send(false)
+					}
 				}
 			}
 		})
@@ -114,6 +125,13 @@ func (g *group) startLoad() (stop func()) {
 		}
 		g.locked(func() { g.loading = false })
 	}
+}
+
+// queueIsFull reports whether the load must wait, to stay within the broker's queue limit. Half of
+// the queue is left for duplicates. The caller holds the lock.
+func (g *group) queueIsFull() bool {
+	limit := g.service.Source.queueLimit
+	return limit > 0 && len(g.messages)-g.finishedTotal >= limit/2
 }
 
 // awaitProgress waits until a message that is sent from now on has reached a handler.
