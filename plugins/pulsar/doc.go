@@ -55,8 +55,11 @@
 // # Connections
 //
 // If a broker disconnects or is silent for 15 to 23 seconds, the plugin tries the next one, with a
-// backoff from 100 ms to 5 s. It resends unconfirmed acks and publishes. The client library can add
-// about 15 seconds before delivery resumes. Idle consumers are not probed.
+// backoff from 100 ms to 5 s. It resends unconfirmed publishes, and without KeepOrder also acks. The
+// client library can add about 15 seconds before delivery resumes.
+//
+// With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
+// one broker is silent for eight seconds, the whole subscription waits until it is disconnected.
 //
 // # Caveats
 //

@@ -30,6 +30,7 @@ func TestKeyOrder(t *testing.T) {
 	}{
 		{"retry on Kafka holds its key", registerWarehouse, "orders", retry, []OrderEvent{other, placed, paid}},
 		{"retry on NATS holds its key", registerOnNATS, "orders.*", retry, []OrderEvent{other, placed, paid}},
+		{"retry on Pulsar holds its key", registerOnPulsar, "orders", retry, []OrderEvent{other, placed, paid}},
 		{"retry on RabbitMQ holds its key", registerOnRabbitMQ, "orders", retry, []OrderEvent{other, placed, paid}},
 		{"dead letter releases its key", registerWarehouse, "orders", dead, []OrderEvent{paid, other}},
 		{"HoldOnDeadLetter holds its key", registerOnRabbitMQ, "orders", dead, []OrderEvent{other}},
