@@ -62,6 +62,9 @@ func (p *publisher) Publish(_ context.Context, msgs []pluginapi.Outgoing, done f
 	}
 }
 
+// AbortPublishes implements [pluginapi.PublishAborter].
+func (p *publisher) AbortPublishes(ctx context.Context) error { return p.outbox.Abort(ctx) }
+
 func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) error {
 	s := p.client.Settings
 	to, err := p.parseTopic(m.Message.Name)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +33,7 @@ type observer struct {
 	log      *slog.Logger
 	link     *Link
 	guard    guard
+	sockets  sockets
 	tokens   *tokenSource // nil without OAuth2
 
 	maxMessageSize atomic.Int32
@@ -49,6 +52,10 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 		o.link.connected(host)
 	case text == "TCP connection established":
 		o.link.dialed()
+		local, _ := fields["local_addr"].(*net.TCPAddr)
+		if remote, ok := fields["remote_addr"].(*url.URL); ok && local != nil {
+			o.sockets.add(local, remote)
+		}
 	case hasPrefix(text, "Failed to connect to broker", "Failed to configure TLS"):
 		o.link.dialed()
 		fallthrough

@@ -149,6 +149,7 @@ func (l *lane) accept() {
 
 // publish sends messages until the producer fails or the lane ends.
 func (l *lane) publish(p *producer) {
+	l.outbox.track(p)
 	for l.await(p.ctx, p) {
 		if next, m := l.take(p); next != nil {
 			p.send(m, func(id lib.MessageID, _ *lib.ProducerMessage, err error) { l.finish(next, p.receipt(id, err)) })

@@ -34,14 +34,15 @@ type Outbox struct {
 	unconfirmed sync.WaitGroup
 	running     sync.WaitGroup
 
-	mu    sync.Mutex // also guards lanes and their posts
-	lanes map[Destination]*lane
-	err   error // why publishing has ended
+	mu        sync.Mutex // also guards lanes and their posts
+	lanes     map[Destination]*lane
+	producers map[*producer]struct{} // those that can still send
+	err       error                  // why publishing has ended
 }
 
 // New returns an empty outbox.
 func New(c *client.Client) *Outbox {
-	o := &Outbox{client: c, slots: make(chan struct{}, c.Settings.MaxProducers), lanes: map[Destination]*lane{}}
+	o := &Outbox{client: c, slots: make(chan struct{}, c.Settings.MaxProducers), lanes: map[Destination]*lane{}, producers: map[*producer]struct{}{}}
 	c.OnForbiddenMessage(o.onForbidden)
 	return o
 }

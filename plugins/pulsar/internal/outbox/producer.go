@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -43,6 +44,8 @@ type producer struct {
 	partitioned bool
 	batching    bool
 	unflushed   bool // a batch may be open
+	used        usedPartitions
+	onSilent    func() // called by Close once no message can be sent any more
 }
 
 func newProducer(ctx context.Context, c *client.Client, to Destination) (*producer, error) {
@@ -52,6 +55,8 @@ func newProducer(ctx context.Context, c *client.Client, to Destination) (*produc
 	}
 	o := producerOptions(c, to)
 	p := &producer{topic: to.Topic, base: to.Topic.Base().String(), partitioned: partitions[0] != to.Topic, batching: !o.DisableBatching}
+	p.used = usedPartitions{}
+	o.Interceptors = lib.ProducerInterceptors{p.used}
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
 	o.BackOffPolicyFunc = func() libbackoff.Policy { return reconnectPolicy{client.Backoff(), c, p} }
 	if p.inner, err = client.Call(ctx, func() (lib.Producer, error) { return c.CreateProducer(o) }); err != nil {
@@ -125,10 +130,30 @@ func (p *producer) flush() {
 	}
 }
 
+// Close first closes the partitions that have had messages. The library would leave them open, and
+// resending, until a check for new partitions has ended. That can take operation_timeout.
 func (p *producer) Close() {
+	var closing sync.WaitGroup
+	for partition := range p.used {
+		closing.Go(func() {
+			defer p.recoverClosed()
+			partition.Close()
+		})
+	}
+	closing.Wait()
+	p.onSilent()
 	defer p.recoverClosed()
 	p.inner.Close()
 }
+
+// usedPartitions collects the library's producers of single partitions, which it shows only to an
+// interceptor.
+type usedPartitions map[lib.Producer]struct{}
+
+// BeforeSend runs within [producer.send].
+func (u usedPartitions) BeforeSend(p lib.Producer, _ *lib.ProducerMessage) { u[p] = struct{}{} }
+
+func (usedPartitions) OnSendAcknowledgement(lib.Producer, *lib.ProducerMessage, lib.MessageID) {}
 
 func (p *producer) recoverClosed() {
 	if r := recover(); r != nil {

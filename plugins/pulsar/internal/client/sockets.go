@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// ResetConnections closes all connections and discards their unsent data. Consumers and producers
+// then reconnect.
+func (c *Client) ResetConnections() error { return c.events.sockets.reset() }
+
+// sockets makes the library's connections discard their unsent data when they close. Otherwise the
+// kernel keeps sending it, and old publishes arrive when a network partition heals.
+//
+// The library accepts no dialer, and only logs a connection's addresses. Its socket is therefore
+// looked up among the process's file descriptors.
+type sockets struct {
+	mu    sync.Mutex
+	found map[int]socketID // by descriptor, which may since have been closed or reused
+	err   error            // why the latest connection cannot be reset
+}
+
+// socketID identifies a connection. It lacks the remote IP address, which the library does not log.
+type socketID struct {
+	localIP               string
+	localPort, remotePort int
+}
+
+// add prepares a new connection for a reset. The library cannot close it during the call.
+func (s *sockets) add(local *net.TCPAddr, remote *url.URL) {
+	remotePort, _ := strconv.Atoi(remote.Port()) // the library has dialed it
+	id := socketID{local.IP.String(), local.Port, remotePort}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.found == nil {
+		s.found = map[int]socketID{}
+	}
+	files, err := os.ReadDir("/dev/fd")
+	for _, file := range files {
+		if fd, bad := strconv.Atoi(file.Name()); bad == nil && identify(fd) == id {
+			s.found[fd] = id
+			s.err = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+			return
+		}
+	}
+	s.err = err // nil if the broker has already ended the connection
+}
+
+// reset ends the input of all connections, so that the library closes them.
+func (s *sockets) reset() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.err
+	for fd, id := range s.found {
+		err = errors.Join(err, endInput(fd, id))
+	}
+	if err != nil {
+		return fmt.Errorf("reset the connections to Pulsar: %w", err)
+	}
+	return nil
+}
+
+// endInput does nothing unless fd is still the socket id.
+func endInput(fd int, id socketID) error {
+	// A copy cannot be reused for another file between the check and the shutdown.
+	copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	if errors.Is(err, unix.EBADF) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if identify(copied) == id {
+		_ = unix.Shutdown(copied, unix.SHUT_RD) // fails only if the connection has just ended
+	}
+	return unix.Close(copied)
+}
+
+// identify returns an ID that matches no connection, unless fd is a connected IP socket.
+func identify(fd int) socketID {
+	local, _ := unix.Getsockname(fd)
+	remote, _ := unix.Getpeername(fd)
+	localIP, localPort := splitAddress(local)
+	_, remotePort := splitAddress(remote)
+	return socketID{localIP.String(), localPort, remotePort}
+}
+
+func splitAddress(a unix.Sockaddr) (ip net.IP, port int) {
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		return a.Addr[:], a.Port
+	case *unix.SockaddrInet6:
+		return a.Addr[:], a.Port
+	}
+	return nil, 0
+}
