@@ -7,6 +7,7 @@ package rabbitmq_test
 import (
 	"bufio"
 	"context"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
@@ -128,5 +130,29 @@ func TestAnOrderedHandlerIsCanceledWhileTheBrokerDoesNotAnswer(t *testing.T) {
 			}
 			s.Stop()
 		})
+	}
+}
+
+func TestAbortedPublishIsNotSentAgain(t *testing.T) {
+	f := newFixture(t)
+	proxy := f.proxy()
+	f.set.URL = settings.URL("amqp://" + proxy.Address())
+	queue, conn := f.queue("q", "classic"), f.connect()
+	servicetest.Expect(t, "receipts", f.publish(conn, servicetest.Message(queue, "first")), "confirmed")
+	f.get(queue)
+
+	proxy.Stall(tcpproxy.ToClient)
+	receipt := make(chan pluginapi.Receipt, 1)
+	conn.Publish(f.context(), []pluginapi.Outgoing{servicetest.Message(queue, "unconfirmed")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
+	f.get(queue)
+	f.check(conn.(pluginapi.PublishAborter).AbortPublishes(f.context()))
+	if r := <-receipt; r.Status != pluginapi.ReceiptUnknown || !strings.Contains(r.Fault.Message, net.ErrClosed.Error()) {
+		t.Errorf("got the status %v with %v, want an unknown outcome because the socket was closed", r.Status, r.Fault)
+	}
+
+	proxy.Resume()
+	waittest.Until(t, "publishing resumes", func() bool { return f.publish(conn, servicetest.Message(queue, "later"))[0] == "confirmed" })
+	if got := string(f.get(queue).Body); got != "later" {
+		t.Errorf("got %q, want only the later message", got)
 	}
 }
