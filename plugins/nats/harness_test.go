@@ -133,8 +133,8 @@ func (f *fixture) awaitLog(words ...string) {
 }
 
 // service returns a host with an endpoint that has the fixture's settings.
-func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
-	s := servicetest.New(f.T)
+func (f *fixture) service(opts ...host.Option) (*servicetest.Service, *host.Endpoint) {
+	s := servicetest.New(f.T, opts...)
 	return s, s.Endpoint("in", host.Plugin{InProcess: nats.New()}, f.settings)
 }
 
