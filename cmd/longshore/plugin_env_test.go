@@ -27,7 +27,7 @@ func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
 		cmd := command(t, "pub", service, "e", "a", "x", "--env", "CLOUD_R*", "--env", "TYPO_*", "--env", "KEY=hunter2")
 		cmd.Env = append(cmd.Environ(), control.EnvMode+"="+mode, control.EnvArg+"="+dump, "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")
 		r := finish(t, cmd)
-		for text, want := range map[string]int{"CLOUD_SECRET": 1, "TYPO_*": 1, "has a value": 1, "CLOUD_REGION": 0, "hunter2": 0} {
+		for text, want := range map[string]int{"CLOUD_SECRET": 1, "TYPO_*": 1, "has a value": 1, "CLOUD_REGION": 0, "hunter2": 0, ".go:": 0} {
 			if got := strings.Count(r.err, text); got != want {
 				t.Errorf("%s: got %q %d times, want %d, in %s", mode, text, got, want, r.err)
 			}
