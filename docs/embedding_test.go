@@ -7,8 +7,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // snippetHeader supplies the imports and the reader's own code that the manual's Go snippets leave out.
@@ -76,7 +79,7 @@ func TestEmbeddingGuide(t *testing.T) {
 			snippets = append(snippets, codeBlocks(t, readFile(t, "reference/"+name+".md"), "go")...)
 		}
 		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, ""))
-		run(t, dir, "go build")
+		run(t, dir, "go list -export") // compiles without linking
 	})
 }
 
@@ -108,7 +111,7 @@ func run(t *testing.T, dir, script string, want ...string) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	cmd.Dir, cmd.Stderr = dir, &stderr
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOGC=400") // the last speeds up builds
+	cmd.Env = slices.Concat(cmd.Environ(), programtest.GoEnv(t), []string{"GOWORK=off"})
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s%s", script, err, out, &stderr)

@@ -82,7 +82,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	}
 	writeFile(t, dir, "password", "secret")
 	writeFile(t, dir, "ship", "#!/bin/sh\n")
-	run(t, dir, "chmod +x ship; go build -ldflags='-s -w'")
+	run(t, dir, "chmod +x ship; go build")
 
 	for _, p := range pages {
 		t.Run(p.name, func(t *testing.T) {

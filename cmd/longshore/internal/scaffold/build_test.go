@@ -28,8 +28,7 @@ func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as make builds programs, so that what they import is compiled once
-	cmd.Env = append(cmd.Env, "GOGC=400")            // vet and the linker otherwise spend much of their time on garbage
+	cmd.Env = append(cmd.Environ(), programtest.GoEnv(t)...)
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
@@ -86,7 +85,7 @@ func TestWrittenModule(t *testing.T) {
 	}
 	dir := writeModule(t, root)
 	bin := filepath.Join(dir, "bin")
-	output(t, command(t, dir, "go", "build", "-ldflags=-s", "-o", "bin/", ".")) // named by the module's path
+	output(t, command(t, dir, "go", "build", "-o", "bin/", ".")) // named by the module's path
 	if err := programtest.BuildInto(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
 		t.Fatal(err)
 	}
