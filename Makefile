@@ -89,9 +89,12 @@ RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
 MAIN_PKG    = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
 EXAMPLE_PKG = $(filter $(or $(PKG),%),$(EXAMPLES))
 
+# These packages spend long waiting for timeouts. They start first, so that others use the cores meanwhile.
+WAITING := ./internal/testkit/faulty ./plugins/... ./test/...
+
 .PHONY: test
 test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
-	$(if $(MAIN_PKG),$(PURETEST) $(MAIN_PKG))
+	$(if $(MAIN_PKG),$(PURETEST) $(if $(PKG),,$(WAITING)) $(MAIN_PKG))
 	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
 	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
