@@ -21,10 +21,7 @@ import (
 // lone message unless managedLedgerNewEntriesCheckDelayInMillis is 0.
 func BenchmarkPulsar(b *testing.B) {
 	const backlog = 20_000
-	// With the standalone defaults of a few MiB, the bookie's reads would be all that is measured.
-	broker := pulsarbroker.Start(b, pulsarbroker.Config{Load: true, Lines: []string{
-		"dbStorage_writeCacheMaxSizeMb=256", "dbStorage_readAheadCacheMaxSizeMb=128",
-	}})
+	broker := startPulsar(b)
 	c := pulsarCase{url: broker.URL(), backlog: "persistent://public/default/backlog"}
 	broker.CreateTopic(c.backlog)
 	broker.CreateSubscription(c.backlog, "keep") // retains the backlog for every sample
@@ -38,6 +35,13 @@ func BenchmarkPulsar(b *testing.B) {
 	compare(b, "publish", 20_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
 	c.batching = true // on both sides, so the row carries the label
 	compare(b, "publish-tuned-batching", 60_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
+}
+
+func startPulsar(b *testing.B) *pulsarbroker.Broker {
+	// With the standalone defaults of a few MiB, the bookie's reads would be all that is measured.
+	return pulsarbroker.Start(b, pulsarbroker.Config{Load: true, Lines: []string{
+		"dbStorage_writeCacheMaxSizeMb=256", "dbStorage_readAheadCacheMaxSizeMb=128",
+	}})
 }
 
 type pulsarCase struct {

@@ -43,13 +43,17 @@ const (
 // wait counts only messages that neither fail nor follow a retry of their own key.
 //
 // longshore runs as package service, logs each failure and retries after the default 850 to 1,000
-// ms. Its retries wait in the journal, or are delayed naks on NATS. watermill uses the same range,
-// or its mean in retry topics and queues, and has no attempt limit.
+// ms. Its retries wait in the journal, or are delayed nacks on NATS and Pulsar. watermill uses the
+// same range, or its mean in retry topics and queues, and has no attempt limit.
 //
 // Kafka has 64 partitions. There, watermill retries through PoisonQueue and a retry topic with 64
 // more workers, or in key order with the Retry middleware. sarama's fetch size is the default. On
 // NATS watermill uses NakDelay. On RabbitMQ's quorum queue, it uses PoisonQueue and a queue that
 // returns messages after a TTL. MQTT has a persistent session, and no queue limit in Mosquitto.
+//
+// watermill has no Pub/Sub for Pulsar, so longshore is compared with command pulsarclient there.
+// Both read a shared subscription of a topic without partitions or batches, and retry with delayed
+// nacks. The broker is as in BenchmarkPulsar.
 //
 // The ceiling is the rate of 64 goroutines that only sleep. No consumer can reach it: failures take
 // 5% of the calls, and Go rounds an idle process's timers up to a millisecond.
@@ -80,6 +84,10 @@ func BenchmarkRealistic(b *testing.B) {
 	b.Run("broker=MQTT", func(b *testing.B) {
 		broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
 		realisticCase{transport: "mqtt", addressKey: "url", url: broker.URL(), failures: workload.Failures}.run(b, "mqtt")
+	})
+	b.Run("broker=Pulsar", func(b *testing.B) {
+		c := realisticCase{transport: "pulsar", addressKey: "url", url: startPulsar(b).URL(), failures: workload.Failures, filled: map[int]string{}}
+		c.run(b, "pulsar")
 	})
 }
 
@@ -121,10 +129,14 @@ func (c realisticCase) runBacklog(b *testing.B, name string) {
 
 func (c realisticCase) variants(measure func(starter) func(*sample), watermill starter) []variant {
 	variants := []variant{{"default", measure(c.longshore)}}
-	if c.transport == "mqtt" { // watermill has no Pub/Sub for it
+	switch c.transport {
+	case "mqtt": // watermill has no Pub/Sub for it
 		return variants
+	case "pulsar":
+		return append(variants, variant{"pulsar-client-go", measure(c.pulsarClient)})
+	default:
+		return append(variants, variant{"watermill", measure(watermill)})
 	}
-	return append(variants, variant{"watermill", measure(watermill)})
 }
 
 // fill returns a topic with s.n messages.
@@ -227,6 +239,9 @@ func (c realisticCase) subscription(url, topic string) (settings, options map[st
 		settings = map[string]any{c.addressKey: url, "client_id": topic, "clean_start": false, "session_expiry": "1h"}
 	case "kafka", "nats":
 		options["group"] = rand.Text()
+	case "pulsar": // the subscription of newTopic is never read, so it retains the messages
+		settings = map[string]any{c.addressKey: url}
+		options["subscription"], options["initial_position"] = rand.Text(), "earliest"
 	}
 	return settings, options
 }
@@ -264,6 +279,11 @@ func (c realisticCase) longshore(s *sample, topic string) *consumerProgram {
 
 func (c realisticCase) watermill(s *sample, topic string) *consumerProgram {
 	return s.startConsumer(s.watermillProgram(), append(c.flags(s, topic), "-orders", "-url", c.consumerAddress())...)
+}
+
+func (c realisticCase) pulsarClient(s *sample, topic string) *consumerProgram {
+	return s.startConsumer(programtest.Path(s, "./bench/pulsarclient"),
+		"-n", fmt.Sprint(s.n), "-url", c.consumerAddress(), "-topic", topic, "-subscription", rand.Text(), "-failures", fmt.Sprint(c.failures))
 }
 
 func (c realisticCase) flags(s *sample, topic string) []string {
