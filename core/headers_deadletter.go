@@ -93,7 +93,7 @@ const maxMessageBytes = 64 << 20
 // Headers that the destination cannot send move into [EncodedHeader], so a header never
 // makes a dead letter fail. A destination without header support gets none. If the
 // message is too large, the stack is dropped first, then the reason, then the other
-// cause headers.
+// cause headers, and finally [SchemaHeader].
 func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, payload int) Headers {
 	list := h.ForCopy(make(Headers, 0, len(h)+2+len(causeHeaders)), count)
 	if cause != nil {
@@ -105,9 +105,12 @@ func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, p
 	if to.MaxBytes > 0 && (!to.Compresses || int64(payload) <= to.MaxBytes) {
 		limit = min(limit, to.MaxBytes)
 	}
-	for _, names := range [...][]string{{StackHeader}, {ReasonHeader}, causeHeaders[:]} {
-		if cause == nil || int64(payload)+int64(out.Size()) <= limit {
+	for _, names := range [...][]string{{StackHeader}, {ReasonHeader}, causeHeaders[:], {SchemaHeader}} {
+		if int64(payload)+int64(out.Size()) <= limit {
 			break
+		}
+		if cause == nil && names[0] != SchemaHeader { // any cause headers are then part of the message
+			continue
 		}
 		list = list.Without(names...)
 		out = list.adaptTo(to)

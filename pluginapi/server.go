@@ -242,9 +242,11 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	}
 	s.registerCallbacks(d, conn)
 	_, finds := conn.(DestinationFinder)
+	_, findsSchemas := conn.(SchemaFinder)
 	_, aborts := conn.(PublishAborter)
 	return &transportpb.ConnectResponse{
 		Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds, AbortsPublishes: aborts,
+		FindsSchemas: findsSchemas,
 	}, nil
 }
 

@@ -132,6 +132,20 @@ type DestinationFinder interface {
 	FindDestination(ctx context.Context, destination Target) error
 }
 
+// SchemaFinder is a [Conn] whose broker stores schemas. Such a transport sets [core.SchemaHeader] on
+// deliveries, and the host passes the header's value to FindSchema. The host caches the answer, so a
+// reference must never come to mean another schema. A reference may be forged.
+//
+// The format is "avro" for Avro's binary encoding, or "json" for plain JSON. Both have a definition in
+// Avro's syntax. The host decodes any other format as if the message had no schema.
+//
+// If the reference is malformed or its schema is gone, FindSchema returns a [*Fault] with
+// [core.FaultNotFound], and the message is undecodable. After any other error the message waits.
+// Calls may overlap, and must return when ctx is done or the connection closes.
+type SchemaFinder interface {
+	FindSchema(ctx context.Context, reference string) (format, definition string, err error)
+}
+
 // PublishAborter is a [Conn] that can keep unconfirmed publishes from arriving late. The host uses
 // it before another replica takes over the outbox, whose newer messages they would otherwise follow.
 //

@@ -97,6 +97,8 @@ type Generation struct {
 	Addresses []string
 	// FindsDestinations reports that the plugin answers FindDestination.
 	FindsDestinations bool
+	// FindsSchemas reports that the plugin answers FindSchema.
+	FindsSchemas bool
 
 	abortsPublishes bool
 	cancel          context.CancelFunc

@@ -56,6 +56,10 @@ func (c *client) FindDestination(ctx context.Context, r *transportpb.FindDestina
 	return call[transportpb.FindDestinationResponse](ctx, c, "FindDestination", r)
 }
 
+func (c *client) FindSchema(ctx context.Context, r *transportpb.FindSchemaRequest) (*transportpb.FindSchemaResponse, error) {
+	return call[transportpb.FindSchemaResponse](ctx, c, "FindSchema", r)
+}
+
 func (c *client) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	return call[transportpb.AbortPublishesResponse](ctx, c, "AbortPublishes", r)
 }

@@ -31,6 +31,7 @@ func serviceDesc() *grpc.ServiceDesc {
 			unaryMethod("Connect", Server.Connect),
 			unaryMethod("Request", Server.Request),
 			unaryMethod("FindDestination", Server.FindDestination),
+			unaryMethod("FindSchema", Server.FindSchema),
 			unaryMethod("AbortPublishes", Server.AbortPublishes),
 			unaryMethod("Close", Server.Close),
 		},

@@ -29,6 +29,7 @@ type Link interface {
 	Publish(ctx context.Context) (PublishStream, error)
 	Request(ctx context.Context, r *transportpb.RequestRequest) (*transportpb.RequestResponse, error)
 	FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error)
+	FindSchema(ctx context.Context, r *transportpb.FindSchemaRequest) (*transportpb.FindSchemaResponse, error)
 	AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error)
 	Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error)
 	Supervise(ctx context.Context) (SuperviseStream, error)
@@ -71,6 +72,7 @@ type Server interface {
 	Publish(s ServerPublishStream) error
 	Request(ctx context.Context, r *transportpb.RequestRequest) (*transportpb.RequestResponse, error)
 	FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error)
+	FindSchema(ctx context.Context, r *transportpb.FindSchemaRequest) (*transportpb.FindSchemaResponse, error)
 	AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error)
 	Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error)
 	Supervise(s ServerSuperviseStream) error

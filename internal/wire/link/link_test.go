@@ -62,6 +62,10 @@ func (s *server) FindDestination(context.Context, *pb.FindDestinationRequest) (*
 	return nil, errUnsupported
 }
 
+func (s *server) FindSchema(context.Context, *pb.FindSchemaRequest) (*pb.FindSchemaResponse, error) {
+	return nil, errUnsupported
+}
+
 func (s *server) AbortPublishes(context.Context, *pb.AbortPublishesRequest) (*pb.AbortPublishesResponse, error) {
 	return nil, errUnsupported
 }

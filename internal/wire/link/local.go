@@ -156,6 +156,11 @@ func (l *LocalLink) FindDestination(ctx context.Context, r *transportpb.FindDest
 	return localCall(ctx, l, r, l.server.FindDestination)
 }
 
+// FindSchema implements [Link].
+func (l *LocalLink) FindSchema(ctx context.Context, r *transportpb.FindSchemaRequest) (*transportpb.FindSchemaResponse, error) {
+	return localCall(ctx, l, r, l.server.FindSchema)
+}
+
 // AbortPublishes implements [Link].
 func (l *LocalLink) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	return localCall(ctx, l, r, l.server.AbortPublishes)

@@ -2796,8 +2796,10 @@ type ConnectResponse struct {
 	FindsDestinations bool `protobuf:"varint,3,opt,name=finds_destinations,json=findsDestinations,proto3" json:"finds_destinations,omitempty"`
 	// The plugin answers AbortPublishes.
 	AbortsPublishes bool `protobuf:"varint,4,opt,name=aborts_publishes,json=abortsPublishes,proto3" json:"aborts_publishes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The plugin answers FindSchema.
+	FindsSchemas  bool `protobuf:"varint,5,opt,name=finds_schemas,json=findsSchemas,proto3" json:"finds_schemas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConnectResponse) Reset() {
@@ -2854,6 +2856,13 @@ func (x *ConnectResponse) GetFindsDestinations() bool {
 func (x *ConnectResponse) GetAbortsPublishes() bool {
 	if x != nil {
 		return x.AbortsPublishes
+	}
+	return false
+}
+
+func (x *ConnectResponse) GetFindsSchemas() bool {
+	if x != nil {
+		return x.FindsSchemas
 	}
 	return false
 }
@@ -4946,6 +4955,120 @@ func (x *FindDestinationResponse) GetWarning() *Finding {
 	return nil
 }
 
+// FindSchemaRequest names a schema to look up.
+type FindSchemaRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The header's value. It may be forged. The host caches the answer, so a reference
+	// must never come to mean another schema.
+	Reference     string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindSchemaRequest) Reset() {
+	*x = FindSchemaRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindSchemaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindSchemaRequest) ProtoMessage() {}
+
+func (x *FindSchemaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindSchemaRequest.ProtoReflect.Descriptor instead.
+func (*FindSchemaRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *FindSchemaRequest) GetReference() string {
+	if x != nil {
+		return x.Reference
+	}
+	return ""
+}
+
+// FindSchemaResponse answers FindSchema.
+type FindSchemaResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "avro" for Avro's binary encoding, or "json" for plain JSON. The host decodes any
+	// other format as if the message had no schema.
+	Format string `protobuf:"bytes,1,opt,name=format,proto3" json:"format,omitempty"`
+	// The schema, in Avro's syntax for both of those formats. At most 1 MiB.
+	Definition string `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	// Set on failure. NOT_FOUND, for a malformed reference or a deleted schema, and
+	// TOO_LARGE make the message undecodable. After any other code, or an RPC error,
+	// the message waits.
+	Fault         *Fault `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindSchemaResponse) Reset() {
+	*x = FindSchemaResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindSchemaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindSchemaResponse) ProtoMessage() {}
+
+func (x *FindSchemaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindSchemaResponse.ProtoReflect.Descriptor instead.
+func (*FindSchemaResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *FindSchemaResponse) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
+func (x *FindSchemaResponse) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *FindSchemaResponse) GetFault() *Fault {
+	if x != nil {
+		return x.Fault
+	}
+	return nil
+}
+
 // AbortPublishesRequest aborts the publishes so far.
 type AbortPublishesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4958,7 +5081,7 @@ type AbortPublishesRequest struct {
 
 func (x *AbortPublishesRequest) Reset() {
 	*x = AbortPublishesRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4970,7 +5093,7 @@ func (x *AbortPublishesRequest) String() string {
 func (*AbortPublishesRequest) ProtoMessage() {}
 
 func (x *AbortPublishesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[50]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +5106,7 @@ func (x *AbortPublishesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPublishesRequest.ProtoReflect.Descriptor instead.
 func (*AbortPublishesRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{50}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AbortPublishesRequest) GetLastId() uint64 {
@@ -5002,7 +5125,7 @@ type AbortPublishesResponse struct {
 
 func (x *AbortPublishesResponse) Reset() {
 	*x = AbortPublishesResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5014,7 +5137,7 @@ func (x *AbortPublishesResponse) String() string {
 func (*AbortPublishesResponse) ProtoMessage() {}
 
 func (x *AbortPublishesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[51]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5027,7 +5150,7 @@ func (x *AbortPublishesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPublishesResponse.ProtoReflect.Descriptor instead.
 func (*AbortPublishesResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{51}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
 }
 
 // CloseRequest ends the endpoint.
@@ -5041,7 +5164,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5176,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5189,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CloseRequest) GetLimit() int64 {
@@ -5089,7 +5212,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5101,7 +5224,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5114,7 +5237,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CloseResponse) GetResume() []byte {
@@ -5147,7 +5270,7 @@ type SuperviseRequest struct {
 
 func (x *SuperviseRequest) Reset() {
 	*x = SuperviseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5159,7 +5282,7 @@ func (x *SuperviseRequest) String() string {
 func (*SuperviseRequest) ProtoMessage() {}
 
 func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5172,7 +5295,7 @@ func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseRequest.ProtoReflect.Descriptor instead.
 func (*SuperviseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{54}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SuperviseRequest) GetPart() isSuperviseRequest_Part {
@@ -5231,7 +5354,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5366,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5379,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{55}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LinkState) GetUp() bool {
@@ -5292,7 +5415,7 @@ type SuperviseResponse struct {
 
 func (x *SuperviseResponse) Reset() {
 	*x = SuperviseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5427,7 @@ func (x *SuperviseResponse) String() string {
 func (*SuperviseResponse) ProtoMessage() {}
 
 func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5440,7 @@ func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseResponse.ProtoReflect.Descriptor instead.
 func (*SuperviseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{56}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SuperviseResponse) GetPart() isSuperviseResponse_Part {
@@ -5438,7 +5561,7 @@ type SubscriptionStats struct {
 
 func (x *SubscriptionStats) Reset() {
 	*x = SubscriptionStats{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5450,7 +5573,7 @@ func (x *SubscriptionStats) String() string {
 func (*SubscriptionStats) ProtoMessage() {}
 
 func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5463,7 +5586,7 @@ func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
 func (*SubscriptionStats) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{57}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SubscriptionStats) GetRegistration() uint32 {
@@ -5675,12 +5798,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xa1\x01\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xc6\x01\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
 	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\x12)\n" +
-	"\x10aborts_publishes\x18\x04 \x01(\bR\x0fabortsPublishes\"\x98\x03\n" +
+	"\x10aborts_publishes\x18\x04 \x01(\bR\x0fabortsPublishes\x12#\n" +
+	"\rfinds_schemas\x18\x05 \x01(\bR\ffindsSchemas\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
@@ -5818,7 +5942,15 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x17FindDestinationResponse\x123\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\x123\n" +
 	"\x04risk\x18\x02 \x01(\v2\x1f.longshore.transport.v1.FindingR\x04risk\x129\n" +
-	"\awarning\x18\x03 \x01(\v2\x1f.longshore.transport.v1.FindingR\awarning\"0\n" +
+	"\awarning\x18\x03 \x01(\v2\x1f.longshore.transport.v1.FindingR\awarning\"1\n" +
+	"\x11FindSchemaRequest\x12\x1c\n" +
+	"\treference\x18\x01 \x01(\tR\treference\"\x81\x01\n" +
+	"\x12FindSchemaResponse\x12\x16\n" +
+	"\x06format\x18\x01 \x01(\tR\x06format\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x123\n" +
+	"\x05fault\x18\x03 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"0\n" +
 	"\x15AbortPublishesRequest\x12\x17\n" +
 	"\alast_id\x18\x01 \x01(\x04R\x06lastId\"\x18\n" +
 	"\x16AbortPublishesResponse\"$\n" +
@@ -5938,7 +6070,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x1aRECEIPT_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18RECEIPT_STATUS_CONFIRMED\x10\x01\x12\x1a\n" +
 	"\x16RECEIPT_STATUS_REFUSED\x10\x02\x12\x1a\n" +
-	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xce\b\n" +
+	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xb3\t\n" +
 	"\x10TransportService\x12]\n" +
 	"\bDescribe\x12'.longshore.transport.v1.DescribeRequest\x1a(.longshore.transport.v1.DescribeResponse\x12`\n" +
 	"\tConfigure\x12(.longshore.transport.v1.ConfigureRequest\x1a).longshore.transport.v1.ConfigureResponse\x12Z\n" +
@@ -5947,7 +6079,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\tSubscribe\x12(.longshore.transport.v1.SubscribeRequest\x1a).longshore.transport.v1.SubscribeResponse(\x010\x01\x12^\n" +
 	"\aPublish\x12&.longshore.transport.v1.PublishRequest\x1a'.longshore.transport.v1.PublishResponse(\x010\x01\x12Z\n" +
 	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12r\n" +
-	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12o\n" +
+	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12c\n" +
+	"\n" +
+	"FindSchema\x12).longshore.transport.v1.FindSchemaRequest\x1a*.longshore.transport.v1.FindSchemaResponse\x12o\n" +
 	"\x0eAbortPublishes\x12-.longshore.transport.v1.AbortPublishesRequest\x1a..longshore.transport.v1.AbortPublishesResponse\x12T\n" +
 	"\x05Close\x12$.longshore.transport.v1.CloseRequest\x1a%.longshore.transport.v1.CloseResponse\x12d\n" +
 	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BIZGgithub.com/longshore-go/longshore/internal/wire/transportpb;transportpbb\x06proto3"
@@ -5965,7 +6099,7 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(AckMode)(0),                    // 0: longshore.transport.v1.AckMode
 	(RequeueMode)(0),                // 1: longshore.transport.v1.RequeueMode
@@ -6033,14 +6167,16 @@ var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(*RequestResponse)(nil),         // 63: longshore.transport.v1.RequestResponse
 	(*FindDestinationRequest)(nil),  // 64: longshore.transport.v1.FindDestinationRequest
 	(*FindDestinationResponse)(nil), // 65: longshore.transport.v1.FindDestinationResponse
-	(*AbortPublishesRequest)(nil),   // 66: longshore.transport.v1.AbortPublishesRequest
-	(*AbortPublishesResponse)(nil),  // 67: longshore.transport.v1.AbortPublishesResponse
-	(*CloseRequest)(nil),            // 68: longshore.transport.v1.CloseRequest
-	(*CloseResponse)(nil),           // 69: longshore.transport.v1.CloseResponse
-	(*SuperviseRequest)(nil),        // 70: longshore.transport.v1.SuperviseRequest
-	(*LinkState)(nil),               // 71: longshore.transport.v1.LinkState
-	(*SuperviseResponse)(nil),       // 72: longshore.transport.v1.SuperviseResponse
-	(*SubscriptionStats)(nil),       // 73: longshore.transport.v1.SubscriptionStats
+	(*FindSchemaRequest)(nil),       // 66: longshore.transport.v1.FindSchemaRequest
+	(*FindSchemaResponse)(nil),      // 67: longshore.transport.v1.FindSchemaResponse
+	(*AbortPublishesRequest)(nil),   // 68: longshore.transport.v1.AbortPublishesRequest
+	(*AbortPublishesResponse)(nil),  // 69: longshore.transport.v1.AbortPublishesResponse
+	(*CloseRequest)(nil),            // 70: longshore.transport.v1.CloseRequest
+	(*CloseResponse)(nil),           // 71: longshore.transport.v1.CloseResponse
+	(*SuperviseRequest)(nil),        // 72: longshore.transport.v1.SuperviseRequest
+	(*LinkState)(nil),               // 73: longshore.transport.v1.LinkState
+	(*SuperviseResponse)(nil),       // 74: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),       // 75: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
@@ -6117,35 +6253,38 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	21, // 71: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
 	28, // 72: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
 	28, // 73: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
-	71, // 74: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	73, // 75: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 76: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	26, // 77: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	31, // 78: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	35, // 79: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	37, // 80: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	59, // 81: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	62, // 82: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	64, // 83: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	66, // 84: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
-	68, // 85: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	70, // 86: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 87: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	27, // 88: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	34, // 89: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	36, // 90: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	45, // 91: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	61, // 92: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	63, // 93: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	65, // 94: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	67, // 95: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
-	69, // 96: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	72, // 97: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	87, // [87:98] is the sub-list for method output_type
-	76, // [76:87] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	21, // 74: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
+	73, // 75: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	75, // 76: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 77: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	26, // 78: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	31, // 79: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	35, // 80: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	37, // 81: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	59, // 82: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	62, // 83: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	64, // 84: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	66, // 85: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
+	68, // 86: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	70, // 87: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	72, // 88: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 89: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	27, // 90: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	34, // 91: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	36, // 92: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	45, // 93: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	61, // 94: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	63, // 95: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	65, // 96: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	67, // 97: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
+	69, // 98: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	71, // 99: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	74, // 100: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	89, // [89:101] is the sub-list for method output_type
+	77, // [77:89] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -6174,25 +6313,25 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeResponse_Handover)(nil),
 		(*SubscribeResponse_Ownership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[54].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[56].OneofWrappers = []any{
 		(*SuperviseRequest_Beat)(nil),
 		(*SuperviseRequest_LogLevel)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[56].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[58].OneofWrappers = []any{
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[57].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[59].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   58,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
