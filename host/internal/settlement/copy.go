@@ -39,6 +39,10 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if !firstFailure.IsZero() {
 			m.Headers = m.Headers.WithFirstFailure(firstFailure)
 		}
+		if reference, ok := m.Headers.Get(core.SchemaHeader); ok { // it must not get the copy refused
+			m.Headers = m.Headers.Without(core.SchemaHeader)
+			AddIfFits(&m, route.Caps, core.Header{Name: core.SchemaHeader, Value: reference})
+		}
 	}
 	m.Name = route.To.Name
 	r := &copies.Record{
