@@ -71,8 +71,9 @@ func WithCodec(c Codec) Option {
 
 // codecs holds the codecs registered with WithCodec. A nil *codecs is empty.
 type codecs struct {
-	byType  map[string]registeredCodec
-	schemas schemacodec.Codec // the one among them that uses a schema registry, if any
+	byType    map[string]registeredCodec
+	schemas   schemacodec.Codec          // the one among them that uses a schema registry, if any
+	transport schemacodec.TransportCodec // the one that uses the schemas of transports, if any
 }
 
 type registeredCodec struct {
@@ -96,6 +97,9 @@ func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []dupl
 	}
 	if schemas, ok := c.(schemacodec.Codec); ok {
 		cs.schemas = schemas
+	}
+	if transport, ok := c.(schemacodec.TransportCodec); ok {
+		cs.transport = transport
 	}
 	if cs.byType == nil {
 		cs.byType = make(map[string]registeredCodec)
@@ -148,24 +152,33 @@ func (cs *codecs) replacement(f format, isProtobuf bool) (Codec, string) {
 
 func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
 
-// unmarshal decodes m with c. If T is a pointer, it allocates the target.
+// fetchSchemas reports whether a codec depends on a registry or a transport for its schemas.
+func (cs *codecs) fetchSchemas() bool { return cs.schemas != nil || cs.transport != nil }
+
+// unmarshal decodes m with c.
 func unmarshal[T any](ctx context.Context, c Codec, contentType string, m *core.Message, into *T) error {
-	var v any = into
-	fresh, pointer := reflect.Value{}, reflect.TypeFor[T]().Kind() == reflect.Pointer
-	if pointer {
-		fresh = reflect.New(reflect.TypeFor[T]().Elem())
-		v = fresh.Interface()
-	}
-	if schemas, ok := c.(schemacodec.Codec); ok {
-		if err := schemas.Decode(ctx, *m, v); err != nil {
-			return err
+	return fill(into, func(v any) error {
+		if schemas, ok := c.(schemacodec.Codec); ok {
+			return schemas.Decode(ctx, *m, v)
 		}
-	} else if err := c.Unmarshal(m.Payload, v); err != nil {
-		return fmt.Errorf("decode payload of %d bytes as %q: %w", len(m.Payload), contentType, err)
+		if err := c.Unmarshal(m.Payload, v); err != nil {
+			return fmt.Errorf("decode payload of %d bytes as %q: %w", len(m.Payload), contentType, err)
+		}
+		return nil
+	})
+}
+
+// fill calls decode with the pointer that a codec expects. If T is a pointer, it allocates the target.
+func fill[T any](into *T, decode func(v any) error) error {
+	t := reflect.TypeFor[T]()
+	if t.Kind() != reflect.Pointer {
+		return decode(into)
 	}
-	if pointer {
-		*into = fresh.Interface().(T)
+	fresh := reflect.New(t.Elem()).Interface()
+	if err := decode(fresh); err != nil {
+		return err
 	}
+	*into = fresh.(T)
 	return nil
 }
 

@@ -67,6 +67,8 @@ type servedSubscription struct {
 	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
 	inbox          inboxState
 	registry       registryWatch
+	schemaSource   schemaSource
+	versions       *versionWatch
 
 	consumer            *engine.Consumer
 	stream              *endpoint.Subscription // keeps consumer attached to the plugin

@@ -117,7 +117,7 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 		return c == nil
 	}, defaults...)
 	reg.prepared = false
-	usesRegistry := reg.decoded && s.endpoint.host.options.codecs.schemas != nil
+	usesRegistry := reg.decoded && s.endpoint.host.options.codecs.fetchSchemas()
 	reg.rules.strictDecoding = reg.funcName == "HandleTypes" || reg.rules.cloudEvents || usesRegistry
 	if _, chosen := reg.rules.given["OnUndecodable"]; !chosen && reg.rules.strictDecoding {
 		reg.rules.onUndecodable = AsDeadLetter

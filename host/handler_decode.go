@@ -50,6 +50,12 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 	if null && (r.rules.allowNull || r.rules.strictDecoding && encoded.IsNull()) {
 		return r.checkNull()
 	}
+	if reference, ok := r.schemaOf(encoded, c); ok {
+		err := fill(&m.Value, func(v any) error { return r.codecs.transport.DecodeWith(ctx, reference, encoded.Payload, v) })
+		if !errors.Is(err, schemacodec.ErrOtherFormat) {
+			return err
+		}
+	}
 	defaultType := r.rules.contentType
 	if c.isEvent() {
 		if whole, ok := any(&m.Value).(*core.Message); ok {
@@ -66,6 +72,15 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 		return errNull
 	}
 	return err
+}
+
+// schemaOf returns the reference to the transport's schema, if m's value is to be decoded with one.
+// The schema of a structured event describes only its envelope.
+func (r *runner[T]) schemaOf(m *core.Message, c *content) (reference string, ok bool) {
+	if r.codecs == nil || r.codecs.transport == nil || isRaw[T]() || c.isStructured() {
+		return "", false
+	}
+	return lookupHeader(m.Headers, core.SchemaHeader)
 }
 
 // decodeFailed returns the outcome of an error from finding a message's type or decoding it.

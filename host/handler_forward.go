@@ -43,6 +43,9 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 			return nil, fmt.Errorf("forward to %v: the message would come back to this subscription", to)
 		}
 	}
+	if reference, ok := headers.Get(core.SchemaHeader); ok && om.forwardsSchema(e, to) {
+		optional = append(optional, core.Header{Name: core.SchemaHeader, Value: reference})
+	}
 	headers = withoutRuntimeHeaders(headers)
 	for i, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
@@ -65,6 +68,12 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 		})
 	}
 	return publishes, nil
+}
+
+// forwardsSchema reports whether e's [core.SchemaHeader] is still valid in a forward. The payload must
+// be the same, and only the endpoint that it came from can look the schema up.
+func (om *outcomeMapper) forwardsSchema(e *envelope, to core.Destination) bool {
+	return !e.hasReplaced && !e.content.isStructured() && om.served.schemaSource.isAt(to.Endpoint)
 }
 
 // withNumberedID appends "/n" to the ID header. If one delivery forwards several

@@ -35,10 +35,11 @@ type outcomeMapper struct {
 	tracer       Tracer   // nil without WithTracer
 	replies      *replier // nil except for HandleReply
 	served       *servedSubscription
+	versions     *versionWatch // nil if the handler reads the writer's schema
 }
 
 func (om *outcomeMapper) bind(s *servedSubscription) {
-	om.served = s
+	om.served, om.versions = s, s.versions
 	if om.replies != nil {
 		om.replies.routes = &routeResolver{sub: s, purpose: transportpb.Purpose_PURPOSE_REPLY}
 	}

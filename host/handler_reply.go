@@ -100,6 +100,7 @@ func encodeReply[T any](cs *codecs, topic string, v any, contentType string) (co
 	if err != nil {
 		return core.Message{}, err
 	}
+	headers = headers.Without(core.SchemaHeader) // it may be the request's
 	m := core.Message{Payload: payload, Headers: headers}
 	if headerValue != "" {
 		m.Headers = withHeaders(headers, nil, headerValue)

@@ -118,6 +118,7 @@ func (r *runner[T]) newMessage(d *settlement.Delivery, c *content) *Message[T] {
 	if len(r.rules.middleware) > 0 {
 		m.e.guard = &nextGuard{exclusive: true}
 	}
+	r.versions.note(d.Message.Headers)
 	m.e.delivery, m.e.content = d, c
 	m.e.borrowFrom(d)
 	if !r.rules.reuseBuffers {

@@ -29,7 +29,7 @@ type registryFailure struct {
 
 // watchRegistry passes the results of a subscription that may use a registry to its watch.
 func (s *servedSubscription) watchRegistry(o *engine.Options) {
-	if _, custom := s.rules().given["TypeFunc"]; !custom && s.endpoint.run.opts.codecs.schemas == nil {
+	if _, custom := s.rules().given["TypeFunc"]; !custom && !s.endpoint.run.opts.codecs.fetchSchemas() {
 		return
 	}
 	note := func(d *settlement.Delivery, err error) {

@@ -30,6 +30,8 @@ func (m *Message[T]) IsNull() bool { return m.e.content.isNull(&m.e.message) }
 
 func (c *content) isEvent() bool { return c != nil && c.event != nil }
 
+func (c *content) isStructured() bool { return c.isEvent() && c.event.Structured }
+
 func (c *content) isNull(received *core.Message) bool {
 	if c.isEvent() {
 		return len(c.payload(received)) == 0
@@ -50,7 +52,7 @@ func (c *content) unwrap(received *core.Message) core.Message {
 
 // payload returns an event's data, or the payload of any other message.
 func (c *content) payload(received *core.Message) []byte {
-	if c.isEvent() && c.event.Structured {
+	if c.isStructured() {
 		return c.data
 	}
 	return received.Payload

@@ -148,7 +148,8 @@ func buildOutgoing[T any](ctx context.Context, out *frame.Outgoing, s *send, des
 	if s.key != "" {
 		headers = append(slices.Clip(headers.Without(headerPartitionKey)), core.Header{Name: headerPartitionKey, Value: []byte(s.key)})
 	}
-	m := core.Message{Name: dest.to.Name, Payload: payload, Headers: headers}
+	// The headers may be those of a delivery with another payload.
+	m := core.Message{Name: dest.to.Name, Payload: payload, Headers: headers.Without(core.SchemaHeader)}
 	if s.event != nil {
 		var err error
 		if m, err = dest.newEvent(s.event, m, encodedAs); err != nil {

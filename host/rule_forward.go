@@ -15,8 +15,8 @@ import (
 // Forward publishes each successfully handled message to d and acks it once the
 // publish is confirmed. If the publish fails, the message is retried. The message
 // is sent as received, minus the x-ruststream-retry-count and x-longshore-*
-// headers; use [Message.Replace] to change the payload. With Forward the handler
-// may be nil.
+// headers; see [core.SchemaHeader] for an exception. Use [Message.Replace] to change the
+// payload. With Forward the handler may be nil.
 func Forward(d core.Destination) Rule { return forwardRule(caller(), d, Forwarding{}) }
 
 // Forwarding configures [ForwardWith].

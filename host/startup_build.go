@@ -77,7 +77,7 @@ func (a *attachedEndpoint) build() {
 // build creates the subscription's consumer, and adds it to the endpoint's supervisor.
 func (s *servedSubscription) build() {
 	a := s.endpoint
-	s.hooks = newHooks(s)
+	s.hooks, s.versions = newHooks(s), newVersionWatch(s)
 	s.config.handler.runner.bind(s)
 	s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), a.spec.GetSeeks())
 	registration := a.usage.request.Registrations[s.id]
@@ -126,6 +126,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	if s.hooks != nil {
 		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
 	}
+	s.provideSchemas(&o)
 	s.watchRegistry(&o)
 	s.attachMeter(&o)
 	if rules.retryFunc != nil {

@@ -52,6 +52,19 @@ func parseAvro(src source, local map[reflect.Type]*avroRecord) (*avroSchema, err
 	return s, nil
 }
 
+// parseWriterAvro is like parseAvro, but accepts invalid defaults, such as null for a string. A
+// registry may hold them, and a writer's schema needs none.
+func parseWriterAvro(src source, local map[reflect.Type]*avroRecord) (*avroSchema, error) {
+	if s, err := parseAvro(src, local); err == nil {
+		return s, nil
+	}
+	src.text = withoutDefaults(src.text)
+	for i, ref := range src.references {
+		src.references[i].text = withoutDefaults(ref.text)
+	}
+	return parseAvro(src, local)
+}
+
 func (s *avroSchema) add(parsed *avro.Schema, local map[reflect.Type]*avroRecord) error {
 	s.size += len(parsed.String())
 	if s.size > maxUnionBytes {

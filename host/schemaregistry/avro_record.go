@@ -64,9 +64,7 @@ func (r *avroRecord) resolve(t reflect.Type) (*avro.Schema, error) {
 		}
 		return r.schema, r.checkFields(t)
 	}
-	// Avro itself ignores namespaces, and would take billing.Created for shop.Created.
-	aliases := reader.root.Aliases
-	if r.fullName != reader.fullName && !slices.Contains(aliases, r.fullName) && !slices.Contains(aliases, r.shortName()) {
+	if !reader.accepts(r.fullName) {
 		return nil, wrongRecord(r.fullName, reader.fullName)
 	}
 	s, err := avro.Resolve(r.schema, reader.schema)
@@ -76,13 +74,19 @@ func (r *avroRecord) resolve(t reflect.Type) (*avro.Schema, error) {
 	return s, nil
 }
 
+// accepts reports whether r, as the reader's schema, is meant for the named record. Avro itself
+// ignores namespaces, and would take billing.Created for shop.Created.
+func (r *avroRecord) accepts(fullName string) bool {
+	return fullName == r.fullName || slices.Contains(r.root.Aliases, fullName) || slices.Contains(r.root.Aliases, shortName(fullName))
+}
+
 // namedLike reports whether t has the record's name. Only named structs are compared.
 func (r *avroRecord) namedLike(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct || t.Name() == "" {
 		return true
 	}
 	name, _, _ := strings.Cut(t.Name(), "[") // without type arguments
-	return strings.EqualFold(strings.ReplaceAll(name, "_", ""), strings.ReplaceAll(r.shortName(), "_", ""))
+	return strings.EqualFold(strings.ReplaceAll(name, "_", ""), strings.ReplaceAll(shortName(r.fullName), "_", ""))
 }
 
 // checkFields catches a struct without avro tags, which would silently stay empty.
@@ -100,7 +104,7 @@ func (r *avroRecord) checkFields(t reflect.Type) error {
 	return fmt.Errorf("%v has none of the fields of %.200q; add tags such as `avro:%.200q`", t, r.fullName, r.root.Fields[0].Name)
 }
 
-func (r *avroRecord) shortName() string { return r.fullName[strings.LastIndex(r.fullName, ".")+1:] }
+func shortName(fullName string) string { return fullName[strings.LastIndex(fullName, ".")+1:] }
 
 // qualify returns the full name of an Avro or protobuf type.
 func qualify(namespace, name string) string {

@@ -17,11 +17,29 @@ import (
 type Option func(*options) error
 
 type options struct {
+	remote
+	local localSchemas
+}
+
+// remote holds the options that only a registry with a URL can use.
+type remote struct {
 	http         http.Client
 	login        sr.ClientOpt
-	local        localSchemas
 	subject      string
 	autoRegister bool
+}
+
+func applyOptions(opts []Option) (*options, error) {
+	o := &options{local: localSchemas{avro: make(map[reflect.Type]*avroRecord), json: make(map[reflect.Type]*jsonSchema)}}
+	for _, opt := range opts {
+		if opt == nil {
+			continue
+		}
+		if err := opt(o); err != nil {
+			return nil, fmt.Errorf("configure the schema registry: %w", err)
+		}
+	}
+	return o, nil
 }
 
 // WithBasicAuth logs in with a user name and password, or an API key and its secret.

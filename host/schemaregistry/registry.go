@@ -6,6 +6,8 @@
 // Pass [Registry.Codec] to [host.WithCodec] to decode such messages. To publish them, also pass
 // [Avro], [Protobuf] or [JSON] to [host.PublishContentType].
 //
+// [FromTransport] decodes messages whose schemas are stored by their broker, such as Pulsar.
+//
 // Schemas are fetched on first use and cached. While the registry is unavailable, messages that
 // need another schema wait and use no attempts. Workers share one request for each schema, and a
 // failure is remembered for one second. After a request times out, none is sent for 10 seconds.
@@ -26,9 +28,9 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -46,34 +48,33 @@ const (
 type Registry struct {
 	schemas  *cache[int, schema]
 	encoders *cache[publication, encoder]
+
+	transport *transportCodec // set by FromTransport, in place of the fields above
 }
 
 // New returns a client of the registry at an http or https URL. It does not connect.
 func New(url string, opts ...Option) (*Registry, error) {
-	o := options{subject: "{topic}-value", local: localSchemas{
-		avro: make(map[reflect.Type]*avroRecord),
-		json: make(map[reflect.Type]*jsonSchema),
-	}}
-	for _, opt := range opts {
-		if opt == nil {
-			continue
-		}
-		if err := opt(&o); err != nil {
-			return nil, fmt.Errorf("configure the schema registry: %w", err)
-		}
+	o, err := applyOptions(opts)
+	if err != nil {
+		return nil, err
 	}
 	c, err := newClient(url, o.http, o.login)
 	if err != nil {
 		return nil, fmt.Errorf("configure the schema registry: %w", err)
 	}
 	l := loader{client: c, local: o.local}
-	s := subjects{loader: l, template: o.subject, autoRegister: o.autoRegister}
+	s := subjects{loader: l, template: cmp.Or(o.subject, "{topic}-value"), autoRegister: o.autoRegister}
 	return &Registry{schemas: newCache(l.byID), encoders: newCache(s.encoder)}, nil
 }
 
 // Codec returns the codec to pass to [host.WithCodec]. Pass it unwrapped: it needs a context and
 // a topic, so the host does not use its Marshal and Unmarshal methods.
-func (r *Registry) Codec() host.Codec { return codec{r} }
+func (r *Registry) Codec() host.Codec {
+	if r.transport != nil {
+		return r.transport
+	}
+	return codec{r}
+}
 
 // RecordName returns the full name of m's Avro record or protobuf message, or the title of its
 // JSON schema. Pass it to [host.TypeFunc] to route by that name. It returns "" for a null message
@@ -81,6 +82,9 @@ func (r *Registry) Codec() host.Codec { return codec{r} }
 func (r *Registry) RecordName(ctx context.Context, m core.Message) (string, error) {
 	if m.IsNull() {
 		return "", nil
+	}
+	if r.transport != nil {
+		return r.transport.recordName(ctx, m)
 	}
 	f, err := r.unframe(ctx, m.Payload)
 	if err != nil {
@@ -92,6 +96,9 @@ func (r *Registry) RecordName(ctx context.Context, m core.Message) (string, erro
 // Encode returns the message that a host would publish for v. It is for programs that run no
 // host, which pass the message to [host.PublishTx]. contentType is [Avro], [Protobuf] or [JSON].
 func (r *Registry) Encode(ctx context.Context, topic, contentType string, v any) (core.Message, error) {
+	if r.transport != nil {
+		return core.Message{}, fmt.Errorf("encode %T: %w", v, errNoEncoding)
+	}
 	payload, err := codec{r}.Encode(ctx, topic, contentType, v)
 	if err != nil {
 		return core.Message{}, fmt.Errorf("encode %T: %w", v, err)

@@ -102,15 +102,7 @@ func (l loader) avro(ctx context.Context, raw sr.Schema) (*avroSchema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s, err := parseAvro(src, l.local.avro); err == nil {
-		return s, nil
-	}
-	// A registry may hold invalid defaults, such as null for a string. A writer's schema needs none.
-	src.text = withoutDefaults(src.text)
-	for i, ref := range src.references {
-		src.references[i].text = withoutDefaults(ref.text)
-	}
-	return parseAvro(src, l.local.avro)
+	return parseWriterAvro(src, l.local.avro)
 }
 
 func indirect(t reflect.Type) reflect.Type {

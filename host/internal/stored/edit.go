@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"time"
 
@@ -19,6 +21,8 @@ import (
 // hostHeaders describe one delivery, so a stored letter has none of them.
 var hostHeaders = []string{core.CountHeader, core.FirstFailureHeader, core.JournalHeader}
 
+var startsJSONObject = regexp.MustCompile(`^\s*\{\s*["}]`)
+
 // Edit gives a letter new headers and a new payload. damage is the error from [DecodeLetter].
 func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) error {
 	if damage != nil {
@@ -28,9 +32,21 @@ func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) err
 	if !slices.EqualFunc(headers, l.Message.Headers, func(a, b core.Header) bool { return a.Name == b.Name && bytes.Equal(a.Value, b.Value) }) {
 		l.Carry = nil // it can repeat old values, such as a key, and would put them on replies
 	}
+	if schemaIsStale(l.Message, headers, payload) {
+		headers = headers.Without(core.SchemaHeader)
+	}
 	l.Original, l.Edited = cmp.Or(l.Original, new(l.Message)), time.Now()
 	l.Message.Headers, l.Message.Payload = headers, payload
 	return nil
+}
+
+// schemaIsStale reports whether an edit leaves the schema of the old payload on one that it may not
+// describe. JSON names its own fields, so it cannot be misread. The old JSON may be malformed.
+func schemaIsStale(old core.Message, headers core.Headers, payload []byte) bool {
+	if bytes.Equal(payload, old.Payload) || headers.Value(core.SchemaHeader) != old.Headers.Value(core.SchemaHeader) {
+		return false
+	}
+	return !startsJSONObject.Match(old.Payload) || !json.Valid(payload)
 }
 
 // NotEdited returns the error for an edit that found its letter in a running replay.

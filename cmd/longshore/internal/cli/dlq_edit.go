@@ -59,15 +59,20 @@ frame is kept, unless the new payload has its own or you add --raw.`,
 			if err := s.EditDeadLetter(cmd.Context(), id, l.Message.Headers, l.Message.Payload); err != nil {
 				return usageIfInvalid(err)
 			}
+			schema := l.Message.Headers.Value(core.SchemaHeader)
+			if l, err = s.DeadLetter(cmd.Context(), id); err != nil {
+				return err
+			}
+			if schema != "" && !l.Message.Headers.Has(core.SchemaHeader) {
+				a.note(fmt.Sprintf("Removed the header %s, which described the old payload. If the new one has the same schema, edit again with --set-header %q.\n",
+					core.SchemaHeader, core.SchemaHeader+":"+schema))
+			}
 			done := "Edited dead letter " + id + ".\n"
 			if replay {
 				a.note(done)
 				r := replayArgs{dlqChangeArgs: dlqChangeArgs{output: output}}
 				r.filter.IDs = []string{id}
 				return a.replay(cmd, s, r)
-			}
-			if l, err = s.DeadLetter(cmd.Context(), id); err != nil {
-				return err
 			}
 			return a.print(output, retries.NewLetter(l), done)
 		}),

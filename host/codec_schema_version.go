@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"bytes"
+	"log/slog"
+	"sync"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+)
+
+const (
+	// maxSchemaVersions limits the versions that a subscription remembers. It ignores further ones.
+	maxSchemaVersions = 1000
+	// maxSchemaReference limits the bytes of a core.SchemaHeader that is remembered.
+	maxSchemaReference = 4 << 10
+)
+
+// versionWatch warns of each new schema version that reaches a handler which ignores schemas. With
+// another layout, a binary payload can decode into wrong values without an error.
+type versionWatch struct {
+	log *slog.Logger
+
+	mu       sync.RWMutex
+	seen     map[string]bool   // by "subject@version"
+	previous map[string]string // the last new version of each subject
+}
+
+// newVersionWatch returns nil if s decodes with the writer's schema, or only collects dead letters.
+func newVersionWatch(s *servedSubscription) *versionWatch {
+	if s.config.handler.decoded && s.endpoint.run.opts.codecs.transport != nil || s.rules().collectFor != nil {
+		return nil
+	}
+	return &versionWatch{log: s.endpoint.log.With("subscription", s.config.name), seen: map[string]bool{}, previous: map[string]string{}}
+}
+
+// note records a message's schema version, if it has one. w may be nil.
+func (w *versionWatch) note(headers core.Headers) {
+	reference, ok := headers.Get(core.SchemaHeader)
+	if !ok || w == nil || len(reference) > maxSchemaReference {
+		return
+	}
+	reference, _, _ = bytes.Cut(reference, []byte("#"))
+	at := bytes.LastIndexByte(reference, '@')
+	w.mu.RLock()
+	ignored := at < 0 || w.seen[string(reference)] || len(w.seen) >= maxSchemaVersions
+	w.mu.RUnlock()
+	if ignored {
+		return
+	}
+	subject, version := string(reference[:at]), string(reference[at+1:])
+	if previous, changed := w.add(subject, version); changed {
+		w.log.Warn("the schema version has changed, and the handler does not read the writer's schema",
+			"schema", errtext.OneLine(subject, errtext.Long), "version", errtext.OneLine(version, errtext.Short),
+			"previous", errtext.OneLine(previous, errtext.Short),
+			"fix", "decode with the codec of schemaregistry.FromTransport, or check that the handler can read both versions")
+	}
+}
+
+func (w *versionWatch) add(subject, version string) (previous string, changed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	key := subject + "@" + version
+	if w.seen[key] {
+		return "", false
+	}
+	previous, changed = w.previous[subject]
+	w.seen[key], w.previous[subject] = true, version
+	return previous, changed
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+func TestEditRemovesTheSchemaOfAnotherPayload(t *testing.T) {
+	for _, c := range []struct{ name, old, payload, reference, want string }{
+		{"same payload", "\x02a", "\x02a", "t@0", "t@0"},
+		{"new Avro", "\x02a", "\x02b", "t@0", ""},
+		{"JSON for Avro", "\x02a", `{"id":"b"}`, "t@0", ""},
+		{"corrected JSON", `{ "id":`, `{"id":"b"}`, "t@0", "t@0"},
+		{"new reference", "\x02a", "\x02b", "t@1", "t@1"},
+	} {
+		headers := func(reference string) core.Headers {
+			return core.Headers{{Name: core.SchemaHeader, Value: []byte(reference)}}
+		}
+		l := dlq.Letter{Message: core.Message{Headers: headers("t@0"), Payload: []byte(c.old)}}
+		if err := Edit(&l, nil, headers(c.reference), []byte(c.payload)); err != nil {
+			t.Fatal(err)
+		}
+		if got := l.Message.Headers.Value(core.SchemaHeader); got != c.want {
+			t.Errorf("%s: got the reference %q, want %q", c.name, got, c.want)
+		}
+	}
+}
