@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs Confluent's Python serializers in a virtual environment, and prints its
-# directory. It is cached outside the checkout, keyed by the requirements and Python's version.
+# Installs Confluent's Python serializers and Pulsar's Python client in a virtual environment,
+# and prints its directory. It is cached outside the checkout, keyed by the requirements and
+# Python's version.
 set -euo pipefail
 requirements=$(dirname "$0")/../host/schemaregistry/testdata/requirements.txt
 key=$(python3 -VV | cat - "$requirements" | cksum | cut -d' ' -f1)

@@ -31,6 +31,7 @@ const (
 type conn struct {
 	*publisher
 	endpoint *endpoint
+	finder   schemaFinder
 
 	mu   sync.Mutex
 	open map[*subscription]struct{} // nil after Close

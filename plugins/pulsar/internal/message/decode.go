@@ -16,21 +16,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// Source decodes the messages of one partition. It is immutable.
+// Source decodes the messages of one partition. Calls to Decode must not overlap.
 type Source struct {
 	Topic topic.Name
 	Scope string // the partition's full name
 	name  string // the name that handlers see
 	base  string // the topic's full name
+
+	references map[writer]string
 }
 
 // NewSource returns the source for partition n, whose messages are delivered under name.
 func NewSource(n topic.Name, name string) *Source {
-	return &Source{Topic: n, Scope: n.String(), name: name, base: n.Base().String()}
+	return &Source{Topic: n, Scope: n.String(), name: name, base: n.Base().String(), references: map[writer]string{}}
 }
 
 // Decode converts a received message. Headers for message fields come first, and
-// hide properties of the same name. Properties follow, sorted by name.
+// hide properties of the same name. Properties follow, sorted by name, and then the schema.
 func (s *Source) Decode(m lib.Message) pluginapi.Delivery {
 	var headers core.Headers
 	add := func(name, value string) { headers = append(headers, core.Header{Name: name, Value: []byte(value)}) }
@@ -51,11 +53,15 @@ func (s *Source) Decode(m lib.Message) pluginapi.Delivery {
 	}
 	fields := len(headers)
 	for name, value := range m.Properties() {
-		if name != emptyProperty && name != sizeProperty && !headers[:fields].Has(name) {
+		if !hidden(name) && !headers[:fields].Has(name) {
 			add(name, value)
 		}
 	}
 	slices.SortFunc(headers[fields:], func(a, b core.Header) int { return strings.Compare(a.Name, b.Name) })
+	if reference := s.schemaOf(m); reference != "" && len(headers) < maxHeaders &&
+		len(m.Payload())+headers.Size()+len(core.SchemaHeader)+len(reference) <= MaxSize {
+		add(core.SchemaHeader, reference)
+	}
 
 	const numbers = 32 // typical bytes for the numbers in a position and a carry
 	id := ID(m.ID(), s.Topic.Partition)
@@ -69,6 +75,11 @@ func (s *Source) Decode(m lib.Message) pluginapi.Delivery {
 		d.Position, d.Identity = slices.Clip(position), slices.Clip(position)
 	}
 	return d
+}
+
+// hidden reports whether a property is not delivered as it is.
+func hidden(name string) bool {
+	return name == emptyProperty || name == sizeProperty || name == checksumProperty || is(name, core.SchemaHeader)
 }
 
 // ID converts a library message id. A chunked message gets the id of its first
@@ -91,6 +102,9 @@ func chunked(id lib.MessageID) bool { return id.BatchIdx() < 0 && strings.Contai
 
 // MaxSize is the largest message that a host accepts, in bytes.
 const MaxSize = 64 << 20
+
+// maxHeaders is the most headers that a host accepts in a message.
+const maxHeaders = 64 << 10
 
 // framePadding is how far the library lets a frame exceed the broker's size limit.
 const framePadding = 10 << 10

@@ -39,6 +39,8 @@ const (
 const (
 	emptyProperty = "x-longshore-empty" // the library discards empty messages without a property
 	sizeProperty  = "x-longshore-size"  // proves that a chunked payload is complete
+
+	checksumProperty = "x-longshore-schema-crc" // of the payload that core.SchemaHeader describes
 )
 
 // Overhead is the part of the size limit that is reserved for Pulsar's metadata, in bytes.
@@ -102,6 +104,8 @@ func setHeader(out *lib.ProducerMessage, h core.Header) error {
 		if value == "true" && len(out.Payload) == 0 {
 			out.Payload = nil
 		}
+	case is(h.Name, core.SchemaHeader):
+		setSchema(out, value)
 	default:
 		setProperty(out, h.Name, value)
 	}
@@ -124,7 +128,8 @@ func badHeader(h core.Header, reason, fix string) error {
 	return f
 }
 
-// CheckSize returns an error if m and its metadata exceed limit bytes.
+// CheckSize returns an error if m and its metadata exceed limit bytes. It removes the schema's
+// reference from a message that would otherwise be refused.
 func CheckSize(m *lib.ProducerMessage, limit int) error {
 	n := len(m.Payload) + len(m.Key) + len(m.OrderingKey)
 	for name, value := range m.Properties {
@@ -134,6 +139,11 @@ func CheckSize(m *lib.ProducerMessage, limit int) error {
 	}
 	if n <= limit-Overhead {
 		return nil
+	}
+	if _, ok := m.Properties[core.SchemaHeader]; ok {
+		delete(m.Properties, core.SchemaHeader)
+		delete(m.Properties, checksumProperty)
+		return CheckSize(m, limit)
 	}
 	f := fault.Permanent(core.FaultTooLarge, "payload and headers have %d bytes; the limit is %d (%d minus %d for metadata)", n, limit-Overhead, limit, Overhead)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise max_message_size, and either enable chunking or raise the broker's maxMessageSize"}}

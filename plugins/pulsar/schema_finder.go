@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pulsar
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
+)
+
+const (
+	// schemaTimeout bounds a request for a schema, for which a worker waits.
+	schemaTimeout = 5 * time.Second
+	// schemaPause is how long no request follows a slow failure, so that other messages can move.
+	schemaPause = 10 * time.Second
+	slowFailure = time.Second
+	// clockSkew is how far a producer's clock may differ from the broker's and from ours.
+	clockSkew = time.Minute
+	// maxKnownBytes limits the definitions in a schemaFinder.
+	maxKnownBytes = 32 << 20
+)
+
+// storedSchema is the admin API's description of a schema.
+type storedSchema struct {
+	Type       string `json:"type"`
+	Data       string `json:"data"`
+	Registered int64  `json:"timestamp"` // Unix milliseconds
+
+	asked time.Time
+}
+
+// schemaFinder remembers the latest answer for each version, because many references share one.
+// The zero value is ready to use.
+type schemaFinder struct {
+	mu          sync.Mutex
+	known       map[message.SchemaVersion]*storedSchema
+	size        int
+	pausedUntil time.Time
+	pausedBy    error
+}
+
+// adminGet is the Get method of client.Admin.
+type adminGet func(ctx context.Context, path string, into any) error
+
+// FindSchema implements [pluginapi.SchemaFinder].
+func (c *conn) FindSchema(ctx context.Context, reference string) (format, definition string, err error) {
+	r, err := message.ParseReference(reference)
+	if err != nil {
+		return "", "", err
+	}
+	s, err := c.finder.find(ctx, c.client.Admin.Get, r)
+	if s == nil {
+		return "", "", err
+	}
+	if !r.InUse.IsZero() && time.UnixMilli(s.Registered).After(r.InUse.Add(clockSkew)) {
+		return "", "", fault.Permanent(core.FaultNotFound, "the version was registered at %s, after the message was published, so its own schema was deleted; "+
+			"if the producer's clock is wrong instead, remove the time from the header %s", time.UnixMilli(s.Registered).UTC().Format(time.RFC3339), core.SchemaHeader)
+	}
+	if err != nil {
+		c.endpoint.log.Warn("Pulsar schema cannot be checked, so the cached one is used", "schema", r.String(), "error", err)
+	}
+	return strings.ToLower(s.Type), s.Data, nil
+}
+
+// find returns the schema that has r's version. During an outage, it returns the error together
+// with the last known schema, if there is one.
+func (f *schemaFinder) find(ctx context.Context, get adminGet, r message.Reference) (*storedSchema, error) {
+	f.mu.Lock()
+	known, pausedUntil, pausedBy := f.known[r.SchemaVersion], f.pausedUntil, f.pausedBy
+	f.mu.Unlock()
+	switch {
+	case known != nil && !r.InUse.IsZero() && known.asked.After(r.InUse.Add(clockSkew)):
+		return known, nil
+	case time.Now().Before(pausedUntil):
+		return known, pausedBy
+	}
+	s, err := f.fetch(ctx, get, r.SchemaVersion)
+	if why, ok := errors.AsType[*core.Fault](err); ok && why.Code == core.FaultNotFound {
+		f.remember(r.SchemaVersion, nil)
+		return nil, fault.Permanent(core.FaultNotFound, "the schema was deleted (%s); read the message with a []byte handler", why.Message)
+	}
+	if err != nil {
+		return known, err
+	}
+	f.remember(r.SchemaVersion, s)
+	return s, nil
+}
+
+func (f *schemaFinder) fetch(ctx context.Context, get adminGet, v message.SchemaVersion) (*storedSchema, error) {
+	ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
+	defer cancel()
+	s := &storedSchema{asked: time.Now()}
+	err := get(ctx, fmt.Sprintf("schemas/%s/schema/%d", v.Path, v.Number), s)
+	if err == nil && s.Type == "" {
+		err = fault.Transient(core.FaultUnavailable, "check that admin_url is the broker's HTTP address", "the admin API's answer has no schema")
+	}
+	if why, ok := errors.AsType[*core.Fault](err); ok && why.Transient && time.Since(s.asked) >= slowFailure {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.pausedUntil, f.pausedBy = time.Now().Add(schemaPause), err
+	}
+	return s, err
+}
+
+// remember replaces what is known about a version. s is nil if it no longer exists.
+func (f *schemaFinder) remember(v message.SchemaVersion, s *storedSchema) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if old := f.known[v]; old != nil {
+		f.size -= len(old.Data)
+		delete(f.known, v)
+	}
+	if s == nil {
+		return
+	}
+	if f.known == nil || len(f.known) >= maxCached || f.size+len(s.Data) > maxKnownBytes {
+		f.known, f.size = map[message.SchemaVersion]*storedSchema{}, 0
+	}
+	f.known[v] = s
+	f.size += len(s.Data)
+}

@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/schemaregistry"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+type order struct {
+	ID      string   `avro:"id" json:"id"`
+	Qty     int      `avro:"qty" json:"qty"`
+	Cents   int64    `avro:"cents" json:"cents"`
+	Note    *string  `avro:"note" json:"note"`
+	State   string   `avro:"state" json:"-"` // Python's JSON has the number, and Java's the name
+	Tags    []string `avro:"tags" json:"tags"`
+	Address address  `avro:"address" json:"address"`
+}
+
+type address struct {
+	City string `avro:"city" json:"city"`
+}
+
+var (
+	firstOrder  = order{ID: "first", Qty: 2, Cents: 300}
+	secondOrder = order{ID: "second", Qty: 2, Cents: 300}
+)
+
+// shop is a service that decodes orders with Pulsar's schemas.
+type shop struct {
+	*service
+	orders chan order
+}
+
+func newShop(t *testing.T, o serviceOptions, opts ...schemaregistry.Option) *shop {
+	registry, err := schemaregistry.FromTransport(opts...)
+	must(t, err)
+	o.host = append(o.host, host.WithCodec(registry.Codec()))
+	if o.set == nil {
+		o.set = func(set *settings.Settings) { set.AdminURL = settings.URL(broker.Broker(t).WebURL()) }
+	}
+	return &shop{newService(t, o), make(chan order, 100)}
+}
+
+func (s *shop) handle(short string, result func(*host.Message[order]) error, rules ...host.Rule) {
+	host.Handle(s.reads(short, settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[order]) error {
+		defer func() { s.orders <- m.Value }()
+		return result(m)
+	}, rules...)
+}
+
+func accept(*host.Message[order]) error { return nil }
+
+func (s *shop) expect(want ...order) {
+	s.t.Helper()
+	for _, w := range want {
+		s.Eventually("an order is handled", func() bool { return len(s.orders) > 0 })
+		if diff := cmp.Diff(<-s.orders, w); diff != "" {
+			s.t.Fatalf("-got +want:\n%s", diff)
+		}
+	}
+}
+
+// python publishes with the official client; see testdata/produce.py.
+func (s *service) python(short string, kinds ...string) {
+	s.t.Helper()
+	venv, err := programtest.Install("serializers.sh")
+	must(s.t, err)
+	args := append([]string{"testdata/produce.py", s.b.URL(), s.topic(short)}, kinds...)
+	if out, err := exec.CommandContext(s.t.Context(), filepath.Join(venv, "bin", "python"), args...).CombinedOutput(); err != nil {
+		s.t.Fatalf("produce.py: %v\n%s", err, out)
+	}
+}
+
+// waitForNextSecond makes sure that the next producer gets a reference of its own.
+func waitForNextSecond(t *testing.T, after time.Time) {
+	waittest.Until(t, "the next second begins", func() bool { return time.Now().Unix() > after.Unix() })
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPythonAndJavaRecordsDecodeWithTheWritersSchema(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, serviceOptions{})
+	s.b.CreatePartitioned(s.topic("parts"), 1) // with more, the broker can hang on registering the first schema twice
+	for _, short := range []string{"avro", "json", "parts", "richjson", "AVRO", "JSON"} {
+		s.handle(short, accept, s.dead(host.MaxAttempts(1))...)
+	}
+	s.Start()
+	for _, format := range []string{"avro", "json"} {
+		s.python(format, format+":first", format+":second", format+":first")
+		s.expect(firstOrder, secondOrder, firstOrder)
+	}
+	rich := order{ID: "rich", Qty: 2, Cents: 300, State: "PAID", Tags: []string{"a"}, Address: address{"Oslo"}}
+	s.python("parts", "avro:rich")
+	s.expect(rich)
+	rich.State = ""
+	s.python("richjson", "json:rich")
+	s.expect(rich)
+
+	pulsarbroker.RunJava(t, "testdata/ProduceOrders.java", s.b.URL(), s.topic(""))
+	java := order{ID: "java", Qty: 2, Cents: 300, Tags: []string{"a"}}
+	s.Eventually("both are handled", func() bool { return len(s.orders) == 2 })
+	a, b := <-s.orders, <-s.orders
+	if a.State+b.State != "PAID" {
+		t.Errorf("got the states %q and %q, want one PAID", a.State, b.State)
+	}
+	a.State, b.State = "", ""
+	if diff := cmp.Diff([]order{a, b}, []order{java, java}); diff != "" {
+		t.Errorf("-got +want:\n%s", diff)
+	}
+	s.Stop()
+}
+
+func TestReadersSchemaAddsDefaultsToPythonsRecords(t *testing.T) {
+	t.Parallel()
+	const reader = `{"type":"record","name":"Order","fields":[{"name":"id","type":["null","string"]},{"name":"qty","type":["null","int"],"default":1},
+		{"name":"state","type":"string","default":"NEW"}]}`
+	s := newShop(t, serviceOptions{}, schemaregistry.WithSchema[order](schemaregistry.Avro, reader))
+	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.Start()
+	s.python("t", "avro:second")
+	s.expect(order{ID: "second", Qty: 2, State: "NEW"})
+	s.Stop()
+}
+
+func TestSchemaSurvivesRetriesDeadLettersExportsAndReplays(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "retries.db")
+	j, err := journal.Open(path)
+	must(t, err)
+	s := newShop(t, serviceOptions{host: []host.Option{host.WithJournal(j)}})
+	s.CloseAtExit(j)
+	fail := func(*host.Message[order]) error { return errors.New("no") }
+	s.handle("t", fail, s.dead(host.LocalRetries(), host.Backoff(host.Constant(time.Millisecond)), host.MaxAttempts(2))...)
+	s.handle("q", fail, host.MaxAttempts(1), host.StoreDeadLetters())
+	s.Start()
+	s.python("t", "avro:second")
+	s.expect(secondOrder, secondOrder, secondOrder)
+
+	admin, err := journal.OpenAdmin(path)
+	must(t, err)
+	defer admin.Close()
+	var stored []journal.DeadLetter
+	s.Eventually("the dead letter is stored", func() bool {
+		stored, err = admin.DeadLetters(t.Context(), journal.DeadLetterFilter{}, journal.Page{Limit: 1})
+		return err == nil && len(stored) == 1
+	})
+	var export bytes.Buffer
+	stored[0].ID = "" // an import skips the journal's own letters
+	must(t, letterfile.Write(&export, stored[0]))
+	_, _, err = letterfile.Import(t.Context(), &export, admin)
+	must(t, err)
+	_, err = admin.RequestReplay(t.Context(), journal.DeadLetterFilter{}, dlq.ReplayOptions{})
+	must(t, err)
+	s.expect(secondOrder, secondOrder)
+	s.Stop()
+}
+
+func TestReusedVersionIsNotReadWithTheCachedSchema(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(*shop){
+		"topic": func(s *shop) { s.b.Delete(s.topic("t")) },
+		"schema": func(s *shop) {
+			s.b.Admin(http.MethodDelete, "schemas/public/default/"+s.topic("t")+"/schema?force=true", nil, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, serviceOptions{})
+			s.handle("t", func(m *host.Message[order]) error {
+				if reference := m.Header(core.SchemaHeader); !strings.Contains(reference, "@0#") {
+					t.Errorf("got the reference %q, want version 0 both times", reference)
+				}
+				return nil
+			}, s.dead(host.MaxAttempts(1))...)
+			s.Start()
+			s.python("t", "avro:first")
+			s.expect(firstOrder)
+			s.left(0)
+			handled := time.Now()
+			remove(s)
+			waitForNextSecond(t, handled)
+			s.python("t", "avro:second")
+			s.expect(secondOrder)
+			s.Stop()
+		})
+	}
+}
+
+func TestDeletedVersionIsNotFound(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	finder := connection(t, s.b, settings.Settings{AdminURL: settings.URL(s.b.WebURL())}, pluginapi.Usage{}).(pluginapi.SchemaFinder)
+	wantNotFound := func(reference, text string) {
+		t.Helper()
+		_, _, err := finder.FindSchema(t.Context(), reference)
+		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultNotFound || !strings.Contains(f.Message, text) {
+			t.Errorf("%s: got %v, want FaultNotFound with %q", reference, err, text)
+		}
+	}
+	s.python("t", "avro:first")
+	name := "public/default/" + s.topic("t")
+	wantNotFound(name+"@0#2020-01-01T00:00:00Z", "after the message was published")
+	wantNotFound(name+"@1", "deleted")
+	wantNotFound(name+"-missing@0", "deleted")
+	wantNotFound("public/missing/t@0", "deleted")
+	s.b.Admin(http.MethodDelete, "schemas/"+name+"/schema", nil, nil)
+	wantNotFound(name+"@0", "deleted")
+}
+
+func TestAdminOutageHoldsOnlyMessagesOfANewVersion(t *testing.T) {
+	t.Parallel()
+	target, err := url.Parse(broker.Broker(t).WebURL())
+	must(t, err)
+	var down atomic.Bool
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.Transport = &http.Transport{DisableKeepAlives: true}
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if down.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer admin.Close()
+	s := newShop(t, serviceOptions{set: func(set *settings.Settings) { set.AdminURL = settings.URL(admin.URL) }})
+	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.Start()
+	s.python("t", "avro:first")
+	s.expect(firstOrder)
+
+	down.Store(true)
+	waitForNextSecond(t, time.Now())
+	s.python("t", "avro:second", "avro:first")
+	s.expect(firstOrder)
+	s.logs("messages wait for the schema registry", "admin_url")
+
+	down.Store(false)
+	s.expect(secondOrder)
+	s.stop(0)
+}
+
+func TestWithoutAdminURLMessagesWait(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, serviceOptions{set: func(*settings.Settings) {}})
+	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.Start()
+	s.python("t", "avro:first")
+	s.logs("messages wait for the schema registry", "admin_url is not set")
+	s.stop(1)
+}
+
+func TestPropertyCountsOnlyOnItsOwnPayload(t *testing.T) {
+	t.Parallel()
+	const (
+		inherited = "public/default/origin@7"
+		record    = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}`
+	)
+	s := newService(t, serviceOptions{})
+	m := to(s.topic("t"), "\x02")
+	m.Message.Headers = core.Headers{{Name: core.SchemaHeader, Value: []byte(inherited)}}
+	confirm(t, connection(t, s.b, settings.Settings{}, pluginapi.Usage{}),
+		with(t, m, settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: record}}))
+	properties := kept(t, s.b, s.topic("t"), "first", 1)[0].Properties()
+	changed := func() *lib.ProducerMessage {
+		return &lib.ProducerMessage{Payload: []byte("\x04"), Properties: maps.Clone(properties)}
+	}
+	s.put("t", changed())
+	s.putWith(lib.ProducerOptions{Schema: lib.NewAvroSchema(record, nil)}, "t", changed())
+
+	got := kept(t, s.b, s.topic("t"), sub, 3)
+	for i, want := range []string{inherited, "", "public/default/" + s.topic("t") + "@0"} {
+		m := decode(t, got[i]).Message
+		if reference, _, _ := strings.Cut(m.Headers.Value(core.SchemaHeader), "#"); reference != want {
+			t.Errorf("message %d has the reference %q, want %q", i, reference, want)
+		}
+		if bare := (core.Message{Payload: m.Payload}); m.ID() != bare.ID() || len(m.Headers) > 1 {
+			t.Errorf("message %d has the headers %v, want only the reference, and no effect on its ID", i, m.Headers)
+		}
+	}
+}
