@@ -70,6 +70,14 @@ func TestEditKeepsOneFrameAroundJSON(t *testing.T) {
 	)
 }
 
+func TestEditReportsThatItRemovesTheSchemaHeader(t *testing.T) {
+	storeEvents(t)
+	runSteps(t,
+		step{"dlq edit store 2 --set-header x-longshore-schema:orders@0", 0, "Edited"},
+		step{"dlq edit store 2 --payload [5] --raw", 0, `edit again with --set-header "x-longshore-schema:orders@0"`},
+	)
+}
+
 func TestFramedJSONIsStoredAsUTF8(t *testing.T) {
 	storeEvents(t)
 	writeFile(t, "utf16", "\xff\xfe[\x00]\x00")
