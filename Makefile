@@ -194,7 +194,7 @@ PARALLEL ?= 5
 
 .PHONY: chaos
 chaos: FAULTS = all
-chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka and RabbitMQ (partitions need root)
+chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka, RabbitMQ and Pulsar (partitions need root)
 	@./tools/needs.sh chaos
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -parallel $(PARALLEL) -v ./test/chaos \
 		-timed -clusters '$(CLUSTERS)' -faults '$(FAULTS)' | grep --line-buffered -v '^ .*--- PASS'

@@ -29,7 +29,7 @@ type broker interface {
 	String() string
 	start(t *testing.T, via daemon.Route) []*daemon.Server
 
-	// create creates the topics with three replicas. It may be repeated after an error.
+	// create creates the topics, with a replica on each node that stores messages. It may be repeated after an error.
 	create(ctx context.Context, urls []string, t topics) error
 	// leader returns the index of the node that the service depends on most.
 	leader(ctx context.Context, urls []string, t topics) (int, error)
@@ -48,6 +48,15 @@ type broker interface {
 	forward(ctx context.Context, j job, forwarded func(id int)) error
 
 	orderedBroker
+}
+
+// grace extends the waits for a takeover. Pulsar needs 30 s to replace a silent broker, and up to
+// 60 s to drop a silent consumer.
+func grace(b broker) time.Duration {
+	if b == (pulsarBroker{}) {
+		return 30 * time.Second
+	}
+	return 0
 }
 
 // producer publishes to the source, and waits for the confirmation. Closing it ends that wait.

@@ -20,7 +20,7 @@ var (
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 
-var brokers = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}}
+var brokers = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}, pulsarBroker{}}
 
 // results has a row for each trial that has run.
 var results []result
@@ -45,7 +45,7 @@ func TestServiceSurvivesClusterFaults(t *testing.T) {
 	}
 	for _, b := range choose(t, *clusterNames, brokers) {
 		t.Run(b.String(), func(t *testing.T) {
-			applicable := slices.DeleteFunc(slices.Clone(chosen), func(f fault) bool { return f.only != nil && f.only != b })
+			applicable := slices.DeleteFunc(slices.Clone(chosen), func(f fault) bool { return !f.appliesTo(b) })
 			if len(applicable) == 0 {
 				t.Fatalf("none of the faults %v applies to %v: choose other faults or clusters", chosen, b)
 			}

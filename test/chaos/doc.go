@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package chaos tests a service on three-node clusters of NATS, Kafka and RabbitMQ while their
+// Package chaos tests a service on clusters of NATS, Kafka, RabbitMQ and Pulsar while their
 // nodes fail, and on single nodes while the network drops its packets. README.md describes
 // the faults and the checks.
 //

@@ -5,6 +5,8 @@
 package chaos
 
 import (
+	"context"
+	"slices"
 	"syscall"
 	"time"
 
@@ -19,21 +21,29 @@ const holdLimit = 40 * time.Second
 type fault struct {
 	name, title string
 	inject      func(*trial)
-	only        broker // nil for all
-	graceful    bool   // no message may run twice
+	only        []broker // nil for all
+	graceful    bool     // no message may run twice
 }
 
 func (f fault) String() string { return f.name }
+
+func (f fault) appliesTo(b broker) bool { return f.only == nil || slices.Contains(f.only, b) }
+
+// replicating lists the brokers whose nodes copy messages to each other, and elect leaders.
+// Pulsar's share their storage instead.
+var replicating = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}}
 
 var faults = []fault{
 	{name: "restart", title: "Rolling restart", inject: restartNodes},
 	{name: "kill", title: "Leader killed", inject: killLeader},
 	{name: "freeze", title: "Leader frozen", inject: freezeLeader},
-	{name: "cut", title: "Leader cut off", inject: cutLeaderOff},
-	{name: "quorum", title: "Quorum lost", inject: loseQuorum},
+	{name: "cut", title: "Leader cut off", inject: cutLeaderOff, only: replicating},
+	{name: "quorum", title: "Quorum lost", inject: loseQuorum, only: replicating},
+	{name: "outage", title: "All brokers killed", inject: killAllNodes, only: []broker{pulsarBroker{}}},
+	{name: "unload", title: "Topics unloaded", inject: unloadTopics, only: []broker{pulsarBroker{}}},
 	{name: "replica", title: "Replica frozen", inject: freezeReplica},
-	{name: "election", title: "Start in an election", inject: startInElection},
-	{name: "deploy", title: "Rolling deploy", inject: deploy, only: kafkaBroker{}, graceful: true},
+	{name: "election", title: "Start in an election", inject: startInElection, only: replicating},
+	{name: "deploy", title: "Rolling deploy", inject: deploy, only: []broker{kafkaBroker{}}, graceful: true},
 }
 
 func (tr *trial) leaderProcess() *daemon.Process { return tr.cluster.nodes[tr.leader].Process }
@@ -42,7 +52,7 @@ func (tr *trial) leaderProcess() *daemon.Process { return tr.cluster.nodes[tr.le
 func (tr *trial) hold() {
 	tr.Helper()
 	first := tr.load.nextID()
-	bare := waittest.Within(holdLimit, func() bool { return tr.timeline.teamWorks(bareTeam, first) })
+	bare := waittest.Within(holdLimit+grace(tr.cluster.broker), func() bool { return tr.timeline.teamWorks(bareTeam, first) })
 	serviceWorks := func() bool { return tr.timeline.teamWorks(serviceTeam, first) }
 	if bare {
 		waittest.Within(tolerance+time.Second, serviceWorks)
@@ -74,20 +84,40 @@ func cutLeaderOff(tr *trial) {
 	tr.hold()
 }
 
-// loseQuorum spares the leader, which can go on answering as if nothing had happened. The fault
-// lasts until every replica reports a stall, and so for over a minute.
+// loseQuorum spares the leader, which can go on answering as if nothing had happened.
 func loseQuorum(tr *trial) {
 	for i, node := range tr.cluster.nodes {
 		if i != tr.leader {
 			node.Process.Kill()
 		}
 	}
+	tr.awaitStalls()
+}
+
+func killAllNodes(tr *trial) {
+	for _, node := range tr.cluster.nodes {
+		node.Process.Kill()
+	}
+	tr.awaitStalls()
+}
+
+// awaitStalls keeps a fault in place until every replica reports a stall, and so for over a minute.
+func (tr *trial) awaitStalls() {
 	deadline := time.Now().Add(waittest.Timeout)
 	want := health{HasReason: true, Stalled: true} // and neither ready nor with a known backlog
 	for _, r := range tr.running() {
 		if r.Team == serviceTeam && !waittest.Within(time.Until(deadline), func() bool { return tr.timeline.health(r.Name) == want }) {
-			tr.Errorf("%s without a quorum: got %+v, want %+v", r.Name, tr.timeline.health(r.Name), want)
+			tr.Errorf("%s in an outage: got %+v, want %+v", r.Name, tr.timeline.health(r.Name), want)
 		}
+	}
+}
+
+// unloadTopics makes Pulsar close each topic in turn, as it does to balance its load.
+func unloadTopics(tr *trial) {
+	for _, topic := range pulsarTopics(tr.topics) {
+		tr.note("unloading %s", topic)
+		tr.cluster.ask(tr.T, "unload a topic", func(ctx context.Context, urls []string) error { return unloadPulsar(ctx, urls[0], topic) })
+		tr.hold()
 	}
 }
 

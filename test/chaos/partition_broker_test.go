@@ -8,6 +8,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/apache/pulsar-client-go/pulsar"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -17,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
@@ -27,7 +29,7 @@ const (
 
 // orderedBroker is a single node, set up as docs/guides/key-order.md says.
 type orderedBroker interface {
-	setupNode(*daemon.Server) error
+	startNode(*testing.T) *daemon.Server
 	layout() layout
 	// orderedOptions returns the options of a subscription.
 	orderedOptions(topic string) object
@@ -50,7 +52,10 @@ type orderedClient interface {
 	read(ctx context.Context, topic string, found func(id string, payload []byte)) error
 }
 
-func (kafkaBroker) setupNode(s *daemon.Server) error   { return kafkabroker.Config{}.Setup(s) }
+func (kafkaBroker) startNode(t *testing.T) *daemon.Server {
+	return daemon.Start(t, kafkabroker.Config{}.Setup)
+}
+
 func (kafkaBroker) layout() layout                     { return layout{shards: kafkaShards, secondRole: consumerRole} }
 func (kafkaBroker) orderedOptions(topic string) object { return object{"group": topic} }
 
@@ -90,7 +95,10 @@ func (c kafkaClient) read(ctx context.Context, topic string, found func(string, 
 	return ctx.Err()
 }
 
-func (natsBroker) setupNode(s *daemon.Server) error   { return natsbroker.Config{}.Setup(s) }
+func (natsBroker) startNode(t *testing.T) *daemon.Server {
+	return daemon.Start(t, natsbroker.Config{}.Setup)
+}
+
 func (natsBroker) layout() layout                     { return layout{shards: 1, secondRole: relayRole} }
 func (natsBroker) orderedOptions(topic string) object { return object{"group": topic} }
 
@@ -128,9 +136,12 @@ func (c natsClient) read(ctx context.Context, topic string, found func(string, [
 	return ctx.Err()
 }
 
-func (rabbitBroker) setupNode(s *daemon.Server) error { return rabbitmqbroker.Config{}.Setup(s) }
-func (rabbitBroker) layout() layout                   { return layout{shards: 1, secondRole: consumerRole} }
-func (rabbitBroker) orderedOptions(string) object     { return object{} }
+func (rabbitBroker) startNode(t *testing.T) *daemon.Server {
+	return daemon.Start(t, rabbitmqbroker.Config{}.Setup)
+}
+
+func (rabbitBroker) layout() layout               { return layout{shards: 1, secondRole: consumerRole} }
+func (rabbitBroker) orderedOptions(string) object { return object{} }
 
 func (rabbitBroker) dialOrdered(t *testing.T, url string) orderedClient {
 	c, err := dialRabbit(t.Context(), url)
@@ -153,5 +164,50 @@ func (c rabbitClient) read(_ context.Context, queue string, found func(string, [
 	return c.channel.consume(queue, func(d amqp.Delivery) error {
 		found(d.MessageId, d.Body)
 		return nil
+	})
+}
+
+func (pulsarBroker) startNode(t *testing.T) *daemon.Server {
+	return pulsarNode(pulsarbroker.Start(t, pulsarbroker.Config{Lines: pulsarDefaults}))
+}
+
+func (pulsarBroker) layout() layout {
+	return layout{shards: pulsarPartitions, secondRole: consumerRole}
+}
+
+func (pulsarBroker) orderedOptions(topic string) object {
+	return object{"subscription": topic, "type": "failover"}
+}
+
+func (pulsarBroker) dialOrdered(t *testing.T, url string) orderedClient {
+	// This client is never cut off, so it keeps the default timeouts.
+	client, err := pulsar.NewClient(pulsarOptions(url))
+	check(t, err)
+	t.Cleanup(client.Close)
+	return pulsarClient{client, url, map[string]pulsar.Producer{}}
+}
+
+type pulsarClient struct {
+	pulsar.Client
+	url       string
+	producers map[string]pulsar.Producer // by topic
+}
+
+func (c pulsarClient) create(ctx context.Context, topic string) (err error) {
+	if err := createPulsar(ctx, c.url, topic, topic); err != nil {
+		return err
+	}
+	c.producers[topic], err = c.CreateProducer(pulsarProducerOptions(topic))
+	return err
+}
+
+func (c pulsarClient) publish(ctx context.Context, topic string, u update) error {
+	_, err := c.producers[topic].Send(ctx, &pulsar.ProducerMessage{Key: u.Key, Payload: u.encode()})
+	return err
+}
+
+func (c pulsarClient) read(ctx context.Context, topic string, found func(string, []byte)) error {
+	return consumePulsar(ctx, c.Client, topic, topic, pulsar.Exclusive, func(m pulsar.ConsumerMessage) {
+		found(m.Properties()[idHeader], m.Payload())
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/netns"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -30,12 +29,14 @@ type partition struct {
 	broker, database bool // the servers that it loses
 	traffic          netns.Traffic
 	lasts            time.Duration // at least
+	// healsEarly ends the cut while Pulsar still has the old connection, and would accept its packets.
+	healsEarly bool
 }
 
 func (p partition) String() string { return p.name }
 
 var partitions = []partition{
-	{name: "broker-both", broker: true, traffic: netns.Both, lasts: normalCut},
+	{name: "broker-both", broker: true, traffic: netns.Both, lasts: normalCut, healsEarly: true},
 	{name: "broker-out", broker: true, traffic: netns.Outgoing, lasts: normalCut},
 	{name: "broker-in", broker: true, traffic: netns.Incoming, lasts: normalCut},
 	{name: "broker-existing", broker: true, traffic: netns.Existing, lasts: normalCut},
@@ -69,7 +70,7 @@ func TestKeysKeepTheirOrderThroughPartitions(t *testing.T) {
 	t.Cleanup(func() { table.print(os.Stdout) })
 	database := postgres.New(t, "fsync=off", "max_connections=500")
 	for _, b := range chosenBrokers {
-		node := daemon.Start(t, b.setupNode)
+		node := b.startNode(t)
 		for _, p := range chosen {
 			result := table.add(b, p)
 			t.Run(b.String()+"/"+p.name, func(t *testing.T) {

@@ -60,7 +60,7 @@ func (tr *partitionTrial) run(servers *netns.Host) {
 	tr.occupyVictim()
 
 	tr.cut(victimHost)
-	tr.result.recovery = tr.expect("recovery", time.Now(), tr.caughtUp(flows), tr.checkReady)
+	tr.result.recovery = tr.expect("recovery", time.Now(), resumeLimit, tr.caughtUp(flows), tr.checkReady)
 	tr.load.changeKeys()
 	tr.load.run(time.Now().Add(stragglerTime))
 	tr.drain()
@@ -68,7 +68,7 @@ func (tr *partitionTrial) run(servers *netns.Host) {
 	// So far, the healthy replica could hide that the victim never works again.
 	tr.note("the healthy replica shuts down")
 	stop(tr.T, []*replica{tr.healthy})
-	tr.expect("the victim's return", time.Now(), tr.caughtUp(flows))
+	tr.expect("the victim's return", time.Now(), resumeLimit, tr.caughtUp(flows))
 	tr.drain()
 	stop(tr.T, []*replica{tr.victim})
 	stopListening()
@@ -128,11 +128,7 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	tr.load.run(began.Add(quietAfter))
 	tr.load.changeKeys()
 	if p.lasts > shortCut {
-		movable := flows
-		if tr.healthy.Role == relayRole && p.traffic != netns.Existing {
-			movable = []flow{outboxFlow}
-		}
-		tr.result.takeover = tr.expect("takeover", began, tr.caughtUp(movable))
+		tr.result.takeover = tr.expect("takeover", began, resumeLimit+grace(tr.broker), tr.caughtUp(tr.movingFlows()))
 	}
 	tr.load.run(began.Add(p.lasts))
 	tr.load.changeKeys()
@@ -140,6 +136,15 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 		heal()
 	}
 	tr.note("the cut has healed")
+}
+
+// movingFlows returns the flows that a takeover must resume during the cut.
+func (tr *partitionTrial) movingFlows() []flow {
+	noOtherConsumer := tr.healthy.Role == relayRole && tr.partition.traffic != netns.Existing
+	if noOtherConsumer || tr.partition.healsEarly && tr.broker == (pulsarBroker{}) {
+		return []flow{outboxFlow}
+	}
+	return flows
 }
 
 // condition returns nil once it is met, and otherwise what is missing.
@@ -154,12 +159,12 @@ func (tr *partitionTrial) await(what string, c condition) {
 }
 
 // expect keeps the load running until the conditions are met, and returns how long that took.
-// After resumeLimit the trial fails, but goes on to check the messages.
-func (tr *partitionTrial) expect(what string, since time.Time, conditions ...condition) time.Duration {
+// After the limit the trial fails, but goes on to check the messages.
+func (tr *partitionTrial) expect(what string, since time.Time, limit time.Duration, conditions ...condition) time.Duration {
 	tr.Helper()
 	for _, c := range conditions {
-		if !tr.load.runUntil(since.Add(resumeLimit), func() bool { return c() == nil }) {
-			tr.Errorf("%s took over %v: %v", what, resumeLimit, c())
+		if !tr.load.runUntil(since.Add(limit), func() bool { return c() == nil }) {
+			tr.Errorf("%s took over %v: %v", what, limit, c())
 		}
 	}
 	return time.Since(since)

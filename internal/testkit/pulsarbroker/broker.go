@@ -96,6 +96,9 @@ func (b *Broker) Start() {
 	}
 }
 
+// Server returns the broker's process and directory.
+func (b *Broker) Server() *daemon.Server { return b.s.daemon }
+
 // Address returns the host and port of the plaintext service, even if TLS is on.
 func (b *Broker) Address() string { return fmt.Sprintf("127.0.0.1:%d", b.s.servicePort) }
 

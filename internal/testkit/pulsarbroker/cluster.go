@@ -15,11 +15,11 @@ import (
 )
 
 // StartCluster starts ZooKeeper, a bookie (a BookKeeper storage server) and two
-// brokers.
-func StartCluster(tb testing.TB) (first, second *Broker) {
+// brokers, each in a process of its own. lines are as in [Config].
+func StartCluster(tb testing.TB, lines ...string) (first, second *Broker) {
 	tb.Helper()
 	metadata := daemon.Start(tb, setupZooKeeper).URL
-	c := Config{Lines: []string{"metadataStoreUrl=" + metadata, "configurationMetadataStoreUrl=" + metadata}}
+	c := Config{Lines: append([]string{"metadataStoreUrl=" + metadata, "configurationMetadataStoreUrl=" + metadata}, lines...)}
 	daemon.Start(tb, func(d *daemon.Server) error {
 		bookie := &server{config: c}
 		if err := bookie.prepare(d); err != nil {
