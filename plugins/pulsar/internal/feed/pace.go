@@ -85,8 +85,6 @@ func (p *partition) awaitSettled(c *consumer) bool {
 		select {
 		case <-progress:
 			continue
-		case <-c.reconnect:
-			p.awaitReconnect(c)
 		case request := <-p.seeks:
 			request.done <- p.move(c, request)
 		case <-timeout.C:

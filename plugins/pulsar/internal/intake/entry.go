@@ -65,6 +65,7 @@ func (e *entry) nack(id lib.MessageID) {
 	if !e.nacked {
 		e.nacked = true
 		e.lane.broker.Nack(id)
+		e.lane.order.advance()
 	}
 }
 

@@ -65,7 +65,8 @@ func (o *ackOrder) advance() {
 		if e.behind {
 			o.release(e)
 		}
-		if len(e.slots) > 1 && !e.complete() && o.behind <= maxBehind {
+		// A nacked batch may be finished by another consumer.
+		if len(e.slots) > 1 && !e.complete() && !e.nacked && o.behind <= maxBehind {
 			return
 		}
 		o.entries[0] = nil

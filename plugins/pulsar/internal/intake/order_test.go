@@ -154,3 +154,19 @@ func TestHungMessageOfABatchDelaysOnlySoManyAcks(t *testing.T) {
 		}
 	})
 }
+
+func TestAcksDoNotWaitForABatchThatWentBackToTheBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{intake.New(intake.Config{Profile: shared, KeepOrder: true}), t, newModelServer(nil, true, true), map[any]string{}}
+		f.server.lane = f.NewLane(t.Context(), f.server)
+		f.server.publish(2)
+		f.server.publish(1)
+		handles := f.expect("0:0 0:1 1:0")
+		f.ack(handles[0], handles[2])
+		f.settle(core.VerdictRequeue, pluginapi.ResultDone, handles[1])
+		synctest.Wait()
+		if !f.server.entries[1].acked[0] {
+			t.Error("the message behind the batch is not acked")
+		}
+	})
+}
