@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/memory"
@@ -20,6 +21,18 @@ type ownership struct {
 	w          *world
 	partitions map[string]*tenure
 	handovers  []*tenure // the tenures that the broker has asked to end
+	reruns     []start   // of messages that had run before
+}
+
+// start is when a process has called a handler. The messages of a batch share one.
+type start struct {
+	process string
+	at      time.Duration
+}
+
+type lateStart struct {
+	message
+	start start
 }
 
 // tenure is the time in which one process owns a partition.
@@ -28,7 +41,7 @@ type tenure struct {
 	highest          int           // the highest offset that the owner had begun when it learned of the handover
 	revokedAt        time.Duration // zero until the broker asks for a handover
 	endedAt          time.Duration // forever while it lasts
-	lateStarts       []message     // the messages that the owner has started after it must have learned of the handover
+	lateStarts       []lateStart   // the messages that the owner has started after it must have learned of the handover
 }
 
 func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
@@ -61,13 +74,17 @@ func (o *ownership) checkStart(p *process, name string) {
 	if fromPartition && w.keepsOrder() {
 		w.tally.add(checkOwner, name)
 	}
+	now := start{p.name, w.now()}
+	if w.runs[name] > 1 {
+		o.reruns = append(o.reruns, now)
+	}
 	switch t := o.partitions[m.partition]; {
 	case t == nil || t.owner != p.name:
 		if fromPartition && w.keepsOrder() {
 			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, m.partition))
 		}
 	case fromPartition && t.revokedAt > 0 && w.now() > o.knownAt(t):
-		t.lateStarts = append(t.lateStarts, m)
+		t.lateStarts = append(t.lateStarts, lateStart{m, now})
 	default:
 		t.highest = max(t.highest, m.offset)
 	}
@@ -105,6 +122,11 @@ func (o *ownership) checkHandovers(x *excuses) {
 				highest = max(highest, m.offset)
 			}
 		}
+		for _, m := range t.lateStarts {
+			if m.at <= o.knownAt(t) && o.batchMayHaveWaited(m.start) {
+				highest = max(highest, m.offset)
+			}
+		}
 		for _, m := range w.messages[highest+1:] {
 			if m.partition == t.partition && m.at < t.revokedAt && x.lives[m.name()].began > t.revokedAt {
 				w.tally.add(checkHandover, m.name())
@@ -116,6 +138,12 @@ func (o *ownership) checkHandovers(x *excuses) {
 			}
 		}
 	}
+}
+
+// batchMayHaveWaited reports whether a batch includes a message that had run before. If its crash
+// mark belonged to another replica, the whole batch has waited to learn whether that replica is alive.
+func (o *ownership) batchMayHaveWaited(s start) bool {
+	return o.w.Batch > 0 && o.w.Journal == "shared" && slices.Contains(o.reruns, s)
 }
 
 // mayHaveBegunUnseen reports whether a host may have begun a message by some time, without a run.
