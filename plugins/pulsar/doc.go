@@ -20,7 +20,8 @@
 // A message can have 4,096 headers. Publishing refuses invalid UTF-8 and repeated names, ignoring
 // case. Dead letters encode such headers in x-longshore-headers.
 //
-// Two properties are hidden from handlers. x-longshore-size proves that a chunked message is
+// Three properties are hidden from handlers. x-longshore-schema-crc ties the header
+// x-longshore-schema to its payload. x-longshore-size proves that a chunked message is
 // complete. x-longshore-empty marks an empty message without headers, which other users of
 // pulsar-client-go would drop. With compression, it marks every empty payload, which is sent as
 // null.
