@@ -56,6 +56,7 @@ func (p *partition) subscribe(ctx context.Context) error {
 	o := &p.feed.config.Options
 	c := &consumer{partition: p, reconnect: make(chan struct{})}
 	c.prefetch.size, c.prefetch.maxSize = p.queueSize, p.pace.limit
+	c.prefetch.setStandby(p.awaitsActivation())
 	c.ctx, c.cancel = context.WithCancelCause(p.ctx)
 	options := lib.ConsumerOptions{
 		Topic: p.Scope, SubscriptionName: o.Subscription, Type: types[o.Type], Name: o.ConsumerName,
@@ -152,7 +153,7 @@ func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 }
 
 func (c *consumer) OnConsumerClose(_ lib.Consumer, err error)      { c.cancel(err) }
-func (c *consumer) BecameInactive(lib.Consumer, string, int32)     { c.onFailover() }
-func (c *consumer) BecameActive(lib.Consumer, string, int32)       { c.onFailover() }
+func (c *consumer) BecameInactive(lib.Consumer, string, int32)     { c.onFailover(false) }
+func (c *consumer) BecameActive(lib.Consumer, string, int32)       { c.onFailover(true) }
 func (*consumer) OnAcknowledge(lib.Consumer, lib.MessageID)        {}
 func (*consumer) OnNegativeAcksSend(lib.Consumer, []lib.MessageID) {}

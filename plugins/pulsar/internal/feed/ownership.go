@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // OwnershipTime is how long a confirmation of the consumers lasts. By default, a broker waits
@@ -22,10 +23,19 @@ const OwnershipTime = 9 * time.Second
 // onFailover is called when the broker has chosen a partition's active consumer. Whichever that is,
 // the broker has gone back to the first unacked message, so it redelivers what is dropped here. The
 // library calls onFailover between the old messages and the new ones.
-func (c *consumer) onFailover() {
+func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
+		c.prefetch.setStandby(!active && c.partition.awaitsActivation())
 		c.startOver(c.partition.lane.Reassign)
 	}
+}
+
+// awaitsActivation reports whether a consumer must drop messages until the broker says that it is
+// active. A broker can send the newest messages to its next active consumer during the failover
+// delay, before it goes back to the older ones.
+func (p *partition) awaitsActivation() bool {
+	config := &p.feed.config
+	return config.Intake.KeepOrder && config.Options.Type == settings.TypeFailover && !p.Topic.NonPersistent
 }
 
 // startOver drops the prefetched messages, and calls end to deal with those that the lane has.

@@ -31,6 +31,7 @@ type prefetch struct {
 	size, maxSize int // the queue's capacity, and its limit
 
 	mu                    sync.Mutex
+	standby               bool  // arrivals are not current
 	messages, bytes       int64 // in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
@@ -41,6 +42,9 @@ type prefetch struct {
 func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.standby {
+		return nil
+	}
 	id, size := m.ID(), sizeOf(m)
 	if p.next == nil {
 		p.next = map[lib.MessageID]lib.MessageID{}
@@ -69,7 +73,7 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 }
 
 // take records that m left the queue. It returns the next message of its batch, or nil. current is
-// false if m arrived before the last call of clear.
+// false if m arrived before the last call of clear, or on standby.
 func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,6 +83,12 @@ func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 		delete(p.next, m.ID())
 	}
 	return next, current
+}
+
+func (p *prefetch) setStandby(standby bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.standby = standby
 }
 
 func (p *prefetch) len() int {
