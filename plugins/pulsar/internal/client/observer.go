@@ -34,6 +34,7 @@ type observer struct {
 	link     *Link
 	guard    guard
 	sockets  sockets
+	frozen   frozenBrokers
 	tokens   *tokenSource // nil without OAuth2
 
 	maxMessageSize atomic.Int32
@@ -52,10 +53,7 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 		o.link.connected(host)
 	case text == "TCP connection established":
 		o.link.dialed()
-		local, _ := fields["local_addr"].(*net.TCPAddr)
-		if remote, ok := fields["remote_addr"].(*url.URL); ok && local != nil {
-			o.sockets.add(local, remote)
-		}
+		o.onDialed(fields)
 	case hasPrefix(text, "Failed to connect to broker", "Failed to configure TLS"):
 		o.link.dialed()
 		fallthrough
@@ -81,6 +79,19 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 	}
 }
 
+// onDialed ends a connection to a frozen broker at once, if the library can turn to another.
+func (o *observer) onDialed(fields liblog.Fields) {
+	local, _ := fields["local_addr"].(*net.TCPAddr)
+	remote, _ := fields["remote_addr"].(*url.URL)
+	if local == nil || remote == nil {
+		return
+	}
+	fd, id, found := o.sockets.add(local, remote)
+	if found && o.frozen.contains(remote.Host) && o.link.Up() {
+		_ = endInput(fd, id) // otherwise its handshake times out
+	}
+}
+
 func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 	err, ok := fields["error"].(error)
 	if !ok {
@@ -88,6 +99,11 @@ func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 	}
 	if hasPrefix(text, "Failed to configure TLS") {
 		err = tlsFault(err)
+	}
+	remote, _ := fields["remote_addr"].(*url.URL)
+	if remote != nil && hasPrefix(text, "Failed to perform initial handshake") && strings.HasSuffix(err.Error(), "i/o timeout") {
+		o.frozen.add(remote.Host)
+		o.log.Warn("Pulsar broker accepts connections but does not answer", "host", remote.Host)
 	}
 	f := connectFault(err, o.settings)
 	if f.Code == core.FaultDenied && o.tokens != nil {

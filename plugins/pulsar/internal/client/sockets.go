@@ -35,10 +35,11 @@ type socketID struct {
 	localPort, remotePort int
 }
 
-// add prepares a new connection for a reset. The library cannot close it during the call.
-func (s *sockets) add(local *net.TCPAddr, remote *url.URL) {
+// add prepares a new connection for a reset, and returns its descriptor. The library cannot close
+// it during the call.
+func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID, found bool) {
 	remotePort, _ := strconv.Atoi(remote.Port()) // the library has dialed it
-	id := socketID{local.IP.String(), local.Port, remotePort}
+	id = socketID{local.IP.String(), local.Port, remotePort}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.found == nil {
@@ -49,10 +50,11 @@ func (s *sockets) add(local *net.TCPAddr, remote *url.URL) {
 		if fd, bad := strconv.Atoi(file.Name()); bad == nil && identify(fd) == id {
 			s.found[fd] = id
 			s.err = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
-			return
+			return fd, id, true
 		}
 	}
 	s.err = err // nil if the broker has already ended the connection
+	return 0, id, false
 }
 
 // reset ends the input of all connections, so that the library closes them.

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"sync"
+	"time"
+)
+
+// avoidTime is how long connections to a frozen broker fail at once. With the wait for its pings and
+// for one handshake, that outlasts the 30 s that the cluster takes to replace it.
+const avoidTime = 2 * keepAlive
+
+// frozenBrokers remembers the brokers that accepted a connection and then did not answer. The library
+// sends its lookups to each broker in turn, so each step of a reconnect would wait for such a broker again.
+type frozenBrokers struct {
+	since sync.Map // by host: when its handshake timed out
+}
+
+func (f *frozenBrokers) add(host string) { f.since.Store(host, time.Now()) }
+
+func (f *frozenBrokers) contains(host string) bool {
+	since, ok := f.since.Load(host)
+	return ok && time.Since(since.(time.Time)) < avoidTime
+}
