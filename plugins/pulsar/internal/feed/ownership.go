@@ -38,6 +38,15 @@ func (p *partition) awaitsActivation() bool {
 	return config.Intake.KeepOrder && config.Options.Type == settings.TypeFailover && !p.Topic.NonPersistent
 }
 
+// unannounced returns a stall while the consumer drops messages that it gets before it is active.
+// That normally ends within the failover delay.
+func (c *consumer) unannounced() string {
+	if !c.prefetch.hasDroppedOnStandby() {
+		return ""
+	}
+	return c.partition.Scope + " delivers messages, but the broker has not made this consumer active; unload the topic, or use the type key_shared"
+}
+
 // startOver drops the prefetched messages, and calls end to deal with those that the lane has.
 func (c *consumer) startOver(end func()) {
 	c.passing.Lock()

@@ -32,6 +32,7 @@ type prefetch struct {
 
 	mu                    sync.Mutex
 	standby               bool  // arrivals are not current
+	early                 bool  // there have been such arrivals
 	messages, bytes       int64 // in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
@@ -43,6 +44,7 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.standby {
+		p.early = true
 		return nil
 	}
 	id, size := m.ID(), sizeOf(m)
@@ -88,7 +90,13 @@ func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 func (p *prefetch) setStandby(standby bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.standby = standby
+	p.standby, p.early = standby, false
+}
+
+func (p *prefetch) hasDroppedOnStandby() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.early
 }
 
 func (p *prefetch) len() int {

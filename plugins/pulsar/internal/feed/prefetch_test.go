@@ -57,5 +57,8 @@ func TestMessagesThatArriveOnStandbyAreDropped(t *testing.T) {
 		if _, current := p.take(sized{}); current == standby {
 			t.Errorf("on standby %t: got current %t, want %t", standby, current, !standby)
 		}
+		if got := p.hasDroppedOnStandby(); got != standby {
+			t.Errorf("on standby %t: got dropped %t", standby, got)
+		}
 	}
 }

@@ -57,7 +57,7 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 			stats.Backlog += remote.Backlog
 		}
 		if c := p.consumer.Load(); c != nil {
-			stats.Stall = max(stats.Stall, c.withheld(remote)) // the same partition each time
+			stats.Stall = max(stats.Stall, c.withheld(remote), c.unannounced()) // the same partition each time
 		}
 	}
 	if !stats.HasBacklog {
