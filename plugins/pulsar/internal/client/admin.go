@@ -134,16 +134,14 @@ func (a *Admin) refusal(status int, body []byte) *core.Fault {
 	case status == http.StatusNotFound && answer.Reason != "":
 		return fault.Permanent(core.FaultNotFound, "%s", a.describe(text))
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return settingFault(core.FaultDenied, a.describe(text), credentialSetting(a.settings), "grant this client's role permission on the topic")
+		return fault.Permanent(core.FaultDenied, "%s; grant this client's role permission on the topic", a.describe(text))
 	default:
 		return a.unavailable(text)
 	}
 }
 
 func (a *Admin) unavailable(cause string) *core.Fault {
-	f := settingFault(core.FaultUnavailable, a.describe(cause), "admin_url", "check that it is the broker's HTTP address")
-	f.Transient = true
-	return f
+	return fault.Transient(core.FaultUnavailable, "check that admin_url is the broker's HTTP address", "%s", a.describe(cause))
 }
 
 func (a *Admin) describe(cause string) string {
