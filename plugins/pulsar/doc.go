@@ -56,8 +56,9 @@
 // # Connections
 //
 // If a broker disconnects or is silent for 15 to 23 seconds, the plugin tries the next one, with a
-// backoff from 100 ms to 5 s. It resends unconfirmed publishes, and without KeepOrder also acks. The
-// client library can add about 15 seconds before delivery resumes.
+// backoff from 100 ms to 5 s. It resends unconfirmed publishes. It also resends acks, unless
+// KeepOrder is set or the broker has closed the consumer, as for a seek or an unload. The client
+// library can add about 15 seconds before delivery resumes.
 //
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.

@@ -151,6 +151,7 @@ func (r *reader) feed(c *client.Client) feed.Config {
 		Intake: intake.Config{Profile: r.source(), Prefetch: r.options.ReceiverQueue, BatchWait: batchWait},
 	}
 	config.Intake.Shared = r.options.Type == settings.TypeShared && !r.nonPersistent()
+	config.Intake.Failover = r.options.Type == settings.TypeFailover
 	config.Intake.KeepOrder = r.keepOrder && r.source().Durable && r.source().Order != core.OrderNone
 	config.Options.Subscription = r.subscription
 	names := append([]string{r.name}, r.options.Topics...)

@@ -249,3 +249,23 @@ func TestDelayedRetriesDoNotKeepTheirPayloads(t *testing.T) {
 		t.Errorf("retries with 32 MB of payloads take %d MB", grown>>20)
 	}
 }
+
+func TestAckFromBeforeAnotherConsumersSeekDoesNotSkipTheReplay(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	first := s.subscribe("t", settings.SubscribeOptions{})
+	s.put("t", texts("x")...)
+	old := first.expect("x")[0]
+	second := s.subscribe("t", settings.SubscribeOptions{})
+	if err := second.Subscription.(pluginapi.Seeker).Seek(t.Context(), pluginapi.Position{Kind: pluginapi.PositionBeginning}); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.close(); err != nil {
+		t.Fatal(err)
+	}
+	replayed := first.expect("x")
+	if got := first.Subscription.(pluginapi.LateAcker).AckLate(t.Context(), []any{old.Handle})[0].Status; got != pluginapi.ResultStale {
+		t.Errorf("got %v for the old ack, want it to be stale", got)
+	}
+	first.finish(replayed...)
+}

@@ -134,7 +134,9 @@ func (c *Client) OnForbiddenMessage(f func(topic.Name, *core.Fault)) { c.events.
 // OnDisconnect calls f as soon as the consumer with these options loses its broker, until ctx is
 // done. f must not block. The library's own reaction can come an operation_timeout later, because
 // it first waits for the answer to an ack that the broker has ignored.
-func (c *Client) OnDisconnect(ctx context.Context, o *lib.ConsumerOptions, f func()) {
+//
+// byBroker means that the broker has closed the consumer, as it does for a seek or an unload.
+func (c *Client) OnDisconnect(ctx context.Context, o *lib.ConsumerOptions, f func(byBroker bool)) {
 	w := &consumerWatch{o.Topic, o.SubscriptionName, o.Name, f}
 	c.events.consumers.Store(w, nil)
 	context.AfterFunc(ctx, func() { c.events.consumers.Delete(w) })

@@ -14,10 +14,26 @@ const avoidTime = 2 * keepAlive
 // frozenBrokers remembers the brokers that accepted a connection and then did not answer. The library
 // sends its lookups to each broker in turn, so each step of a reconnect would wait for such a broker again.
 type frozenBrokers struct {
-	since sync.Map // by host: when its handshake timed out
+	since sync.Map // by host: when its handshake timed out, or the zero time after a later success
 }
 
+func (f *frozenBrokers) remove(host string) { f.since.Store(host, time.Time{}) }
+
 func (f *frozenBrokers) add(host string) { f.since.Store(host, time.Now()) }
+
+// avoids reports whether host is frozen while another is not. A sole address may be that of a
+// proxy, which leads to the healthy brokers too.
+func (f *frozenBrokers) avoids(host string) bool {
+	if !f.contains(host) {
+		return false
+	}
+	for other := range f.since.Range {
+		if !f.contains(other.(string)) {
+			return true
+		}
+	}
+	return false
+}
 
 func (f *frozenBrokers) contains(host string) bool {
 	since, ok := f.since.Load(host)

@@ -22,3 +22,16 @@ func TestFrozenBrokerIsTriedAgainLater(t *testing.T) {
 		}
 	})
 }
+
+func TestSoleAddressIsNotAvoidedBecauseItMayBeAProxy(t *testing.T) {
+	var f frozenBrokers
+	f.remove("a:6650")
+	f.add("a:6650")
+	if f.avoids("a:6650") {
+		t.Error("the only known address is avoided")
+	}
+	f.remove("b:6650")
+	if !f.avoids("a:6650") {
+		t.Error("the frozen broker is not avoided beside a healthy one")
+	}
+}

@@ -37,19 +37,22 @@ type observer struct {
 	frozen   frozenBrokers
 	tokens   *tokenSource // nil without OAuth2
 
-	maxMessageSize atomic.Int32
-	listing        atomic.Pointer[listing]
-	denials        sync.Map // by topic: why a producer could not reconnect, until its backoff asks
-	producers      sync.Map // by ID: the topic of each open producer
-	consumers      sync.Map // by *consumerWatch; see Client.OnDisconnect
-	onForbidden    atomic.Pointer[func(topic.Name, *core.Fault)]
+	maxMessageSize  atomic.Int32
+	listing         atomic.Pointer[listing]
+	denials         sync.Map // by topic: why a producer could not reconnect, until its backoff asks
+	producers       sync.Map // by ID: the topic of each open producer
+	consumers       sync.Map // by *consumerWatch; see Client.OnDisconnect
+	closedConsumers sync.Map // by ID: those that a broker has closed, until onDisconnect
+	onForbidden     atomic.Pointer[func(topic.Name, *core.Fault)]
 }
 
 func (o *observer) observe(text string, fields liblog.Fields) {
+	const consumerClosed = "Broker notification of Closed consumer: "
 	switch {
 	case o.guard.observe(text, fields):
 	case text == "Connection is ready":
 		_, host, _ := strings.Cut(fmt.Sprint(fields["remote_addr"]), "://")
+		o.frozen.remove(host)
 		o.link.connected(host)
 	case text == "TCP connection established":
 		o.link.dialed()
@@ -66,6 +69,10 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 				o.denials.Store(n.Base(), why)
 			}
 		}
+	case hasPrefix(text, consumerClosed):
+		o.closedConsumers.Store(strings.TrimPrefix(text, consumerClosed), nil)
+	case text == "Consumer with ID not found while closing consumer":
+		o.closedConsumers.Delete(fmt.Sprint(fields["consumerID"]))
 	case text == "Created producer":
 		if n, err := topic.ParseListed(fmt.Sprint(fields["topic"])); err == nil {
 			o.producers.Store(fields["producerID"], n.Base())
@@ -87,7 +94,7 @@ func (o *observer) onDialed(fields liblog.Fields) {
 		return
 	}
 	fd, id, found := o.sockets.add(local, remote)
-	if found && o.frozen.contains(remote.Host) && o.link.Up() {
+	if found && o.frozen.avoids(remote.Host) && o.link.Up() {
 		_ = endInput(fd, id) // otherwise its handshake times out
 	}
 }
@@ -115,14 +122,15 @@ func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 // consumerWatch waits for the disconnect of a consumer.
 type consumerWatch struct {
 	topic, subscription, name string
-	disconnected              func()
+	disconnected              func(byBroker bool)
 }
 
 func (o *observer) onDisconnect(fields liblog.Fields) {
+	_, byBroker := o.closedConsumers.LoadAndDelete(fmt.Sprint(fields["consumerID"]))
 	for key := range o.consumers.Range {
 		w := key.(*consumerWatch)
 		if fields["topic"] == w.topic && fields["subscription"] == w.subscription && fields["name"] == w.name {
-			w.disconnected()
+			w.disconnected(byBroker)
 		}
 	}
 }

@@ -99,11 +99,18 @@ func (p *partition) subscribe(ctx context.Context) error {
 	return nil
 }
 
-func (c *consumer) onDisconnect() {
-	if c.ctx.Err() == nil { // a seek disconnects it too
-		c.startOver(c.partition.lane.Disconnect)
-		c.cancel(errDisconnected)
+func (c *consumer) onDisconnect(byBroker bool) {
+	if c.ctx.Err() != nil { // its own seek disconnects it too
+		return
 	}
+	lane := c.partition.lane
+	c.startOver(func() {
+		if byBroker {
+			lane.Dismiss()
+		}
+		lane.Disconnect()
+	})
+	c.cancel(errDisconnected)
 }
 
 // reconnecting is called when the library starts to reconnect. It resets the policy on success.
@@ -111,7 +118,7 @@ func (c *consumer) onDisconnect() {
 func (c *consumer) reconnecting() libbackoff.Policy {
 	if !c.partition.feed.config.Options.Temporary {
 		if !c.asking.Load() {
-			c.onDisconnect() // in case another version of the library has not logged it
+			c.onDisconnect(false) // in case another version of the library has not logged it
 		}
 		return client.Backoff()
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
-	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // OwnershipTime is how long a confirmation of the consumers lasts. By default, a broker waits
@@ -34,8 +33,7 @@ func (c *consumer) onFailover(active bool) {
 // active. A broker can send the newest messages to its next active consumer during the failover
 // delay, before it goes back to the older ones.
 func (p *partition) awaitsActivation() bool {
-	config := &p.feed.config
-	return config.Intake.KeepOrder && config.Options.Type == settings.TypeFailover && !p.Topic.NonPersistent
+	return p.feed.config.Intake.KeepOrder && p.feed.config.Intake.Failover
 }
 
 // unannounced returns a stall while the consumer drops messages that it gets before it is active.

@@ -43,11 +43,10 @@ type partition struct {
 	consumer atomic.Pointer[consumer] // nil between consumers
 
 	// Owned by run.
-	queueSize  int
-	pace       pace
-	standIn    lib.Consumer // keeps the subscription in use between two consumers
-	unreadable int
-	warnedAt   time.Time
+	queueSize int
+	pace      pace
+	standIn   lib.Consumer // keeps the subscription in use between two consumers
+	warnedAt  time.Time
 }
 
 func newPartition(f *Feed, s *message.Source) *partition {
@@ -207,7 +206,7 @@ func (p *partition) pass(c *consumer, m lib.Message, entry *partialEntry) bool {
 	}
 	entry.next = next
 	if current {
-		entry.messages = p.appendMessage(entry.messages, m)
+		entry.messages = p.appendMessage(c, entry.messages, m)
 	}
 	if next != nil || len(entry.messages) == 0 {
 		return false
@@ -229,15 +228,14 @@ func (p *partition) awaitReconnect(c *consumer) {
 }
 
 // appendMessage decodes m, or leaves it unacked if it is unreadable.
-func (p *partition) appendMessage(entry []intake.Message, m lib.Message) []intake.Message {
+func (p *partition) appendMessage(c *consumer, entry []intake.Message, m lib.Message) []intake.Message {
 	o := &p.feed.config.Options
 	if reason := message.Unreadable(m, p.client.MaxMessageSize(), o.TrustChunks); reason != "" {
-		p.unreadable++
-		p.consumer.Load().arrivals.unreadable.Add(1)
+		unreadable := c.arrivals.unreadable.Add(1)
 		if time.Since(p.warnedAt) >= time.Minute {
 			p.warnedAt = time.Now()
 			p.log.Warn("Pulsar message cannot be read and stays unacked", "position", message.ID(m.ID(), p.Topic.Partition).String(),
-				"error", reason, "messages", p.unreadable)
+				"error", reason, "messages", unreadable)
 		}
 		return entry
 	}

@@ -72,26 +72,31 @@ func (c *consumer) withheld(remote *client.Subscription) string {
 	if moved || config.Intake.Profile.Counts != core.CountNative || config.Options.Temporary {
 		return ""
 	}
-	retries, others := p.lane.Waiting()
+	unacked := p.lane.Unacked()
 	unreadable := int(c.arrivals.unreadable.Load())
+	waiting := unacked.Retries + unacked.Behind + unreadable
 	// A slow handler also reaches the limit, but it has work.
-	if waiting := retries + unreadable; waiting == 0 || 2*waiting < others+c.prefetch.len() {
+	if waiting == 0 || c.prefetch.len() > 0 || 2*waiting < unacked.InFlight {
 		return ""
 	}
-	// Without a gap in its entries, c is the only consumer, and any newer ones are its own.
+	// Without a gap in its entries, c seems to be the only consumer of a shared subscription, so any
+	// newer entries are its own.
 	limit, certainty := "", ""
 	switch {
 	case remote != nil:
 		limit = reachedLimit(remote, config.Options.ConsumerName)
-	case streak > maxTurn && retries+unreadable >= maxTurn/2:
+	case config.Intake.Shared && streak > maxTurn && waiting >= maxTurn/2:
 		limit, certainty = consumerLimit+" or "+subscriptionLimit, " probably"
 	}
 	if limit == "" || !c.topicHasMore(newest) {
 		return ""
 	}
 	cause, fix := "waiting retries", "use local retries"
-	if unreadable > retries {
+	switch max(unacked.Retries, unacked.Behind, unreadable) {
+	case unreadable:
 		cause, fix = "unreadable messages", "remove them"
+	case unacked.Behind:
+		cause, fix = "the messages behind an unfinished batch", "give the handler a timeout"
 	}
 	return fmt.Sprintf("%s delivers no new messages, because %s have%s reached the broker's limit %s; %s, or raise the limit",
 		p.Scope, cause, certainty, limit, fix)

@@ -37,6 +37,7 @@ type Config struct {
 	Profile   core.Capabilities // MaxHold is the ack timeout
 	Prefetch  int               // lowers maxQueued
 	Shared    bool              // other consumers could take the queued messages, so queue only one window
+	Failover  bool              // the broker can make another consumer the active one
 	KeepOrder bool              // the host and the subscription type keep the order of each key; see order.go
 	BatchWait time.Duration     // how long a nack waits for the rest of its batch
 }

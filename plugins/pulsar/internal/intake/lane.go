@@ -95,18 +95,30 @@ func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 	return n, l.in.nextProgress(), true
 }
 
-// Waiting returns how many unacked messages wait for a delayed retry, and how many do not.
-func (l *Lane) Waiting() (waiting, others int) {
+// Unacked counts a lane's unacked messages.
+type Unacked struct {
+	Retries  int // they wait for their delay
+	Behind   int // they are finished, and their acks wait for an earlier batch
+	InFlight int
+}
+
+// Unacked returns the current counts.
+func (l *Lane) Unacked() (n Unacked) {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
 	l.each(func(d *delivery) {
 		if d.state == held {
-			waiting++
+			n.Retries++
 		} else {
-			others++
+			n.InFlight++
 		}
 	})
-	return waiting, others
+	for _, e := range l.order.entries {
+		if e.behind {
+			n.Behind += len(e.slots) - e.live
+		}
+	}
+	return n
 }
 
 // Add queues the messages of one entry, except those that are in flight or acked.
@@ -177,6 +189,7 @@ func (l *Lane) Reset() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
 	l.disconnected = false
+	l.markReassigned()
 	l.voidAll()
 	signal(l.wake)
 }
@@ -186,6 +199,21 @@ func (l *Lane) Clear() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
 	l.clear()
+}
+
+// Dismiss voids all deliveries and drops their acks, after the broker has closed the consumer.
+// Another consumer may have sought, and a later ack would then keep its message from being replayed.
+func (l *Lane) Dismiss() {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	l.markReassigned()
+	l.dropAcks()
+}
+
+// dropAcks is like clear, but also refuses late acks.
+func (l *Lane) dropAcks() {
+	l.clear()
+	l.epoch++
 }
 
 // Remove ends the lane. Its deliveries are void and will not return.

@@ -26,13 +26,20 @@ func (l *Lane) Reassign() {
 }
 
 func (l *Lane) reassign() {
-	l.each(func(d *delivery) { d.reassigned = true })
-	if !l.in.config.KeepOrder {
+	l.markReassigned()
+	if l.in.config.KeepOrder {
+		l.dropAcks()
+	} else {
 		l.voidAll()
-		return
 	}
-	l.clear()
-	l.epoch++
+}
+
+// markReassigned has the host cancel the handlers of the deliveries that are about to be void, if
+// they must not run beside those of another consumer.
+func (l *Lane) markReassigned() {
+	if l.in.config.Failover || l.in.config.KeepOrder {
+		l.each(func(d *delivery) { d.reassigned = true })
+	}
 }
 
 // HasVoids reports whether some deliveries are void, and Receive has yet to return that.

@@ -148,6 +148,9 @@ func TestHungMessageOfABatchDelaysOnlySoManyAcks(t *testing.T) {
 				}
 			}
 			synctest.Wait()
+			if got := s.lane.Unacked().Behind; behind <= limit && got != behind {
+				t.Errorf("got %d acks behind the batch, want %d", got, behind)
+			}
 			if got, want := s.entries[len(s.entries)-1].acked[0], behind > limit; got != want {
 				t.Fatalf("%d messages behind the batch: got acked = %v, want %v", behind, got, want)
 			}
