@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/internal/schemacodec"
 )
 
@@ -328,6 +329,31 @@ func TestUnconfirmedOwnershipStopsOnlySubscriptionsThatKeepOrder(t *testing.T) {
 		time.Sleep(time.Minute)
 		if ordered, other := q.verdicts("orders"), q.verdicts("other"); len(ordered) != 0 || len(other) != 1 {
 			t.Errorf("got the verdicts %q and %q, want one for the other subscription only", ordered, other)
+		}
+	})
+}
+
+// The publish is in flight when ownership lapses, and its destination is found to be silent only later.
+func TestPublishToASilentDestinationMovesToTheJournalAfterALapseOfOwnership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFrozenQueues()
+		q.source.Order = core.OrderTotal
+		q.silentUntil = map[string]time.Time{"next": time.Now().Add(time.Hour)}
+		s := newService(host.WithJournal(memjournal.New().Open("only", nil)))
+		in := s.Endpoint("in", host.Plugin{InProcess: q}, nil)
+		host.Handle(in.Subscription("orders"), func(context.Context, *rawMessage) error {
+			time.Sleep(15 * time.Second)
+			return nil
+		}, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Forward(in.To("next")))
+		s.serve(t)
+		q.take(core.Message{Name: "orders", Headers: core.Headers{{Name: "partition-key", Value: []byte("a")}}}, nil)
+		time.Sleep(time.Second)
+		q.unconfirmed.Store(true)
+		time.Sleep(15 * time.Second)
+		q.unconfirmed.heal()
+		time.Sleep(3 * time.Minute)
+		if got := s.Health().Endpoints[0].Subscriptions[0].Counters; got.InWork != 0 {
+			t.Errorf("the message is still in flight: %+v, with the verdicts %q", got, q.verdicts("orders"))
 		}
 	})
 }

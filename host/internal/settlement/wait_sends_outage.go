@@ -73,7 +73,11 @@ func (w *outageWatch) moveOverdue() (waiting bool) {
 	for _, s := range w.e.active {
 		if d, ok := s.waiter.current.(*sends); ok && d.inOutage.Refuge != fate.None {
 			waiting = true
-			if d.queued.Load() && d.mustMove(d.outage()) {
+			switch {
+			case !d.queued.Load():
+			case d.state == sendsReassigned: // its publish was in flight, and may have got stuck since
+				d.release()
+			case d.mustMove(d.outage()):
 				overdue = append(overdue, d)
 			}
 		}
