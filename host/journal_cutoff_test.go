@@ -132,3 +132,14 @@ func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testi
 		})
 	}
 }
+
+// It cannot learn of a replica that starts during the cut.
+func TestReplicaThatWasAloneGivesWayLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startCutOffGroup(t, 1, hosttest.Kafka(), host.ByKey(), host.KeepOrder())
+		g.cut.Store(true)
+		g.expectAfter(t, 35*time.Second, 0, 1)
+		g.cut.heal()
+		g.expectAfter(t, 12*time.Second, 1, 1)
+	})
+}

@@ -95,14 +95,14 @@ func (m *membership) applyPauses(current *shared.View, first bool) {
 }
 
 // applyContact tells the subscriptions whether this replica is cut off. One that no other replica
-// had at the last successful heartbeat is not told, because nobody would take its messages.
+// had at the last successful heartbeat learns of it later, when another may have started.
 func (m *membership) applyContact(current *shared.View) {
 	m.contact.update(&m.previous, current)
 	for _, s := range m.subscriptions {
 		switch {
 		case !m.contact.lost:
 			s.SetCutOff(false)
-		case !current.Lease.Valid() && servedByOthers(current, s.At):
+		case !current.Lease.Valid() && (servedByOthers(current, s.At) || time.Since(m.contact.lostAt) >= aloneFor):
 			s.SetCutOff(true)
 		}
 	}

@@ -59,7 +59,7 @@ type Subscription struct {
 	Replays  replay.Target
 	// SetPaused applies a pause that was requested for all replicas.
 	SetPaused func(paused bool)
-	// SetCutOff reports whether this replica has lost the journal while others have the subscription.
+	// SetCutOff reports whether this replica has lost the journal while others may have the subscription.
 	SetCutOff func(cutOff bool)
 	Log       *slog.Logger
 }
