@@ -164,7 +164,8 @@ func (l *keyedLoad) readArrivals(ctx context.Context) {
 		}
 		l.ledgers[outboxFlow].record(u, history.Event{Kind: history.Arrived, ID: id})
 	})
-	if ctx.Err() == nil {
+	// The client closes with the test's context, which can end a moment before ctx.
+	if ctx.Err() == nil && l.t.Context().Err() == nil {
 		l.t.Errorf("read the outbox's destination: %v", err)
 	}
 }
