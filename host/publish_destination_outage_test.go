@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -305,5 +306,33 @@ func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
 			r.broker.TakeBack("orders")
 		}
 		r.expect("true []", len(r.broker.Published("orders")) > 0, r.log.lines("circuit breaker has closed"))
+	})
+}
+
+func TestUnfinishedPublishOfAMessageThatTheBrokerHasTakenBackDoesNotStartMaxElapsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := newLocalRig(t, hosttest.CountingQueue(), false), newQueues()
+		out.silentUntil = map[string]time.Time{"next": r.began.Add(time.Hour)}
+		orders := r.declare()
+		p := host.To[[]byte](r.Host, attach(r.Host, "out", out).To("declared"))
+		var runs atomic.Int64
+		host.Handle(orders, func(_ context.Context, m *rawMessage) error {
+			switch runs.Add(1) {
+			case 1:
+				return p.PublishWith(m, m.Value, host.WithName("next"))
+			case 2:
+				time.Sleep(time.Minute)
+				return errBroken
+			}
+			return nil
+		}, host.MaxElapsed(time.Second), host.Publishes(p))
+		r.serve(t)
+		r.send("a")
+		time.Sleep(20 * time.Second)
+		r.broker.TakeBack("orders")
+		time.Sleep(10 * time.Minute)
+		if got := runs.Load(); got != 3 {
+			t.Errorf("got %d runs, want 3: the handler's first failure must be retried", got)
+		}
 	})
 }

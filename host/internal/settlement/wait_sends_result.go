@@ -33,15 +33,18 @@ func (d *sends) complete() {
 // waiting for an outage to end.
 func (d *sends) fail(unsent []int, outage bool) {
 	s, r := d.s, &d.s.run
-	if !outage {
+	first := &d.all[unsent[0]]
+	// Even a publish that may not wait is no failure once the broker has taken its message back.
+	takenBack := s.item.Void() == core.VoidReturns && first.window != nil && first.window.Blame(first.receipt) != publish.BlameMessage
+	if !outage && !takenBack {
 		s.noteLastAttempt(true)
 	}
 	s.e.Lock.Lock()
 	state, handover := d.state, s.item.Leaving()
 	s.e.Lock.Unlock()
-	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && d.all[unsent[0]].cutShort(s.e.Phase())
+	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
 	switch {
-	case cutShort, outage && (s.leaving() || state == sendsReassigned):
+	case cutShort, takenBack, outage && (s.leaving() || state == sendsReassigned):
 		s.decision.outage = noPublishOutage
 		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
 	case !outage || state != sendsMoving:
