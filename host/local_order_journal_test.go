@@ -210,7 +210,7 @@ func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing
 			return ctx.Err()
 		}, host.ByKey(), host.KeepOrder(), host.MaxAttempts(1))
 		r.send("a1", "a2")
-		r.expect("[a1#1@0s] 1", r.after(time.Minute), len(causes))
+		r.expect("[a1#1@0s] 1", r.after(30*time.Second), len(causes)) // after a longer cut, it gives way instead
 
 		cutOff.Store(false)
 		r.expect("2 2 1", len(r.after(time.Minute)), r.acked(), len(r.log.lines("WARN", "L-STREAM")))
