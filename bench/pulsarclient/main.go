@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Command pulsarclient is the realistic benchmark's hand-written consumer on pulsar-client-go. It
 // keeps the library's defaults, so acks are sent in groups and the broker does not confirm them.
 // Like longshore, it logs each failure to standard error.
