@@ -101,7 +101,11 @@ func (x *excuses) isOvercounted(name string) bool {
 	over := w.source().Counts == core.CountNative && w.MaxAttempts > 0 && int(w.deliveries[name]) > w.MaxAttempts
 	limit := w.source().MaxDeliveries
 	uncorrected := w.Journal == "none" || limit > 0 && w.deliveries[name] >= limit
-	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(x.lives[name].whole()))
+	life := x.lives[name].whole()
+	if w.runs[name] == 0 && x.lives[name].safe == forever { // it still waits, perhaps for its dead letter
+		life = span{x.lives[name].published, forever}
+	}
+	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(life))
 }
 
 // excuseOrder removes the keys of the messages that may be overtaken.
