@@ -22,8 +22,14 @@ const (
 	maxRemembered   = 1 << 16          // messages
 )
 
-// maxAckList is the most entries in one ack request.
-const maxAckList = 4096
+const (
+	// maxAckList is the most entries in one ack request.
+	maxAckList = 4096
+	// While the host has busyDeliveries of a shared subscription, acks gather for ackInterval. A
+	// request costs the broker far more than an ack does.
+	busyDeliveries = 64
+	ackInterval    = 5 * time.Millisecond
+)
 
 // Broker settles the messages of one partition.
 type Broker interface {
@@ -344,9 +350,11 @@ func (l *Lane) sendAcks(ctx context.Context) {
 			continue
 		}
 		confirmed := len(ids) == 0 || l.broker.Ack(ids) == nil
-		l.finishAcks(entries, confirmed)
-		if !confirmed {
+		switch busy := l.finishAcks(entries, confirmed); {
+		case !confirmed:
 			backoff.Sleep(ctx, retryDelay)
+		case busy:
+			backoff.Sleep(ctx, ackInterval)
 		}
 	}
 }
@@ -364,7 +372,8 @@ func (l *Lane) takeAcks() ([]*entry, []lib.MessageID) {
 	return entries, ids
 }
 
-func (l *Lane) finishAcks(entries []*entry, confirmed bool) {
+// finishAcks reports whether more acks are about to follow.
+func (l *Lane) finishAcks(entries []*entry, confirmed bool) (busy bool) {
 	l.in.mu.Lock()
 	defer l.in.unlock()
 	l.in.unconfirmed -= len(entries)
@@ -375,4 +384,5 @@ func (l *Lane) finishAcks(entries []*entry, confirmed bool) {
 		}
 		l.retire(e)
 	}
+	return l.in.config.Shared && l.in.delivered >= busyDeliveries
 }
