@@ -30,7 +30,7 @@ type Options struct {
 	Parallel int                  // number of concurrent cases; default 4
 	Progress func(r Result)       // optional; called after each case, never concurrently
 	Logger   *slog.Logger         // receives the plugin's log; nil discards it
-	// Warn, if not nil, is told of likely mistakes in the subject that do not stop the run.
+	// Warn, if not nil, receives likely mistakes in the subject that do not stop the run.
 	Warn func(message, fix string)
 	// Host returns the command line of a program that calls HostMain. The suite kills
 	// that program to simulate a host crash. If Host is nil, cases that need it are not
