@@ -80,6 +80,25 @@ func TestRecreatedTopicIsRead(t *testing.T) {
 	}
 }
 
+func TestExclusiveStandbyIsReadyOnceItsTopicWorksAgain(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := isolated(t, serviceOptions{url: p.URL()})
+	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
+	full, exclusive := s.topic("t"), settings.SubscribeOptions{Type: settings.TypeExclusive}
+	s.b.CreateTopic(full)
+	s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
+	s.Start()
+	s.b.Delete(full)
+	s.AwaitDown(full, "create the tenant, namespace and topic")
+	p.Stall(proxy.ToServer) // so that another consumer comes first
+	s.b.CreateTopic(full)
+	s.subscribe("t", exclusive)
+	p.Resume()
+	s.Eventually("the service is ready", s.Ready)
+	endAll(s)
+}
+
 func TestPatternMatchesWholeNames(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})

@@ -113,8 +113,11 @@ func (p *partition) resubscribe() bool {
 		doing := "subscribe to " + p.Scope
 		why := client.Explain(doing, err)
 		rejection := p.client.Link.Rejection()
-		if p.isProblem(why, time.Since(began)) {
+		switch {
+		case p.isProblem(why, time.Since(began)):
 			p.feed.problems.add(p, why)
+		case why.Code == core.FaultConflict: // the topic works again, for another consumer
+			p.feed.problems.remove(p)
 		}
 		moving := why.Transient && why.Code != core.FaultConflict && rejection == nil && time.Since(began) < moveTime
 		if why.Code == core.FaultDenied {
