@@ -132,6 +132,26 @@ func TestLaterMessagesWaitForALostDelivery(t *testing.T) {
 	})
 }
 
+func TestDueRedeliveryOfAHeldBackMessageArrivesBeforeTheHostGetsIt(t *testing.T) {
+	redeliver := func(payload string) fetch {
+		return func(sub *driver.Subscription) error {
+			sub.Put(pluginapi.Delivery{Handle: payload, Identity: []byte(payload), Attempt: 2, Message: text(payload)})
+			return nil
+		}
+	}
+	runOrdered(t, func(b *broker, unacked *atomic.Int64) {
+		unacked.Store(2)
+		b.fetches <- put("a2") // it was so long on its way that its lease has expired at the broker
+		b.fetches <- redeliver("a1")
+		b.fetches <- redeliver("a2")
+		b.wantReceive(wide, "void , returns true") // of the first a2, which the host never had
+		b.wantReceive(wide, "a1", "a2")
+		b.wantReceive(wide)
+		b.settle(ack, "a1", done)
+		b.settle(ack, "a2", done)
+	})
+}
+
 func TestWaitForALostDeliveryEndsAfterItsLease(t *testing.T) {
 	runOrdered(t, func(b *broker, unacked *atomic.Int64) {
 		unacked.Store(2)

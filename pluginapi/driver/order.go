@@ -170,9 +170,15 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
+	moreDue := g.redelivered > 0 && g.streak > 0
 	fruitless = g.advance(unacked - buf.ledger.unsettled)
 	switch {
-	case buf.shared(), g.missing <= 0 && g.suspected == suspected:
+	case buf.shared():
+	case g.missing <= 0 && moreDue && len(buf.next.Deliveries) < maxHeldBack:
+		// A held-back message may be due too, if it was long on its way. Once the host has it,
+		// its redelivery would make all later messages run again.
+		return g.streak, false, nil
+	case g.missing <= 0 && g.suspected == suspected:
 	case g.lateProbes > lastProbes, len(buf.next.Deliveries) >= maxHeldBack:
 		buf.log.Warn("unacked messages were not redelivered in time, so later ones may overtake them; run one replica, with an ack timeout of at most a minute",
 			"missing", g.missing)
