@@ -43,7 +43,9 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 			return nil, fmt.Errorf("forward to %v: the message would come back to this subscription", to)
 		}
 	}
-	if reference, ok := headers.Get(core.SchemaHeader); ok && om.forwardsSchema(e, to) {
+	reference, hasSchema := headers.Get(core.SchemaHeader)
+	keepsSchema := hasSchema && om.forwardsSchema(e, to)
+	if keepsSchema {
 		optional = append(optional, core.Header{Name: core.SchemaHeader, Value: reference})
 	}
 	headers = withoutRuntimeHeaders(headers)
@@ -65,6 +67,7 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 		publishes = append(publishes, settlement.Publish{
 			To: to, Message: m, Purpose: purposeApplication, Options: om.served.forwardOptions, Fixed: om.rules.forwardTemplate == nil,
 			WithCarry: om.served.forwardsCarry, Caps: &om.served.declared.Forward.Caps,
+			LacksSchema: keepsSchema && !m.Headers.Has(core.SchemaHeader),
 		})
 	}
 	return publishes, nil

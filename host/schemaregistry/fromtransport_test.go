@@ -243,19 +243,39 @@ func TestOnlyAnUnchangedForwardToTheSameEndpointKeepsTheSchema(t *testing.T) {
 	}
 }
 
-func TestRetryCopyKeepsTheSchemaIfItFits(t *testing.T) {
-	s, b := newTransportShop(t)
-	b.Destination("later", core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, MaxHeaders: 2})
-	b.Source("orders", core.Capabilities{})
-	host.Handle(s.endpoint.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error { return errors.New("no") },
-		host.MaxAttempts(2), host.RetryTo(s.endpoint.To("later")))
-	hosttest.Start(t, s.host, b.Broker)
-	full := referring("orders@0", "")
-	full.Headers = append(full.Headers, servicetest.Headers("tenant", "north")...)
-	b.Deliver("orders", referring("orders@0", ""))
-	equal(t, b.WaitPublished(t, "later", 1)[0].Headers.Value(core.SchemaHeader), "orders@0")
-	b.Deliver("orders", full)
-	equal(t, b.WaitPublished(t, "later", 2)[1].Headers, servicetest.Headers("tenant", "north", core.CountHeader, "1"))
+func TestSchemaHeaderIsKeptIfItFitsAndOtherwiseLogged(t *testing.T) {
+	fail := func(context.Context, *host.Message[[]byte]) error { return errors.New("no") }
+	for name, tt := range map[string]struct {
+		maxHeaders int
+		handle     func(sub *host.Subscription, to core.Destination)
+		want       core.Headers
+	}{
+		"retry copy": {2, func(sub *host.Subscription, to core.Destination) {
+			host.Handle(sub, fail, host.MaxAttempts(2), host.RetryTo(to))
+		}, servicetest.Headers("tenant", "north", core.CountHeader, "1")},
+		"forward": {1, func(sub *host.Subscription, to core.Destination) {
+			host.Handle[[]byte](sub, nil, host.Forward(to), host.LocalRetries())
+		}, servicetest.Headers("tenant", "north")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log servicetest.Log
+			h := host.New(host.WithLogger(log.Logger()))
+			b := attachSchemaBroker(h, "broker")
+			b.Destination("next", core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, MaxHeaders: tt.maxHeaders})
+			b.Source("orders", core.Capabilities{})
+			tt.handle(b.endpoint.Subscription("orders"), b.endpoint.To("next"))
+			hosttest.Start(t, h, b.Broker)
+			b.Deliver("orders", referring("orders@0", ""))
+			equal(t, b.WaitPublished(t, "next", 1)[0].Headers.Value(core.SchemaHeader), "orders@0")
+			equal(t, len(log.Lines("without its schema header")), 0)
+
+			full := referring("orders@0", "")
+			full.Headers = append(full.Headers, servicetest.Headers("tenant", "north")...)
+			b.Deliver("orders", full)
+			equal(t, b.WaitPublished(t, "next", 2)[1].Headers, tt.want)
+			equal(t, len(log.Lines("level=WARN", "without its schema header", "schema=orders@0")), 1)
+		})
+	}
 }
 
 func TestWithoutTheCodecEachNewVersionIsLoggedOnce(t *testing.T) {

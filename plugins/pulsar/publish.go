@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -33,6 +35,8 @@ type publisher struct {
 	topics  map[string]topic.Name
 	schemas schemaCache
 	options []parsedOptions // the most recent ones
+
+	warnedAt time.Time // of a dropped schema header
 }
 
 type parsedOptions struct {
@@ -95,10 +99,26 @@ func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt))
 	if !s.Chunking || to.NonPersistent {
 		limit = min(limit, p.client.MaxMessageSize())
 	}
-	if err := message.CheckSize(out, limit); err != nil {
+	if err := p.fit(out, to, limit); err != nil {
 		return err
 	}
 	return p.outbox.Add(outbox.Destination{Topic: to, Schema: schema}, out, done)
+}
+
+// fit returns an error if m exceeds limit bytes. The schema's reference alone never gets it refused.
+func (p *publisher) fit(m *lib.ProducerMessage, to topic.Name, limit int) error {
+	err := message.CheckSize(m, limit)
+	if err == nil || !message.DropSchema(m) {
+		return err
+	}
+	if err := message.CheckSize(m, limit); err != nil {
+		return err
+	}
+	if time.Since(p.warnedAt) >= time.Minute {
+		p.warnedAt = time.Now()
+		p.client.Log.Warn("message is sent without its schema header, because it is at the size limit", "topic", to.String(), "fix", "raise max_message_size")
+	}
+	return nil
 }
 
 func (p *publisher) parseTopic(name string) (topic.Name, error) {

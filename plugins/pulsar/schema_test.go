@@ -31,6 +31,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
@@ -312,4 +313,21 @@ func TestPropertyCountsOnlyOnItsOwnPayload(t *testing.T) {
 			t.Errorf("message %d has the headers %v, want only the reference, and no effect on its ID", i, m.Headers)
 		}
 	}
+}
+
+func TestForwardAtTheSizeLimitIsSentWithoutItsSchemaAndLogged(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.MaxMessageSize = 1024 }})
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil), host.Forward(s.in.To(s.topic("next"))))
+	s.Start()
+	m := to(s.topic("t"), strings.Repeat("x", 450)) // the header fits the host's limit, but not with its checksum
+	m.Message.Headers = core.Headers{{Name: core.SchemaHeader, Value: []byte("public/default/origin@7")}}
+	confirm(t, connection(t, s.b, settings.Settings{}, pluginapi.Usage{}), m)
+
+	if got := decode(t, kept(t, s.b, s.topic("next"), sub, 1)[0]).Message; len(got.Payload) != 450 || got.Headers.Has(core.SchemaHeader) {
+		t.Errorf("got %d bytes with the headers %v, want 450 without the schema", len(got.Payload), got.Headers)
+	}
+	s.logs("without its schema header", "raise max_message_size")
+	s.AwaitRuns(1)
+	s.Stop()
 }

@@ -44,6 +44,9 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 			AddIfFits(&m, route.Caps, core.Header{Name: core.SchemaHeader, Value: reference})
 		}
 	}
+	if p.Delivery.Message.Headers.Has(core.SchemaHeader) && !m.Headers.Has(core.SchemaHeader) {
+		e.log.droppedSchema(&p.Delivery, route.To)
+	}
 	m.Name = route.To.Name
 	r := &copies.Record{
 		Sender: e.Sender, Endpoint: route.To.Endpoint, Retains: route.Caps.Retains,

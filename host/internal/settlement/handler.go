@@ -107,6 +107,7 @@ type Publish struct {
 	Type         string // of the value, for the log
 	WithCarry    bool   // send the delivery's carry along
 	Fixed        bool   // see publish.Item
+	LacksSchema  bool   // the delivery's core.SchemaHeader did not fit
 	Options      []byte
 	DedupID      string
 	DeliverAfter time.Duration

@@ -23,6 +23,7 @@ type logger struct {
 	noAcks      [core.OutcomeFailFast + 1]*lograte.Once // by outcome
 	unsupported *lograte.Limiter
 	unconfirmed *lograte.Limiter
+	schemas     *lograte.Limiter
 }
 
 func newLogger(o *copies.Sender, c *clock.Clock) logger {
@@ -30,6 +31,7 @@ func newLogger(o *copies.Sender, c *clock.Clock) logger {
 		sender:      o,
 		unsupported: lograte.NewLimiter(o.Log, c, core.LogUnsettled, 1),
 		unconfirmed: lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
+		schemas:     lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
 	}
 	for kind := range l.noAcks {
 		l.noAcks[kind] = lograte.NewOnce(o.Log, c, core.LogUnsettled,
@@ -44,6 +46,14 @@ func (l *logger) flush() {
 	}
 	l.unsupported.Flush()
 	l.unconfirmed.Flush()
+	l.schemas.Flush()
+}
+
+// droppedSchema logs that a copy or forward of d has no room for its core.SchemaHeader.
+func (l *logger) droppedSchema(d *Delivery, to core.Destination) {
+	l.schemas.Warn("message is sent without its schema header, because the destination has no room for it",
+		"destination", to.String(), "schema", errtext.OneLine(d.Message.Headers.Value(core.SchemaHeader), errtext.Long),
+		"fix", "raise the destination's limit on size or headers")
 }
 
 func (l *logger) badCount(d *Delivery) {

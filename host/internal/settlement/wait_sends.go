@@ -116,6 +116,9 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	if p.WithCarry {
 		one.Out.Carry = d.s.item.Delivery().Carry
 	}
+	if p.LacksSchema {
+		d.s.e.log.droppedSchema(&d.s.Delivery, p.To)
+	}
 	var fault *core.Fault
 	one.window = d.s.e.o.PublishWindows(p.To.Endpoint)
 	if one.window == nil {

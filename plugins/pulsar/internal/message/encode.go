@@ -128,8 +128,15 @@ func badHeader(h core.Header, reason, fix string) error {
 	return f
 }
 
-// CheckSize returns an error if m and its metadata exceed limit bytes. It removes the schema's
-// reference from a message that would otherwise be refused.
+// DropSchema removes the schema's reference from m, and reports whether it had one.
+func DropSchema(m *lib.ProducerMessage) bool {
+	_, ok := m.Properties[core.SchemaHeader]
+	delete(m.Properties, core.SchemaHeader)
+	delete(m.Properties, checksumProperty)
+	return ok
+}
+
+// CheckSize returns an error if m and its metadata exceed limit bytes.
 func CheckSize(m *lib.ProducerMessage, limit int) error {
 	n := len(m.Payload) + len(m.Key) + len(m.OrderingKey)
 	for name, value := range m.Properties {
@@ -139,11 +146,6 @@ func CheckSize(m *lib.ProducerMessage, limit int) error {
 	}
 	if n <= limit-Overhead {
 		return nil
-	}
-	if _, ok := m.Properties[core.SchemaHeader]; ok {
-		delete(m.Properties, core.SchemaHeader)
-		delete(m.Properties, checksumProperty)
-		return CheckSize(m, limit)
 	}
 	f := fault.Permanent(core.FaultTooLarge, "payload and headers have %d bytes; the limit is %d (%d minus %d for metadata)", n, limit-Overhead, limit, Overhead)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise max_message_size, and either enable chunking or raise the broker's maxMessageSize"}}
