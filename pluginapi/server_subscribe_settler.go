@@ -277,7 +277,8 @@ func (s *settler) collectResults(settled, lateResults []Result) {
 				}
 			}
 			out.status, out.fault = resultToWire(r)
-			if !voided && (out.kind != core.VerdictExtend || out.status == frame.SettleStale) {
+			// The host counts a delivery until its void or verdict, even if an extension was stale.
+			if !voided && out.kind != core.VerdictExtend {
 				sub.ledger.Remove(out.id)
 			}
 		case fromAckLate:

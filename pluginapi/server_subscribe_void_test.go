@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -80,6 +81,29 @@ func TestVerdictsAfterAVoidAreStale(t *testing.T) {
 	if len(q.verdicts) != 2 {
 		t.Errorf("the transport saw %v", q.verdicts)
 	}
+}
+
+func TestStaleExtensionKeepsItsCreditUntilTheVoid(t *testing.T) {
+	tr := newQueueTransport(fullCapabilities())
+	tr.settle = func(_ context.Context, _ *queue, vs []Verdict) []Result {
+		return slices.Repeat([]Result{{Status: ResultStale}}, len(vs))
+	}
+	b := serve(t, tr).connect()
+	q := tr.queue("q")
+	q.fill(2, 1)
+	st := b.subscribe("q")
+	st.credit(1, 1<<20)
+	st.got(1)
+	st.settle(frame.VerdictRun{First: 1, Kind: core.VerdictExtend, Hold: time.Second, WantResult: true})
+	st.results(1)
+	q.putBatch(Batch{Voids: []Void{{Handles: []any{1}, Returns: true}}})
+	st.got(2)
+	st.mu.Lock()
+	if n := len(st.voids); n != 1 {
+		t.Errorf("the next delivery came after %d voids, want 1", n)
+	}
+	st.mu.Unlock()
+	st.finish()
 }
 
 // A verdict that is on its way when its delivery becomes void is answered behind
