@@ -72,7 +72,7 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 	}
 	for _, e := range events {
 		l := x.lives[e.Message]
-		if l == nil || e.Kind == history.Published {
+		if l == nil || e.Kind == history.Published || e.Kind == history.Exhausted {
 			continue
 		}
 		l.last = max(l.last, e.At)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync"
 	"time"
 
@@ -209,6 +210,7 @@ func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
 	var code, id string
+	var attempt int
 	var cause *core.Fault
 	r.Attrs(func(a slog.Attr) bool {
 		switch a.Key {
@@ -216,6 +218,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 			code = a.Value.String()
 		case "message_id":
 			id = a.Value.String()
+		case "attempt":
+			attempt, _ = strconv.Atoi(a.Value.String())
 		case "error":
 			err, _ := a.Value.Any().(error)
 			cause, _ = errors.AsType[*core.Fault](err)
@@ -235,6 +239,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case code == "L-STALL":
 		p.loggedStall = true
+	case code == "L-CAP-DL" && w.MaxAttempts > 0 && attempt > w.MaxAttempts:
+		w.record(history.Event{Kind: history.Exhausted, Process: p.name, Message: id})
 	case code == "L-CRASH":
 		w.crashSuspects[id] = true
 	case cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError:

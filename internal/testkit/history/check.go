@@ -47,13 +47,14 @@ type message struct {
 	gaveUp, dropped      bool
 	remains              bool
 
-	endings  []int // successes or effects, drops and dead letters
-	effects  []int
-	letters  []int
-	finishes []int // those that release the key
-	writes   []int // the finishes that must not be left as the key's value after a newer one
-	arrivals []int
-	forwards []int
+	endings   []int // successes or effects, drops and dead letters
+	effects   []int
+	letters   []int
+	exhausted []int
+	finishes  []int // those that release the key
+	writes    []int // the finishes that must not be left as the key's value after a newer one
+	arrivals  []int
+	forwards  []int
 }
 
 type checker struct {
@@ -139,6 +140,8 @@ func (c *checker) add(m *message, i int, excused bool) {
 	case DeadLettered:
 		m.endings = append(m.endings, i)
 		m.letters = append(m.letters, i)
+	case Exhausted:
+		m.exhausted = append(m.exhausted, i)
 	case Forwarded:
 		m.forwards = append(m.forwards, i)
 	case Remaining:

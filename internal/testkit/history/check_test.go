@@ -19,7 +19,8 @@ func parse(t *testing.T, text string) (events []Event) {
 		"start": {Kind: Started}, "ok": {Kind: Finished}, "fail": {Kind: Finished, Outcome: Failed},
 		"giveup": {Kind: Finished, Outcome: GaveUp}, "drop": {Kind: Finished, Outcome: Dropped},
 		"ack": {Kind: Acked}, "store": {Kind: Stored}, "effect": {Kind: Effect}, "dead": {Kind: DeadLettered}, "remain": {Kind: Remaining},
-		"commit": {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
+		"exhaust": {Kind: Exhausted},
+		"commit":  {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
 		"forward": {Kind: Forwarded}, "kill": {Kind: Killed}, "freeze": {Kind: Frozen}, "thaw": {Kind: Thawed}, "note": {Kind: Note, Text: "rebalance"},
 	}
 	for word := range strings.FieldsSeq(text) {
@@ -100,6 +101,8 @@ func TestCheck(t *testing.T) {
 		{"catches up by giving up", ordered, two + "a1 a2 a1 giveup:a2 dead:a2", ""},
 		{"catches up by a dead letter without a run", ordered, two + "a1 a2 a1 dead:a2", ""},
 		{"late letter does not catch up", ordered, two + "a1 giveup:a2 a1 dead:a2", "stale key a1"},
+		{"catches up by a redelivery over the limit", ordered, two + "a1 giveup:a2 a1 exhaust:a2 dead:a2", ""},
+		{"redelivery over the limit comes too early", ordered, two + "a1 giveup:a2 exhaust:a2 a1 dead:a2", "stale key a1"},
 		{"slow handler", ordered, two + "start:a1@A a1@B a2@B ok:a1@A", "stale key a1"},
 
 		{"frozen handler finishes", ordered, two + "start:a1@A freeze:@A a1@B a2@B thaw:@A ok:a1@A", ""},

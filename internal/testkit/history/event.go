@@ -30,6 +30,9 @@ const (
 	Stored Kind = "stored"
 	// Effect is the commit of a handler's work under the inbox. Record these in commit order.
 	Effect Kind = "effect"
+	// Exhausted means that the host gave up a delivery without a run, because it was over the attempt
+	// limit. It is optional, and tells that delivery's dead letter from an earlier run's.
+	Exhausted Kind = "exhausted"
 	// DeadLettered is one dead letter. It may be recorded late, when the test reads the letter.
 	DeadLettered Kind = "dead-lettered"
 	// Forwarded means that the message's forward, or what its handler published, reached its

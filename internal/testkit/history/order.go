@@ -160,10 +160,14 @@ func (c *checker) lastRun(m *message) int {
 		return m.lastWrite()
 	}
 	last := m.finishes[len(m.finishes)-1]
-	// The host can dead-letter a redelivered message without running it. Other letters are
-	// ignored, because a test may read them long after the run that gave up.
-	if !m.gaveUp && len(m.letters) > 0 {
+	// The host can dead-letter a redelivered message without running it. If a run gave up too,
+	// the letter alone does not show that, because a test may read it long after that run.
+	switch {
+	case len(m.letters) == 0:
+	case !m.gaveUp:
 		last = max(last, m.letters[len(m.letters)-1])
+	case len(m.exhausted) > 0:
+		last = max(last, m.exhausted[len(m.exhausted)-1])
 	}
 	return last
 }
