@@ -98,6 +98,39 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	}
 }
 
+func TestHungKeyLetsOtherRetriesRunWhereTheSourceDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := memory.New()
+		t.Cleanup(func() { broker.Close() })
+		s := newService(host.WithJournal(newLetterStore(t, 0).j))
+		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
+		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		release := make(chan struct{})
+		defer close(release)
+		var retried atomic.Bool
+		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *rawMessage) error {
+			if string(m.Value) == "a hangs" {
+				<-release
+			} else if string(m.Value) == "b!1" && m.Attempt() == 2 {
+				retried.Store(true)
+			}
+			return failsAsNamed(ctx, m)
+		}, host.Workers(2), host.ByKey(), host.LocalRetries(), every(10*time.Second))
+		s.run(t)
+
+		for _, payload := range []string{"a1!1", "a2!1", "a3!1", "a hangs", "b!1"} {
+			broker.Publish("orders", memory.Message{
+				Payload: []byte(payload), Headers: core.Headers{{Name: "partition-key", Value: []byte(payload[:1])}},
+			})
+			time.Sleep(time.Second)
+		}
+		time.Sleep(70 * time.Second)
+		if !retried.Load() {
+			t.Error("the retry of key b still waits for the handler of key a")
+		}
+	})
+}
+
 func TestDeadLetterWaitsInTheJournalWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broker := memory.New()

@@ -34,6 +34,7 @@ func (d *Dispatcher) SampleHandlers() {
 			c.since = time.Now()
 		}
 		if c.samples == stall.Samples {
+			w.keys.hung = true
 			d.logSlow(*c)
 		}
 		c.samples++

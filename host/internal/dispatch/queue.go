@@ -57,6 +57,7 @@ type key struct {
 type ownedKeys struct {
 	keys   []*key
 	passed *key // of a job from popPassing
+	hung   bool // the handler has been logged as slow
 }
 
 // hasBacklog reports whether the newest key has jobs, which a batch must take first.
@@ -112,12 +113,16 @@ func (q *queue) countDue(j job, change int) {
 	}
 }
 
-// storedInBacklogs counts the stored retries that wait for their key.
+// storedInBacklogs counts the stored retries that wait for their key. It leaves out those behind a
+// hung handler, which would keep the retries of all other keys in the journal.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
 	}
 	for _, k := range q.keys {
+		if k.owner != nil && k.owner.hung {
+			continue
+		}
 		for _, j := range k.backlog.items[k.backlog.head:] {
 			if j.item.Origin == stream.FromStoredRetry {
 				n++
@@ -207,7 +212,7 @@ func (q *queue) release(o *ownedKeys) {
 		q.free(k)
 		o.keys[i] = nil
 	}
-	o.keys = o.keys[:0]
+	o.keys, o.hung = o.keys[:0], false
 }
 
 // pin takes a worker's keys from it. They stay owned until free is called.
