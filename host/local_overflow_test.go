@@ -200,3 +200,32 @@ func TestNewMessagesOfAKeyAreStoredWhileItsStoredForwardWaits(t *testing.T) {
 		r.expect(`["a1" "a2" "a3"]`, r.broker.Published("shipped"))
 	})
 }
+
+func TestSnoozedStoredRetryTakesTurnsWithTheOthersWhereTheSourceDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := memory.New()
+		t.Cleanup(func() { broker.Close() })
+		s := newService(host.WithJournal(newLetterStore(t, 0).j))
+		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
+		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		var retried atomic.Bool
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
+			switch {
+			case m.Attempt() == 1:
+				return errBroken
+			case string(m.Value) == "snoozes" && !retried.Load():
+				time.Sleep(time.Second)
+				return host.Snooze(0, nil)
+			}
+			retried.Store(true)
+			return nil
+		}, host.LocalRetries(), every(time.Second))
+		s.run(t)
+
+		broker.Publish("orders", memory.Text("snoozes"), memory.Text("other"))
+		time.Sleep(10 * time.Second)
+		if !retried.Load() {
+			t.Error("the other retry has not run")
+		}
+	})
+}

@@ -83,7 +83,7 @@ func (d *Dispatcher) endSnooze(z *snooze) {
 }
 
 func (d *Dispatcher) requeue(z *snooze) {
-	if z.retry {
+	if z.retry || z.stored && d.queue.newFirst { // as an arrival, it would go before the other stored ones
 		d.queue.pushDue(z.job)
 	} else {
 		d.queue.arrived.push(z.job)
