@@ -113,6 +113,10 @@ func (x *excuses) isDisrupted(during span) bool {
 // disrupts reports whether a fault does more than make messages wait or move.
 func (f fault) disrupts() bool { return f.queue == "" && f.kind != pause && f.kind != rebalance }
 
+func (f fault) breaksConnection() bool {
+	return slices.Contains([]faultKind{cutOff, disconnect, killPlugin, outage, lostAcks}, f.kind)
+}
+
 func (x *excuses) isBroken(queue string, during span) bool {
 	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
 }
@@ -191,7 +195,7 @@ func (x *excuses) mayHaveBrokenConnections(l *life) bool {
 	const resends = 3
 	lost := 0
 	for _, s := range x.w.strikes {
-		if slices.Contains([]faultKind{cutOff, disconnect, killPlugin, outage, lostAcks}, s.kind) && s.overlaps(span{l.began, l.last}) {
+		if s.breaksConnection() && s.overlaps(span{l.began, l.last}) {
 			lost++
 		}
 	}

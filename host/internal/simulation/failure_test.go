@@ -17,6 +17,7 @@ import (
 type failures struct {
 	first            time.Duration
 	count            int
+	latest           int // the history's position of the last run that counted as an attempt, or 0
 	dropped, snoozed bool
 	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
 	// A handler cannot always know whether they call for one, because a restart resets some limits.
@@ -71,6 +72,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 		f.dropped = true
 		return history.Dropped
 	}
+	f.latest = len(w.events)
 	final := m.Last() || reaction == host.AsDeadLetter || reaction == host.NeverRetry
 	if final || w.mayHaveElapsed(f) {
 		f.mayBeFinal = append(f.mayBeFinal, len(w.events))
@@ -92,6 +94,18 @@ func (w *world) limitsSnoozes(name string) bool {
 func (w *world) mayHaveElapsed(f *failures) bool {
 	delayed := w.Inbox || w.Journal != "none" && len(w.strikes) > 0
 	return w.MaxElapsed > 0 && (w.now()-f.first >= w.MaxElapsed || delayed && f.count > 1)
+}
+
+// noteGiveUp takes a host's log line for a dead letter. It trusts the line's time, not its reason.
+// The caller holds w.mu.
+func (w *world) noteGiveUp(process, name string, attempt int) {
+	if w.MaxAttempts > 0 && attempt > w.MaxAttempts {
+		w.record(history.Event{Kind: history.Exhausted, Process: process, Message: name})
+	}
+	// A replica writes crash marks after a rebalance too, which delays its decision without any fault.
+	if f := w.failures[name]; f != nil && f.latest > 0 && w.MaxElapsed > 0 && w.now()-f.first >= w.MaxElapsed {
+		f.mayBeFinal = append(f.mayBeFinal, f.latest)
+	}
 }
 
 // mayHaveGivenUp reports whether any failure of a message may have been final.

@@ -239,8 +239,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case code == "L-STALL":
 		p.loggedStall = true
-	case code == "L-CAP-DL" && w.MaxAttempts > 0 && attempt > w.MaxAttempts:
-		w.record(history.Event{Kind: history.Exhausted, Process: p.name, Message: id})
+	case code == "L-CAP-DL":
+		w.noteGiveUp(p.name, id, attempt)
 	case code == "L-CRASH":
 		w.crashSuspects[id] = true
 	case cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError:

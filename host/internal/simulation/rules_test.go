@@ -26,6 +26,9 @@ var undrawnRules = map[string]string{
 	"DefaultContentType": "it only selects a codec, and the handlers take bytes",
 }
 
+// longestCircuitPause is the longest time for which a drawn circuit breaker stays open.
+const longestCircuitPause = 4 * time.Second
+
 // rareRules are the rules that only some seeds have, so that most runs stay easy to read.
 type rareRules struct {
 	Timeout     time.Duration
@@ -118,7 +121,7 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 	add(c.Order != "none" && c.KeyFunc, host.ByKeyFunc(func(m core.Message) string { return keyOf(nameIn(m.Payload)) }))
 	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
 	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
-	add(c.Breaker, host.CircuitBreaker(host.Circuit{Of: 4, Pause: 500 * time.Millisecond, Longest: 4 * time.Second}))
+	add(c.Breaker, host.CircuitBreaker(host.Circuit{Of: 4, Pause: 500 * time.Millisecond, Longest: longestCircuitPause}))
 	add(c.Rate > 0, host.RateLimit(c.Rate, 2))
 
 	add(c.Routing == "header", host.TypeHeader(typeHeader))

@@ -57,7 +57,7 @@ func (v *watcher) look() {
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
 	}
-	v.movedAt = max(v.movedAt, w.activeUntil)
+	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil())
 	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 }) {
 		v.movedAt = w.now()
 	}
@@ -97,6 +97,20 @@ func (w *world) recoveredAt(s *strike) time.Duration {
 		return s.to + 30*time.Second
 	}
 	return s.to
+}
+
+// silenceExplainedUntil returns the end of the last lost connection, if a destination gives no
+// answers now. A host times such a silence from the reconnect. The caller holds w.mu.
+func (w *world) silenceExplainedUntil() (until time.Duration) {
+	if !slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == slow && s.to == forever }) {
+		return 0
+	}
+	for _, s := range w.strikes {
+		if s.breaksConnection() && s.to < forever {
+			until = max(until, s.to)
+		}
+	}
+	return until
 }
 
 // stallPatience returns how long messages may stand still before a stall must be reported. A message

@@ -278,10 +278,14 @@ func (w *world) processes() (running []*process) {
 }
 
 // awaitIdle waits until nothing is left to do. A retry that waits in a host's memory is
-// invisible, so the system must stay idle for longer than any backoff.
+// invisible, so the system must stay idle for longer than any backoff. So is a message without
+// acks that waits in the plugin for a circuit breaker.
 func (w *world) awaitIdle() {
-	deadline, busyAt := w.now()+settleLimit, w.now()
-	for w.now() < deadline && w.now() <= busyAt+w.Backoff+pollInterval {
+	deadline, busyAt, quiet := w.now()+settleLimit, w.now(), w.Backoff+pollInterval
+	if w.Breaker && w.source().Ack == core.AckNone {
+		quiet += longestCircuitPause
+	}
+	for w.now() < deadline && w.now() <= busyAt+quiet {
 		w.mu.Lock()
 		recorded := len(w.events)
 		w.mu.Unlock()
