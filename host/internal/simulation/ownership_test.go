@@ -123,7 +123,7 @@ func (o *ownership) checkHandovers(x *excuses) {
 			}
 		}
 		for _, m := range t.lateStarts {
-			if m.at <= o.knownAt(t) && o.batchMayHaveWaited(m.start) {
+			if m.at <= o.knownAt(t) && o.mayHaveWaited(m.start, t, x) {
 				highest = max(highest, m.offset)
 			}
 		}
@@ -140,10 +140,20 @@ func (o *ownership) checkHandovers(x *excuses) {
 	}
 }
 
-// batchMayHaveWaited reports whether a batch includes a message that had run before. If its crash
-// mark belonged to another replica, the whole batch has waited to learn whether that replica is alive.
-func (o *ownership) batchMayHaveWaited(s start) bool {
-	return o.w.Batch > 0 && o.w.Journal == "shared" && slices.Contains(o.reruns, s)
+// mayHaveWaited reports whether a handler's call may have waited for another replica since before a
+// handover. If a message had run before, its crash mark may be that replica's. An inbox batch also
+// waits for that replica's commit of one of its messages, which it then skips.
+func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
+	w := o.w
+	if w.Journal != "shared" {
+		return false
+	}
+	awaited := func(e history.Event) bool {
+		l := x.lives[e.Message]
+		justBefore := e.At <= s.at && s.at-e.At <= 3*w.load.JournalLatency
+		return e.Kind == history.Effect && e.Process != s.process && justBefore && l != nil && l.began < t.revokedAt
+	}
+	return slices.Contains(o.reruns, s) || w.Batch > 0 && slices.ContainsFunc(w.events, awaited)
 }
 
 // mayHaveBegunUnseen reports whether a host may have begun a message by some time, without a run.
