@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -31,6 +32,13 @@ func (q boundedQueues) Describe() pluginapi.Spec {
 	spec := q.Transport.Describe()
 	spec.Publishing.Drops = q.drops
 	return spec
+}
+
+// newBoundedService returns a service with a journal, and its endpoint on boundedQueues.
+func newBoundedService(broker *memory.Broker, store *letterStore, drops bool) (*service, *host.Endpoint) {
+	s := newService(host.WithJournal(store.j))
+	plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), drops}}
+	return s, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
 }
 
 func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testing.T) {
@@ -53,16 +61,13 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				broker := memory.New()
-				t.Cleanup(func() { broker.Close() })
+				broker := memtest.Broker(t)
 				publish := func(payload string, i int) {
 					broker.Publish("orders", memory.Message{
 						Payload: fmt.Append(nil, payload, i), Headers: core.Headers{{Name: "partition-key", Value: []byte("a")}},
 					})
 				}
-				s := newService(host.WithJournal(newLetterStore(t, 0).j))
-				plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), tt.drops}}
-				in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+				s, in := newBoundedService(broker, newLetterStore(t, 0), tt.drops)
 				var fresh, retried atomic.Int32
 				host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
 					switch {
@@ -100,11 +105,8 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 
 func TestHungKeyLetsOtherRetriesRunWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broker := memory.New()
-		t.Cleanup(func() { broker.Close() })
-		s := newService(host.WithJournal(newLetterStore(t, 0).j))
-		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
-		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		broker := memtest.Broker(t)
+		s, in := newBoundedService(broker, newLetterStore(t, 0), true)
 		release := make(chan struct{})
 		defer close(release)
 		var retried atomic.Bool
@@ -133,11 +135,8 @@ func TestHungKeyLetsOtherRetriesRunWhereTheSourceDropsItsOverflow(t *testing.T) 
 
 func TestDeadLetterWaitsInTheJournalWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broker := memory.New()
-		t.Cleanup(func() { broker.Close() })
-		s := newService(host.WithJournal(newLetterStore(t, 0).j))
-		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
-		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		broker := memtest.Broker(t)
+		s, in := newBoundedService(broker, newLetterStore(t, 0), true)
 		host.Handle(in.Subscription("orders"), failsAsNamed, host.MaxAttempts(1), host.DeadLetterTo(in.To("next")))
 		s.run(t)
 		repair := destinationFaults["full"](broker)
@@ -157,11 +156,8 @@ func TestDeadLetterWaitsInTheJournalWhereTheSourceDropsItsOverflow(t *testing.T)
 func TestNewMessagesGoBeforeReplaysWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const letters, arrivals, runTime = 100, 100, 300 * time.Millisecond
-		broker, store := memory.New(), newLetterStore(t, letters)
-		t.Cleanup(func() { broker.Close() })
-		s := newService(host.WithJournal(store.j))
-		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
-		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		broker, store := memtest.Broker(t), newLetterStore(t, letters)
+		s, in := newBoundedService(broker, store, true)
 		var fresh atomic.Int32
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
 			if string(m.Value) == "new" {
@@ -203,11 +199,8 @@ func TestNewMessagesOfAKeyAreStoredWhileItsStoredForwardWaits(t *testing.T) {
 
 func TestSnoozedStoredRetryTakesTurnsWithTheOthersWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broker := memory.New()
-		t.Cleanup(func() { broker.Close() })
-		s := newService(host.WithJournal(newLetterStore(t, 0).j))
-		plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), true}}
-		in := s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", acksOnly()))
+		broker := memtest.Broker(t)
+		s, in := newBoundedService(broker, newLetterStore(t, 0), true)
 		var retried atomic.Bool
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rawMessage) error {
 			switch {
