@@ -23,6 +23,12 @@ type Health struct {
 	// shutdown, if any. While the host is serving, Reason reports a failing journal, or
 	// waiting retries or snoozed messages that have filled the memory limit or a window.
 	Reason string `json:"reason,omitempty"`
+	// Problems has one entry for each cause of trouble, worst first, up to 20. With a shared journal,
+	// it includes those of the other replicas, about 5 s late. Most problems do not change Ready.
+	Problems []Problem `json:"problems,omitempty"`
+	// CountsStale means that the journal is failing, so the counts of stored messages and the list of
+	// replicas are out of date.
+	CountsStale bool `json:"counts_stale,omitempty"`
 	// Stalls lists this replica's stalls, oldest first, up to 100. A stall does not change Ready.
 	Stalls []Stall `json:"stalls,omitempty"`
 	// Waiting is the number of delayed retries that the host holds.
@@ -180,6 +186,9 @@ type SubscriptionHealth struct {
 	// stopping. It is empty otherwise.
 	Reason   string   `json:"reason,omitempty"`
 	Counters Counters `json:"counters"`
+	// Problem is the Kind of the worst of [Health.Problems] that holds up this replica's
+	// subscription, if one does.
+	Problem string `json:"problem,omitempty"`
 	// Hooks counts queued and running AfterSettle and OnFinalFailure calls.
 	Hooks int `json:"hooks"`
 	// Paused reports [Subscription.Paused], even if another State takes precedence.

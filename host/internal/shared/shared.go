@@ -99,7 +99,18 @@ type View struct {
 	// Shortage is set if inbox handlers have waited since the previous heartbeat, because the
 	// database has too few connections.
 	Shortage error
-	Err      error // why the latest heartbeat failed; the other fields are then older
+	// Lock is set while this replica's inbox transactions wait for a lock of another session.
+	Lock *LockWait
+	Err  error // why the latest heartbeat failed; the other fields are then older
+}
+
+// LockWait describes the lock that has held up the most inbox transactions for 10 s or longer.
+type LockWait struct {
+	Waiting int       // inbox transactions
+	Since   time.Time // when the first began to wait
+	Lock    string    // such as `a row of table orders`
+	PID     int       // of the holder's session; 0 for a prepared transaction
+	Holder  string    // such as `session 4711 (user app, psql, idle in transaction)`, without its query
 }
 
 // Lease is a replica's right to its claims.
