@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"regexp"
@@ -78,6 +79,27 @@ func TestStatusOfARunningService(t *testing.T) {
 	expect(t, 0, `"acked": 1`, "status", "-o", "json", url+"#token="+token)
 	expect(t, 0, "Ready\nFor details", "status", strings.TrimPrefix(url, "http://"))
 	expect(t, 1, "wrong bearer token", "status", url+"#token=stale")
+
+	proxy := basicProxy(t, url)
+	expect(t, 0, "SUBSCRIPTION", "status", "http://ada:secret@"+proxy+"#token="+token)
+	expect(t, 1, "a proxy refused the login", "status", proxy+"#token="+token)
+}
+
+// basicProxy returns the address of a reverse proxy that admits ada with the password secret.
+func basicProxy(t *testing.T, target string) string {
+	forward := httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme = "http"
+		r.Out.URL.Host = strings.Trim(strings.TrimPrefix(target, "http:"), "/")
+	}}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); user != "ada" || password != "secret" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.Listener.Addr().String()
 }
 
 func TestConfiguredAdminTokenStaysSecret(t *testing.T) {

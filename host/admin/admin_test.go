@@ -211,6 +211,29 @@ func TestOnlyTheAPINeedsTheToken(t *testing.T) {
 	}
 }
 
+func TestTokenHeaderLeavesAuthorizationToAProxy(t *testing.T) {
+	f := newFixture(t)
+	const basic = "Basic YWRhOnNlY3JldA=="
+	for _, tt := range []struct {
+		token, authorization string
+		code                 int
+		text                 string
+	}{
+		{testToken, basic, 200, `"name":"shop"}`},
+		{readToken, basic, 200, `"read_only":true`},
+		{"stale", "Bearer " + readToken, 200, `"read_only":true`},
+		{testToken, "Bearer " + readToken, 200, `"name":"shop"}`},
+		{"stale", basic, 403, "wrong token"},
+		{"", basic, 403, "wrong token"},
+	} {
+		r := request("GET /api/v1/status")
+		r.Header.Set("Longshore-Token", tt.token)
+		r.Header.Set("Authorization", tt.authorization)
+		challenge := f.expect(r, tt.code, tt.text).Header().Get("WWW-Authenticate")
+		equal(t, challenge != "", tt.code == 403)
+	}
+}
+
 // patterns collects the routes, so that a test covers those that are added later.
 type patterns []string
 

@@ -21,6 +21,9 @@ import (
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
+// tokenHeader carries the token when a proxy's Basic authentication needs the Authorization header.
+const tokenHeader = "Longshore-Token"
+
 var (
 	validToken = regexp.MustCompile(`^[!-~]{16,}$`)
 	validHost  = regexp.MustCompile(`^[\w.-]+$`)
@@ -82,32 +85,48 @@ func (g *guard) protectProbe(next http.Handler) http.Handler {
 	})
 }
 
-// authorize requires the bearer token. The token is never sent as a cookie, because
+// authorize requires a token. The token is never sent as a cookie, because
 // browsers send cookies to every port of a host. The read-only token is limited by method,
 // so a new route that changes something needs no check of its own.
 func (g *guard) authorize(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		is := func(want string) bool {
-			return want != "" && strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1
-		}
 		switch {
 		case g.token == "" && g.readToken == "":
 			writeError(w, errorf(http.StatusForbidden, "the API is disabled: start the service with LONGSHORE_ADMIN_TOKEN (Options.Token in Go)"))
 		case origins.Check(r) != nil:
-			writeError(w, errorf(http.StatusForbidden, "cross-origin requests are not allowed: use the console on this server"))
-		case is(g.token):
+			writeError(w, errorf(http.StatusForbidden, "cross-origin requests are not allowed: use the console on this server; a proxy must pass on the Host header, with its port"))
+		case hasToken(r, g.token):
 			next.ServeHTTP(w, r)
-		case !is(g.readToken):
-			w.Header().Set("WWW-Authenticate", `Bearer realm="longshore"`)
-			writeError(w, errorf(http.StatusUnauthorized, "missing or wrong bearer token: use the service's admin token"))
+		case !hasToken(r, g.readToken):
+			askForToken(w, r)
 		case r.Method == http.MethodGet || r.Method == http.MethodHead:
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), readOnlyKey{}, true)))
 		default:
 			writeError(w, errorf(http.StatusForbidden, "this token is read-only: use the full admin token"))
 		}
 	})
+}
+
+// hasToken looks in both headers, because a proxy may add a token beside the client's.
+func hasToken(r *http.Request, want string) bool {
+	matches := func(token string) bool {
+		return want != "" && subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1
+	}
+	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return matches(r.Header.Get(tokenHeader)) || strings.EqualFold(scheme, "Bearer") && matches(bearer)
+}
+
+// askForToken refuses a missing or wrong token. A client that uses tokenHeader gets 403, because
+// 401 makes a browser forget the password that it has sent to a proxy. WWW-Authenticate tells
+// this 403 from the others.
+func askForToken(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("WWW-Authenticate", `Bearer realm="longshore"`)
+	if len(r.Header.Values(tokenHeader)) > 0 {
+		writeError(w, errorf(http.StatusForbidden, "missing or wrong token: use the service's admin token"))
+		return
+	}
+	writeError(w, errorf(http.StatusUnauthorized, "missing or wrong bearer token: use the service's admin token"))
 }
 
 func secureHeaders(next http.Handler) http.Handler {

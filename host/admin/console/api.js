@@ -25,13 +25,16 @@ export function getToken() {
 
 /** @param {string} path @param {RequestInit} init */
 async function request(path, init) {
-  const headers = { Authorization: `Bearer ${getToken()}`, "Content-Type": "application/json" };
+  // Authorization is left to a proxy's login. The token is never empty, because a proxy may drop such a header.
+  const headers = { "Longshore-Token": getToken() || "none", "Content-Type": "application/json" };
   const response = await fetch(`api/v1/${path}`, { ...init, headers }).catch(() => {
     throw new ApiError(0, "The service does not answer. This page may be out of date.");
   });
   if (response.ok) return response;
   const body = await response.json().catch(() => ({}));
-  throw new ApiError(response.status, body.error ?? `The service answered with HTTP ${response.status}.`);
+  // A wrong token gets 403 with this header, because 401 would make the browser forget a proxy's password.
+  const status = response.headers.has("WWW-Authenticate") ? 401 : response.status;
+  throw new ApiError(status, body.error ?? `The service answered with HTTP ${response.status}.`);
 }
 
 /**

@@ -115,7 +115,11 @@ func parseAdminAddress(address string) (base *url.URL, token string, err error) 
 // for /readyz and /livez, which return a subset of the same fields.
 func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Status, json.RawMessage, error) {
 	header := http.Header{}
-	if token != "" {
+	switch {
+	case token == "":
+	case route.User != nil: // the client sends a proxy's user and password as Authorization
+		header.Set("Longshore-Token", token)
+	default: // services of earlier releases read only this header
 		header.Set("Authorization", "Bearer "+token)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, route.String(), nil)
@@ -141,6 +145,8 @@ func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Statu
 	switch err := json.Unmarshal(body, &answer); {
 	case answer.Error != "":
 		return admin.Status{}, nil, errors.New(escapeStatusText(answer.Error))
+	case response.StatusCode == http.StatusUnauthorized:
+		return admin.Status{}, nil, errors.New("a proxy refused the login (HTTP 401); use an address such as https://USER:PASSWORD@HOST")
 	case err != nil || answer.State == "":
 		return admin.Status{}, nil, fmt.Errorf("the response (HTTP %d) is not from longshore; use the address passed to --admin", response.StatusCode)
 	}
