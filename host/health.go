@@ -213,6 +213,11 @@ type SubscriptionHealth struct {
 	// Backlog counts the messages that the subscription's consumer group has not finished, as
 	// the broker reported it in the last few seconds. It is nil if that is unknown.
 	Backlog *int `json:"backlog,omitempty"`
+	// BacklogUnacked is the part of Backlog that the broker has delivered, if the transport reports
+	// it. It includes retries that wait at the broker.
+	BacklogUnacked int `json:"backlog_unacked,omitempty"`
+	// RateLimited means that messages are waiting for the [RateLimit].
+	RateLimited bool `json:"rate_limited,omitempty"`
 	// OldestHandler is when the oldest running handler started, up to 5 s late. It is zero if
 	// none is running, and may be zero if all started in the last 5 s.
 	OldestHandler time.Time `json:"oldest_handler,omitzero"`

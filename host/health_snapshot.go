@@ -161,11 +161,13 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
 		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
 		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
+		RateLimited: consumer.Throttled,
 	}
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))
 		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date
 			out.Backlog = new(int(min(stats.GetBacklog(), math.MaxInt)))
+			out.BacklogUnacked = int(min(stats.GetBacklogUnacked(), stats.GetBacklog(), math.MaxInt))
 		}
 	}
 	if s.hooks != nil {

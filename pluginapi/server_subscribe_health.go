@@ -90,6 +90,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	}
 	if stats.HasBacklog {
 		m.Backlog = new(uint64(max(stats.Backlog, 0)))
+		m.BacklogUnacked = min(uint64(max(stats.BacklogUnacked, 0)), m.GetBacklog())
 	}
 	s.stats[h.id] = m
 	s.signal()

@@ -178,6 +178,9 @@ type Stats struct {
 	// be refreshed.
 	Backlog    int
 	HasBacklog bool
+	// BacklogUnacked is the part of Backlog that the broker has delivered to the group, including
+	// messages that wait for a delayed redelivery. Without it, a long backoff looks like a stuck backlog.
+	BacklogUnacked int
 	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
 	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.
 	BacklogIndirect bool

@@ -24,6 +24,7 @@ var (
 	sendDuration    = instrument{"messaging.client.operation.duration", unitSecond, "Time from a publish to its receipt."}
 
 	ready     = instrument{"longshore.ready", "", "1 if the host is ready, else 0."}
+	uptime    = instrument{"longshore.uptime", unitSecond, "Time since the counters started at 0."}
 	delayed   = instrument{"longshore.delayed.pending", unitMessage, "Delayed retries that wait in the journal or in memory."}
 	scheduled = instrument{"longshore.scheduled.messages", unitMessage, "Scheduled messages that wait in the journal."}
 	parked    = instrument{"longshore.journal.parked", unitMessage, "Journal entries whose publish failed and will be tried again."}
@@ -49,6 +50,8 @@ var (
 	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
 	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
 	backlog           = instrument{"longshore.backlog.messages", unitMessage, "Messages that the consumer group has not finished, as the broker reports it."}
+	backlogUnacked    = instrument{"longshore.backlog.unacked.messages", unitMessage, "The delivered part of the backlog, including retries that wait at the broker."}
+	rateLimited       = instrument{"longshore.rate_limited", "", "1 if messages wait for the rate limit, else 0."}
 	handlerAge        = instrument{"longshore.handler.oldest_age", unitSecond, "How long the oldest running handler has run, or 0."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
@@ -68,6 +71,7 @@ var subscriptionStates = []host.SubscriptionState{
 
 func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(ready, oneIf(h.Ready))
+	c.gauge(uptime, c.secondsSince(m.start))
 	c.gauge(delayed, h.Waiting)
 	c.gauge(scheduled, h.Scheduled)
 	c.gauge(parked, h.Parked)
@@ -149,7 +153,9 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	c.gauge(uncommitted, s.Uncommitted, endpoint, subscription)
 	if s.Backlog != nil {
 		c.gauge(backlog, *s.Backlog, endpoint, subscription)
+		c.gauge(backlogUnacked, s.BacklogUnacked, endpoint, subscription)
 	}
+	c.maxGauge(rateLimited, oneIf(s.RateLimited), endpoint, subscription)
 	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)
 	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
 	c.gauge(heldMessages, s.Held, endpoint, subscription)

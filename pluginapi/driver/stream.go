@@ -45,7 +45,7 @@ func (s *stream) Stats() pluginapi.Stats {
 	stats := pluginapi.Stats{Uncommitted: s.buffer.uncommitted()}
 	if sub := s.current.Load(); sub != nil {
 		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
-			stats.Backlog, stats.HasBacklog = b.messages, true
+			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.unread+b.unacked, b.unacked, true
 		}
 	}
 	return stats

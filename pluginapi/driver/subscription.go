@@ -53,7 +53,7 @@ type Subscription struct {
 	onDemand func(wanted bool) error
 	wanted   bool // the last argument of onDemand
 
-	countBacklog func(context.Context) (int, error)
+	countBacklog func(context.Context) (unread, unacked int, err error)
 	backlog      atomic.Pointer[backlog] // nil while unknown
 }
 
@@ -61,8 +61,8 @@ type fetchFunc = func(context.Context, pluginapi.Room) error
 
 // backlog is a result of the OnBacklog function.
 type backlog struct {
-	messages  int
-	countedAt time.Time
+	unread, unacked int
+	countedAt       time.Time
 }
 
 // Poll tells the host that the subscription is open, and then calls fetch whenever the host
@@ -258,6 +258,19 @@ func (s *Subscription) OnConfirm(confirm func(ctx context.Context) (time.Duratio
 // Poll. count runs every five seconds, concurrently with fetch, and must return when its context
 // ends. The backlog is unknown after an error, and while count is overdue.
 func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
+	if count == nil {
+		s.countBacklog = nil
+		return
+	}
+	s.OnSplitBacklog(func(ctx context.Context) (unread, unacked int, err error) {
+		unread, err = count(ctx)
+		return unread, 0, err
+	})
+}
+
+// OnSplitBacklog is like [Subscription.OnBacklog], for a broker that counts undelivered and unacked
+// messages separately. See [pluginapi.Stats.BacklogUnacked].
+func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, unacked int, err error)) {
 	s.countBacklog = count
 }
 
@@ -266,9 +279,9 @@ func (s *Subscription) watchBacklog() {
 	log := s.reader.buffer.log
 	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
-		var n int
+		var b backlog
 		err := callDriver(log, "OnBacklog", func() (err error) {
-			n, err = s.countBacklog(ctx)
+			b.unread, b.unacked, err = s.countBacklog(ctx)
 			return err
 		})
 		cancel()
@@ -277,6 +290,7 @@ func (s *Subscription) watchBacklog() {
 			s.backlog.Store(nil)
 			continue
 		}
-		s.backlog.Store(&backlog{messages: n, countedAt: time.Now()})
+		b.countedAt = time.Now()
+		s.backlog.Store(&b)
 	}
 }

@@ -54,7 +54,7 @@ func (b *backlog) count(ctx context.Context) {
 	if unread, err := b.counter.Unread(ctx); err != nil {
 		b.log.Debug("count the backlog", "error", err)
 	} else {
-		result = pluginapi.Stats{Backlog: unacked + unread, HasBacklog: true}
+		result = pluginapi.Stats{Backlog: unacked + unread, BacklogUnacked: unacked, HasBacklog: true}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -50,6 +50,7 @@ func TestBacklogHasUnreadRunningAndDelayedRecords(t *testing.T) {
 	s.awaitBacklog(records - 2)
 	release()
 	s.awaitBacklog(1)
+	s.Eventually("the delayed record counts as unacked", func() bool { return s.Health().Endpoints[0].Subscriptions[0].BacklogUnacked == 1 })
 }
 
 func TestBacklogGrowsWhilePaused(t *testing.T) {

@@ -36,6 +36,7 @@ func TestBacklogAddsUpThePartitionsWithoutDelayedMessages(t *testing.T) {
 	s.put("t", &lib.ProducerMessage{Payload: []byte("delayed"), DeliverAfter: time.Hour})
 	s.put("t", numbered(6)...)
 	s.Eventually("the backlog is 6", func() bool { return s.backlog() != nil && *s.backlog() == 6 })
+	s.Eventually("the retries count as unacked", func() bool { return s.Health().Endpoints[0].Subscriptions[0].BacklogUnacked == 6 })
 	endAll(s)
 }
 

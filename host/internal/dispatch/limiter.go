@@ -15,6 +15,9 @@ type limiter struct {
 	alarm     clock.Alarm
 }
 
+// Throttled reports whether deliveries wait for the rate limit.
+func (d *Dispatcher) Throttled() bool { return d.limiter.throttled }
+
 // permit reports whether the rate limit allows a delivery to start now.
 func (d *Dispatcher) permit(keys *ownedKeys) bool {
 	l := &d.limiter

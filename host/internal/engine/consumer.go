@@ -78,6 +78,7 @@ type State struct {
 	CaughtUp   bool
 	Paused     bool
 	Seeking    bool
+	Throttled  bool
 	Circuit    dispatch.CircuitState
 	Backlogged bool      // see settlement.Executor.BacklogFull
 	Regained   time.Time // when withheld credit was last restored
@@ -215,6 +216,7 @@ func (c *Consumer) State() State {
 		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+		Throttled:  c.dispatcher.Throttled(),
 		Backlogged: c.executor.BacklogFull() != "",
 		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
 		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left,

@@ -168,6 +168,21 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 	})
 }
 
+func TestRateLimitIsReportedOnlyWhileMessagesWaitForIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
+			func(context.Context, *host.Message[[]byte]) error { return nil }, host.RateLimit(1/time.Hour.Seconds(), 1))
+		hosttest.Start(t, h, b)
+		b.Deliver("orders", hosttest.Text("now"), hosttest.Text("in an hour"))
+		time.Sleep(time.Minute)
+		expect(t, scrape(t, metrics), map[string]float64{"longshore_rate_limited": 1, "longshore_uptime_seconds": 60})
+		time.Sleep(time.Hour)
+		expect(t, scrape(t, metrics), map[string]float64{"longshore_rate_limited": 0})
+	})
+}
+
 func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
 	metrics := telemetry.NewMetrics()
 	orders := host.SubscriptionHealth{Name: "orders", Counters: host.Counters{Received: 2}}
@@ -186,7 +201,7 @@ func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
 func backlogs(t *testing.T) string {
 	metrics := telemetry.NewMetrics()
 	metrics.Bind(func() host.Health {
-		subs := []host.SubscriptionHealth{{Name: "known", Backlog: new(12)}, {Name: "unknown"}}
+		subs := []host.SubscriptionHealth{{Name: "known", Backlog: new(12), BacklogUnacked: 5}, {Name: "unknown"}}
 		return host.Health{Endpoints: []host.EndpointHealth{{Name: "shop", Subscriptions: subs}}}
 	})
 	return scrape(t, metrics)
@@ -194,7 +209,11 @@ func backlogs(t *testing.T) string {
 
 func TestBacklogIsExportedOnlyWhileKnown(t *testing.T) {
 	got := regexp.MustCompile(`(?m)^longshore_backlog.*`).FindAllString(backlogs(t), -1)
-	if want := []string{`longshore_backlog_messages{endpoint="shop",subscription="known"} 12`}; !slices.Equal(got, want) {
+	want := []string{
+		`longshore_backlog_messages{endpoint="shop",subscription="known"} 12`,
+		`longshore_backlog_unacked_messages{endpoint="shop",subscription="known"} 5`,
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

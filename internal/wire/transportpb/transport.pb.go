@@ -5555,8 +5555,11 @@ type SubscriptionStats struct {
 	// The backlog does not come through the connection that delivers messages, so
 	// its absence is no sign of a silent broker.
 	BacklogIndirect bool `protobuf:"varint,6,opt,name=backlog_indirect,json=backlogIndirect,proto3" json:"backlog_indirect,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The part of the backlog that the broker has delivered to the group, including
+	// messages that wait for a delayed redelivery. 0 if unknown.
+	BacklogUnacked uint64 `protobuf:"varint,7,opt,name=backlog_unacked,json=backlogUnacked,proto3" json:"backlog_unacked,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
@@ -5629,6 +5632,13 @@ func (x *SubscriptionStats) GetBacklogIndirect() bool {
 		return x.BacklogIndirect
 	}
 	return false
+}
+
+func (x *SubscriptionStats) GetBacklogUnacked() uint64 {
+	if x != nil {
+		return x.BacklogUnacked
+	}
+	return 0
 }
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
@@ -5972,14 +5982,15 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\xdf\x01\n" +
+	"\x04part\"\x88\x02\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
 	"\abacklog\x18\x03 \x01(\x04H\x00R\abacklog\x88\x01\x01\x12\x18\n" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05stall\x18\x05 \x01(\tR\x05stall\x12)\n" +
-	"\x10backlog_indirect\x18\x06 \x01(\bR\x0fbacklogIndirectB\n" +
+	"\x10backlog_indirect\x18\x06 \x01(\bR\x0fbacklogIndirect\x12'\n" +
+	"\x0fbacklog_unacked\x18\a \x01(\x04R\x0ebacklogUnackedB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +

@@ -12,7 +12,9 @@ import (
 // Subscription holds a broker's figures for a subscription on one partition.
 type Subscription struct {
 	// Backlog counts unacked entries that are not delayed. A batch is one entry.
-	Backlog   int  `json:"msgBacklogNoDelayed"`
+	Backlog int `json:"msgBacklogNoDelayed"`
+	// Unacked counts delivered messages, and only on shared subscriptions.
+	Unacked   int  `json:"unackedMessages"`
 	Blocked   bool `json:"blockedSubscriptionOnUnackedMsgs"`
 	Consumers []struct {
 		Name    string `json:"consumerName"`

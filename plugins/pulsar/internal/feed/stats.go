@@ -55,13 +55,15 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 		}
 		if remote != nil {
 			stats.Backlog += remote.Backlog
+			own := p.lane.Unacked()
+			stats.BacklogUnacked += min(max(remote.Unacked, own.Retries+own.Behind+own.InFlight), remote.Backlog)
 		}
 		if c := p.consumer.Load(); c != nil {
 			stats.Stall = max(stats.Stall, c.withheld(remote), c.unannounced()) // the same partition each time
 		}
 	}
 	if !stats.HasBacklog {
-		stats.Backlog = 0
+		stats.Backlog, stats.BacklogUnacked = 0, 0
 	}
 	return stats, err
 }
