@@ -141,6 +141,8 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 	file := service(t, adminService)
 	expect(t, 2, "such as 127.0.0.1:9090", "run", file, "--admin", "9090")
 	expect(t, 2, "needs --admin", "run", file, "--admin-host", "ops.test")
+	expect(t, 2, "--admin-redact needs --admin", "run", file, "--admin-redact", "errors")
+	expect(t, 2, `cannot redact ""`, "run", file, "--admin", "127.0.0.1:0", "--admin-redact=")
 	expect(t, 3, "pass another address", "run", file, "--admin", other.Listener.Addr().String())
 }
 

@@ -35,6 +35,15 @@ type Options struct {
 	// Hosts lists the DNS names, without ports, under which clients reach the handler.
 	// IP addresses and localhost are always allowed.
 	Hosts []string
+	// Redact lists the parts to hide from every client: "payloads", "headers" and "errors". The API
+	// then refuses edits, exports, imports, moves, and searches of a hidden part.
+	Redact []string
+	// Proxies lists the IP addresses or CIDR prefixes of login proxies. If a request's RemoteAddr
+	// matches one, ignoring any IPv6 zone, L-ADMIN names the user in its UserHeader. Such a request
+	// still needs a token. Middleware must not rewrite RemoteAddr from a header.
+	Proxies []string
+	// UserHeader is the header in which Proxies name the user. The default is X-Forwarded-User.
+	UserHeader string
 	// Metrics serves /metrics, without a token.
 	Metrics http.Handler
 	// Journal gives access to retries, scheduled messages and dead letters. Open it on the
@@ -64,6 +73,15 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+	proxy, err := newLoginProxy(o)
+	if err != nil {
+		return nil, err
+	}
+	hidden, err := parseRedaction(o.Redact)
+	if err != nil {
+		return nil, err
+	}
+	o.Redact = hidden.names()
 	console, err := fs.Sub(assets, "console")
 	if err != nil {
 		return nil, fmt.Errorf("load the console: %w", err)
@@ -74,11 +92,11 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 
 	mux := http.NewServeMux()
 	mux.Handle("GET /livez", g.protectProbe(livez(h)))
-	mux.Handle("GET /readyz", g.protectProbe(readyz(h)))
+	mux.Handle("GET /readyz", g.protectProbe(hidden.filter(readyz(h))))
 	if o.Metrics != nil {
 		mux.Handle("GET /metrics", g.protectProbe(o.Metrics))
 	}
-	mux.Handle("/api/v1/", g.checkHost(g.authorize(http.StripPrefix("/api/v1", api))))
+	mux.Handle("/api/v1/", g.checkHost(g.authorize(proxy.identify(hidden.filter(http.StripPrefix("/api/v1", api))))))
 	// The console's files hold no data, and a browser cannot send the token until they run.
 	mux.Handle("/", g.checkHost(http.FileServerFS(console)))
 	return secureHeaders(mux), nil
@@ -91,7 +109,7 @@ type router interface {
 
 func register(api router, h *host.Host, o Options) {
 	audit := auditLog{cmp.Or(o.Logger, slog.Default())}
-	hostAPI{h, o.Name, o.Inspector != nil, o.Reword, audit}.register(api)
+	hostAPI{h, o.Name, o.Inspector != nil, o.Redact, o.Reword, audit}.register(api)
 	if o.Token != "" || o.ReadToken != "" {
 		s := &sampler{health: h.Health}
 		s.tick()

@@ -69,11 +69,16 @@ func request(line string) *http.Request {
 	return r
 }
 
+func (f *fixture) serve(r *http.Request) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	f.handler.ServeHTTP(w, r)
+	return w
+}
+
 // expect checks the status code and a part of the body.
 func (f *fixture) expect(r *http.Request, code int, text string) *httptest.ResponseRecorder {
 	f.t.Helper()
-	w := httptest.NewRecorder()
-	f.handler.ServeHTTP(w, r)
+	w := f.serve(r)
 	if w.Code != code || !strings.Contains(w.Body.String(), text) {
 		f.t.Errorf("%s %s on %s: got %d %s, want %d and %q", r.Method, r.URL, r.Host, w.Code, w.Body, code, text)
 	}
@@ -363,6 +368,10 @@ func TestNewRejectsBadOptions(t *testing.T) {
 	for want, o := range map[string]Options{
 		"at least 16": {Token: "short"}, "no spaces": {Token: testToken + "\n"}, "without a scheme or port": {Hosts: []string{"ops.test:80"}},
 		"invalid read-only": {ReadToken: "short"}, "equals the full one": {Token: testToken, ReadToken: testToken},
+		`cannot redact "payload"`: {Redact: []string{"errors", "payload"}}, "would be ignored": {UserHeader: "Remote-User"},
+		`proxy "ops.test"`: {Proxies: []string{"ops.test"}}, `proxy "fe80::1%eth0"`: {Proxies: []string{"fe80::1%eth0"}},
+		`proxy "::ffff:0:0/8"`: {Proxies: []string{"::ffff:0:0/8"}}, "invalid admin user header": {Proxies: []string{"::1"}, UserHeader: "User:"},
+		"may hold credentials": {Proxies: []string{"::1"}, UserHeader: "Longshore-Token"},
 	} {
 		if _, err := New(host.New(), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -34,5 +34,9 @@ func (a auditLog) record(r *http.Request, action string, attrs []any, err error)
 		}
 		attrs = append(attrs, "error", err)
 	}
-	lograte.Log(a.log, slog.LevelInfo, core.LogAdmin, "admin request", append([]any{"action", action, "remote", r.RemoteAddr}, attrs...)...)
+	request := []any{"action", action, "remote", r.RemoteAddr}
+	if user := userOf(r); user != "" {
+		request = append(request, "user", user)
+	}
+	lograte.Log(a.log, slog.LevelInfo, core.LogAdmin, "admin request", append(request, attrs...)...)
 }

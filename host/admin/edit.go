@@ -50,7 +50,7 @@ func (p patch) apply(m core.Message) (_ core.Message, err error) {
 
 func (e excerpt) decode() ([]byte, error) {
 	switch {
-	case e.Truncated || e.Encoding == "redacted":
+	case e.Truncated || e.Encoding == redactedEncoding:
 		return nil, errors.New("the value is truncated or redacted: send all of it, or leave it out to keep it")
 	case e.Encoding == "text":
 		return []byte(e.Data), nil

@@ -24,6 +24,8 @@ type Status struct {
 	Journal  bool     `json:"journal"`             // true if the API can list retries and dead letters
 	Name     string   `json:"name,omitempty"`      // [Options.Name]
 	ReadOnly bool     `json:"read_only,omitempty"` // true if the request used [Options.ReadToken]
+	Redacted []string `json:"redacted,omitempty"`  // [Options.Redact]
+	User     string   `json:"user,omitempty"`      // who has sent the request, if one of [Options.Proxies] says so
 }
 
 // livez returns the liveness handler. It ignores plugins and brokers, because

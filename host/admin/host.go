@@ -16,6 +16,7 @@ type hostAPI struct {
 	host       *host.Host
 	name       string
 	hasJournal bool
+	redacted   []string
 	reword     func([]core.Table) []core.Table
 	audit      auditLog
 }
@@ -36,7 +37,10 @@ func (a hostAPI) register(mux router) {
 
 func (a hostAPI) status(r *http.Request) (any, error) {
 	h := a.host.Health()
-	return Status{Health: h, Reasons: reasons(h), Journal: a.hasJournal, Name: a.name, ReadOnly: r.Context().Value(readOnlyKey{}) != nil}, nil
+	return Status{
+		Health: h, Reasons: reasons(h), Journal: a.hasJournal, Name: a.name, Redacted: a.redacted,
+		ReadOnly: r.Context().Value(readOnlyKey{}) != nil, User: userOf(r),
+	}, nil
 }
 
 func (a hostAPI) endpoints(*http.Request) (any, error) {

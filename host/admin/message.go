@@ -70,7 +70,7 @@ func withoutHeaders(m core.Message, limit int) content {
 }
 
 func newHeader(h core.Header) header {
-	value := excerpt{Encoding: "redacted"}
+	value := excerpt{Encoding: redactedEncoding}
 	if !redact.Header(h.Name) {
 		value = newExcerpt(h.Value, headerBytes)
 	}

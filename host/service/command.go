@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/admin"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/term"
 )
@@ -28,7 +29,8 @@ const usage = `Commands:
 // as the longshore command would. If the program has already called [flag.Parse], Main takes
 // the remaining arguments.
 //
-//	orders [run] [--admin HOST:PORT] [--admin-host NAME]
+//	orders [run] [--admin HOST:PORT] [--admin-host NAME] [--admin-redact PARTS]
+//	             [--admin-proxy ADDRESS] [--admin-user-header NAME]
 //	orders explain [--verbose] [--output json]
 //	orders doctor [--strict] [--offline] [--output json]
 //
@@ -61,10 +63,12 @@ func (s Service) execute(ctx context.Context, args []string, stdout io.Writer) e
 			s.AdminHosts = append(strings.Split(names, ","), s.AdminHosts...)
 			return nil
 		})
+		var privacy admin.Options
+		serve.AddPrivacyFlags(flags, &privacy)
 		if err := parseFlags(flags, args, stdout); err != nil {
 			return err
 		}
-		return s.Run(ctx)
+		return s.run(ctx, privacy)
 	case "help":
 		return s.execute(ctx, []string{"--help"}, stdout)
 	case "explain":

@@ -24,6 +24,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/admin"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
@@ -51,6 +52,9 @@ type Service struct {
 	Admin string
 	// AdminHosts lists the DNS names under which clients reach the console.
 	AdminHosts []string
+	// AdminRedact lists the parts that the console and its API hide: "payloads", "headers" and
+	// "errors". The flag --admin-redact can add parts, but cannot remove them.
+	AdminRedact []string
 	// SkipMigration leaves the PostgreSQL schema to "longshore journal migrate".
 	SkipMigration bool
 	// Logger receives the service's logs. The default is slog.Default().
@@ -63,16 +67,20 @@ type Service struct {
 // Run runs the service until its input ends, it fails, or ctx or a signal stops it; see
 // [host.RunUntilSignal]. If telemetry is exported, Run also sets OpenTelemetry's global
 // providers, unless the program has done so.
-func (s Service) Run(ctx context.Context) error {
+func (s Service) Run(ctx context.Context) error { return s.run(ctx, admin.Options{}) }
+
+// run is Run with the admin options that flags have set.
+func (s Service) run(ctx context.Context, flags admin.Options) error {
 	journal, err := s.check()
 	if err != nil {
 		return err
 	}
 	c := serve.Config{
 		Journal: journal, Log: s.logger(), OTLP: otlp.Options{Name: s.Name, Global: true},
-		Admin: serve.Admin{Address: s.Admin, Lookup: os.LookupEnv, Stderr: os.Stderr},
+		Admin: serve.Admin{Options: flags, Address: s.Admin, Lookup: os.LookupEnv, Stderr: os.Stderr},
 	}
 	c.Admin.Name, c.Admin.Hosts = s.Name, s.AdminHosts
+	c.Admin.Redact = slices.Concat(s.AdminRedact, flags.Redact)
 	if info, ok := debug.ReadBuildInfo(); ok {
 		c.OTLP.Version = info.Main.Version
 	}

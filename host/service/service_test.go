@@ -82,14 +82,19 @@ func TestRestartedServiceServesItsStoredDeadLetters(t *testing.T) {
 	stop()
 
 	address := fmt.Sprint("127.0.0.1:", freeport.Hold(t))
-	start(t, s, hosts, "--admin", address)
-	for path, want := range map[string]string{
-		"/metrics":             `longshore_dead_letters_stored{endpoint="shop",subscription="orders"} 1`,
-		"/api/v1/status":       `"name":"orders","`,
-		"/api/v1/dead-letters": "no stock",
+	s.AdminRedact = []string{"payloads"}
+	start(t, s, hosts, "--admin", address, "--admin-redact", "headers", "--admin-proxy", "::1,127.0.0.1", "--admin-user-header", "Remote-User")
+	for want, path := range map[string]string{
+		`longshore_dead_letters_stored{endpoint="shop",subscription="orders"} 1`: "/metrics",
+
+		`"name":"orders","`:                 "/api/v1/status",
+		`"redacted":["payloads","headers"]`: "/api/v1/status",
+		`"user":"ada"`:                      "/api/v1/status",
+		"no stock":                          "/api/v1/dead-letters",
 	} {
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+path, nil)
 		request.Header.Set("Authorization", "Bearer "+token)
+		request.Header.Set("Remote-User", "ada")
 		request.Close = true
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {

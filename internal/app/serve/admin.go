@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,26 @@ const (
 	AdminHelp     = "serve health checks, metrics and the web console on this `host:port`"
 	AdminHostHelp = "allow console requests for this DNS `name` (repeatable)"
 )
+
+// FlagSet is what the flag sets of package flag and of the CLI have in common.
+type FlagSet interface {
+	Func(name, usage string, set func(string) error)
+	StringVar(p *string, name, value, usage string)
+}
+
+// AddPrivacyFlags adds the flags for redaction and login proxies. An empty value of a list is
+// kept, so that an unset shell variable is an error instead of turning redaction off.
+func AddPrivacyFlags(flags FlagSet, o *admin.Options) {
+	appendTo := func(list *[]string) func(string) error {
+		return func(values string) error {
+			*list = slices.Concat(*list, strings.Split(values, ","))
+			return nil
+		}
+	}
+	flags.Func("admin-redact", "hide these `parts` in the console: payloads, headers, errors (comma-separated)", appendTo(&o.Redact))
+	flags.Func("admin-proxy", "trust the login proxy at this IP `address` or prefix to name the user (repeatable)", appendTo(&o.Proxies))
+	flags.StringVar(&o.UserHeader, "admin-user-header", "", "the `header` in which the proxy names the user (default X-Forwarded-User)")
+}
 
 // Admin is the HTTP server that --admin starts.
 type Admin struct {

@@ -67,6 +67,11 @@ keeps its usual status.
 			if server.Address == "" && len(server.Hosts) > 0 {
 				return &usageError{cmd.CommandPath(), errors.New("--admin-host needs --admin")}
 			}
+			for _, name := range []string{"admin-redact", "admin-proxy", "admin-user-header"} {
+				if server.Address == "" && cmd.Flags().Changed(name) {
+					return &usageError{cmd.CommandPath(), fmt.Errorf("--%s needs --admin", name)}
+				}
+			}
 			opts := []host.Option{host.WithDrainLimit(drain)}
 			if stayUp {
 				opts = append(opts, host.StayUp())
@@ -82,6 +87,7 @@ keeps its usual status.
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
 	cmd.Flags().IntVar(&configStatus, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
 	server = a.addAdminFlags(cmd)
+	serve.AddPrivacyFlags(cmd.Flags(), &server.Options)
 	return cmd
 }
 

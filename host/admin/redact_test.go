@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"net/http"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
+)
+
+// The canaries are stored wherever their part can be. keyCanary is for a key or a type.
+const (
+	payloadCanary = "PAYLOADCANARY"
+	headerCanary  = "HEADERCANARY"
+	errorCanary   = "ERRORCANARY"
+	keyCanary     = "KEYCANARY"
+)
+
+func (f *fixture) redact(parts ...string) {
+	f.options.Redact = parts
+	var err error
+	f.handler, err = New(f.host, f.options)
+	must(f.t, err)
+}
+
+// withOutbox gives a SQLite journal an outbox of one message.
+type withOutbox struct {
+	journal.Inspector
+	journal.Editor
+	outboxadmin.Admin
+	entry journal.Entry
+}
+
+func (o withOutbox) ListOutbox(context.Context, outboxadmin.Filter, int) ([]journal.Entry, error) {
+	return []journal.Entry{o.entry}, nil
+}
+
+func (o withOutbox) GetOutbox(context.Context, string) (journal.Entry, error) { return o.entry, nil }
+func (withOutbox) ParkOutbox(context.Context, string) (string, error)         { return "9", nil }
+
+func (withOutbox) DeleteOutbox(context.Context, outboxadmin.Filter) (int, error) { return 1, nil }
+
+// newCanaryFixture stores every kind of message, with canaries in all of its parts.
+func newCanaryFixture(t *testing.T) *fixture {
+	f, ctx := newFixture(t), t.Context()
+	store := f.options.Inspector.(*journal.Admin)
+	to := core.Destination{Endpoint: "broker", Name: "orders"}
+	scheduletest.Add(t, f.journal, to, map[string]string{"z": payloadCanary})
+	m := core.Message{Payload: []byte("\x00\x00\x00\x00\x07" + payloadCanary), Headers: core.Headers{
+		{Name: "note", Value: []byte(headerCanary)},
+		{Name: "partition-key", Value: []byte(headerCanary)},
+		{Name: strings.ToUpper(core.ReasonHeader), Value: []byte(errorCanary)},
+		{Name: core.TypeHeader, Value: []byte(keyCanary)},
+	}}
+	later, history := time.Now().Add(time.Hour), []dlq.Attempt{{Number: 1, Error: errorCanary}}
+	letter := dlq.Letter{
+		Endpoint: "broker", Subscription: "orders", Message: m, Time: time.Now(), Error: errorCanary,
+		Details: dlq.Details{Stack: errorCanary, History: history, Type: keyCanary, Identity: []byte(keyCanary)},
+	}
+	must(t, f.journal.WriteLocal(ctx, localretry.Batch{
+		DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: keyCanary}, {Letter: letter}},
+		Add:         []localretry.Entry{{Endpoint: "broker", Subscription: "orders", Message: m, Due: later, OrderKey: keyCanary, History: history}},
+	}))
+	must(t, store.EditDeadLetter(ctx, "1", m.Headers, []byte("edited "+payloadCanary)))
+	parked := host.JournalEntry{Copy: host.Copy{To: to, Message: m, Subscription: "orders", History: history}, Due: later, Failures: 1, Reason: errorCanary}
+	_, err := f.journal.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{parked}})
+	must(t, err)
+	for id, progress := range map[string]dlq.Progress{
+		"1": {Stop: errorCanary},
+		"2": {Checkpoint: new(dlq.Checkpoint), Waiting: 1, Due: later, Error: errorCanary},
+	} {
+		replays, err := store.RequestReplay(ctx, journal.DeadLetterFilter{IDs: []string{id}}, dlq.ReplayOptions{})
+		must(t, err)
+		must(t, f.journal.RecordReplay(ctx, replays[0].ID, progress))
+	}
+	f.options.Inspector = withOutbox{Inspector: store, Editor: store, entry: journal.Entry{JournalEntry: parked}}
+	return f
+}
+
+// callEveryRoute returns the bodies of all responses. It reads first, and deletes last.
+func (f *fixture) callEveryRoute() string {
+	var routes patterns
+	register(&routes, f.host, f.options)
+	slices.SortFunc(routes, func(a, b string) int { return strings.Compare(b, a) })
+	var all strings.Builder
+	for _, method := range []string{"GET", "POST"} {
+		for _, route := range routes {
+			pattern, ok := strings.CutPrefix(route, method+" ")
+			if !ok {
+				continue
+			}
+			arguments := ` {"all":true}`
+			if pattern == "/scheduled/show" {
+				arguments = "?id=name:z"
+			}
+			for _, id := range []string{"1", "2", "outbox-1"} {
+				all.WriteString(f.serve(request(method + " /api/v1" + strings.ReplaceAll(pattern, "{id}", id) + arguments)).Body.String())
+			}
+		}
+	}
+	return all.String()
+}
+
+func TestNoRouteShowsARedactedPart(t *testing.T) {
+	for part, want := range map[string][]string{
+		"payloads": {headerCanary, errorCanary},
+		"headers":  {payloadCanary, errorCanary},
+		"errors":   {payloadCanary, headerCanary, keyCanary},
+	} {
+		t.Run(part, func(t *testing.T) {
+			f := newCanaryFixture(t)
+			f.redact(part)
+			responses := f.callEveryRoute()
+			shown := slices.DeleteFunc([]string{payloadCanary, headerCanary, errorCanary, keyCanary}, func(c string) bool {
+				forms := []string{c, hex.EncodeToString([]byte(c)), base64.RawStdEncoding.EncodeToString([]byte(c))}
+				return !slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(responses, form) })
+			})
+			equal(t, shown, want)
+		})
+	}
+}
+
+func TestRedactedPartsAreMarked(t *testing.T) {
+	f := newCanaryFixture(t)
+	f.redact("errors", "headers", "payloads", "errors")
+	var status Status
+	f.decode("GET /api/v1/status", &status)
+	equal(t, status.Redacted, []string{"payloads", "headers", "errors"})
+	var l deadLetter
+	f.decode("GET /api/v1/dead-letters/1", &l)
+	hidden := excerpt{Encoding: "redacted"}
+	equal(t, []excerpt{l.Payload, l.Key, l.HeldKey}, []excerpt{hidden, hidden, hidden})
+	equal(t, l.Headers[0], header{Name: "note", Value: hidden})
+	equal(t, []string{l.Error, l.Type, l.History[0].Error}, []string{"[redacted]", "[redacted]", "[redacted]"})
+	f.expect(request("GET /api/v1/dead-letters/9"), 404, "9")
+}
+
+func TestSearchesOfARedactedPartAreRefusedWithoutReadingTheJournal(t *testing.T) {
+	f := newFixture(t)
+	must(t, f.options.Inspector.(*journal.Admin).Close())
+	for query, refusedBy := range map[string]string{
+		"dead-letters?text=a":         "payloads headers errors",
+		"dead-letters?text=&t%65xt=a": "payloads headers errors",
+		"dead-letters?error=a":        "errors",
+		"dead-letters?message_id=a":   "",
+		"retries?key=a":               "payloads headers",
+		"retries?key=":                "",
+		"held-keys?key=a":             "payloads headers",
+	} {
+		for _, part := range partNames {
+			f.redact(part)
+			if strings.Contains(refusedBy, part) {
+				f.expect(request("GET /api/v1/"+query), 403, "the service redacts "+part)
+			} else {
+				f.expect(request("GET /api/v1/"+query), 500, "closed")
+			}
+		}
+	}
+}
+
+// A new action fails this test until someone has decided whether it can reveal a message.
+func TestRedactionRefusesTheActionsThatCouldRevealAMessage(t *testing.T) {
+	f := newCanaryFixture(t)
+	f.redact("headers")
+	var routes patterns
+	register(&routes, f.host, f.options)
+	harmless := []string{"pause", "resume", "run-now", "send-now", "cancel", "park", "delete", "replays"}
+	for _, route := range routes {
+		pattern, isAction := strings.CutPrefix(route, "POST ")
+		if isAction && !slices.Contains(harmless, path.Base(pattern)) {
+			f.expect(request("POST /api/v1"+strings.ReplaceAll(pattern, "{id}", "1")+` {"all":true}`), 403, "redacts headers: use longshore ")
+		}
+	}
+	f.expect(request(`POST /api/v1/dead-letters/delete {"all":true}`), 200, `"deleted":2`)
+}
+
+func TestRedactionWithholdsAResponseThatItCannotRead(t *testing.T) {
+	f := fixture{t: t, handler: hideErrors.filter(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		w.Write([]byte("{}\n{}\n"))
+	}))}
+	f.expect(request("GET /new"), 403, "this route is disabled")
+}
+
+// fill sets every string in v to its type and field, such as <Stall.Reason>.
+func fill(v reflect.Value, name string) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString("<" + name + ">")
+	case reflect.Slice:
+		v.Grow(1)
+		v.SetLen(1)
+		fill(v.Index(0), name)
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.IsExported() {
+				fill(value, v.Type().Name()+"."+field.Name)
+			}
+		}
+	default:
+	}
+}
+
+// A new string in Health fails this test until someone has decided whether it can quote an error.
+func TestRedactedHealthQuotesNoErrors(t *testing.T) {
+	var stopped, serving host.Health
+	fill(reflect.ValueOf(&stopped).Elem(), "")
+	fill(reflect.ValueOf(&serving).Elem(), "")
+	serving.State, serving.Reason = host.StateServing, "journal failed: "+serving.Reason
+	serving.Endpoints[0].State, serving.Stalls = host.EndpointUp, nil
+	harmless := regexp.MustCompile(`\.(Name|State|Endpoint|Subscription|Destination|Transport|WaitsFor|OutboxID|Replicas|Problem)>|<Problem\.(Kind|Headline|Impact|Advice|Messages)>`)
+	for _, h := range []host.Health{stopped, serving} {
+		f := fixture{t: t, handler: hideErrors.filter(jsonHandler(func(*http.Request) (any, error) {
+			return Status{Health: h, Reasons: reasons(h)}, nil
+		}))}
+		body := f.expect(request("GET /status"), 200, "Problem.Headline").Body.String()
+		body = strings.NewReplacer(`\u003c`, "<", `\u003e`, ">").Replace(body)
+		shown := regexp.MustCompile(`<[\w.]+>`).FindAllString(body, -1)
+		equal(t, slices.DeleteFunc(shown, harmless.MatchString), []string{})
+	}
+}
+
+func TestReadinessIsRedacted(t *testing.T) {
+	f := newFixture(t)
+	f.redact("errors")
+	f.host.Endpoint("broker", host.Plugin{}, nil)
+	if f.host.Run(t.Context()) == nil {
+		t.Fatal("a host with an invalid endpoint has run")
+	}
+	f.expect(request("GET /readyz"), 503, `"host is stopped: [redacted]"`)
+}
