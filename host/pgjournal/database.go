@@ -34,6 +34,7 @@ type database struct {
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
 	abandoned    abandonedTxs
+	locks        lockWatch
 	sizes        tableSizes
 	scheduleSeen atomic.Bool // see hasSchedule
 	keyLanes     atomic.Bool // see shared.Outbox.UseKeyLanes
@@ -59,6 +60,7 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	}
 	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
 	d := &database{service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1), scheduleLock: make(contextMutex, 1)}
+	d.locks.reportAfter, d.locks.began = reportLockAfter, map[txTag]time.Time{}
 	var err error
 	if d.pool, err = newPrimaryPool(ctx, c, &d.primary); err != nil {
 		return nil, err
@@ -96,6 +98,8 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 	tag := newTxTag()
 	if owner != 0 {
 		b.Queue(tagTransaction, lockReplica, int32(owner), int64(tag))
+		d.locks.begin(tag)
+		defer d.locks.end(tag)
 	}
 	queue(&b)
 	return d.pool.use(ctx, func(conn *pgx.Conn) error {

@@ -81,6 +81,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	if slices.ContainsFunc(view.Relays, func(endpoint string) bool { return !slices.Contains(old.Relays, endpoint) }) {
 		r.outbox.reset() // a new relay starts from what the table holds
 	}
+	view.Lock = r.db.locks.reported.Load()
 	r.view.Store(view)
 	r.stable.Store(time.Since(r.lastFailureAt) > reconnectGrace)
 	if r.member.Changed != nil && r.lifetime.Err() == nil {

@@ -81,6 +81,7 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 		return nil, err
 	}
 	t := &inboxTx{db: d, replica: s.j.replica, conn: conn, raw: conn.Conn().PgConn(), tag: newTxTag(), found: make(map[string]bool, len(marks))}
+	d.locks.begin(t.tag)
 	forgetTxErrors(t.raw)
 	var b pgx.Batch
 	t.queueBegin(&b, lookUp, pgx.TxIsoLevel(opts.Isolation))

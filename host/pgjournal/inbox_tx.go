@@ -129,6 +129,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 }
 
 func (t *inboxTx) release() {
+	t.db.locks.end(t.tag)
 	t.db.abandoned.addIfBroken(t.tag, t.raw)
 	t.db.inbox.release(t.conn)
 	t.conn = nil

@@ -99,14 +99,15 @@ type View struct {
 	// Shortage is set if inbox handlers have waited since the previous heartbeat, because the
 	// database has too few connections.
 	Shortage error
-	// Lock is set while this replica's inbox transactions wait for a lock of another session.
+	// Lock is set while this replica's inbox transactions, or the journal's own, wait for a lock of
+	// another session. It is current even if Err is set, and may be the cause.
 	Lock *LockWait
 	Err  error // why the latest heartbeat failed; the other fields are then older
 }
 
-// LockWait describes the lock that has held up the most inbox transactions for 10 s or longer.
+// LockWait describes the lock that has held up the most transactions for 10 s or longer.
 type LockWait struct {
-	Waiting int       // inbox transactions
+	Waiting int       // transactions; for a table of the journal, also those of other replicas
 	Since   time.Time // when the first began to wait
 	Lock    string    // such as `a row of table orders`
 	PID     int       // of the holder's session; 0 for a prepared transaction

@@ -199,7 +199,7 @@ func (s *Shared) Database(tb testing.TB) string {
 // URL starts the server on first use, and returns the URL of the database "postgres".
 func (s *Shared) URL() (string, error) {
 	s.start.Do(func() {
-		s.server.settings = []string{"fsync=off", "max_connections=300"}
+		s.server.settings = []string{"fsync=off", "max_connections=300", "max_prepared_transactions=4"}
 		s.server.daemon, s.err = daemon.New(s.server.setup)
 	})
 	return s.server.URL("postgres"), s.err
