@@ -44,6 +44,7 @@ type attachedEndpoint struct {
 	supervisor    *endpoint.Supervisor // nil until the engine is built; so is window
 	window        *publish.Window
 	requests      requestLimiter
+	trends        endpointTrends
 	dynamicRoutes routeCache // routes to destinations that are first named at run time
 }
 
@@ -68,6 +69,7 @@ type servedSubscription struct {
 	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
 	inbox          inboxState
 	registry       registryWatch
+	trends         subscriptionTrends
 	schemaSource   schemaSource
 	versions       *versionWatch
 

@@ -75,7 +75,8 @@ func (w *registryWatch) note(d *settlement.Delivery, err error) (begins bool) {
 	return false
 }
 
-func (w *registryWatch) sample(at stall.Place) []stall.Wait {
+// failure returns why a message waits for its schema, or nil.
+func (w *registryWatch) failure() error {
 	f := w.latest.Load()
 	if f == nil {
 		return nil
@@ -84,5 +85,13 @@ func (w *registryWatch) sample(at stall.Place) []stall.Wait {
 		w.latest.CompareAndSwap(f, nil)
 		return nil
 	}
-	return []stall.Wait{{Place: at, Check: "registry", For: stall.Registry, Reason: stall.Because("messages wait for a schema", f.err)}}
+	return f.err
+}
+
+func (w *registryWatch) sample(at stall.Place) []stall.Wait {
+	err := w.failure()
+	if err == nil {
+		return nil
+	}
+	return []stall.Wait{{Place: at, Check: "registry", For: stall.Registry, Reason: stall.Because("messages wait for a schema", err)}}
 }

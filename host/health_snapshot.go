@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
@@ -21,6 +22,12 @@ import (
 // contact the plugins.
 func (h *Host) Health() Health {
 	h.mustExist("Health")
+	now, _ := h.snapshot()
+	return now
+}
+
+// snapshot returns the health, and the findings behind this replica's problems.
+func (h *Host) snapshot() (_ Health, causes []diagnosis.Finding) {
 	h.mu.Lock()
 	now := Health{State: h.state, Since: h.since, Reason: h.reason, Endpoints: []EndpointHealth{}}
 	r, ran := h.builtRun, h.runCalled
@@ -41,12 +48,18 @@ func (h *Host) Health() Health {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
 		now.addDeadLetters(stored.DeadLetters)
+		if now.State == StateServing {
+			causes = r.addProblems(&now, &stored)
+		}
 	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
 			now.Endpoints = append(now.Endpoints, e.unopenedHealth(now))
 		}
 	}
-	return now
+	if now.State != StateNew && now.State != StateServing {
+		now.addLifecycleProblem()
+	}
+	return now, causes
 }
 
 // retryingInPlace counts the local retries that wait in memory.
@@ -62,16 +75,20 @@ func (r *run) retryProblem(journalErr error) string {
 	if journalErr != nil {
 		return errtext.Screenful("journal failed: " + journalErr.Error())
 	}
-	waiting := r.durable.Copies()
 	for _, s := range r.subs {
-		if waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
-			return fmt.Sprintf("subscription %s: %v", s.config.name, copies.ErrFull)
-		}
-		if reason := s.fullReason(s.consumer.Waiting()); reason != "" {
+		if reason := s.retryProblem(); reason != "" {
 			return fmt.Sprintf("subscription %s: %s", s.config.name, reason)
 		}
 	}
 	return ""
+}
+
+// retryProblem returns why the subscription has no room for more retries, or "".
+func (s *servedSubscription) retryProblem() string {
+	if waiting := s.endpoint.run.durable.Copies(); waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
+		return copies.ErrFull.Error()
+	}
+	return s.fullReason(s.consumer.Waiting())
 }
 
 // fullReason returns why waiting messages keep new messages from arriving, or "".
@@ -164,10 +181,10 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		RateLimited: consumer.Throttled,
 	}
 	if stats := s.stream.Stats(); stats != nil {
-		out.Uncommitted = int(min(stats.GetUncommitted(), math.MaxInt))
+		out.Uncommitted = clampInt(stats.GetUncommitted())
 		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date
-			out.Backlog = new(int(min(stats.GetBacklog(), math.MaxInt)))
-			out.BacklogUnacked = int(min(stats.GetBacklogUnacked(), stats.GetBacklog(), math.MaxInt))
+			out.Backlog = new(clampInt(stats.GetBacklog()))
+			out.BacklogUnacked = clampInt(min(stats.GetBacklogUnacked(), stats.GetBacklog()))
 		}
 	}
 	if s.hooks != nil {
@@ -213,6 +230,8 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 	}
 	return out
 }
+
+func clampInt(n uint64) int { return int(min(n, math.MaxInt)) }
 
 func latest(ts ...time.Time) time.Time {
 	var last time.Time

@@ -29,7 +29,7 @@ type endpointSampler struct {
 	failedAt time.Time
 }
 
-// watchStalls samples the waiting work until shutdown begins.
+// watchStalls samples the waiting work and the problems until shutdown begins.
 func (r *run) watchStalls() {
 	samplers := make([]endpointSampler, len(r.endpoints))
 	for i, a := range r.endpoints {
@@ -52,6 +52,7 @@ func (r *run) watchStalls() {
 			waits = append(waits, samplers[i].sample(parked)...)
 		}
 		r.stalls.Update(waits)
+		r.sampleProblems()
 	}
 }
 

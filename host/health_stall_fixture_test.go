@@ -36,6 +36,9 @@ func (s *service) expectStall(t *testing.T, want string, heal func()) {
 		t.Errorf("Since is %v after the fault began", late)
 	}
 	s.stallsAfter(3 * time.Minute)
+	if got := s.Health().Problems; len(got) != 1 || !got[0].Critical {
+		t.Errorf("got the problems %+v, want one critical cause", got)
+	}
 	heal()
 	if got := s.stallsAfter(time.Minute); got != "" {
 		t.Errorf("still stalled: %s", got)

@@ -25,6 +25,7 @@ type run struct {
 	clock    *clock.Clock
 	durable  *durable.Runtime
 	stalls   stall.Tracker
+	problems problemWatch
 	warnings []Finding // the warnings of the startup checks
 
 	state       atomic.Int32

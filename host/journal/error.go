@@ -10,6 +10,7 @@ import (
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
 
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
@@ -23,6 +24,28 @@ var (
 	errCorrupt       = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
 	errNotJournal    = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
 	errOtherDatabase = errors.New("the file is another application's SQLite database: use another path")
+)
+
+// failure describes a SQLite error that an operator can fix.
+type failure struct {
+	headline, fix string
+	replacement   error // for SQLite's own message, if that would mislead
+}
+
+const restoreFix = "restore a backup"
+
+var (
+	unwritable = failure{headline: "The journal's file is not writable", fix: "check that this user can write to the file and its directory"}
+
+	failureByCode = map[int]failure{
+		sqlite3.SQLITE_CORRUPT:  {"The journal's file is corrupt", restoreFix, errCorrupt},
+		sqlite3.SQLITE_NOTADB:   {"The journal's file is corrupt", restoreFix, errNotJournal},
+		sqlite3.SQLITE_FULL:     {headline: "The journal's disk is full", fix: "free some disk space"},
+		sqlite3.SQLITE_IOERR:    {headline: "The journal's disk is failing", fix: "check for a full or failing disk, a quota or a file size limit"},
+		sqlite3.SQLITE_BUSY:     {headline: "Another program has locked the journal", fix: "close the other program that is writing to the file"},
+		sqlite3.SQLITE_READONLY: unwritable,
+		sqlite3.SQLITE_CANTOPEN: unwritable,
+	}
 )
 
 // resultCode returns the primary SQLite result code for err, or 0.
@@ -42,19 +65,13 @@ func wrapError(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	switch resultCode(err) {
-	case sqlite3.SQLITE_CORRUPT:
-		err = errCorrupt
-	case sqlite3.SQLITE_NOTADB:
-		err = errNotJournal
-	case sqlite3.SQLITE_FULL:
-		err = fmt.Errorf("%w: free some disk space", err)
-	case sqlite3.SQLITE_IOERR:
-		err = fmt.Errorf("%w: check for a full or failing disk, a quota or a file size limit", err)
-	case sqlite3.SQLITE_BUSY:
-		err = fmt.Errorf("%w: close the other program that is writing to the file", err)
-	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN:
-		err = fmt.Errorf("%w: check that this user can write to the file and its directory", err)
+	f := failureByCode[resultCode(err)]
+	switch {
+	case f.replacement != nil:
+		err = f.replacement
+	case f.fix != "":
+		err = fmt.Errorf("%w: %s", err, f.fix)
 	}
+	err = diagnosis.Explain(err, f.headline, f.fix)
 	return fmt.Errorf("journal %s: %w", journalpath.Printable(path), err)
 }

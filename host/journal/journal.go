@@ -20,6 +20,7 @@ import (
 // It serves one host at a time and is safe for concurrent use.
 type Journal struct {
 	db     *database
+	lock   *os.File
 	unlock func() error
 
 	// dueMu guards the state of the Due method, which returns the entries that existed
@@ -75,7 +76,13 @@ func open(path string) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Journal{claims: make(claims), unlock: sync.OnceValue(func() error { return unlock(lock) })}
+	j := &Journal{claims: make(claims), lock: lock}
+	// Both calls of PostProblems only tidy up, so they may fail.
+	_ = j.PostProblems(nil) // those of a host that has crashed
+	j.unlock = sync.OnceValue(func() error {
+		_ = j.PostProblems(nil)
+		return unlock(lock)
+	})
 	if j.db, err = connect(path, readWrite); err != nil {
 		return nil, errors.Join(err, j.unlock())
 	}

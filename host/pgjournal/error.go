@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 )
 
 // fixBySQLState has advice for the SQLSTATE codes that a configuration or an operator can cause.
@@ -39,6 +41,7 @@ func (d *database) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
+	headline, fix := diagnose(err)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixBySQLState[e.Code] != "" {
 		err = fmt.Errorf("%w: %s", err, fixBySQLState[e.Code])
 	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errStandby) {
@@ -48,7 +51,43 @@ func (d *database) wrapError(err error) error {
 		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig
-	return fmt.Errorf("journal %s/%s: %w", d.primary.address(&c.Config), c.Database, briefError{err, allowsPlainText(&c.Config)})
+	err = fmt.Errorf("journal %s/%s: %w", d.primary.address(&c.Config), c.Database, briefError{err, allowsPlainText(&c.Config)})
+	return diagnosis.Explain(err, headline, fix)
+}
+
+// headlineBySQLState says what the codes of fixBySQLState mean for a running service.
+var headlineBySQLState = map[string]string{
+	"28000": "PostgreSQL refuses the login",
+	"28P01": "PostgreSQL refuses the login",
+	"3D000": "The PostgreSQL database does not exist",
+	"42501": "PostgreSQL denies access to the journal",
+	"25006": "PostgreSQL is read-only",
+	"53100": "PostgreSQL's disk is full",
+	"53300": "PostgreSQL has no free connection",
+}
+
+// diagnose returns the arguments of diagnosis.Explain.
+func diagnose(err error) (headline, fix string) {
+	var code string
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		code = e.Code
+	}
+	switch {
+	case headlineBySQLState[code] != "":
+		return headlineBySQLState[code], fixBySQLState[code]
+	case errors.Is(err, errStandby):
+		return headlineBySQLState["25006"], fixBySQLState["25006"]
+	case errors.Is(err, errUnconfirmed):
+		return "PostgreSQL's standby does not confirm commits", "check the synchronous standby"
+	case isLockTimeout(err):
+		return "A lock in PostgreSQL blocks the journal", "find the transaction that locks a table of the schema longshore, and end it"
+	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):
+		return "PostgreSQL does not answer", "check the network, and check the server for overload, locks or a missing synchronous standby"
+	case isUnavailable(err):
+		return "PostgreSQL is unreachable", "check that PostgreSQL is running, and that this replica can reach it"
+	default:
+		return "PostgreSQL refuses the journal's queries", fixBySQLState[code]
+	}
 }
 
 // tlsRefusal ends pgx's line for a server without TLS. The error has no type of its own.

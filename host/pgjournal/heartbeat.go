@@ -197,9 +197,10 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 // storedMember is the JSON in the member column of the replicas table. Endpoint and
 // subscription names are []byte, because JSON strings cannot hold invalid UTF-8.
 type storedMember struct {
-	Name          string      `json:"name"`
-	Endpoints     [][]byte    `json:"endpoints"`
-	Subscriptions [][2][]byte `json:"subscriptions"`
+	Name          string          `json:"name"`
+	Endpoints     [][]byte        `json:"endpoints"`
+	Subscriptions [][2][]byte     `json:"subscriptions"`
+	Problems      json.RawMessage `json:"problems,omitempty"`
 }
 
 func encodeMember(m shared.Member) []byte {
@@ -211,14 +212,17 @@ func encodeMember(m shared.Member) []byte {
 	for _, at := range m.Subscriptions {
 		s.Subscriptions = append(s.Subscriptions, [2][]byte{[]byte(at.Endpoint), []byte(at.Name)})
 	}
-	b, _ := json.Marshal(s) // strings and bytes always encode
+	if m.Problems != nil {
+		s.Problems = m.Problems()
+	}
+	b, _ := json.Marshal(s) // strings, bytes and valid JSON always encode
 	return b
 }
 
 func decodeMember(b []byte, into *shared.Replica) {
 	var s storedMember
 	_ = json.Unmarshal(b, &s) // a damaged row must not stop the other replicas
-	into.Name = s.Name
+	into.Name, into.Problems = s.Name, s.Problems
 	for _, e := range s.Endpoints {
 		into.Endpoints = append(into.Endpoints, string(e))
 	}

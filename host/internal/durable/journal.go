@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -23,6 +24,7 @@ type Journal struct {
 	local    localretry.Store
 	shared   shared.Store
 	schedule schedule.Store
+	board    diagnosis.Board
 	calls    *calls
 }
 
@@ -34,6 +36,7 @@ func Resolve(j any, plain copies.Journal, batches copies.BatchJournal) Journal {
 		resolved.batches = watchedBatches{batches, resolved.calls}
 	}
 	resolved.counter, _ = j.(dlq.Counter)
+	resolved.board, _ = j.(diagnosis.Board)
 	if replicated, ok := j.(shared.Journal); ok {
 		resolved.shared = watchedShared{replicated.Shared(), resolved.calls}
 	}

@@ -91,6 +91,8 @@ type Runtime struct {
 	named    *named
 	relay    *relay.Relay
 	member   *membership
+
+	problems sharedProblems
 }
 
 // New returns a runtime that has not started.
@@ -110,7 +112,8 @@ func New(o Options) *Runtime {
 	}
 	if j.IsShared() {
 		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
-		r.member = &membership{store: j.shared, log: o.Log, self: shared.Member{Connected: r.relay.Claim}, changed: o.Changed, guard: r.guard}
+		self := shared.Member{Connected: r.relay.Claim, Problems: r.problems.load}
+		r.member = &membership{store: j.shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard}
 	}
 	return r
 }

@@ -28,8 +28,10 @@ type Status struct {
 	OutboxBusy bool
 	Replicas   []shared.Replica
 	Self       int64 // the ID of this host in Replicas
+	viewFailed bool  // Replicas is out of date
 
 	TableBytes map[string]int64 // see shared.View; it must not be modified
+	Lock       *shared.LockWait // likewise
 }
 
 // Status returns a snapshot, without I/O.
@@ -52,8 +54,8 @@ func (r *Runtime) Status() Status {
 }
 
 func (s *Status) addView(view *shared.View) {
-	s.Replicas, s.Self = view.Replicas, view.Lease.Owner
-	s.TableBytes = view.TableBytes
+	s.Replicas, s.Self, s.viewFailed = view.Replicas, view.Lease.Owner, view.Err != nil
+	s.TableBytes, s.Lock = view.TableBytes, view.Lock
 	for endpoint, n := range view.Outbox {
 		if hasEndpoint(view, endpoint) {
 			s.Outbox += n

@@ -4,8 +4,10 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stall"
@@ -29,8 +31,9 @@ type progress struct {
 	pending pendingWatch // used by Sample alone
 
 	// Guarded by the lock.
-	acks   stream.AckWatch
-	intake stall.Intake
+	acks    stream.AckWatch
+	intake  stall.Intake
+	awaited []string // see AwaitsPublish
 }
 
 // Sample returns the subscription's waiting work, and logs long handlers. One goroutine calls it,
@@ -51,6 +54,7 @@ func (c *Consumer) Sample(around Surroundings) []stall.Wait {
 	c.mu.Unlock()
 	// A cause comes before its effects, since a place reports only its first stall.
 	waits := append(first, c.progress.pending.sample(c, pending, finished(&counters))...)
+	c.noteAwaited(waits)
 	return append(waits, last...)
 }
 
@@ -59,6 +63,33 @@ func (c *Consumer) Delivered() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.source.Flow().Delivered
+}
+
+// Calls is settlement.Executor.Calls.
+func (c *Consumer) Calls() diagnosis.Calls {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.executor.Calls()
+}
+
+// AwaitsPublish reports whether messages waited for a failing destination of an endpoint at the
+// latest Sample.
+func (c *Consumer) AwaitsPublish(endpoint string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Contains(c.progress.awaited, endpoint)
+}
+
+// noteAwaited records the result of AwaitsPublish.
+func (c *Consumer) noteAwaited(waits []stall.Wait) {
+	var awaited []string
+	for _, w := range waits {
+		window := c.o.PublishWindows(w.Endpoint)
+		if w.For == stall.Destination && window != nil && window.Cause(w.Destination) != nil && !slices.Contains(awaited, w.Endpoint) {
+			awaited = append(awaited, w.Endpoint)
+		}
+	}
+	c.locked(func() { c.progress.awaited = awaited })
 }
 
 // finished counts the deliveries that were settled, and did not just go back to the broker.

@@ -139,6 +139,9 @@ func (j *Journal) renew(ctx context.Context, owner int64) (*shared.View, error) 
 			return nil
 		}
 		r.Seen, r.Endpoints, r.Subscriptions = time.Now(), j.member.Endpoints, j.member.Subscriptions
+		if j.member.Problems != nil {
+			r.Problems = j.member.Problems()
+		}
 		return &shared.View{
 			At:       sent,
 			Lease:    shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},

@@ -132,6 +132,7 @@ type Executor struct {
 	rules    fate.Rules
 	log      logger
 	history  history
+	calls    callLog
 	attempts recent[[]dlq.Attempt] // by message ID, for the dead-letter store
 	ids      dedupIDs
 	pool     sync.Pool

@@ -37,6 +37,7 @@ func (p planner) plan() {
 	firstFailure := e.history.noteOutcome(&p.Delivery, &d.Case, p.item.Past)
 	p.chooseSteps()
 	e.history.countReturn(&p.Delivery, d)
+	p.noteCall()
 	var history []dlq.Attempt
 	if p.retriesLocally() {
 		p.notePast(firstFailure, p.noteFailure())

@@ -73,6 +73,8 @@ type Member struct {
 	// Connected is called before each heartbeat. It reports whether the replica takes or keeps the
 	// role of an endpoint's relay.
 	Connected func(endpoint string) bool
+	// Problems, if set, is called before each heartbeat. It returns the result of diagnosis.Encode.
+	Problems func() []byte
 	// Changed is called after each heartbeat, one call at a time.
 	Changed func(*View)
 }
@@ -131,6 +133,7 @@ type Replica struct {
 	Started, Seen time.Time
 	Endpoints     []string
 	Subscriptions []core.Destination
+	Problems      []byte // see Member
 }
 
 // Pause is the stored state of a subscription. Version grows with each request.

@@ -62,6 +62,8 @@ func (a *App) retriesListCommand() *cobra.Command {
 		Use:   "list JOURNAL",
 		Short: "List stored retries, oldest first, the keys they block, and the outbox",
 		Long: `List stored retries, oldest first, the keys they block, and the outbox.
+If a handler of the running service is failing, the output starts with its latest
+error and says where its retries wait. The list lacks those that wait at a broker.
 
 Filters can be combined. --message-id scans the whole journal. A retry that will
 be republished matches --endpoint by its destination, and gets a new ID each time
@@ -73,7 +75,7 @@ because their configuration may differ from the file.
 
 JSON output has retries, held_keys, totals (of retries to republish) and
 local_totals. It adds outbox and the count scheduled if there are such messages,
-and next_after if there is another page.
+failing if a handler is failing, and next_after if there is another page.
 
 With --outbox, list the outbox's messages instead, oldest first. JSON output then
 has messages and next_after.`,

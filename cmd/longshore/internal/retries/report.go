@@ -5,6 +5,7 @@ package retries
 import (
 	"time"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
@@ -23,6 +24,8 @@ type Page struct {
 	Outbox []OutboxTotal `json:"outbox,omitempty"` // ignores the filter
 
 	Scheduled int `json:"scheduled,omitempty"` // counts the journal's scheduled messages, ignoring the filter
+
+	Failing []host.Problem `json:"failing,omitempty"` // the running service's failing handlers, ignoring the filter
 
 	leftOut int // the scheduled messages that the filter would match if they were retries
 	noun    Noun

@@ -33,9 +33,10 @@ type Store struct {
 	journal.Inspector
 	journal.Editor
 	io.Closer
-	mover  mover
-	outbox outboxadmin.Admin // nil for SQLite
-	file   *config.File      // nil without a service file
+	mover    mover
+	problems problemReader
+	outbox   outboxadmin.Admin // nil for SQLite
+	file     *config.File      // nil without a service file
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is
 	// reported as orphaned.
@@ -59,7 +60,7 @@ func Open(ctx context.Context, c storage.Config, f *config.File) (*Store, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Inspector: admin, Editor: admin, Closer: admin, mover: admin, file: f}, nil
+	return &Store{Inspector: admin, Editor: admin, Closer: admin, mover: admin, problems: admin, file: f}, nil
 }
 
 func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store, error) {
@@ -71,7 +72,10 @@ func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store
 		return nil, err
 	}
 	admin := j.Admin()
-	s := &Store{Inspector: admin, Editor: admin.(journal.Editor), Closer: j, mover: admin.(mover), outbox: admin.(outboxadmin.Admin), file: f}
+	s := &Store{
+		Inspector: admin, Editor: admin.(journal.Editor), Closer: j,
+		mover: admin.(mover), problems: admin.(problemReader), outbox: admin.(outboxadmin.Admin), file: f,
+	}
 	if s.hasRunningReplicas, err = s.HostRunning(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -106,6 +110,9 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limi
 	}
 	if err == nil {
 		p.Outbox, err = s.outboxTotals(ctx)
+	}
+	if err == nil {
+		p.Failing, err = s.failingHandlers(ctx)
 	}
 	return p, err
 }

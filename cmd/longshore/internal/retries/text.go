@@ -36,8 +36,11 @@ func nextPageText(noun Noun, after string) string {
 	return fmt.Sprintf("More %s match. Continue with --after %s\n", noun, term.ShellQuote(after))
 }
 
-// Text formats the page as a table, followed by the held keys, the journal's totals and the outbox.
-func (p Page) Text(now time.Time) string {
+// Text formats the failing handlers, then the page as a table, followed by the held keys, the
+// journal's totals and the outbox.
+func (p Page) Text(now time.Time) string { return failingText(p.Failing) + p.storedText(now) }
+
+func (p Page) storedText(now time.Time) string {
 	if len(p.Totals) == 0 && len(p.LocalTotals) == 0 && len(p.Retries) == 0 {
 		if len(p.Outbox) > 0 || p.Scheduled > 0 {
 			return "No retries are stored.\n" + leftOutText(p.leftOut) + align(outboxText(p.Outbox))

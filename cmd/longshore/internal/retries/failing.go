@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/term"
+)
+
+// problemReader reads the problems that running hosts share through their journal.
+type problemReader interface {
+	Problems(ctx context.Context) ([]host.Problem, error)
+}
+
+// failingHandlers returns the problems of failing handlers, whose retries may not be in the journal.
+func (s *Store) failingHandlers(ctx context.Context) ([]host.Problem, error) {
+	problems, err := s.problems.Problems(ctx)
+	return slices.DeleteFunc(problems, func(p host.Problem) bool { return p.Kind != "handlers_failing" }), err
+}
+
+func failingText(problems []host.Problem) string {
+	var b strings.Builder
+	for _, p := range problems {
+		fmt.Fprintf(&b, "%s. %s\n", term.Escape(p.Headline, valueLimit), term.Escape(p.Impact, valueLimit))
+		if p.Error != "" {
+			fmt.Fprintf(&b, "Latest error: %s\n", term.Escape(p.Error, valueLimit))
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}

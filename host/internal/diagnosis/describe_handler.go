@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import "fmt"
+
+// This file words the problems of handlers, and of the host as a whole.
+
+// Where the retries of a HandlersFailing finding wait.
+const (
+	AtBroker  = "broker"
+	InJournal = "journal"
+	InMemory  = "memory"
+)
+
+var retriesWait = map[string]string{
+	AtBroker:  "The retries wait at the broker, so the journal does not list them.",
+	InJournal: "The retries wait in the journal.",
+	InMemory:  "The retries wait in the service's memory, so the journal does not list them.",
+	"":        "The failed messages are not retried.",
+}
+
+// Count is the recent calls that failed, Total all recent calls, and Detail where the retries wait.
+// Waiting is set if the failures have stopped the subscription.
+func describeHandlersFailing(f *Finding) text {
+	share := fmt.Sprintf("%d of its last %d calls failed (%d%%).", f.Count, f.Total, 100*f.Count/max(f.Total, 1))
+	var stopped string
+	if f.Waiting != "" {
+		stopped = "New messages wait too."
+	}
+	return text{
+		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
+		impact:   sentences(share, retriesWait[f.Detail], stopped),
+		advice:   "Read the latest error, and fix the handler or the service that it calls. Pause the subscription meanwhile to save attempts.",
+	}
+}
+
+func describeCircuitOpen(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Handler failures have opened the circuit breaker of %s", name(f.Subscription)),
+		impact:   "Its messages wait in the broker. Now and then, a few run as a test.",
+		advice:   "Find the handler's error in the log under L-ERR, and fix its cause. The breaker then closes by itself.",
+	}
+}
+
+func describePaused(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
+		impact:   "Its messages and retries wait. The broker keeps messages only until its retention ends.",
+		advice:   "Resume it once the reason for the pause is gone.",
+	}
+}
+
+func describeHandlerSlow(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("A handler of %s is slow or hung", name(f.Subscription)),
+		impact:   "It occupies a worker, so other messages may wait. Its own message is safe.",
+		advice:   "Find the message in the log under L-SLOW. If the handler is hung, restart its replica, and give the handler a timeout.",
+	}
+}
+
+// Detail is the reason, and Cause its fix if one is known.
+func describeBlocked(f *Finding) text {
+	t := text{
+		headline: fmt.Sprintf("Subscription %s has stopped reading", name(f.Subscription)),
+		impact:   sentence(f.Detail),
+		advice:   "Fix what its unfinished messages wait for. Reading then continues.",
+	}
+	if f.Cause != "" {
+		t.advice = sentence(f.Cause)
+	}
+	return t
+}
+
+func describeUnacked(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("%s left unacked in %s", count(f.Count, "failed message was", "failed messages were"), name(f.Subscription)),
+		impact:   "They return only after a reconnect, and the broker may stop delivering.",
+		advice:   "Set MaxAttempts (max_attempts), so that failed messages are retried.",
+	}
+}
+
+func describeDiscarded(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Subscription %s has discarded %s", name(f.Subscription), count(f.Count, "message", "messages")),
+		impact:   "No dead letter was kept, so there is nothing to replay.",
+		advice:   "Unless the handler drops messages on purpose, pause the subscription, make it store dead letters, and ask the producer to resend.",
+	}
+}
+
+// RateLimited is a cause of a Backlog finding.
+const RateLimited = "rate_limit"
+
+func describeBacklog(f *Finding) text {
+	t := text{
+		headline: fmt.Sprintf("Subscription %s is falling behind", name(f.Subscription)),
+		impact:   fmt.Sprintf("%d messages wait in the broker, and the number is rising. They are safe until its retention ends.", f.Count),
+		advice:   "Look for a slow database or API behind the handler. Otherwise add workers or replicas.",
+	}
+	if f.Cause == RateLimited {
+		t.advice = "Its rate limit is lower than the rate of new messages. Raise the limit, unless this is a burst."
+	}
+	return t
+}
+
+func describeStarting(*Finding) text {
+	return text{"The service is starting", "No messages are handled yet.", "Wait. If it takes long, read the log."}
+}
+
+func describeStopping(f *Finding) text {
+	t := text{"The service is shutting down", "It takes no new messages.", "Wait for the running handlers to finish."}
+	if f.Error != "" {
+		t.headline, t.advice = "An error has stopped the service", "Read the error and fix its cause. Then start the service again."
+	}
+	return t
+}
+
+func describeUnknown(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("A newer replica reports the problem %q", f.Kind),
+		impact:   "This release cannot describe it.",
+		advice:   "Open the console of that replica.",
+	}
+}

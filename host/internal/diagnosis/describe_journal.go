@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// This file words the problems of the journal and of the messages in it.
+
+// Cause is the journal's headline, and Detail is its fix.
+func describeJournal(f *Finding) text {
+	return text{
+		headline: cmp.Or(f.Cause, "The journal is failing"),
+		impact:   sentences(f.waitingText(), "Retries and stored messages wait. Nothing is lost."),
+		advice:   sentences(sentence(cmp.Or(f.Detail, "read the error, and repair the journal")), "The service recovers without a restart."),
+	}
+}
+
+// Count is the waiting transactions, Cause the holder and Detail the lock.
+func describeLock(f *Finding) text {
+	return text{
+		headline: "A database lock blocks the handlers",
+		impact:   sentences(sentence(count(f.Count, "transaction waits", "transactions wait")+" for "+f.Detail), f.waitingText()),
+		advice:   fmt.Sprintf("The lock is held by %s. Commit or end that transaction.", f.Cause),
+	}
+}
+
+func describePool(f *Finding) text {
+	return text{
+		headline: "Handlers cannot get a database connection",
+		impact:   sentences(f.waitingText(), "The messages are safe in the broker."),
+		advice:   "Raise pool_max_conns in the database URL or the server's connection limit, or shorten the handlers.",
+	}
+}
+
+// Detail is the work that waits.
+func describeJournalStalled(f *Finding) text {
+	return text{
+		headline: "Work is stuck in the journal's database",
+		impact:   sentences(sentence(f.Detail), f.waitingText()),
+		advice:   "Check the database for locks, open transactions, a full disk or a missing synchronous standby.",
+	}
+}
+
+func describeParked(f *Finding) text {
+	return text{
+		headline: count(f.Count, "message", "messages") + " could not be published",
+		impact:   "Parked messages are safe in the journal, and are tried again every few minutes.",
+		advice:   "Read the error of a parked message. Fix the cause and run it now, or cancel it.",
+	}
+}
+
+func describeOrphaned(f *Finding) text {
+	return text{
+		headline: count(f.Count, "stored message belongs", "stored messages belong") + " to a removed subscription or endpoint",
+		impact:   "Nothing delivers these messages. They are safe in the journal.",
+		advice:   "After a rename, move them to the new name with longshore retries move. Otherwise cancel them.",
+	}
+}
+
+// Count is the keys, and Total the messages behind them.
+func describeKeysHeld(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Failed messages block %s of %s", count(f.Count, "key", "keys"), name(f.Subscription)),
+		impact:   count(f.Total, "later message waits", "later messages wait") + " to keep the order. Other keys continue.",
+		advice:   "Open the retry or dead letter that holds each key. Fix its error and run it again, or delete it.",
+	}
+}
+
+func describeOverdue(*Finding) text {
+	return text{
+		headline: "Retries are overdue",
+		impact:   "They are due, but no worker is free to start them. They are safe in the journal.",
+		advice:   "Find their subscription among the retries. Give it more workers or a higher rate limit, or add replicas.",
+	}
+}
+
+func describeDeadLetters(f *Finding) text {
+	headline := count(f.Count, "message has", "messages have") + " failed permanently"
+	if f.Subscription != "" {
+		headline += " in " + name(f.Subscription)
+	}
+	return text{
+		headline: headline,
+		impact:   "Dead letters stay in the journal, and do not run again by themselves.",
+		advice:   "Read their errors and fix the cause. Then replay or delete them.",
+	}
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// This file words the problems of plugins, brokers and destinations.
+
+// The causes of a Plugin finding.
+const (
+	PluginCrashing = "crashing"
+	PluginFailed   = "failed"
+)
+
+func describeLost(f *Finding) text {
+	where := "on " + name(f.Endpoint)
+	if f.Subscription != "" {
+		where = "in " + name(f.Subscription)
+	}
+	return text{
+		headline: fmt.Sprintf("%s lost %s", count(f.Count, "message was", "messages were"), where),
+		impact:   "They cannot be recovered here. The broker's retention may have deleted them unread, or a queue overflowed.",
+		advice:   "Find the cause among the log's warnings and errors, and fix it. Then ask the producer to resend.",
+	}
+}
+
+// Count is the recent restarts.
+func describePlugin(f *Finding) text {
+	if f.Cause == PluginFailed {
+		return text{
+			headline: fmt.Sprintf("Endpoint %s has failed permanently", name(f.Endpoint)),
+			impact:   sentences(f.waitingText(), "Nothing is published to it."),
+			advice:   "Read the error and fix its cause. Then restart the service.",
+		}
+	}
+	t := text{
+		headline: fmt.Sprintf("The plugin of %s has crashed", name(f.Endpoint)),
+		impact:   sentences(f.waitingText(), "Unacked messages run again after each restart, so expect duplicates."),
+		advice:   "Read the plugin's output. If it was killed without an error, check the memory limit. If this began with a deploy, roll back.",
+	}
+	if f.Count > 1 {
+		t.headline = fmt.Sprintf("The plugin of %s keeps crashing", name(f.Endpoint))
+		t.impact = sentences(fmt.Sprintf("It was restarted %d times.", f.Count), t.impact)
+	}
+	return t
+}
+
+// Detail is the transport.
+func describeBroker(f *Finding) text {
+	broker := fmt.Sprintf("The %s broker", name(f.Endpoint))
+	if f.Detail != "" && f.Detail != f.Endpoint {
+		broker = fmt.Sprintf("The %s broker of endpoint %s", name(f.Detail), name(f.Endpoint))
+	}
+	return text{
+		headline: broker + " is unavailable",
+		impact:   sentences(f.waitingText(), "Publishes wait or fail."),
+		advice: "Check that the broker is running and reachable, has a quorum, and is not out of disk or memory. " +
+			"Leave the service running: it reconnects by itself.",
+	}
+}
+
+func describeSubscriptionDown(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Subscription %s cannot read from %s", name(f.Subscription), name(f.Endpoint)),
+		impact:   "It gets no messages, although the broker is connected.",
+		advice:   "Check that its topic, stream or queue still exists, and that the service may read it.",
+	}
+}
+
+func describeRegistry(f *Finding) text {
+	return text{
+		headline: "The schema registry is unavailable",
+		impact:   sentences(f.waitingText(), "Messages wait for their schema, without using attempts."),
+		advice:   "Check that the registry is running, and check its address and credentials.",
+	}
+}
+
+// Detail is the work that waits.
+func describeBrokerStalled(f *Finding) text {
+	stalled := "publishing"
+	if f.Subscription != "" {
+		stalled = name(f.Subscription)
+	}
+	return text{
+		headline: fmt.Sprintf("The %s broker is connected, but %s is stuck", name(f.Endpoint), stalled),
+		impact:   sentence(f.Detail),
+		advice:   "Check the broker's health and its limits for this service. If it looks well, restart this replica.",
+	}
+}
+
+// refusal is why a destination fails.
+type refusal struct{ singular, plural, advice string }
+
+var refusals = map[string]refusal{
+	"missing": {
+		"does not exist", "do not exist",
+		"Create the topic or queue. If its name is mistyped, fix the program and move the messages with longshore retries move.",
+	},
+	"full":      {"is full", "are full", "Free some space or raise the limit. If one large message is in the way, park or cancel it."},
+	"denied":    {"denies access", "deny access", "Grant the service permission to publish there."},
+	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit, or park or cancel the message."},
+}
+
+var otherRefusal = refusal{"does not accept messages", "do not accept messages", "Check that the topic or queue exists, has room and has a leader."}
+
+// DestinationCause returns the Cause of a Destination finding, given the latest error.
+func DestinationCause(err error) string {
+	if f, ok := errors.AsType[*core.Fault](err); ok {
+		return map[core.FaultCode]string{
+			core.FaultNotFound: "missing", core.FaultExhausted: "full", core.FaultDenied: "denied", core.FaultTooLarge: "too_large",
+		}[f.Code]
+	}
+	return ""
+}
+
+// Count is the destinations with this cause, and Detail is one of them. Destination is set if there
+// is only one.
+func describeDestination(f *Finding) text {
+	r := cmp.Or(refusals[f.Cause], otherRefusal)
+	t := text{
+		headline: fmt.Sprintf("Destination %s on %s %s", name(f.Detail), name(f.Endpoint), r.singular),
+		impact:   "Publishes to it fail or wait.",
+		advice:   r.advice,
+	}
+	if f.Count > 1 {
+		t.headline = fmt.Sprintf("%d destinations on %s %s, such as %s", f.Count, name(f.Endpoint), r.plural, name(f.Detail))
+		t.impact = "Publishes to them fail or wait."
+	}
+	if f.Messages == InOutbox {
+		t.impact = "Messages wait safely in the outbox, behind the one that was refused."
+	}
+	t.impact = sentences(t.impact, f.waitingText())
+	return t
+}

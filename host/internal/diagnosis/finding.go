@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package diagnosis turns what is wrong with a service into a short list for the person on call.
+//
+//  1. Each replica collects Findings, which are facts without wording.
+//  2. Causes removes the findings that another one explains.
+//  3. Encode makes them small enough for the journal, where other replicas and the CLI read them.
+//  4. List merges the findings of all replicas, ranks them and describes them.
+package diagnosis
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Kind is a type of cause. Its values are part of the JSON output.
+type Kind string
+
+// The kinds. The table in kinds.go ranks and describes them.
+const (
+	Lost             Kind = "lost"
+	Journal          Kind = "journal"
+	Lock             Kind = "lock"
+	Pool             Kind = "pool"
+	JournalStalled   Kind = "journal_stalled"
+	Plugin           Kind = "plugin"
+	Broker           Kind = "broker"
+	SubscriptionDown Kind = "subscription"
+	Registry         Kind = "registry"
+	Destination      Kind = "destination"
+	BrokerStalled    Kind = "broker_stalled"
+	HandlersFailing  Kind = "handlers_failing"
+	CircuitOpen      Kind = "circuit_open"
+	Paused           Kind = "paused"
+	HandlerSlow      Kind = "handler_slow"
+	Blocked          Kind = "blocked"
+	Unacked          Kind = "unacked"
+	Discarded        Kind = "discarded"
+	Parked           Kind = "parked"
+	Orphaned         Kind = "orphaned"
+	KeysHeld         Kind = "keys_held"
+	Overdue          Kind = "overdue"
+	Backlog          Kind = "backlog"
+	DeadLetters      Kind = "dead_letters"
+	Starting         Kind = "starting"
+	Stopping         Kind = "stopping"
+)
+
+// The values of host.Problem.Messages.
+const (
+	InRetries     = "retries"
+	InParked      = "parked"
+	InOutbox      = "outbox"
+	InDeadLetters = "dead_letters"
+)
+
+// Finding is one thing that is wrong on one replica. Replicas of different releases read each
+// other's JSON, so fields may only be added.
+type Finding struct {
+	Kind         Kind      `json:"kind"`
+	Endpoint     string    `json:"endpoint,omitempty"`
+	Subscription string    `json:"subscription,omitempty"`
+	Destination  string    `json:"destination,omitempty"`
+	Since        time.Time `json:"since"`
+	Critical     bool      `json:"critical,omitempty"`
+	Error        string    `json:"error,omitempty"`
+	Messages     string    `json:"messages,omitempty"`
+
+	// The meaning of these depends on the kind.
+	Count  int    `json:"count,omitempty"`
+	Total  int    `json:"total,omitempty"`
+	Cause  string `json:"cause,omitempty"` // findings with different causes are not merged
+	Detail string `json:"detail,omitempty"`
+
+	// HoldsUp lists the subscriptions that wait because of it, apart from Subscription.
+	HoldsUp []core.Destination `json:"-"`
+	// Waiting has the names of HoldsUp as a phrase. Causes sets it.
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// identity is equal for findings of the same problem, on any replica and at any time.
+type identity struct {
+	kind                                       Kind
+	endpoint, subscription, destination, cause string
+}
+
+func (f *Finding) identity() identity {
+	return identity{f.Kind, f.Endpoint, f.Subscription, f.Destination, f.Cause}
+}
+
+func (f *Finding) place() core.Destination {
+	return core.Destination{Endpoint: f.Endpoint, Name: f.Subscription}
+}
+
+func (f *Finding) covers(subscription core.Destination) bool {
+	return f.Subscription != "" && f.place() == subscription || slices.Contains(f.HoldsUp, subscription)
+}
+
+// explains reports whether effect is probably a consequence of f.
+func (f *Finding) explains(effect *Finding) bool {
+	switch {
+	case !slices.Contains(kindOf(f.Kind).explains, effect.Kind):
+		return false
+	case effect.Subscription != "":
+		return f.covers(effect.place())
+	default:
+		return f.Endpoint == "" || effect.Endpoint == "" || f.Endpoint == effect.Endpoint
+	}
+}
+
+func (f *Finding) explainedBy(others []Finding) bool {
+	return slices.ContainsFunc(others, func(cause Finding) bool { return cause.explains(f) })
+}
+
+// Causes returns a replica's findings that no other one explains, worst first.
+func Causes(all []Finding) (causes []Finding) {
+	for _, f := range all {
+		if !f.explainedBy(all) {
+			f.Waiting = subscriptionNames(f.HoldsUp)
+			causes = append(causes, f)
+		}
+	}
+	slices.SortStableFunc(causes, func(a, b Finding) int { return worstFirst(&a, &b) })
+	return causes
+}
+
+// HoldingUp returns the kind of the first of the causes that holds up a subscription, or "".
+func HoldingUp(causes []Finding, subscription core.Destination) Kind {
+	for i := range causes {
+		if f := &causes[i]; f.covers(subscription) && !kindOf(f.Kind).harmless {
+			return f.Kind
+		}
+	}
+	return ""
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"slices"
+	"time"
+)
+
+// unlisted stands for the problems that a list has no room for.
+const unlisted Kind = "unlisted"
+
+// kind has the rules for the findings of one Kind.
+type kind struct {
+	name     Kind
+	describe func(*Finding) text
+	critical bool // otherwise Finding.Critical decides
+	// explains lists the kinds that are its effects, where it holds up their work.
+	explains []Kind
+	// after is how long it must last to be a problem.
+	after time.Duration
+	// serviceWide means that every replica finds it, in the journal or at the broker.
+	serviceWide bool
+	// harmless means that its subscription keeps working.
+	harmless bool
+	// sums means that the counts of several replicas add up.
+	sums bool
+}
+
+// waiting has the kinds that follow when a subscription handles no messages, plus more.
+func waiting(more ...Kind) []Kind {
+	return append([]Kind{Blocked, KeysHeld, Overdue, Backlog}, more...)
+}
+
+// kinds is in the order of the list, except that critical problems come first.
+var kinds = []kind{
+	{name: Lost, describe: describeLost, critical: true, harmless: true, sums: true},
+	{
+		name: Journal, describe: describeJournal, critical: true,
+		explains: waiting(Lock, Pool, JournalStalled, HandlersFailing, CircuitOpen, HandlerSlow, Parked, Orphaned, DeadLetters),
+	},
+	{name: Lock, describe: describeLock, critical: true, sums: true, explains: waiting(Pool, JournalStalled, HandlerSlow)},
+	{name: Pool, describe: describePool, critical: true, explains: waiting(JournalStalled)},
+	{name: JournalStalled, describe: describeJournalStalled, critical: true, explains: waiting()},
+	{name: Plugin, describe: describePlugin, sums: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
+	{name: Broker, describe: describeBroker, critical: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
+	{name: SubscriptionDown, describe: describeSubscriptionDown, critical: true, explains: waiting(BrokerStalled)},
+	{name: Registry, describe: describeRegistry, critical: true, explains: waiting(BrokerStalled)},
+	{name: Destination, describe: describeDestination, explains: waiting(Parked)},
+	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, explains: []Kind{Overdue, Backlog}},
+	{name: HandlersFailing, describe: describeHandlersFailing, sums: true, explains: waiting(CircuitOpen, BrokerStalled, Unacked)},
+	{name: CircuitOpen, describe: describeCircuitOpen, critical: true, explains: waiting()},
+	{name: Paused, describe: describePaused, explains: waiting()},
+	{name: HandlerSlow, describe: describeHandlerSlow, after: time.Minute, explains: waiting()},
+	{name: Blocked, describe: describeBlocked, critical: true, explains: []Kind{Backlog, BrokerStalled}},
+	{name: Unacked, describe: describeUnacked, sums: true},
+	{name: Discarded, describe: describeDiscarded, harmless: true, sums: true},
+	{name: Parked, describe: describeParked, serviceWide: true},
+	{name: Orphaned, describe: describeOrphaned, serviceWide: true},
+	{name: KeysHeld, describe: describeKeysHeld, after: time.Minute, harmless: true},
+	{name: Overdue, describe: describeOverdue, after: time.Minute, serviceWide: true},
+	{name: Backlog, describe: describeBacklog, serviceWide: true, harmless: true},
+	{name: DeadLetters, describe: describeDeadLetters, serviceWide: true, harmless: true},
+	{name: Starting, describe: describeStarting},
+	{name: Stopping, describe: describeStopping},
+	{name: unlisted, describe: describeUnlisted},
+}
+
+// unknownKind is that of a finding from a newer release.
+var unknownKind = kind{describe: describeUnknown}
+
+// rank returns the position of a kind in the list, or -1 if it is unknown.
+func rank(name Kind) int {
+	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
+}
+
+func kindOf(name Kind) *kind {
+	if i := rank(name); i >= 0 {
+		return &kinds[i]
+	}
+	return &unknownKind
+}

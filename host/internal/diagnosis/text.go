@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+)
+
+const (
+	maxNameBytes = 80 // of a name within a sentence
+	maxNames     = 3  // in one phrase
+)
+
+// text is the wording of a problem. The headline has no final period.
+type text struct{ headline, impact, advice string }
+
+// name shortens a name for a sentence.
+func name(s string) string {
+	if short := errtext.OneLine(s, maxNameBytes); len(s) > maxNameBytes {
+		return short + "..."
+	}
+	return errtext.OneLine(s, maxNameBytes)
+}
+
+// count returns n followed by the singular or the plural.
+func count(n int, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return fmt.Sprintf("%d %s", n, plural)
+}
+
+// sentence capitalises a phrase that begins with an ASCII letter or a digit, and ends it.
+func sentence(phrase string) string {
+	if phrase == "" {
+		return ""
+	}
+	return strings.ToUpper(phrase[:1]) + phrase[1:] + "."
+}
+
+// sentences joins those that are not empty.
+func sentences(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
+}
+
+// subscriptionNames returns a phrase such as "a, b, c and 2 more", or "".
+func subscriptionNames(all []core.Destination) string {
+	var names []string
+	for _, at := range all[:min(len(all), maxNames)] {
+		names = append(names, name(at.Name))
+	}
+	if len(all) > maxNames {
+		names = append(names, fmt.Sprintf("%d more", len(all)-maxNames))
+	}
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}
+
+// waitingText says which subscriptions a finding holds up, if any.
+func (f *Finding) waitingText() string {
+	if f.Waiting == "" {
+		return ""
+	}
+	return "It holds up " + f.Waiting + "."
+}

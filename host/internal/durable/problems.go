@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"bytes"
+	"sync/atomic"
+
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
+)
+
+// sharedProblems is the latest result of diagnosis.Encode.
+type sharedProblems struct{ encoded atomic.Pointer[[]byte] }
+
+func (p *sharedProblems) load() []byte {
+	if encoded := p.encoded.Load(); encoded != nil {
+		return *encoded
+	}
+	return nil
+}
+
+// ShareProblems shows the result of diagnosis.Encode to the other replicas and the CLI. A shared
+// journal takes it with the next heartbeat.
+func (r *Runtime) ShareProblems(encoded []byte) {
+	if bytes.Equal(encoded, r.problems.load()) {
+		return
+	}
+	// The next sample tries again. Health has the problems in any case.
+	if board := r.o.Journal.board; board == nil || Call(func() error { return board.PostProblems(encoded) }) == nil {
+		r.problems.encoded.Store(&encoded)
+	}
+}
+
+// Reports returns this replica's causes, followed by those that the other replicas have shared.
+func (s *Status) Reports(causes []diagnosis.Finding) []diagnosis.Report {
+	reports := []diagnosis.Report{{Findings: causes}}
+	for _, r := range s.Replicas {
+		switch {
+		case r.ID == s.Self:
+			reports[0].Replica = r.Name
+		case len(r.Problems) > 0 && !s.viewFailed:
+			reports = append(reports, diagnosis.Decode(r.Name, r.Problems))
+		}
+	}
+	return reports
+}

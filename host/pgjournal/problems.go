@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// Problems is like journal.Admin.Problems, for all live replicas.
+func (a admin) Problems(ctx context.Context) (problems []host.Problem, _ error) {
+	var replicas []shared.Replica
+	if err := a.d.transact(ctx, 0, func(b *pgx.Batch) { a.d.readReplicas(b, &replicas) }); err != nil {
+		return nil, a.d.wrapError(err)
+	}
+	var reports []diagnosis.Report
+	for _, r := range replicas {
+		reports = append(reports, diagnosis.Decode(r.Name, r.Problems))
+	}
+	for _, p := range diagnosis.List(reports) {
+		problems = append(problems, host.Problem(p))
+	}
+	return problems, nil
+}
