@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,7 +37,9 @@ func (s *service) expectStall(t *testing.T, want string, heal func()) {
 		t.Errorf("Since is %v after the fault began", late)
 	}
 	s.stallsAfter(3 * time.Minute)
-	if got := s.Health().Problems; len(got) != 1 || !got[0].Critical {
+	// Some tests also fail messages on purpose.
+	isOther := func(p host.Problem) bool { return p.Kind == "handlers_failing" || p.Kind == "discarded" }
+	if got := slices.DeleteFunc(s.Health().Problems, isOther); len(got) != 1 || !got[0].Critical {
 		t.Errorf("got the problems %+v, want one critical cause", got)
 	}
 	heal()

@@ -83,12 +83,12 @@ func describeRegistry(f *Finding) text {
 
 // Detail is the work that waits.
 func describeBrokerStalled(f *Finding) text {
-	stalled := "publishing"
+	stalled := "Publishing to " + name(f.Endpoint)
 	if f.Subscription != "" {
-		stalled = name(f.Subscription)
+		stalled = "Subscription " + name(f.Subscription)
 	}
 	return text{
-		headline: fmt.Sprintf("The %s broker is connected, but %s is stuck", name(f.Endpoint), stalled),
+		headline: stalled + " is stuck, although the broker is connected",
 		impact:   sentence(f.Detail),
 		advice:   "Check the broker's health and its limits for this service. If it looks well, restart this replica.",
 	}
