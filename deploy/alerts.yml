@@ -5,8 +5,33 @@
 groups:
   - name: longshore
     rules:
+      # The backlog without the messages that were already delivered, such as retries and snoozes.
+      # Kafka reports those as uncommitted, for each replica. Older releases lack the unacked metric.
+      - record: subscription:longshore_unread_messages:max
+        expr: >-
+          max by (job, endpoint, subscription) (longshore_backlog_messages - longshore_backlog_unacked_messages or longshore_backlog_messages)
+          - sum by (job, endpoint, subscription) (longshore_uncommitted_messages)
+
+      - record: subscription:longshore_settlements:increase5m
+        expr: sum by (job, endpoint, subscription, result) (increase(longshore_settlements_total[5m]))
+
+      - record: subscription:longshore_settlements:increase1h
+        expr: >-
+          sum by (job, endpoint, subscription, result) (
+            longshore_settlements_total and on (job, instance) longshore_uptime_seconds < 3600
+            or increase(longshore_settlements_total[1h]))
+
+      # increase() misses what a process counted before its first scrape, so the second line takes the
+      # whole count of a new process. The third finds a rise during a long gap between scrapes.
       - alert: LongshoreMessagesLost
-        expr: increase(longshore_lost_messages_total[10m]) > 0 or increase(longshore_plugin_lost_messages_total[10m]) > 0
+        expr: >-
+          increase(longshore_lost_messages_total[10m]) > 0
+          or last_over_time(longshore_lost_messages_total[10m]) > 0 and on (job, instance) last_over_time(longshore_uptime_seconds[10m]) < 600
+          or longshore_lost_messages_total > last_over_time(longshore_lost_messages_total[6h] offset 10m)
+
+          or increase(longshore_plugin_lost_messages_total[10m]) > 0
+          or last_over_time(longshore_plugin_lost_messages_total[10m]) > 0 and on (job, instance) last_over_time(longshore_uptime_seconds[10m]) < 600
+          or longshore_plugin_lost_messages_total > last_over_time(longshore_plugin_lost_messages_total[6h] offset 10m)
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} lost messages on {{ $labels.endpoint }}. Read its log, and run doctor."
@@ -51,15 +76,48 @@ groups:
           summary: "A handler of {{ $labels.subscription }} has run for {{ $value | humanizeDuration }}. L-SLOW in the log names its message."
           runbook: docs/guides/on-call.md#longshorehandlerslow
 
+      # Most attempts failed in the last 5 minutes, or in the last hour if backoffs are long and nothing
+      # succeeds. Snoozes are not attempts. One bad message can fail often, so at least 5 must be waiting
+      # for a retry or have just been given up. Waiting retry copies are counted only for the whole service.
+      - alert: LongshoreHandlersFailing
+        expr: >-
+          sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"}) >= 10
+          and (
+            sum without (result) (subscription:longshore_settlements:increase5m{result=~"retried|dead_lettered"})
+              > ignoring (result) subscription:longshore_settlements:increase5m{result="acked"}
+            or sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"})
+              > ignoring (result) subscription:longshore_settlements:increase1h{result="acked"}
+              unless ignoring (result) subscription:longshore_settlements:increase5m{result="acked"} > 0)
+          and on (job, endpoint, subscription) (
+            longshore_local_retries_pending >= 5
+            or longshore_backlog_unacked_messages >= 5
+            or subscription:longshore_settlements:increase5m{result=~"dead_lettered|dropped"} >= 5
+            or longshore_local_retries_pending and on (job, instance)
+              sum by (job, instance) (longshore_delayed_pending)
+              - sum by (job, instance) (longshore_local_retries_pending + longshore_held_messages) >= 5)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The handler of {{ $labels.subscription }} fails for most messages. longshore status gives the latest error."
+          runbook: docs/guides/on-call.md#longshorehandlersfailing
+
+      # increase() extrapolates, so 3 restarts can count as a little more than 3.
       - alert: LongshorePluginRestarting
-        expr: increase(longshore_plugin_restarts_total[10m]) > 3
+        expr: >-
+          increase(longshore_plugin_restarts_total[10m]) >= 4
+          or longshore_plugin_restarts_total >= 4 and on (job, instance) longshore_uptime_seconds < 600
         labels: {severity: warning}
         annotations:
           summary: "The plugin of {{ $labels.endpoint }} keeps crashing. The console shows its output."
           runbook: docs/guides/on-call.md#longshorepluginrestarting
 
+      # See LongshoreMessagesLost for the three conditions.
       - alert: LongshoreMessagesDiscarded
-        expr: sum by (job, endpoint, subscription) (increase(longshore_settlements_total{result="dropped"}[10m])) > 0
+        expr: >-
+          sum by (job, endpoint, subscription) (
+            increase(longshore_settlements_total{result="dropped"}[10m]) > 0
+            or last_over_time(longshore_settlements_total{result="dropped"}[10m]) > 0 and on (job, instance) last_over_time(longshore_uptime_seconds[10m]) < 600
+            or longshore_settlements_total{result="dropped"} > last_over_time(longshore_settlements_total{result="dropped"}[6h] offset 10m))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subscription }} discards messages. Store dead letters, unless it drops them on purpose."
@@ -97,17 +155,26 @@ groups:
           runbook: docs/guides/on-call.md#longshorekeysheld
 
       - alert: LongshoreBacklogGrowing
-        expr: max by (job, endpoint, subscription) (longshore_backlog_messages > 1000 and deriv(longshore_backlog_messages[10m]) > 0)
+        expr: subscription:longshore_unread_messages:max > 1000 and deriv(subscription:longshore_unread_messages:max[10m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subscription }} is falling behind. Add workers or replicas."
           runbook: docs/guides/on-call.md#longshorebackloggrowing
 
+      # Delivered messages may be waiting on purpose, so they count only beside a pause or a hung handler.
+      # Retries count as progress only if unread messages are being read too.
       - alert: LongshoreBacklogStalled
         expr: >-
-          max by (job, endpoint, subscription) (longshore_backlog_messages) > 0
-          and sum by (job, endpoint, subscription) (increase(longshore_settlements_total[5m])) == 0
+          (
+            subscription:longshore_unread_messages:max > 0
+            or max by (job, endpoint, subscription) (longshore_backlog_messages) > 0
+              and on (job, endpoint, subscription) (longshore_subscription_state{state="paused"} == 1 or longshore_handler_oldest_age_seconds > 300))
+          unless on (job, endpoint, subscription) (
+            subscription:longshore_settlements:increase5m{result=~"acked|dropped|dead_lettered|parked"} > 0
+            or subscription:longshore_settlements:increase5m{result="retried"} > 0
+              and ignoring (result) resets(subscription:longshore_unread_messages:max[5m]) > 0
+            or longshore_rate_limited == 1)
         for: 10m
         labels: {severity: critical}
         annotations:

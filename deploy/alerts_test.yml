@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Run with: promtool test rules alerts_test.yml
 rule_files: [alerts.yml]
-evaluation_interval: 15s
+evaluation_interval: 1m
 tests:
   - name: only new losses alert
     interval: 1m
@@ -11,7 +11,7 @@ tests:
       - {eval_time: 20m, alertname: LongshoreMessagesLost}
       - eval_time: 25m
         alertname: LongshoreMessagesLost
-        exp_alerts:
+        exp_alerts: &lost
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders, instance: a}
             exp_annotations:
               summary: 'shop lost messages on kafka. Read its log, and run doctor.'
@@ -25,11 +25,53 @@ tests:
       - {eval_time: 20m, alertname: LongshoreMessagesLost}
       - eval_time: 25m
         alertname: LongshoreMessagesLost
-        exp_alerts:
+        exp_alerts: &pluginLost
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, instance: a}
             exp_annotations:
               summary: 'shop lost messages on kafka. Read its log, and run doctor.'
               runbook: docs/guides/on-call.md#longshoremessageslost
+
+  - name: a new pod starts with a loss, beside one without
+    interval: 1m
+    input_series:
+      - {series: 'longshore_plugin_lost_messages_total{job="shop",endpoint="kafka",instance="a"}', values: '_x5 5000x30'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '_x5 20+60x30'}
+      - {series: 'longshore_plugin_lost_messages_total{job="shop",endpoint="kafka",instance="b"}', values: '_x5 0x30'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="b"}', values: '_x5 20+60x30'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: LongshoreMessagesLost}
+      - {eval_time: 5m, alertname: LongshoreMessagesLost, exp_alerts: *pluginLost}
+      - {eval_time: 16m, alertname: LongshoreMessagesLost}
+
+  - name: a new pod exits after one scrape
+    interval: 1m
+    input_series:
+      - {series: 'longshore_plugin_lost_messages_total{job="shop",endpoint="kafka",instance="a"}', values: '5000 stale'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '20 stale'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: LongshoreMessagesLost, exp_alerts: *pluginLost}
+      - {eval_time: 11m, alertname: LongshoreMessagesLost}
+
+  - name: a restarted process loses as many messages as the last one
+    interval: 1m
+    input_series:
+      - {series: 'longshore_lost_messages_total{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '3x50'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '9000+60x19 20+60x30'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreMessagesLost}
+      - {eval_time: 20m, alertname: LongshoreMessagesLost, exp_alerts: *lost}
+      - {eval_time: 31m, alertname: LongshoreMessagesLost}
+
+  - name: only a loss during a gap in the scrapes alerts
+    interval: 1m
+    input_series:
+      - {series: 'longshore_lost_messages_total{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '3x5 stale _x20 3x20 stale _x20 4x20'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '9000+60x5 stale _x20 10620+60x20 stale _x20 13140+60x20'}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LongshoreMessagesLost}
+      - {eval_time: 28m, alertname: LongshoreMessagesLost}
+      - {eval_time: 70m, alertname: LongshoreMessagesLost, exp_alerts: *lost}
+      - {eval_time: 81m, alertname: LongshoreMessagesLost}
 
   - name: a short outage is ignored
     interval: 1m
@@ -45,10 +87,10 @@ tests:
               summary: 'shop is not ready. /readyz gives the reason.'
               runbook: docs/guides/on-call.md#longshorenotready
 
-  - name: a broker loses its quorum for 90 seconds, unlike a leader election or a plugin restart
+  - name: a broker loses its quorum for almost two minutes, unlike a leader election or a plugin restart
     interval: 15s
     input_series:
-      - {series: 'longshore_link_up{job="shop",instance="a",endpoint="rabbit"}', values: '1x3 0 1x3 0x5 1x10'}
+      - {series: 'longshore_link_up{job="shop",instance="a",endpoint="rabbit"}', values: '1x3 0 1x2 0x6 1x10'}
       - {series: 'longshore_plugin_up{job="shop",instance="a",endpoint="rabbit"}', values: '1x30'}
       - {series: 'longshore_link_up{job="shop",instance="a",endpoint="crashed"}', values: '0x30'}
       - {series: 'longshore_plugin_up{job="shop",instance="a",endpoint="crashed"}', values: '0x30'}
@@ -108,6 +150,75 @@ tests:
               summary: 'A handler of orders has run for 11m 0s. L-SLOW in the log names its message.'
               runbook: docs/guides/on-call.md#longshorehandlerslow
 
+  - name: 40 messages fail on a new pod with growing backoffs at the broker, and then succeed
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '240 280x1 320x3 360x7 400x15 440x40'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x59 40x10'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '40x59 0x10'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '20+60x70'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: LongshoreHandlersFailing}
+      - eval_time: 5m
+        alertname: LongshoreHandlersFailing
+        exp_alerts: &failing
+          - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
+            exp_annotations:
+              summary: 'The handler of orders fails for most messages. longshore status gives the latest error.'
+              runbook: docs/guides/on-call.md#longshorehandlersfailing
+      - {eval_time: 59m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+      - {eval_time: 60m, alertname: LongshoreHandlersFailing}
+
+  - name: a busy subscription has a few failures, then mostly failures, then a few again
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+20x59 2000+900x14 14620+20x20'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0+1000x59 59100+100x14 61500+1000x20'}
+      - {series: 'longshore_local_retries_pending{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '30x95'}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 70m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+      - {eval_time: 80m, alertname: LongshoreHandlersFailing}
+
+  - name: one message fails every second, and then 40 do
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+60x40'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x40'}
+      - {series: 'longshore_local_retries_pending{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x29 40x10'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 35m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+
+  - name: one message fails beside 40 that are snoozed
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0 1x20'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x21'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '41x21'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreHandlersFailing}
+
+  - name: messages are dead-lettered without a retry
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="dead_lettered"}', values: '0+10x20'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0+1x20'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+
+  - name: messages are held behind one failed key, and then retry copies wait
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+40x30'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x30'}
+      - {series: 'longshore_local_retries_pending{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x30'}
+      - {series: 'longshore_held_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '40x30'}
+      - {series: 'longshore_delayed_pending{job="shop",instance="a"}', values: '41x19 81x10'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 25m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+
   - name: one plugin restart is ignored
     interval: 1m
     input_series:
@@ -116,11 +227,21 @@ tests:
       - {eval_time: 10m, alertname: LongshorePluginRestarting}
       - eval_time: 20m
         alertname: LongshorePluginRestarting
-        exp_alerts:
+        exp_alerts: &restarting
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, instance: a}
             exp_annotations:
               summary: 'The plugin of kafka keeps crashing. The console shows its output.'
               runbook: docs/guides/on-call.md#longshorepluginrestarting
+
+  - name: a new pod starts with plugin restarts
+    interval: 1m
+    input_series:
+      - {series: 'longshore_plugin_restarts_total{job="shop",endpoint="kafka",instance="a"}', values: '3x3 4x20'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '20+60x24'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: LongshorePluginRestarting}
+      - {eval_time: 4m, alertname: LongshorePluginRestarting, exp_alerts: *restarting}
+      - {eval_time: 15m, alertname: LongshorePluginRestarting}
 
   - name: acks are not discards
     interval: 1m
@@ -131,11 +252,21 @@ tests:
       - {eval_time: 10m, alertname: LongshoreMessagesDiscarded}
       - eval_time: 15m
         alertname: LongshoreMessagesDiscarded
-        exp_alerts:
+        exp_alerts: &discarded
           - exp_labels: {severity: warning, job: shop, endpoint: kafka, subscription: orders}
             exp_annotations:
               summary: 'orders discards messages. Store dead letters, unless it drops them on purpose.'
               runbook: docs/guides/on-call.md#longshoremessagesdiscarded
+
+  - name: a new pod starts with discards, and has more during a gap in the scrapes
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="dropped"}', values: '7x15 stale _x20 8x20'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '20+60x15 stale _x20 2240+60x20'}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LongshoreMessagesDiscarded, exp_alerts: *discarded}
+      - {eval_time: 11m, alertname: LongshoreMessagesDiscarded}
+      - {eval_time: 38m, alertname: LongshoreMessagesDiscarded, exp_alerts: *discarded}
 
   - name: replicas do not multiply dead letters
     interval: 1m
@@ -201,6 +332,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '9000-100x30 6000+100x30'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x61'}
     alert_rule_test:
       - {eval_time: 30m, alertname: LongshoreBacklogGrowing}
       - eval_time: 60m
@@ -211,18 +343,84 @@ tests:
               summary: 'orders is falling behind. Add workers or replicas.'
               runbook: docs/guides/on-call.md#longshorebackloggrowing
 
+  - name: a growing number of backoffs is not a growing backlog
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '2000+100x30'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '2000+100x30'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: LongshoreBacklogGrowing}
+
   - name: an idle replica is not a stall
     interval: 1m
     input_series:
       - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '5x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
       - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0+9x30 270x20'}
       - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="b",result="acked"}', values: '0x50'}
     alert_rule_test:
       - {eval_time: 30m, alertname: LongshoreBacklogStalled}
       - eval_time: 50m
         alertname: LongshoreBacklogStalled
-        exp_alerts:
+        exp_alerts: &stalled
           - exp_labels: {severity: critical, job: shop, endpoint: kafka, subscription: orders}
             exp_annotations:
               summary: 'orders has a backlog and finishes nothing. Look for a pause or a hung handler.'
               runbook: docs/guides/on-call.md#longshorebacklogstalled
+
+  - name: a long backoff that began on a replaced pod is not a stall, unlike a message that waits behind it
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="new"}', values: '1x29 2x20'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="new"}', values: '1x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="new"}', values: '0x50'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="new",result="retried"}', values: '0x50'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LongshoreBacklogStalled}
+      - {eval_time: 40m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+
+  - name: retries of one message do not hide unread ones, until those are read
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '100+1x19 110-10x10'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x30'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x30'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+1x30'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+      - {eval_time: 21m, alertname: LongshoreBacklogStalled}
+
+  - name: snoozes on two replicas hold back commits, and then a handler hangs
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '7x50'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '3x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="b"}', values: '4x50'}
+      - {series: 'longshore_handler_oldest_age_seconds{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x29 0+60x20'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LongshoreBacklogStalled}
+      - {eval_time: 47m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+
+  - name: a pause holds back a retry
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x40'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x40'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x40'}
+      - {series: 'longshore_subscription_state{job="shop",endpoint="kafka",subscription="orders",instance="a",state="paused"}', values: '0x19 1x20'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreBacklogStalled}
+      - {eval_time: 30m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+
+  - name: a rate limit is not a stall
+    interval: 1m
+    input_series:
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '500x50'}
+      - {series: 'longshore_backlog_unacked_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '16x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
+      - {series: 'longshore_rate_limited{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '1x29 0x20'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LongshoreBacklogStalled}
+      - {eval_time: 40m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}

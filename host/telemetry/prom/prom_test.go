@@ -275,20 +275,6 @@ func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
 	}
 }
 
-func TestAlertRulesUseExportedMetrics(t *testing.T) {
-	rules, err := os.ReadFile("../../../deploy/alerts.yml")
-	names := regexp.MustCompile(`longshore_\w+`).FindAllString(string(rules), -1)
-	if len(names) == 0 {
-		t.Fatal("found no metric names:", err)
-	}
-	page := busyService(t) + backlogs(t)
-	for _, name := range names {
-		if !strings.Contains(page, "# TYPE "+name+" ") {
-			t.Errorf("%s is not exported", name)
-		}
-	}
-}
-
 func TestStoredDeadLettersAndOverdueRetriesAreExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := telemetry.NewMetrics()

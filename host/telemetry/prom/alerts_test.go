@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prom_test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	selectorPattern = regexp.MustCompile(`[^:\w](longshore_\w+)(?:\{(.*?)\})?`)
+	labelPattern    = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
+)
+
+// selectors returns the metrics that text names, with the metric's name as the label __name__.
+func selectors(text string) (all []map[string]string) {
+	for _, metric := range selectorPattern.FindAllStringSubmatch(text, -1) {
+		labels := map[string]string{"__name__": metric[1]}
+		for _, label := range labelPattern.FindAllStringSubmatch(metric[2], -1) {
+			labels[label[1]] = label[2]
+		}
+		all = append(all, labels)
+	}
+	return all
+}
+
+// selects reports whether selector can match a series, given the right service.
+func selects(selector, series map[string]string) bool {
+	for name, want := range selector {
+		got, ok := series[name]
+		switch name {
+		case "job", "instance": // Prometheus adds these
+		case "endpoint", "subscription":
+			if !ok {
+				return false
+			}
+		default:
+			if got != want {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func readDeployFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../deploy/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {
+	exported := selectors(busyService(t) + backlogs(t))
+	rules := readDeployFile(t, "alerts.yml")
+	used := selectors(rules + readDeployFile(t, "alerts_test.yml"))
+	// The recording rules pass the result label on.
+	for _, results := range regexp.MustCompile(`result=~?"(.*?)"`).FindAllStringSubmatch(rules, -1) {
+		for result := range strings.SplitSeq(results[1], "|") {
+			used = append(used, map[string]string{"__name__": "longshore_settlements_total", "result": result})
+		}
+	}
+	if len(used) == 0 {
+		t.Fatal("found no metrics")
+	}
+	for _, selector := range used {
+		if !slices.ContainsFunc(exported, func(series map[string]string) bool { return selects(selector, series) }) {
+			t.Errorf("no exported series matches %v", selector)
+		}
+	}
+}
+
+// Both checks must be in one case, because an alert is always silent in a case about other metrics.
+func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
+	cases := strings.Split(readDeployFile(t, "alerts_test.yml"), "- name: ")
+	for _, rule := range strings.Split(readDeployFile(t, "alerts.yml"), "- alert: ")[1:] {
+		name, _, _ := strings.Cut(rule, "\n")
+		fires := regexp.MustCompile(`alertname: ` + name + `,?\s+exp_alerts:\s+[-*&]`)
+		if !slices.ContainsFunc(cases, func(c string) bool { return fires.MatchString(c) && strings.Contains(c, "alertname: "+name+"}") }) {
+			t.Errorf("alerts_test.yml has no case that checks %s both with and without exp_alerts", name)
+		}
+	}
+}
