@@ -23,6 +23,11 @@
 // A schema registry's payload adds "frame", with a "schema_id", a readable "body" and a
 // "format" of text, protobuf or binary. In responses and edits, "payload" includes the frame.
 //
+// Under [Options.Redact], a hidden value has the "encoding" redacted and no data or size, and a
+// hidden error or type is the string "[redacted]". A frame is left out with its payload. The
+// x-longshore- headers are hidden with any part, because they can quote errors and messages.
+// The API's own errors are not redacted.
+//
 // # Browsers
 //
 // The console keeps its token for one tab, without cookies, so other sites cannot call the

@@ -66,7 +66,7 @@ func (r redaction) names() (names []string) {
 	return names
 }
 
-func (r redaction) String() string { return strings.Join(r.names(), " and ") }
+func (r redaction) String() string { return strings.Join(r.names(), ", ") }
 
 // filter refuses the requests that could reveal a hidden part, and redacts the other responses.
 func (r redaction) filter(next http.Handler) http.Handler {
