@@ -47,13 +47,14 @@ const (
 // same range, or its mean in retry topics and queues, and has no attempt limit.
 //
 // Kafka has 64 partitions. There, watermill retries through PoisonQueue and a retry topic with 64
-// more workers, or in key order with the Retry middleware. sarama's fetch size is the default. On
-// NATS watermill uses NakDelay. On RabbitMQ's quorum queue, it uses PoisonQueue and a queue that
-// returns messages after a TTL. MQTT has a persistent session, and no queue limit in Mosquitto.
+// more workers, or in key order with the Retry middleware. sarama's fetch size is the default, and
+// its buffer holds a whole fetch, so that all partitions start together. On NATS watermill uses
+// NakDelay. On RabbitMQ's quorum queue, it uses PoisonQueue and a queue that returns messages after
+// a TTL. MQTT has a persistent session, and no queue limit in Mosquitto.
 //
 // watermill has no Pub/Sub for Pulsar, so longshore is compared with command pulsarclient there.
-// Both read a shared subscription of a topic without partitions or batches, and retry with delayed
-// nacks. The broker is as in BenchmarkPulsar.
+// Both read a shared subscription of a topic without partitions or batches, retry with delayed
+// nacks, and log each failure. The broker is as in BenchmarkPulsar.
 //
 // The ceiling is the rate of 64 goroutines that only sleep. No consumer can reach it: failures take
 // 5% of the calls, and Go rounds an idle process's timers up to a millisecond.

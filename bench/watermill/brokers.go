@@ -27,7 +27,10 @@ var brokers = map[string]struct {
 }
 
 func kafkaSubscriber(url string) (message.Subscriber, error) {
-	c := kafka.DefaultSaramaSubscriberConfig()
+	return kafkaSubscriberWith(url, kafka.DefaultSaramaSubscriberConfig())
+}
+
+func kafkaSubscriberWith(url string, c *sarama.Config) (message.Subscriber, error) {
 	c.Version, c.Consumer.Offsets.Initial, c.Consumer.IsolationLevel = sarama.V3_6_0_0, sarama.OffsetOldest, sarama.ReadCommitted
 	return kafka.NewSubscriber(kafka.SubscriberConfig{
 		Brokers: []string{url}, Unmarshaler: kafka.DefaultMarshaler{}, OverwriteSaramaConfig: c, ConsumerGroup: rand.Text(),

@@ -66,21 +66,26 @@ func (o *orders) handle(m *message.Message) error {
 	return o.handler.Handle(&order)
 }
 
+// partitionBuffer is how many messages sarama may queue for each partition. It holds a whole fetch.
+//
+// sarama's first fetch covers only the partitions that have started within 100 ms, and it sends the
+// next one only when it has queued all those messages. With the default of 256, the other
+// partitions' workers would be idle for most of the run, and the rate would depend on that race.
+const partitionBuffer = 4096
+
 // onKafka has a worker for each partition. Unless order is kept, failed messages go to a retry
 // topic, whose own workers wait until each is due.
 func (o *orders) onKafka() {
-	s, err := kafkaSubscriber(o.url)
+	c := kafka.DefaultSaramaSubscriberConfig()
+	c.ChannelBufferSize = partitionBuffer
+	s, err := kafkaSubscriberWith(o.url, c)
 	check(err)
 	h := o.router.AddConsumerHandler("orders", o.topic, s, o.handle)
 	if o.keepOrder {
 		h.AddMiddleware(retryInPlace.Middleware)
 		return
 	}
-	retryTopic := rand.Text()
-	admin, err := sarama.NewClusterAdmin([]string{o.url}, nil)
-	check(err)
-	check(admin.CreateTopic(retryTopic, &sarama.TopicDetail{NumPartitions: workload.Workers, ReplicationFactor: 1}, false))
-	check(admin.Close())
+	retryTopic := o.createRetryTopic()
 	p, err := kafkaPublisher(o.url)
 	check(err)
 	moveFailures(h, p, retryTopic)
@@ -91,6 +96,31 @@ func (o *orders) onKafka() {
 		time.Sleep(time.Until(failed.Add(meanDelay)))
 		return o.handle(m)
 	})
+}
+
+// createRetryTopic returns once every partition has a leader. Kafka confirms a new topic before
+// that, and workers would then wait in the publisher's backoff.
+func (o *orders) createRetryTopic() string {
+	topic := rand.Text()
+	client, err := sarama.NewClient([]string{o.url}, nil)
+	check(err)
+	admin, err := sarama.NewClusterAdminFromClient(client)
+	check(err)
+	check(admin.CreateTopic(topic, &sarama.TopicDetail{NumPartitions: workload.Workers, ReplicationFactor: 1}, false))
+	deadline := time.Now().Add(time.Minute)
+	for partition := int32(0); partition < workload.Workers; {
+		_, err := client.GetOffset(topic, partition, sarama.OffsetNewest)
+		switch {
+		case err == nil:
+			partition++
+		case time.Now().After(deadline):
+			log.Fatalf("partition %d of the retry topic has no leader: %v", partition, err)
+		default:
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	check(admin.Close())
+	return topic
 }
 
 // onNATS has the server delay retries, which count against MaxAckPending. That limit is raised only
