@@ -28,6 +28,10 @@ const storeBatch = 500
 // BenchmarkJournal measures the SQLite journal. The baseline for storing is a batched, synced
 // insert through the same driver. The backlog rows store copies, and publish them after a restart.
 // With random delays they come due in another order than they were stored, so each is on another page.
+//
+// The journal's indexes cause most of the cost of storing a retry. That cost rises by about half once
+// the journal outgrows SQLite's page cache, and then stays the same: 400,000 retries run at the rate
+// of 1,000,000.
 func BenchmarkJournal(b *testing.B) {
 	ack := handle[[]byte](source.Options{Size: payloadSize})
 	compare(b, "ack", 1_000_000,

@@ -43,6 +43,27 @@ type transportLoader struct{ local localSchemas }
 // It decodes Avro and JSON. Messages of other formats, and those without [core.SchemaHeader], are
 // decoded as they would be without it. It cannot encode. The valid options are [WithSchema] and
 // [TaggedUnions].
+//
+// # The schema header
+//
+// Each delivery names its schema in [core.SchemaHeader], such as
+// "public/default/orders@3#2026-01-02T15:04:05Z". Retries, dead letters, exports and replays keep
+// the header, unless it would exceed the destination's limits, which is logged. Replies and new
+// publishes do not have it.
+//
+// A forward keeps the header if the payload is unchanged and goes to the same endpoint. "longshore
+// dlq edit" keeps it if the old and new payloads are both JSON. Otherwise set it again in a second
+// edit.
+//
+// A service that reads dead letters or forwards needs permission on the original topic. If a dead
+// letter goes to another endpoint, only the service that wrote it can decode it.
+//
+// # Deleted schemas
+//
+// Pulsar can count versions from 0 again after a topic or its schema is deleted. The version is
+// therefore looked up again for each new producer, and the cached schema is used if that lookup
+// fails. A message that is over a minute older than its version is dead-lettered, so keep the
+// producers' clocks accurate.
 func FromTransport(opts ...Option) (*Registry, error) {
 	o, err := applyOptions(opts)
 	if err != nil {

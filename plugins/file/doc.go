@@ -30,12 +30,20 @@
 // <path>.keys holds each key's last sequence. If you delete it, keys that occur only in deleted
 // files restart at 1.
 //
+// If a writer crashes in the middle of a record, the next writer removes that record, which was
+// never confirmed. Publishing fails while the disk is full, and resumes when there is space. No
+// partial record remains.
+//
 // Concurrent publishes share one sync, so combine "fsync: each" with Workers or PublishAsync.
 //
 // A group's position is in <groups>/<group>/<subscription>.pos, with "*" written as "+". With over
 // 65,536 unacked records the position stops advancing, so later records may be redelivered.
 //
 // # Backlog
+//
+// A group's backlog is the unread and unacked records of the subscription's keys, including those
+// that wait for a redelivery. Only the process that runs the subscription reports it, so a stopped
+// service has no backlog metric.
 //
 // A group counts its backlog every five seconds, and reads ahead through the unread records once to
 // do so. The backlog is unknown until that is done, and while the file cannot be read. A replay
@@ -61,6 +69,9 @@
 //
 // Within one service, read and write a file through the same endpoint. The startup checks cannot
 // detect a dead-letter loop between two endpoints.
+//
+// Only payloads have a checksum, of 16 bits. A corrupt sequence number or timestamp can go
+// unnoticed.
 //
 // A writer stops permanently if a sync fails or another program writes to the file. It refuses to
 // open a file that is damaged where it would append.

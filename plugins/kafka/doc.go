@@ -31,6 +31,13 @@
 // A message above max_message_size is compressed and sent alone, and the broker decides whether it
 // fits. With "compression: none", publishing such a message fails.
 //
+// # Shutdown
+//
+// A commit cannot pass an unhandled record. If a later record of a partition has already started,
+// shutdown therefore handles the earlier prefetched ones too. The partition's next owner then has
+// nothing to repeat. This takes at most 10 seconds, or half of the shutdown timeout if that is
+// shorter.
+//
 // # Readiness
 //
 // The service is not ready when half of the cluster's listed brokers have been silent for 15

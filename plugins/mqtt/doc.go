@@ -32,6 +32,9 @@
 // have acked it. An endpoint cannot subscribe to the same name twice. A subscription ends
 // permanently if the broker rejects its filter or lacks a feature that it needs.
 //
+// If a message's expiry passes while it waits in the plugin, it is logged and acked without being
+// handled.
+//
 // # Publishing
 //
 // A publish waits up to 20 seconds for a connection. A connection holds up to 16,384 unconfirmed
@@ -54,12 +57,19 @@
 // Replies arrive at QoS 1 on longshore/replies/<client_id>, or under the broker's response prefix,
 // and are matched by correlation-id. An endpoint can have 1,024 pending requests.
 //
+// A request fails at once if the broker reports that nobody subscribes to its topic. Otherwise it
+// waits for a reply until its timeout.
+//
 // # Connections
 //
 // Startup fails at once on an error that waiting cannot fix, such as rejected credentials or an
 // untrusted certificate. After the first connection, the plugin retries those too, with a backoff
 // from 100 ms to 5 s. It detects an unreachable machine within 30 seconds, and a hung broker within
 // twice the keep-alive time.
+//
+// If the broker reports that another client has taken over the session, the plugin does not
+// reconnect until the service restarts. Reconnecting would evict the other client in turn.
+// Mosquitto 2.0.11 does not report takeovers.
 //
 // # Caveats
 //

@@ -6,6 +6,9 @@
 // nak, and the server delays the redelivery. The host enforces attempt limits using the server's
 // delivery count.
 //
+// Messages that wait for a retry at the server count toward the consumer's max_ack_pending.
+// Consumers that the plugin creates have no such limit, unless the stream or account sets one.
+//
 // # Header format
 //
 // All headers are NATS headers, and can repeat. Dead letters encode those that NATS cannot carry in
@@ -14,6 +17,18 @@
 //
 // Headers must total less than 64 KiB. Publishing fails if a name has spaces, non-ASCII characters
 // or separators such as "/". It also fails if a value has line breaks or surrounding spaces.
+//
+// # Existing consumers
+//
+// An existing consumer cannot have a backoff, priority groups or headers-only delivery. If its
+// max_deliver is lowered too far while the service runs, the subscription is down until it is
+// raised again.
+//
+// # Order
+//
+// A crash or a network fault can lose deliveries. With KeepOrder, the subscription then waits up to
+// ack_wait for them, and restores their order. It gives up after a minute and logs a warning. It
+// does not wait within a minute of another replica's reading.
 //
 // # Pauses
 //

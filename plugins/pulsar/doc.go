@@ -45,12 +45,20 @@
 // Without local retries, an attempt or time limit needs a dead-letter destination and a shared or
 // key_shared subscription, and RetryTo is refused. On the other types, Message.Attempt is 0.
 //
+// The broker's redelivery count is not exact. It resets when the broker restarts, the topic is
+// unloaded, the last consumer leaves or the subscription seeks. A crash of the service does not
+// raise it. It counts whole batches, and Pulsar's own clients batch by default, so a message can
+// reach its limit early because others in its batch failed.
+//
 // The broker redelivers whole batches. The plugin skips the messages that it has acked or is still
 // handling. It delays a retry by up to a second, so that a batch's failures return together.
 //
 // To report a stall, the plugin needs the broker's limit of unacked messages. Without admin_url, it
 // can only guess at that limit, and only on the sole consumer of a shared subscription. Delayed
 // messages can make that guess wrong.
+//
+// Pulsar also limits the total of unacked messages in a subscription. Each instance of a service
+// can hold about 3,300 from an unpartitioned topic, so about 60 stalled instances reach that limit.
 //
 // # Backlog
 //
@@ -83,18 +91,32 @@
 //
 // A broker takes 30 to 60 seconds to drop a silent consumer.
 //
+// By default, Pulsar takes about 30 seconds to replace a crashed broker. A service that starts in
+// that time exits, unless host.WithConnectLimit is raised.
+//
 // When a failover partition moves, Pulsar notifies both replicas at the same moment. The old one
 // therefore cannot wait for its handlers.
+//
+// The old replica's running and prefetched messages are redelivered without using an attempt. A
+// disconnect or a topic unload also cancels the handlers of a failover subscription, and with
+// KeepOrder those of any ordered type. With KeepOrder, messages whose acks were not yet confirmed
+// then run again, in order.
 //
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.
 //
 // # Caveats
 //
-// The count resets when the broker restarts, the topic moves or the last consumer
-// leaves. On exclusive and failover subscriptions, a retry also redelivers later
-// messages. A topic without subscriptions keeps nothing. Corrupt messages and
-// abandoned chunks stay unacked. See docs/reference/transports/pulsar.md.
+// On exclusive and failover subscriptions, a retry also redelivers later messages. A topic without
+// subscriptions keeps nothing. Corrupt messages and abandoned chunks stay unacked. See
+// docs/reference/transports/pulsar.md.
+//
+// Unreadable messages keep the broker from deleting later data, and a shared subscription stops
+// delivering at 50,000 unacked messages per consumer.
+//
+// On its own, pulsar-client-go acks some messages without delivering them: empty ones, corrupt
+// ones, and those whose chunks arrive slowly. The plugin prevents this loss, but relies on details
+// of the version in go.mod.
 //
 // Exclusive and failover subscriptions have at most 64 MiB in flight. The client library has these
 // further limits:

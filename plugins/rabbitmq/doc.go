@@ -27,8 +27,29 @@
 // there is no attempt limit, retries are local. A message that runs out of attempts and has no
 // dead-letter destination is rejected, so that a dead-letter exchange gets it.
 //
+// Without a journal, a message that waits for its destination or for a local retry is republished
+// to the end of its queue when it nears the delivery limit. Under KeepOrder, so are the messages
+// behind it.
+//
 // Publishing a copy needs write permission on amq.default. So does a circuit breaker without a
 // journal, which republishes a failed probe that is near the delivery limit.
+//
+// # Prefetch
+//
+// The prefetch count adapts to the handler. Set the prefetch option to a fixed count in these cases:
+//
+//   - Long jobs can follow many quick ones, or share a key and so run one at a time. Prefetched jobs
+//     could then reach the consumer timeout before they start.
+//   - Large messages can follow many small ones. RabbitMQ cannot limit prefetched bytes.
+//   - Long jobs come from a RabbitMQ 3 quorum queue, where the count starts at 16 plus two per worker.
+//
+// # Pauses
+//
+// When a subscription is paused or its circuit breaker opens, it keeps its prefetched messages at
+// first. After 90 seconds, it returns them to a quorum queue so that other replicas can take them.
+// That counts once toward each message's delivery limit. If the queue is classic or one of the
+// messages is a redelivery, they return only at the consumer timeout. The subscription stops
+// consuming once it has given its messages back.
 //
 // # Order
 //
@@ -57,8 +78,14 @@
 // unroutable message fails without delaying the others. On LavinMQ it cannot check types, so it
 // does not refuse a stream.
 //
+// "longshore sub" refuses an exchange that divides its messages among queues, because it would take
+// them from other consumers. Its user needs the configure permission for that check.
+//
 // If one of an exchange's bound queues is full, each repeated publish gives the other queues a
 // duplicate. If one has no leader, all publishing to the exchange is delayed.
+//
+// A message larger than the queue's max-length-bytes never fits, so it blocks the outgoing messages
+// behind it.
 //
 // If a change of leader interrupts a change of the prefetch, the plugin reconnects after 25
 // seconds, and unacked messages are redelivered.

@@ -63,6 +63,18 @@
 // plugin, and go ahead of new messages without starving them. A copy has the subscription's name,
 // so a fan-out copy loses the part after the prefix.
 //
+// # Heartbeats
+//
+// Over TCP, heartbeats can lose messages in two ways when the receiver has a backlog.
+//
+// A sender's first ping can wait behind unread messages for so long that the sender times out and
+// disconnects. The receiver logs "its heartbeat waited behind unread messages". Raise the sender's
+// ZMQ_HEARTBEAT_TIMEOUT, or set heartbeat below it.
+//
+// If a sender has closed its socket, a ping or pong resets the connection and discards the buffered
+// messages. The receiver logs "the connection ended mid-message". Keep the sender open until its
+// messages are handled, or turn heartbeats off on both sides.
+//
 // # Limits
 //
 //   - A message can have a name of 64 KiB, 65,536 headers and 1,024 frames.
