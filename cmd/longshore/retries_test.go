@@ -100,6 +100,28 @@ func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 	expect(t, 0, "The journal is empty.", "retries", "list", file)
 }
 
+func TestRetriesListStartsWithTheFailingHandlersOfTheRunningService(t *testing.T) {
+	file := journaled(t, journaledService)
+	cmd := command(t, "run", file)
+	var errs log
+	cmd.Stdin, cmd.Stderr = strings.NewReader(strings.Repeat("[orders] a\n", 5)), &errs
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Process.Kill() })
+	errs.waitFor(t, "L-ERR")
+	waittest.Until(t, "the failures are shared", func() bool { return len(listRetries(t, file).Failing) > 0 })
+	expect(t, 0, "The handler of orders is failing. 5 of its last 5 calls failed (100%). The retries wait in the journal.\nLatest error: ",
+		"retries", "list", file)
+	if err := cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = cmd.Wait()
+	if got := listRetries(t, file).Failing; len(got) > 0 {
+		t.Errorf("a service that has crashed has the problems %+v", got)
+	}
+}
+
 func TestRetriesOutputEscapesMessagesAndMarksOrphans(t *testing.T) {
 	want, err := filepath.Abs("testdata/retries.golden")
 	if err != nil {

@@ -35,7 +35,7 @@ func (d *database) findBlocker(ctx context.Context, view *shared.View, earlier *
 			&row.pid, &row.transaction, &row.preparedID, &row.replica, &row.user, &row.application, &row.state,
 		}, func() {
 			found = &blocker{transaction: row.transaction, LockWait: shared.LockWait{
-				Waiting: row.waiting, Since: time.Now().Add(-age), Lock: row.lock(), PID: row.pid, Holder: row.holder(view.Replicas),
+				Waiting: row.waiting, Since: time.Now().Add(-age), Lock: row.lock(), Holder: row.holder(view.Replicas),
 			}}
 		})
 		if earlier != nil {

@@ -143,10 +143,15 @@ func TestViewHasTheLockThatStopsEveryInboxWorkerUntilItIsReleased(t *testing.T) 
 		got = n.journal.Shared().View().Lock
 		return got != nil && got.Waiting == 2
 	})
-	pid := int(holder.PgConn().PID())
+	pid := holder.PgConn().PID()
 	equal(t, *got, shared.LockWait{
-		Waiting: 2, Since: got.Since, Lock: "a row of table stock", PID: pid, Holder: fmt.Sprintf("session %d (user postgres, psql)", pid),
+		Waiting: 2, Since: got.Since, Lock: "a row of table stock", Holder: fmt.Sprintf("session %d (user postgres, psql)", pid),
 	})
+	h := n.Health()
+	if len(h.Problems) != 1 || !strings.Contains(h.Problems[0].Impact, got.Lock) || !strings.Contains(h.Problems[0].Advice, got.Holder) ||
+		h.Endpoints[0].Subscriptions[0].Problem != "lock" {
+		t.Errorf("got %+v, want one problem that names the lock and its holder", h)
+	}
 	succeed(t, errorOf(holder.Exec(t.Context(), "COMMIT")))
 	n.awaitAcked(2)
 	waittest.Until(t, "the lock is forgotten", func() bool { return n.journal.Shared().View().Lock == nil })

@@ -21,7 +21,7 @@ func describeJournal(f *Finding) text {
 // Count is the waiting transactions, Cause the holder and Detail the lock.
 func describeLock(f *Finding) text {
 	return text{
-		headline: "A database lock blocks the handlers",
+		headline: "Another transaction holds a lock in the database",
 		impact:   sentences(sentence(count(f.Count, "transaction waits", "transactions wait")+" for "+f.Detail), f.waitingText()),
 		advice:   fmt.Sprintf("The lock is held by %s. Commit or end that transaction.", f.Cause),
 	}

@@ -39,7 +39,7 @@ var kinds = []kind{
 		name: Journal, describe: describeJournal, critical: true,
 		explains: waiting(Lock, Pool, JournalStalled, HandlersFailing, CircuitOpen, HandlerSlow, Parked, Orphaned, DeadLetters),
 	},
-	{name: Lock, describe: describeLock, critical: true, sums: true, explains: waiting(Pool, JournalStalled, HandlerSlow)},
+	{name: Lock, describe: describeLock, critical: true, explains: waiting(Pool, JournalStalled, HandlerSlow)},
 	{name: Pool, describe: describePool, critical: true, explains: waiting(JournalStalled)},
 	{name: JournalStalled, describe: describeJournalStalled, critical: true, explains: waiting()},
 	{name: Plugin, describe: describePlugin, sums: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},

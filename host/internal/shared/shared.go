@@ -112,7 +112,6 @@ type LockWait struct {
 	Waiting int       // transactions; for a table of the journal, also those of other replicas
 	Since   time.Time // when the first began to wait
 	Lock    string    // such as `a row of table orders`
-	PID     int       // of the holder's session; 0 for a prepared transaction
 	Holder  string    // such as `session 4711 (user app, psql, idle in transaction)`, without its query
 }
 
