@@ -108,7 +108,7 @@ func (d *database) readLetters(query string, args []any, order string, size int)
 		hold = "coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.held" + heldLineSQL + "), 0)"
 	}
 	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, `+letterTime(version)+`,
-		coalesce(key, ''), message_id, error, details, message, `+editColumns(version, "original", "NULL")+`, `+hold+`
+		coalesce(key, ''), message_id, error, details, message, `+letterOriginal(version)+`, `+hold+`
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
 		[]any{
 			&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error,

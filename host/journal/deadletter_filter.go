@@ -20,7 +20,8 @@ type DeadLetterFilter struct {
 	MessageID    string
 	Error        string // a substring of the latest error, case-sensitive
 	// Text is a case-sensitive substring of the latest error, a header's name or value, or
-	// the payload. The values of headers that may hold credentials are not searched.
+	// the payload. It also matches the original of an edited letter. The values of headers
+	// that may hold credentials are not searched.
 	Text         string
 	Since, Until time.Time // stored at or after Since, and before Until
 }
@@ -46,10 +47,11 @@ func (f DeadLetterFilter) indexCondition(version int) (c condition) {
 // another index.
 func (f DeadLetterFilter) fullCondition(version int) condition {
 	c, g := f.indexCondition(version), f.groupCondition()
+	text := []byte(f.Text)
 	c.andIf(len(g.terms) > 0, "+group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
 	c.andIf(f.MessageID != "", "+message_id = ?", f.MessageID)
 	c.andIf(f.Error != "", "instr(error, ?) > 0", f.Error)
-	c.andIf(f.Text != "", "(instr(CAST(error AS BLOB), ?) OR instr(message, ?))", []byte(f.Text), []byte(f.Text))
+	c.andIf(f.Text != "", "(instr(CAST(error AS BLOB), ?) OR instr(message, ?) OR instr("+letterOriginal(version)+", ?))", text, text, text)
 	c.andIf(!f.Since.IsZero(), letterTime(version)+" >= ?", stored.Nanos(f.Since))
 	c.andIf(!f.Until.IsZero(), letterTime(version)+" < ?", stored.Nanos(f.Until))
 	return c

@@ -19,7 +19,8 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 	index, full := f.indexCondition(version), f.fullCondition(version)
 	s.Span = func(n int) (low, high, size int64, err error) {
 		err = a.step(ctx, func() error {
-			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) AS size"+lettersInRange(index, descending)+" LIMIT ?)",
+			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) + coalesce(length("+letterOriginal(version)+"), 0) AS size"+
+				lettersInRange(index, descending)+" LIMIT ?)",
 				append(index.args, s.Low, s.High, n), &low, &high, &size)
 		})
 		return low, high, size, err
@@ -28,8 +29,8 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 		var h stored.Hit
 		var saved int64
 		return a.step(ctx, func() error {
-			return a.db.eachRow("SELECT id, group_id, "+letterTime(version)+", error, iif(?, message, NULL)"+lettersInRange(full, descending),
-				slices.Concat([]any{f.Text != ""}, full.args, []any{low, high}), []any{&h.ID, &h.Group, &saved, &h.Error, &h.Message},
+			return a.db.eachRow("SELECT id, group_id, "+letterTime(version)+", error, iif(?, message, NULL), iif(?, "+letterOriginal(version)+", NULL)"+lettersInRange(full, descending),
+				slices.Concat([]any{f.Text != "", f.Text != ""}, full.args, []any{low, high}), []any{&h.ID, &h.Group, &saved, &h.Error, &h.Message, &h.Original},
 				func() bool { h.Time = time.Unix(0, saved); visit(&h); return true })
 		})
 	}

@@ -197,6 +197,9 @@ func letterTime(version int) string {
 	return editColumns(version, "coalesce(first_stored, time)", "+time")
 }
 
+// letterOriginal returns the SQL expression for a dead letter's original column.
+func letterOriginal(version int) string { return editColumns(version, "original", "NULL") }
+
 // migrate brings the schema up to date. It runs in the caller's transaction.
 func (d *database) migrate() error {
 	version, err := d.version()

@@ -15,6 +15,7 @@ import (
 var editChecks = []check{
 	{"Edits/KeepTheLetterAndItsFirstMessage", needsLocal | needsEditor, checkEdit},
 	{"Edits/OriginalsCountTowardsAPage", needsLetters | needsEditor, checkEditedSize},
+	{"Edits/TextFindsTheOriginal", needsLetters | needsEditor, checkSearchOfOriginal},
 	{"Imports/AddEachLetterOnce", needsLetters | needsEditor, checkImport},
 }
 
@@ -53,6 +54,15 @@ func checkEditedSize(s *suite) {
 	s.addLettersFromSpecs("s late", "s late", "s late")
 	mustSucceed(s.editor.EditDeadLetter(s.ctx, s.deadLetters(allLetters)[0].ID, nil, []byte("fixed")))
 	equal(s, "ReadReplay of 10 bytes, with 5 in each message and original", s.readReplay(s.startReplay(allLetters).ID, "", 9, 10), names("m0"))
+}
+
+func checkSearchOfOriginal(s *suite) {
+	s.addLetters(dlq.Letter{MessageID: "m", Endpoint: "a", Subscription: "s", Time: timeAt(0), Message: core.Message{
+		Payload: []byte("to ann@example.com"), Headers: core.Headers{{Name: "authorization", Value: []byte("secret")}},
+	}})
+	mustSucceed(s.editor.EditDeadLetter(s.ctx, s.deadLetters(allLetters)[0].ID, nil, []byte("to nobody")))
+	equal(s, "letters found by a credential in the original", len(s.deadLetters(journal.DeadLetterFilter{Text: "secret"})), 0)
+	equal(s, "letters deleted by the original's payload", must(s.admin.DeleteDeadLetters(s.ctx, journal.DeadLetterFilter{Text: "ann@"})), 1)
 }
 
 func checkImport(s *suite) {

@@ -33,13 +33,14 @@ func (a admin) matchQuery(f journal.DeadLetterFilter, low, high int64, descendin
 	c.andIf(f.Group != "", "group_id + 0 = ?", stored.ParseID(f.Group)).
 		andIf(f.MessageID != "", "message_id = ?", []byte(f.MessageID)).
 		andIf(f.Error != "", "position(? IN error) > 0", []byte(f.Error)).
-		andIf(f.Text != "", "(position(? IN error) > 0 OR position(? IN message) > 0)", []byte(f.Text)).
+		andIf(f.Text != "", "(position(? IN error) > 0 OR position(? IN message) > 0 OR position(? IN original) > 0)", []byte(f.Text)).
 		andIf(!f.Since.IsZero(), letterTime+" >= ?", a.d.toDBNanos(f.Since)).
 		andIf(!f.Until.IsZero(), letterTime+" < ?", a.d.toDBNanos(f.Until))
 	if f.Endpoint != "" || f.Subscription != "" {
 		c.terms = append(c.terms, "0 + "+queueCondition(c, f.Endpoint, f.Subscription))
 	}
-	return "SELECT id, group_id, " + letterTime + ", error, CASE WHEN " + c.arg(f.Text != "") + " THEN message END FROM longshore.letters WHERE " + c.String() + " ORDER BY " + order, c
+	ifText := "CASE WHEN " + c.arg(f.Text != "") + " THEN "
+	return "SELECT id, group_id, " + letterTime + ", error, " + ifText + "message END, " + ifText + "original END FROM longshore.letters WHERE " + c.String() + " ORDER BY " + order, c
 }
 
 // search starts a search of the letters that are stored now. Each step takes its turn on the one
@@ -56,7 +57,7 @@ func (a admin) search(ctx context.Context, f journal.DeadLetterFilter, descendin
 	s.Match = func(low, high int64, visit func(*stored.Hit)) error {
 		var h stored.Hit
 		query, c := a.matchQuery(f, low, high, descending)
-		return a.eachRow(ctx, query, c, []any{&h.ID, &h.Group, a.d.scanTime(&h.Time), scanText(&h.Error), &h.Message}, func() { visit(&h) })
+		return a.eachRow(ctx, query, c, []any{&h.ID, &h.Group, a.d.scanTime(&h.Time), scanText(&h.Error), &h.Message, &h.Original}, func() { visit(&h) })
 	}
 	if len(f.IDs) > 0 {
 		s.High = slices.Max(stored.ParseIDs(f.IDs))

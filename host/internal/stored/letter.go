@@ -21,6 +21,8 @@ const (
 	MaxGroups = 200
 	// OtherErrors is the pattern of the group that takes all errors beyond MaxGroups.
 	OtherErrors = "(other errors)"
+	// editTimeBytes is the length of the time that starts the original column.
+	editTimeBytes = 8
 	// numbered is a word that contains a digit.
 	numbered = `[\pL_+-]*\d[\pL\w+-]*`
 	// status is an HTTP or exit status. It tells an outage from a bad message, so it is kept.
@@ -76,9 +78,9 @@ func DecodeLetter(l *dlq.Letter, details, message, original []byte) error {
 	if json.Unmarshal(details, &l.Details) != nil || err != nil {
 		return ErrDamagedLetter
 	}
-	if len(original) > 8 {
+	if len(original) > editTimeBytes {
 		l.Edited, l.Unreadable = time.Unix(0, int64(binary.BigEndian.Uint64(original))).UTC(), false
-		if c, err := DecodeCopy(original[8:]); err == nil { // a damaged original does not prevent a replay
+		if c, err := DecodeCopy(original[editTimeBytes:]); err == nil { // a damaged original does not prevent a replay
 			l.Original = &c.Message
 		}
 	}

@@ -32,26 +32,29 @@ type LetterSearch struct {
 	// an index yields for the filter. The IDs are 0 if there are none.
 	Span func(n int) (low, high, size int64, err error)
 	// Match visits the matching letters in a range of IDs, in order. It may also visit those
-	// that have Text anywhere in their message column.
+	// that have Text anywhere in their message or original column.
 	Match func(low, high int64, visit func(*Hit)) error
 }
 
 // Hit is a letter that [LetterSearch].Match has found.
 type Hit struct {
-	ID      int64
-	Group   string
-	Time    time.Time
-	Error   string
-	Message []byte // the column; needed only if the search has a Text
+	ID    int64
+	Group string
+	Time  time.Time
+	Error string
+	// Message and Original are the columns. They are needed only if the search has a Text.
+	Message, Original []byte
 }
 
 // has reports whether text is in a part of the letter that users can see. Otherwise they could
 // guess a hidden header byte by byte.
 func (h *Hit) has(text string) bool {
-	if strings.Contains(h.Error, text) {
-		return true
-	}
-	c, _ := DecodeCopy(h.Message) // a damaged message is empty
+	return strings.Contains(h.Error, text) || messageHas(h.Message, text) ||
+		len(h.Original) > editTimeBytes && messageHas(h.Original[editTimeBytes:], text)
+}
+
+func messageHas(column []byte, text string) bool {
+	c, _ := DecodeCopy(column) // a damaged message is empty
 	return bytes.Contains(c.Message.Payload, []byte(text)) || slices.ContainsFunc(c.Message.Headers, func(h core.Header) bool {
 		return strings.Contains(h.Name, text) || bytes.Contains(h.Value, []byte(text)) && !redact.Header(h.Name)
 	})
