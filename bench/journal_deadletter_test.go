@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
@@ -32,7 +34,7 @@ type letterJournal struct {
 
 // BenchmarkDeadLetters measures an operator's queries, and what they cost the service.
 //
-// The search matches a third of the letters. Each journal write beside it has 128 KiB.
+// The search matches a third of the letters, and an erasure 100. Each journal write beside them has 128 KiB.
 func BenchmarkDeadLetters(b *testing.B) {
 	pg := sync.OnceValue(func() pgServer { return newPGServer(b) })
 	open := map[string]func(s *sample) letterJournal{
@@ -64,7 +66,8 @@ func BenchmarkDeadLetters(b *testing.B) {
 		const n = 100_000
 		compare(b, name+"-list-and-group", n, with("default", 1, (*sample).browseDeadLetters), with("10x-backlog", 10, (*sample).browseDeadLetters))
 		compare(b, name+"-find-by-id", n, with("default", 1, (*sample).findDeadLetters), with("10x-backlog", 10, (*sample).findDeadLetters))
-		compare(b, name+"-write-during-search", n, with("default", 10, writeDuring("")), with("many-match", 10, writeDuring("order")))
+		compare(b, name+"-write-during-search", n, with("default", 10, writeDuring(nil)), with("many-match", 10, writeDuring(searchOrders)),
+			with("erase", 10, writeDuring(erasePerson)))
 	}
 }
 
@@ -103,17 +106,34 @@ func (s *sample) findDeadLetters(j letterJournal, n int) {
 	s.reportDelays(delays)
 }
 
-// writeDuring measures the delay of the service's writes, while an operator searches for text
-// again and again. An empty text means no search. The writes are large, to need checkpoints.
-func writeDuring(text string) func(*sample, letterJournal, int) {
+func searchOrders(ctx context.Context, j letterJournal) error {
+	_, err := j.admin.DeadLetterGroups(ctx, journal.DeadLetterFilter{Text: "order"})
+	return err
+}
+
+// erasePerson stores 100 letters of one person, and erases them.
+func erasePerson(ctx context.Context, j letterJournal) error {
+	const address = "alice@example.com"
+	letter := dlq.Letter{Endpoint: "bench", Subscription: "orders", Time: time.Now(), Error: "timeout after 1ms", Message: core.Message{Payload: []byte(address)}}
+	letters := slices.Repeat([]dlq.Letter{letter}, 100)
+	if _, err := j.Write(ctx, host.JournalBatch{DeadLetters: letters}); err != nil {
+		return err
+	}
+	_, err := erase.Run(ctx, j.admin, erase.Query{Text: address}, func(erase.Report) error { return nil })
+	return err
+}
+
+// writeDuring measures the delay of the service's writes, while an operator runs a search again
+// and again. search may be nil. The writes are large, to need checkpoints.
+func writeDuring(search func(context.Context, letterJournal) error) func(*sample, letterJournal, int) {
 	return func(s *sample, j letterJournal, _ int) {
 		ctx, cancel := context.WithCancel(s.ctx)
 		var searching sync.WaitGroup
 		var took atomic.Int64
 		searching.Go(func() {
-			for text != "" && ctx.Err() == nil {
+			for search != nil && ctx.Err() == nil {
 				start := time.Now()
-				if _, err := j.admin.DeadLetterGroups(ctx, journal.DeadLetterFilter{Text: text}); err == nil {
+				if err := search(ctx, j); err == nil {
 					took.Store(int64(time.Since(start)))
 				} else if ctx.Err() == nil {
 					s.abort(err)
@@ -126,7 +146,7 @@ func writeDuring(text string) func(*sample, letterJournal, int) {
 		large := source.Payload(128<<10, 0)
 		var slowestLookup time.Duration
 		var logBytes int64
-		for end := time.Now().Add(shortened(3 * time.Second)); len(delays) == 0 || time.Now().Before(end) || text != "" && took.Load() == 0; time.Sleep(5 * time.Millisecond) {
+		for end := time.Now().Add(shortened(3 * time.Second)); len(delays) == 0 || time.Now().Before(end) || search != nil && took.Load() == 0; time.Sleep(5 * time.Millisecond) {
 			batch.Add = []host.JournalEntry{{Due: end, Copy: host.Copy{To: core.Destination{Endpoint: "bench"}, Message: core.Message{Payload: large}}}}
 			start := time.Now()
 			ids, err := j.Write(s.ctx, batch)

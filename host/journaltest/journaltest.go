@@ -38,8 +38,8 @@ type Store struct {
 //
 // A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store, an
 // Inspector, a [journal.Editor] or a method like [journal.Admin.Move] that the store lacks. Those
-// for scheduled messages run only on the built-in journals, and on types that embed one. IDs can
-// have any form. Times may be rounded to a second.
+// for scheduled messages and erasure run only on the built-in journals, and on types that embed
+// one. IDs can have any form. Times may be rounded to a second.
 func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 	for _, c := range allChecks() {
 		t.Run(c.name, func(t *testing.T) { c.run(t, create(t)) })
@@ -48,7 +48,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 
 func allChecks() []check {
 	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, moveChecks,
-		scheduleChecks, scheduleAdminChecks, modelChecks())
+		scheduleChecks, scheduleAdminChecks, eraseChecks, modelChecks())
 }
 
 // requirements is the set of optional interfaces that a check needs.
@@ -62,6 +62,7 @@ const (
 	needsEditor
 	needsMover
 	needsSchedule
+	needsErasure
 )
 
 // check is one subtest.
@@ -96,6 +97,7 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		{needsEditor, s.editor != nil, "journal.Editor"},
 		{needsMover, s.mover != nil, "Move method"},
 		{needsSchedule, s.named != nil, "named messages"},
+		{needsErasure, s.erasure != nil, "Erasure method"},
 	} {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)

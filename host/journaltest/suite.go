@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/erasure"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -32,6 +33,7 @@ type suite struct {
 	editor  journal.Editor
 	mover   mover
 	named   schedule.Store
+	erasure erasure.Journal
 }
 
 func (s *suite) open() {
@@ -47,6 +49,7 @@ func (s *suite) open() {
 	s.letters, _ = s.plain.(dlq.Store)
 	s.local, _ = s.plain.(localretry.Store)
 	s.editor, _ = s.admin.(journal.Editor)
+	s.erasure, _ = s.admin.(erasure.Journal)
 	s.mover, _ = s.admin.(mover)
 	if j, ok := s.plain.(schedule.Journal); ok {
 		s.named = j.Schedule()

@@ -201,7 +201,7 @@ func (a admin) redirectLanes(ctx context.Context, f outboxadmin.Filter, to core.
 			messages [][]byte
 		)
 		c := selection()
-		if err := a.eachRow(ctx, outboxPage("id, message", c, stored.PageEntries), c, []any{&id, &message}, func() {
+		if err := a.eachRow(ctx, outboxPage("id, message", c, "id", stored.PageEntries), c, []any{&id, &message}, func() {
 			ids, messages = append(ids, id), append(messages, redirected(message, to.Name))
 		}); err != nil || len(ids) == 0 {
 			return total, err

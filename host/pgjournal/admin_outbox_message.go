@@ -20,9 +20,12 @@ import (
 
 const hintOutbox = "it may have been published, parked or cancelled"
 
-// outboxPage returns a query for the oldest messages that match c.
-func outboxPage(columns string, c *condition, limit int) string {
-	page := "SELECT *, octet_length(message) AS size FROM longshore.outbox WHERE " + c.String() + " ORDER BY id LIMIT " + c.arg(limit)
+// arrivalsOf starts a condition on the service that selects the index outbox_arrivals.
+const arrivalsOf = "service || '' = "
+
+// outboxPage returns a query for the oldest messages that match c. order is a result of idSortKey.
+func outboxPage(columns string, c *condition, order string, limit int) string {
+	page := "SELECT *, octet_length(message) AS size FROM longshore.outbox WHERE " + c.String() + " ORDER BY " + order + " LIMIT " + c.arg(limit)
 	return "SELECT " + columns + " FROM " + limitByBytes(page, "id", c.arg(stored.PageBytes)) + " o ORDER BY id"
 }
 
@@ -34,7 +37,12 @@ func (a admin) ListOutbox(ctx context.Context, f outboxadmin.Filter, limit int) 
 		message  []byte
 	)
 	c := a.outboxCondition(f)
-	err = a.eachRow(ctx, outboxPage("id, endpoint, due, message", c, limit), c, []any{&row, scanText(&endpoint), a.d.scanTime(&due), &message}, func() {
+	// Without the index of arrivals, each page of a whole outbox would sort all of it.
+	byArrival := f.Endpoint == "" && f.Destination == ""
+	c.andIf(byArrival, arrivalsOf+"?", cmp.Or(f.Service, a.d.service)).
+		andIf(byArrival, "id + 0 > ?", f.AfterID).
+		andIf(byArrival && len(f.Rows) > 0, "id + 0 = ANY(?)", f.Rows)
+	err = a.eachRow(ctx, outboxPage("id, endpoint, due, message", c, idSortKey(byArrival), limit), c, []any{&row, scanText(&endpoint), a.d.scanTime(&due), &message}, func() {
 		e := journal.Entry{State: journal.StateWaiting}
 		e.ID, e.Due = outboxid.Format(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)

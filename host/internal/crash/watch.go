@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -141,4 +142,17 @@ func (m *Mark) DeleteLater() {
 		g.background(func() { g.marks.release(g.ctx, key) })
 		*m = Mark{}
 	}
+}
+
+// MessageID returns the ID of the message that a mark's key stands for. It reports false for
+// other marks.
+func MessageID(key string) (string, bool) {
+	for range 2 { // the endpoint and the subscription
+		name, err := strconv.QuotedPrefix(key)
+		if err != nil {
+			return "", false
+		}
+		key = strings.TrimPrefix(key[len(name):], " ")
+	}
+	return key, true
 }

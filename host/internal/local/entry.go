@@ -22,9 +22,9 @@ import (
 // indexes the keys, so they must be short.
 const maxOrderKey = 256
 
-// orderKey returns an ordering key as the journal stores it. A long key is shortened and gets a
+// StoredKey returns an ordering key as the journal stores it. A long key is shortened and gets a
 // hash of the whole.
-func orderKey(key string) string {
+func StoredKey(key string) string {
 	if len(key) <= maxOrderKey {
 		return key
 	}
@@ -36,7 +36,7 @@ func orderKey(key string) string {
 func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Duration) localretry.Entry {
 	m := d.Message
 	m.Headers = m.Headers.Without(core.JournalHeader)
-	e := localretry.Entry{Message: m.Clone(), OrderKey: orderKey(key), Due: time.Now().Add(delay)}
+	e := localretry.Entry{Message: m.Clone(), OrderKey: StoredKey(key), Due: time.Now().Add(delay)}
 	setPast(&e, d, past)
 	return e
 }

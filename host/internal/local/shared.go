@@ -67,7 +67,7 @@ func (q *Queue) Ask(key string) *Lookup {
 		s.open = &Lookup{queue: q, round: s.round, asked: time.Now(), keys: make(map[string]bool)}
 		q.f.writer.WakeToRead()
 	}
-	s.open.keys[orderKey(key)] = false
+	s.open.keys[StoredKey(key)] = false
 	return s.open
 }
 

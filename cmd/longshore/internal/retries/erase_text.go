@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/host/erase"
+	"github.com/longshore-go/longshore/internal/term"
+)
+
+// shownErased is how many messages the text of an erasure lists.
+const shownErased = 200
+
+// EraseList formats the messages that an erasure has listed.
+func EraseList(r erase.Report) string {
+	if len(r.Listed) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("KIND\tID\tSUBSCRIPTION OR TOPIC\tFOUND IN\n")
+	for _, m := range r.Listed[:min(len(r.Listed), shownErased)] {
+		found := m.Field
+		if m.Excerpt != "" {
+			found += ": " + term.Escape(m.Excerpt, patternLimit)
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", m.Kind, term.Escape(m.ID, patternLimit), sourceCell(m.Endpoint, m.Name), found)
+	}
+	if len(r.Listed) > shownErased {
+		fmt.Fprintf(&b, "Use --output json for all %d messages.\n", len(r.Listed))
+	}
+	return align(b.String())
+}
+
+// ErasePreview formats what an erasure would delete, and what it would not reach.
+func ErasePreview(r erase.Report) string { return EraseList(r) + gapsText(r.Gaps) }
+
+// EraseResult formats what an erasure has done.
+func (s *Store) EraseResult(r erase.Report) string {
+	text := "Deleted " + Messages.Count(r.Deleted) + ".\n" + gapsText(r.Gaps)
+	if s.outbox != nil {
+		text += "PostgreSQL keeps deleted rows in its files until it reuses their space, and in its WAL.\n"
+	}
+	return text
+}
+
+func gapsText(gaps []erase.Gap) string {
+	if len(gaps) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("Out of reach:\n")
+	for _, g := range gaps {
+		b.WriteString("  ")
+		if g.Count > 0 {
+			b.WriteString(gapMessages(g) + ": ")
+		}
+		b.WriteString(g.Advice + ".\n")
+	}
+	return b.String()
+}
+
+// erasedNouns has the word for each kind of message.
+var erasedNouns = map[string]Noun{"outbox": "outbox messages", "scheduled": Scheduled, "retry": Retries, "dead_letter": "dead letters"}
+
+// gapMessages returns a phrase such as "2 retries (17, 18)".
+func gapMessages(g erase.Gap) string {
+	var ids []string
+	for _, id := range g.IDs {
+		ids = append(ids, term.Escape(id, patternLimit))
+	}
+	if g.Count > len(ids) {
+		ids = append(ids, "...")
+	}
+	return fmt.Sprintf("%s (%s)", erasedNouns[g.Kind].Count(g.Count), strings.Join(ids, ", "))
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package erase
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"iter"
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/charset"
+)
+
+// frameBytes is the length of the zero byte and the schema ID that start a payload from a schema registry.
+const frameBytes = 5
+
+// payloadText returns a payload in UTF-8 if it is text, and otherwise as it is. binary reports that
+// some of it is not text.
+func payloadText(m *core.Message) (text []byte, binary bool) {
+	data := m.Payload
+	if len(data) > frameBytes && data[0] == 0 && json.Valid(data[frameBytes:]) {
+		data = data[frameBytes:]
+	}
+	convert := charset.Text
+	if charset.IsUTF16(data) {
+		convert = charset.JSON
+	}
+	text, err := convert(data, m.Headers.Value("content-type"))
+	if err != nil || !isText(text) {
+		return data, true
+	}
+	return text, hasBinaryEventData(text)
+}
+
+// hasBinaryEventData reports whether text is a CloudEvent whose data is not text.
+func hasBinaryEventData(text []byte) bool {
+	var event struct {
+		Data []byte `json:"data_base64"`
+	}
+	return bytes.Contains(text, []byte(`"data_base64"`)) && json.Unmarshal(text, &event) == nil && !isText(event.Data)
+}
+
+func isText(data []byte) bool {
+	return utf8.Valid(data) && !slices.ContainsFunc(data, func(c byte) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' })
+}
+
+// unescapeJSON replaces the escapes of JSON strings wherever they are, so data need not be valid JSON.
+func unescapeJSON(data []byte) []byte {
+	return unescape(data, '\\', func(plain, rest []byte) ([]byte, int) {
+		if i := strings.IndexByte(`"\/bfnrt`, rest[1]); i >= 0 {
+			return append(plain, "\"\\/\b\f\n\r\t"[i]), 2
+		}
+		const width = len(`\u0000`)
+		r, ok := codeUnit(rest)
+		if !ok {
+			return plain, 0
+		}
+		if low, ok := codeUnit(rest[width:]); ok && utf16.IsSurrogate(r) {
+			return utf8.AppendRune(plain, utf16.DecodeRune(r, low)), 2 * width
+		}
+		return utf8.AppendRune(plain, r), width
+	})
+}
+
+// codeUnit reads the \u escape that data starts with.
+func codeUnit(data []byte) (rune, bool) {
+	digits, ok := bytes.CutPrefix(data, []byte(`\u`))
+	if !ok || len(digits) < 4 {
+		return 0, false
+	}
+	var unit [2]byte
+	_, err := hex.Decode(unit[:], digits[:4])
+	return rune(unit[0])<<8 | rune(unit[1]), err == nil
+}
+
+// unescapePercent replaces the escapes of URLs and forms. It leaves stray percent signs as they are.
+func unescapePercent(data []byte) []byte {
+	return unescape(data, '%', func(plain, rest []byte) ([]byte, int) {
+		decoded, err := hex.AppendDecode(plain, rest[1:min(3, len(rest))])
+		if err != nil {
+			return plain, 0
+		}
+		return decoded, 3
+	})
+}
+
+// unescape replaces the escapes that start with a marker. decode gets at least two bytes. It appends
+// what the escape at their start stands for, and returns the escape's length, or 0 if there is none.
+func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte, int)) []byte {
+	if bytes.IndexByte(data, marker) < 0 {
+		return data
+	}
+	plain := make([]byte, 0, len(data))
+	for len(data) > 0 {
+		n := 0
+		if data[0] == marker && len(data) > 1 {
+			plain, n = decode(plain, data)
+		}
+		if n == 0 {
+			plain, n = append(plain, data[0]), 1
+		}
+		data = data[n:]
+	}
+	return plain
+}
+
+// base64Runs decodes each run of base64 characters that stands for at least size bytes.
+func base64Runs(data []byte, size int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		start := 0
+		for end := 0; end <= len(data); end++ {
+			if end < len(data) && isBase64(data[end]) {
+				continue
+			}
+			run := data[start:end]
+			start = end + 1
+			if base64.RawStdEncoding.DecodedLen(len(run)) < size {
+				continue
+			}
+			encoding := base64.RawStdEncoding
+			if bytes.ContainsAny(run, "-_") {
+				encoding = base64.RawURLEncoding
+			}
+			plain, _ := encoding.AppendDecode(nil, run) // the part before an error is worth searching too
+			if !yield(plain) {
+				return
+			}
+		}
+	}
+}
+
+func isBase64(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '+' || c == '/' || c == '-' || c == '_'
+}

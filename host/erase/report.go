@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package erase
+
+import "slices"
+
+// Report is the result of [Run].
+type Report struct {
+	Listed  []Message `json:"listed"`
+	Deleted int       `json:"deleted"`
+	Gaps    []Gap     `json:"gaps"`
+}
+
+// Message is a stored message that matches a [Query].
+type Message struct {
+	Kind     string `json:"kind"` // "outbox", "scheduled", "retry" or "dead_letter"
+	ID       string `json:"id"`   // as the journal lists it
+	Endpoint string `json:"endpoint"`
+	Name     string `json:"name"`  // of the subscription, or else of the destination
+	Field    string `json:"field"` // the first part that matches, such as "payload" or "error"
+	// Excerpt is the text with a little of what surrounds it, in lower case. It is empty for a key,
+	// and for a part that may hold credentials.
+	Excerpt string `json:"excerpt,omitempty"`
+}
+
+// Gap is something that [Run] could not reach.
+type Gap struct {
+	// Reason is one of these:
+	//   - "running": the service is handling or publishing the messages.
+	//   - "replaying": the dead letters are in a running replay.
+	//   - "locked": a transaction has locked the messages, or they changed at the last moment.
+	//   - "gone": the messages were listed, but left before they could be deleted.
+	//   - "relayed": the outbox messages were deleted, but the service may have read them before.
+	//   - "unlisted": the messages arrived, moved or changed after the list was made, or did not fit in it.
+	//   - "unsearchable": the payloads are binary, and the text is not in their bytes.
+	//   - "damaged": the messages cannot be read.
+	//   - "files": deleted data may remain in the SQLite files.
+	//   - "unsupported": the journal is not a built-in one.
+	Reason string   `json:"reason"`
+	Kind   string   `json:"kind,omitempty"`  // see Message.Kind; empty if the gap is not about messages
+	Count  int      `json:"count,omitempty"` // of the messages
+	IDs    []string `json:"ids,omitempty"`   // of the first 20 messages
+	Advice string   `json:"advice"`          // what has happened and what to do, for people
+}
+
+// The kinds of messages.
+const (
+	kindOutbox    = "outbox"
+	kindScheduled = "scheduled"
+	kindRetry     = "retry"
+	kindLetter    = "dead_letter"
+)
+
+// The reasons for a gap.
+const (
+	running      = "running"
+	replaying    = "replaying"
+	locked       = "locked"
+	gone         = "gone"
+	relayed      = "relayed"
+	unlisted     = "unlisted"
+	unsearchable = "unsearchable"
+	damaged      = "damaged"
+	files        = "files"
+	unsupported  = "unsupported"
+)
+
+var advice = map[string]string{
+	running:      "being handled or published: erase again when that has ended, or stop the service first",
+	replaying:    "in a running replay: cancel the replay or let it end, and erase again",
+	locked:       "locked by a transaction, or changed at the last moment: erase again",
+	gone:         "handled, published, moved or replaced after the list was made: check the destination, and erase again",
+	relayed:      "deleted, but the running service may have read and published the message: check the destination, and erase again",
+	unlisted:     "arrived, moved or changed after the list was made, or did not fit in it: erase again",
+	unsearchable: "the payload is compressed, encrypted or otherwise binary, so it may hide the text: erase by key, or inspect it",
+	damaged:      "damaged, and cannot be searched: delete it by its ID",
+	unsupported:  "this kind of journal offers only its retries and dead letters: check its database for other tables and deleted data",
+}
+
+// maxGapIDs bounds the size of a gap.
+const maxGapIDs = 20
+
+// addGap counts a message in the gap for its reason and kind.
+func (r *Report) addGap(reason, kind, id string) {
+	i := slices.IndexFunc(r.Gaps, func(g Gap) bool { return g.Reason == reason && g.Kind == kind })
+	if i < 0 {
+		i = len(r.Gaps)
+		r.Gaps = append(r.Gaps, Gap{Reason: reason, Kind: kind, Advice: advice[reason]})
+	}
+	g := &r.Gaps[i]
+	g.Count++
+	if len(g.IDs) < maxGapIDs {
+		g.IDs = append(g.IDs, id)
+	}
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"errors"
+
+	"github.com/longshore-go/longshore/host/internal/erasure"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/scheduleid"
+)
+
+// Erasure gives package erase access to the file. Do not call it. A type that wraps the Admin
+// must embed the *Admin, so that it keeps this method.
+func (a *Admin) Erasure() erasure.Store { return eraser{a} }
+
+// eraser implements erasure.Store.
+type eraser struct{ *Admin }
+
+func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) {
+	err = e.db.read(ctx, func() error {
+		if entry, err = e.db.lastID(); err != nil {
+			return err
+		}
+		return e.db.ifVersionAtLeast(scheduleVersion, func() error {
+			return e.db.queryRow("SELECT coalesce(max(name), '') FROM scheduled", nil, &name)
+		})
+	})
+	return entry, name, err
+}
+
+func (e eraser) LocalBodies(ctx context.Context, ids []string) (map[string][]byte, error) {
+	var id string
+	var body []byte
+	bodies := make(map[string][]byte)
+	err := e.db.read(ctx, func() error {
+		return e.db.eachRow("SELECT id, body FROM local_entries WHERE "+idInList, []any{idList(ids)}, []any{&id, &body}, func() bool {
+			bodies[id] = body
+			return true
+		})
+	})
+	return bodies, err
+}
+
+func (e eraser) Delete(ctx context.Context, t erasure.Table, rows []erasure.Row) (deleted []string, err error) {
+	if err := e.write(ctx, func(w *database) (err error) {
+		if t == erasure.Entries {
+			deleted, err = w.eraseEntries(erasure.IDs(rows))
+		} else {
+			deleted, err = w.eraseUnchanged(rows)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return deleted, nil
+}
+
+// write runs f in a transaction that overwrites what it deletes.
+func (e eraser) write(ctx context.Context, f func(w *database) error) error {
+	return e.withWriter(func(w *database) error {
+		return w.write(ctx, synced, func() error {
+			if err := w.execScript("PRAGMA secure_delete = ON"); err != nil {
+				return err
+			}
+			return f(w)
+		})
+	})
+}
+
+// eraseEntries deletes the copies and local retries that no host has claimed.
+func (d *database) eraseEntries(ids []string) ([]string, error) {
+	running, err := hostRunning(d.path)
+	if err != nil {
+		return nil, err
+	}
+	args := []any{idList(ids), running}
+	copies, err := d.column("DELETE FROM entries WHERE "+idInList+" AND NOT "+isPublishing+" RETURNING id", args...)
+	if err != nil {
+		return nil, err
+	}
+	var local []string
+	err = d.ifVersionAtLeast(localVersion, func() (err error) {
+		if local, err = d.column("SELECT id FROM local_entries WHERE "+idInList+" AND NOT "+localClaimed, args...); err != nil {
+			return err
+		}
+		return d.removeLocal(stored.ParseIDs(local))
+	})
+	return append(copies, local...), err
+}
+
+// eraseUnchanged deletes the named messages or dead letters that are still as they were read.
+func (d *database) eraseUnchanged(rows []erasure.Row) (deleted []string, err error) {
+	const sameMessage = " AND (coalesce(length(?3), 0) = 0 OR message = ?3)"
+	for _, r := range rows {
+		var n int64
+		if name, ok := scheduleid.Parse(r.ID); ok {
+			n, err = d.exec("DELETE FROM scheduled WHERE name = ?1 AND due = ?2"+sameMessage, []byte(name), stored.Nanos(r.Due), r.Message)
+		} else {
+			n, err = d.exec("DELETE FROM letters AS l WHERE id = ?1 AND error = ?2 AND "+runningReplaySQL+" IS NULL"+sameMessage, stored.ParseID(r.ID), r.Error, r.Message)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if n > 0 {
+			deleted = append(deleted, r.ID)
+		}
+	}
+	return deleted, nil
+}
+
+func (e eraser) ClearTraces(ctx context.Context, t erasure.Traces) error {
+	return e.write(ctx, func(w *database) error {
+		return errors.Join(
+			w.ifVersionAtLeast(localVersion, func() error { return w.clearMarks(t) }),
+			w.ifVersionAtLeast(deadLetterVersion, func() error { return w.clearReplays(t, "reason", erasure.ErasedReason, "FALSE") }),
+			w.ifVersionAtLeast(editVersion, func() error { return w.clearReplays(t, "error", "", "state != 'running'") }),
+		)
+	})
+}
+
+func (d *database) clearMarks(t erasure.Traces) error {
+	keys, err := d.column("SELECT key FROM crash_marks")
+	for _, key := range keys {
+		if err == nil && t.Mark(key) {
+			_, err = d.exec("DELETE FROM crash_marks WHERE key = ?", key)
+		}
+	}
+	return err
+}
+
+// clearReplays replaces a column in the replays that t or the SQL condition also selects.
+func (d *database) clearReplays(t erasure.Traces, column, replacement, also string) error {
+	var id, text string
+	var ids []string
+	if err := d.eachRow("SELECT id, "+column+" FROM replays WHERE "+column+" != ''", nil, []any{&id, &text}, func() bool {
+		if t.Replay(id, text) {
+			ids = append(ids, id)
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	_, err := d.exec("UPDATE replays SET "+column+" = ? WHERE "+column+" != '' AND ("+idInList+" OR "+also+")", replacement, idList(ids))
+	return err
+}
+
+// column returns the rows of a query that has one column.
+func (d *database) column(query string, args ...any) (values []string, err error) {
+	var v string
+	err = d.eachRow(query, args, []any{&v}, func() bool {
+		values = append(values, v)
+		return true
+	})
+	return values, err
+}
