@@ -24,7 +24,7 @@ type reasonList struct {
 	lines  []string
 }
 
-// reasons returns the lines of /readyz, the status command and the console. Stalls come first.
+// reasons returns the lines of /readyz. Stalls come first.
 func reasons(h host.Health) []string {
 	l := reasonList{stalls: h.Stalls[:min(len(h.Stalls), maxListed)], lines: []string{}}
 	for _, s := range l.stalls {
@@ -104,5 +104,4 @@ func describeStall(s host.Stall) string {
 	return fmt.Sprintf("stalled for %s%s: %s", minutesSince(s.Since), where, s.Reason)
 }
 
-// minutesSince leaves out the seconds, because a screen reader announces each change of a line.
 func minutesSince(t time.Time) string { return fmt.Sprintf("%d min", time.Since(t)/time.Minute) }

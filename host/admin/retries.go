@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
@@ -93,11 +94,16 @@ func (a retryAPI) register(mux router) {
 }
 
 func (a retryAPI) list(r *http.Request) (any, error) {
-	q, err := parseEntryQuery(r, "endpoint", "subscription", "key", "ids", "message_id")
+	q, err := parseEntryQuery(r, "endpoint", "subscription", "key", "ids", "message_id", "state")
 	if err != nil {
 		return nil, err
 	}
-	return listEntries(r.Context(), a.journal, q, q.entryFilter())
+	filter := q.entryFilter()
+	filter.State = journal.State(q.Get("state"))
+	if _, err := stored.Select(stored.Filter[journal.State](filter)); err != nil {
+		return nil, statusError{err, http.StatusBadRequest}
+	}
+	return listEntries(r.Context(), a.journal, q, filter)
 }
 
 func listEntries(ctx context.Context, j journal.Inspector, q listQuery, filter journal.Filter) (page[retry], error) {

@@ -51,5 +51,7 @@ func TestLocalRetriesAndHeldKeys(t *testing.T) {
 	f.expect(request("GET /api/v1/held-keys?limit=1"), 200, `"next_after":"1"`)
 	f.expect(request("GET /api/v1/held-keys?endpoint=other"), 200, `{"items":[]}`)
 	f.expect(request("GET /api/v1/retries?key=a"), 200, `"error":"last","endpoint":"broker","local":true`)
+	equal(t, f.pages("retries?state=waiting", "id"), [][]any{{"1"}})
+	f.expect(request("GET /api/v1/retries?state=late"), 400, "unknown state")
 	f.expect(request("GET /api/v1/retries?key=%FF"), 200, `{"items":[{"id":"3","state":"held"`)
 }

@@ -50,6 +50,21 @@ const search = async (text) => {
   await page.keyboard.press("Enter");
 };
 const groupCounts = () => page.locator("td strong").allTextContents();
+/** Replaces fields of the status until the routes are removed. @param {object} fields may be changed later */
+const mockStatus = async (fields) => {
+  const status = await (await page.waitForResponse(/v1\/status/)).json();
+  await page.route(/v1\/status/, (route) => route.fulfill({ json: { ...status, ...fields } }));
+};
+/** @param {string} kind @param {object} fields */
+const problem = (kind, fields = {}) => ({
+  kind,
+  headline: `${kind} ${markup}`,
+  since: new Date().toISOString(),
+  impact: "Orders wait.",
+  advice: "Repair it.",
+  ...fields,
+});
+const replica = (name = "web-1:7", self = true) => ({ name, started: new Date(), seen: new Date(), self });
 
 test("asks for the token until it is right", async () => {
   await page.goto(base);
@@ -339,13 +354,7 @@ test("replays to another subscription", async () => {
 });
 
 test("lists replicas as text, and says what a pause applies to", async () => {
-  const now = new Date().toISOString();
-  const replicas = [
-    { name: "web-1:7", started: now, seen: now, self: true },
-    { name: `${markup}\u202e`, started: now, seen: now },
-  ];
-  const status = await (await page.waitForResponse(/v1\/status/)).json();
-  await page.route(/v1\/status/, (route) => route.fulfill({ json: { ...status, replicas, outbox: 10_000 } }));
+  await mockStatus({ replicas: [replica(), replica(`${markup}\u202e`, false)], outbox: 10_000 });
   await open("subscriptions");
   for (const text of [`${markup}\\u202e`, "Outbox: 10,000 or more waiting", /apply to all replicas/]) await see(text);
   await row("web-1:7").getByText("this replica").waitFor();
@@ -353,15 +362,81 @@ test("lists replicas as text, and says what a pause applies to", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
-test("shows a stall of a ready service on the first page, as text", async () => {
-  const status = await (await page.waitForResponse(/v1\/status/)).json();
-  const reason = `stalled for 2 min at subscription orders on in, waiting for the broker: ${markup}`;
-  const stalled = { ...status, reasons: [reason], stalls: [{ endpoint: "in", subscription: "orders" }] };
-  await page.route(/v1\/status/, (route) => route.fulfill({ json: stalled }));
+test("lists problems as text, and keeps an error open and selected while they change", async () => {
+  const failing = { endpoint: "in", subscription: "orders", error: "first error", replicas: ["web-1:7", "web-2:7"] };
+  const subscriptions = [{ name: "orders", state: "open", problem: "handlers_failing", counters: {} }];
+  const status = { problems: [problem("handlers_failing", failing)], replicas: [replica()] };
   await open("subscriptions");
-  await see(reason);
-  await row("orders on in").getByText("stalled").waitFor();
-  assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["stalled", "ready"]);
+  await see("No problems.");
+  await mockStatus(Object.assign(status, { endpoints: [{ name: "in", subscriptions }] }));
+  await row("orders on in").getByText("failing").waitFor();
+  await see(/on web-1:7 \(this replica\), web-2:7/);
+  assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["1 problem"]);
+  await page.getByText("Latest error").click();
+  await page.getByText("first error").selectText();
+  status.problems = [problem("broker"), problem("handlers_failing", { ...failing, error: "second error" })];
+  await see("2 problems");
+  assert.equal(await page.evaluate(() => String(getSelection())), "first error");
+  await page.evaluate(() => getSelection()?.empty());
+  await see("second error");
+  assert.equal(await page.locator("#problems img").count(), 0);
+
+  await follow("Retries");
+  await page.locator("main").getByText(`handlers_failing ${markup}`).waitFor();
+  await follow("Show the subscription");
+  await see("Show dead letters");
+  await page.unrouteAll({ behavior: "wait" });
+});
+
+test("links each problem to a list that accepts its filters", async () => {
+  const where = { endpoint: "in", subscription: "orders", destination: "shipped" };
+  const lists = {
+    retries: /Messages of orders that wait/,
+    parked: /in the state parked/,
+    scheduled: "Messages for in",
+    dead_letters: /unknown address/,
+  };
+  await mockStatus({ problems: Object.keys(lists).map((messages) => problem(messages, { ...where, messages })) });
+  for (const [messages, text] of Object.entries(lists)) {
+    await open("subscriptions");
+    await page
+      .locator("article", { hasText: `${messages} <` })
+      .getByRole("link")
+      .click();
+    await see(text);
+  }
+  await page.unrouteAll({ behavior: "wait" });
+});
+
+test("keeps the problems current while the journal hangs, and calls its counts unknown", async () => {
+  const status = { problems: [problem("broker")], replicas: [replica()], counts_stale: true };
+  await mockStatus(status);
+  await page.route(/v1\/scheduled/, () => {});
+  await Promise.all([page.waitForRequest(/v1\/scheduled/), open("scheduled")]);
+  status.problems = [problem("journal")];
+  await Promise.all([page.waitForEvent("requestfailed"), follow(`journal ${markup}`)]);
+  await see("Outbox: unknown");
+  await page.getByRole("link", { name: "Dead letters unknown" }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+test("opens, parks and cancels the outbox messages of a problem", async () => {
+  const payload = { encoding: "text", data: markup, size: 1 };
+  const items = [1, 2].map((n) => ({ id: `outbox-${n}`, destination: "a&b@in", payload }));
+  await mockStatus({ problems: [problem("destination", { messages: "outbox", endpoint: "in", destination: "a&b" })] });
+  await page.route(/v1\/retries\/outbox\?endpoint=in&destination=a%26b$/, (r) => r.fulfill({ json: { items } }));
+  await page.route(/v1\/retries\/outbox-1(\/park)?$/, (r) => r.fulfill({ json: { ...items[0], retry: "9" } }));
+  await page.route(/v1\/retries\/outbox-2\/cancel$/, (r) => r.fulfill({ json: {} }));
+  await open("subscriptions");
+  await follow("Show the outbox messages");
+  await click("Cancel", row("outbox-2"));
+  await click("Discard message", dialog);
+  await see("The outbox message was cancelled.");
+  await follow("outbox-1");
+  await see("Outbox message");
+  await click("Park");
+  await click("Park", dialog);
+  await see("The message is now retry #9.");
   await page.unrouteAll({ behavior: "wait" });
 });
 

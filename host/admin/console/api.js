@@ -5,6 +5,8 @@
 const tokenKey = `longshore-token:${location.pathname}`;
 const readTimeoutMs = 20_000;
 
+let reads = new AbortController();
+
 export class ApiError extends Error {
   /** @param {number} status 0 if there was no response @param {string} message */
   constructor(status, message) {
@@ -21,6 +23,16 @@ export function setToken(token) {
 
 export function getToken() {
   return sessionStorage.getItem(tokenKey) ?? "";
+}
+
+/** Frees the connections of a page that the user has left. A browser has only six, and a journal can hang them all. */
+export function abortReads() {
+  reads.abort();
+  reads = new AbortController();
+}
+
+function readSignal() {
+  return AbortSignal.any([reads.signal, AbortSignal.timeout(readTimeoutMs)]);
 }
 
 /** @param {string} path @param {RequestInit} init */
@@ -43,7 +55,7 @@ async function request(path, init) {
  * @param {Record<string, string> | string[][]} params
  * @returns {Promise<Routes[Path]>}
  */
-export async function get(path, params = {}, signal = AbortSignal.timeout(readTimeoutMs)) {
+export async function get(path, params = {}, signal = readSignal()) {
   return (await request(`${path}?${new URLSearchParams(params)}`, { signal })).json();
 }
 
@@ -54,11 +66,10 @@ export async function get(path, params = {}, signal = AbortSignal.timeout(readTi
  * @returns {Promise<Details[Path] | undefined>} undefined if it is not stored
  */
 export async function getOne(path, id) {
-  const signal = AbortSignal.timeout(readTimeoutMs);
   if (!id) return undefined;
   const separator = path === "scheduled" ? "/show?id=" : "/";
   try {
-    return await (await request(path + separator + encodeURIComponent(id), { signal })).json();
+    return await (await request(path + separator + encodeURIComponent(id), { signal: readSignal() })).json();
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return undefined;
     throw error;

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, Status, View } from "./types.js" */
-import { ApiError, get, getToken, setToken } from "./api.js";
+/** @import { Status, View } from "./types.js" */
+import { ApiError, abortReads, get, getToken, setToken } from "./api.js";
 import { groupsView, groupView, letterView } from "./deadletters.js";
 import { byId, h, render } from "./dom.js";
 import { errorText, number } from "./format.js";
+import { outboxMessageView, outboxView } from "./outbox.js";
 import { pluginsView } from "./plugins.js";
+import { healthBadges, problemsPointer, problemsSection } from "./problems.js";
 import { record } from "./rates.js";
 import { retriesView, retryView } from "./retries.js";
 import { scheduledMessageView, scheduledView } from "./scheduled.js";
@@ -15,6 +17,7 @@ import { subscriptionsView, subscriptionView } from "./subscriptions.js";
 import { badge, empty, link } from "./widgets.js";
 
 const refreshMs = 1000;
+const firstPage = "subscriptions";
 const themeKey = "longshore-theme";
 const sections = {
   subscriptions: "Subscriptions",
@@ -29,6 +32,8 @@ const views = new Map([
   ["plugins", pluginsView],
   ["retries", retriesView],
   ["retries/show", retryView],
+  ["retries/outbox", outboxView],
+  ["retries/outbox/show", outboxMessageView],
   ["scheduled", scheduledView],
   ["scheduled/show", scheduledMessageView],
   ["search", searchView],
@@ -37,36 +42,9 @@ const views = new Map([
   ["dead-letters/show", letterView],
 ]);
 
-/**
- * @typedef {object} Screen
- * @property {string} state
- * @property {string[]} problems
- * @property {Child} [content] if missing, the previous content stays
- * @property {Status} [status]
- */
-
 /** @type {View} */
 async function unknownView() {
   return empty("No such page", link("Show subscriptions", "subscriptions"));
-}
-
-/** @param {View} view @param {Record<string, string>} params @param {() => boolean} isCurrent @returns {Promise<Screen>} */
-async function load(view, params, isCurrent) {
-  const status = await get("status");
-  await record(status);
-  if (!isCurrent()) throw new Error("outdated"); // it must not start the search of a page that the user has left
-  // A failing journal must not hide the status that explains it.
-  const content = await view(status, params).catch((error) => empty("This page could not be loaded", errorText(error)));
-  return { state: status.ready ? "ready" : "not ready", problems: status.reasons, content, status };
-}
-
-/** @param {unknown} error @returns {Screen} */
-function failure(error) {
-  if (error instanceof ApiError && error.status === 401) {
-    const problems = getToken() ? ["The token was not accepted. A generated token changes at every restart."] : [];
-    return { state: "signed out", problems, content: signInForm() };
-  }
-  return { state: "offline", problems: [errorText(error)] };
 }
 
 function signInForm() {
@@ -87,8 +65,8 @@ function signInForm() {
   return form;
 }
 
-/** @param {string} route @param {Screen} screen */
-function show(route, { state, problems, content, status }) {
+/** @param {string} route @param {Status} [status] */
+function showTabs(route, status) {
   /** @type {Record<string, number | undefined>} */
   const counts = {
     retries: status && status.waiting + (status.parked ?? 0),
@@ -97,40 +75,86 @@ function show(route, { state, problems, content, status }) {
   };
   const tabs = Object.entries(sections).map(([section, title]) => {
     const count = counts[section] ?? 0;
-    const tab = link([title, count > 0 && h("span.chip", {}, number(count))], section);
+    const chip =
+      status?.counts_stale && section in counts
+        ? h("span.chip", { role: "img", "aria-label": "unknown" }, "?")
+        : count > 0 && h("span.chip", {}, number(count));
+    const tab = link([title, chip], section);
     if (route.startsWith(section)) tab.ariaCurrent = "page";
     return tab;
   });
-  if (status) {
-    const name = status.name ?? "longshore";
-    const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
-    document.title = `${title} · ${name}`;
-    render(byId("name"), name);
-    document.body.classList.toggle("read-only", Boolean(status.read_only));
-  }
-  if (content) byId("search").hidden = !status?.journal;
-  const stalls = status?.stalls?.length ?? 0; // their lines come first
-  const notices = problems.map((text, i) =>
-    h(`p.notice.${state === "ready" && i >= stalls ? "warn" : "bad"}`, {}, text),
-  );
   render(byId("nav"), tabs);
-  render(byId("state"), [status?.read_only && badge("read-only"), status?.stalls && badge("stalled"), badge(state)]);
-  render(byId("problems"), notices);
-  if (content) render(byId("view"), content);
+}
+
+/** Shows everything above the page's own content. @param {string} route @param {Status} status */
+function showStatus(route, status) {
+  const name = status.name ?? "longshore";
+  const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
+  document.title = `${title} · ${name}`;
+  document.body.classList.toggle("read-only", Boolean(status.read_only));
+  render(byId("name"), name);
+  showTabs(route, status);
+  byId("search").hidden = !status.journal;
+  // Screen readers announce changes of the badges, but not of the list, whose figures keep changing.
+  render(byId("state"), [status.read_only && badge("read-only"), healthBadges(status)]);
+  render(byId("problems"), route === firstPage ? problemsSection(status) : problemsPointer(status));
+}
+
+/** Reports that the status could not be read. @param {string} route @param {unknown} error */
+function showFailure(route, error) {
+  const signedOut = error instanceof ApiError && error.status === 401;
+  const rejected = getToken() && "The token was not accepted. A generated token changes at every restart.";
+  const text = signedOut ? rejected : errorText(error);
+  showTabs(route);
+  render(byId("state"), badge(signedOut ? "signed out" : "offline"));
+  render(byId("problems"), text && h("p.notice.bad", { role: "alert" }, text));
+  if (!signedOut) return;
+  byId("search").hidden = true;
+  render(byId("view"), signInForm());
+}
+
+/** @param {string} route @param {() => boolean} isCurrent @returns {Promise<Status | undefined>} */
+async function refreshStatus(route, isCurrent) {
+  try {
+    const status = await get("status");
+    await record(status);
+    if (!isCurrent()) return undefined;
+    showStatus(route, status);
+    return status;
+  } catch (error) {
+    if (isCurrent()) showFailure(route, error);
+    return undefined;
+  }
+}
+
+/** Reports whether a promise is still pending when the next refresh is due. @param {Promise<unknown>} promise */
+function isSlow(promise) {
+  return Promise.race([promise.then(() => false), new Promise((resolve) => setTimeout(resolve, refreshMs, true))]);
 }
 
 let latestRefresh = 0;
 
 async function refresh() {
   const current = ++latestRefresh;
-  const [path, query] = location.hash.slice("#/".length).split("?");
-  const route = path || "subscriptions";
-  const params = Object.fromEntries(new URLSearchParams(query));
   const isCurrent = () => current === latestRefresh;
-  const screen = await load(views.get(route) ?? unknownView, params, isCurrent).catch(failure);
+  const [path, query] = location.hash.slice("#/".length).split("?");
+  const route = path || firstPage;
+  const status = await refreshStatus(route, isCurrent);
+  if (status) {
+    const view = views.get(route) ?? unknownView;
+    const params = Object.fromEntries(new URLSearchParams(query));
+    const loading = view(status, params).catch((error) => empty("This page could not be loaded", errorText(error)));
+    // A page that waits for the journal must not delay the status that explains why.
+    while ((await isSlow(loading)) && isCurrent()) {
+      byId("view").classList.add("slow");
+      await refreshStatus(route, isCurrent);
+    }
+    const content = await loading;
+    if (isCurrent()) render(byId("view"), content);
+  }
   if (!isCurrent()) return;
+  byId("view").classList.remove("slow");
   setTimeout(() => isCurrent() && refresh(), refreshMs);
-  show(route, screen);
 }
 
 /** Moves the token of a console link out of the address bar. */
@@ -152,6 +176,7 @@ function setUpTheme() {
 
 function navigate() {
   takeToken();
+  abortReads();
   endSearch();
   selected.clear();
   byId("view").replaceChildren();

@@ -38,16 +38,25 @@ export function byId(id) {
 
 /**
  * Updates the children of parent in place, which preserves focus, selection and scrolling.
- * An element whose data-key differs is replaced, so a focused button never changes its target.
+ * An element with a data-key is reused only for that key, so a focused button never changes its target.
  * @param {Element} parent
  * @param {Child} content
  */
 export function render(parent, content) {
   const wanted = nodes(content);
+  const keys = new Set(wanted.map(key));
+  for (const old of [...parent.children]) {
+    if (key(old) && !keys.has(key(old))) old.remove();
+  }
   for (const [i, next] of wanted.entries()) {
+    const here = parent.childNodes[i] ?? null;
+    if (!here || key(here) !== key(next)) {
+      const moved = key(next) && [...parent.childNodes].slice(i).find((node) => key(node) === key(next));
+      parent.insertBefore(moved || next, here);
+      if (!moved) continue;
+    }
     const old = parent.childNodes[i];
-    if (!old) parent.append(next);
-    else if (old.nodeName !== next.nodeName || key(old) !== key(next)) old.replaceWith(next);
+    if (old.nodeName !== next.nodeName) old.replaceWith(next);
     else if (old instanceof Element && next instanceof Element) update(old, next);
     else if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
   }
@@ -56,11 +65,16 @@ export function render(parent, content) {
 
 /** @param {Node} node */
 function key(node) {
-  return node instanceof Element && node.getAttribute("data-key");
+  return (node instanceof Element && node.getAttribute("data-key")) || "";
 }
 
 /** @param {Element} old @param {Element} next */
 function update(old, next) {
+  if (old instanceof HTMLDetailsElement && old.open) {
+    const selection = getSelection();
+    if (selection?.type === "Range" && selection.containsNode(old, true)) return; // new text would end the selection
+    next.toggleAttribute("open", true);
+  }
   for (const name of old.getAttributeNames()) {
     if (!next.hasAttribute(name)) old.removeAttribute(name);
   }

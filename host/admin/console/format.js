@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Content, Excerpt } from "./types.js" */
+/** @import { Content, Excerpt, Status } from "./types.js" */
 
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const relative = new Intl.RelativeTimeFormat("en", { style: "narrow" });
@@ -18,6 +18,11 @@ export function number(n) {
 /** @param {number} n @param {string} noun */
 export function plural(n, noun) {
   return `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+}
+
+/** Formats a count that comes from the journal. @param {Status} status */
+export function stored({ counts_stale }, n = 0) {
+  return counts_stale ? "unknown" : number(n);
 }
 
 /** @param {number} n 0 if unknown */

@@ -2,22 +2,17 @@
 
 /** @import { Status } from "./types.js" */
 import { h } from "./dom.js";
-import { number } from "./format.js";
-import { card, table, time } from "./widgets.js";
-
-/** The host stops counting the outbox here. */
-const outboxLimit = 10_000;
+import { outboxLink } from "./outbox.js";
+import { card, empty, table, time } from "./widgets.js";
 
 /** Lists the replicas, if they share a journal. @param {Status} status */
-export function replicasCard({ replicas, outbox = 0 }) {
-  if (!replicas) return undefined;
-  return card(
-    "Replicas",
-    h("span.muted", {}, `Outbox: ${number(outbox)}${outbox >= outboxLimit ? " or more" : ""} waiting`),
-    table(replicas, [
-      ["Name", (r) => [r.name, " ", r.self && h("span.chip", {}, "this replica")], "wide"],
-      ["Started", (r) => time(r.started)],
-      ["Last heartbeat", (r) => time(r.seen)],
-    ]),
-  );
+export function replicasCard(status) {
+  if (!status.replicas) return undefined;
+  const list = table(status.replicas, [
+    ["Name", (r) => [r.name, " ", r.self && h("span.chip", {}, "this replica")], "wide"],
+    ["Started", (r) => time(r.started)],
+    ["Last heartbeat", (r) => time(r.seen)],
+  ]);
+  const unknown = empty("Unknown", "The replicas cannot be listed while the journal is failing.");
+  return card("Replicas", outboxLink(status), status.counts_stale ? unknown : list);
 }

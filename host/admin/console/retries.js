@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, HeldKey, Page, Retry, Subscription, View } from "./types.js" */
+/** @import { Child, HeldKey, Page, Retry, Status, Subscription, View } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { ask, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
-import { inline, number } from "./format.js";
+import { inline, number, stored } from "./format.js";
 import { historyCard, messageCard, payloadCell } from "./message.js";
+import { outboxLink } from "./outbox.js";
+import { problemList } from "./problems.js";
 import { subscriptionsOf } from "./rates.js";
 import { scheduledMessageView } from "./scheduled.js";
 import { badge, card, empty, facts, heading, link, messageLink, pager, source, table, time } from "./widgets.js";
@@ -15,19 +17,26 @@ const shownKeys = 10;
 
 /** @type {View} */
 export async function retriesView(status, params) {
-  const { after, ...filters } = params;
-  const scope = [filters.subscription && ` of ${filters.subscription}`, filters.key && ` with the key ${filters.key}`];
+  const { after, state, ...filters } = params;
+  const scope = [
+    filters.subscription && ` of ${filters.subscription}`,
+    filters.endpoint && ` on ${filters.endpoint}`,
+    filters.key && ` with the key ${filters.key}`,
+    state && ` in the state ${state}`,
+  ];
   const title = heading(
     "Retries",
     ["Messages", scope, " that wait for their next attempt. Parked ones could not be published."],
-    scope.some(Boolean) && link("Show all retries", "retries"),
+    [scope.some(Boolean) && link("Show all retries", "retries"), status.replicas && outboxLink(status)],
   );
   const orHeld = status.journal && subscriptionsOf(status).some((s) => s.held) ? " or held" : "";
-  const counts = `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
-  const local = localCard(subscriptionsOf(status));
+  const counts = status.counts_stale
+    ? "Counts unknown"
+    : `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
+  const above = [unlistedRetries(status, filters.subscription), localCard(status, subscriptionsOf(status))];
   if (!status.journal) {
     const hint = "Add a journal to list retries and held keys, and keep them after a crash.";
-    return [title, local, card(counts, "", empty("No journal", hint))];
+    return [title, h("div", {}, above), card(counts, "", empty("No journal", hint))];
   }
   const [page, keys] = await Promise.all([
     get("retries", params),
@@ -40,7 +49,15 @@ export async function retriesView(status, params) {
     page.items.length ? retriesTable(page.items) : none,
   );
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
-  return [title, h("div", {}, local, heldKeysCard(keys)), retries];
+  return [title, h("div", {}, above, heldKeysCard(keys)), retries];
+}
+
+/** Shows the failing handlers whose retries are not in the list. @param {Status} status @param {string} [subscription] */
+function unlistedRetries(status, subscription) {
+  const failing = (status.problems ?? [])
+    .filter((p) => p.kind === "handlers_failing" && !(status.journal && p.messages === "retries"))
+    .filter((p) => !subscription || p.subscription === subscription);
+  return problemList(status, failing);
 }
 
 /** @param {Retry[]} retries */
@@ -99,14 +116,19 @@ function retryButtons({ id, state }) {
   return [canRun && runNowButton(id), (canRun || state === "held") && button("Cancel", cancel, "bad")];
 }
 
-/** Counts the local retries of the subscriptions that have any. @param {(Subscription & Source)[]} all @param {Child} [aside] */
-export function localCard(all, aside) {
+/**
+ * Counts the local retries of the subscriptions that have any.
+ * @param {Status} status
+ * @param {(Subscription & Source)[]} all
+ * @param {Child} [aside]
+ */
+export function localCard(status, all, aside) {
   const rows = all.filter((s) => s.local_retries || s.held_keys || s.held);
   const list = table(rows, [
     ["Subscription", source, "wide"],
-    ["Waiting", (s) => number(s.local_retries ?? 0), "right"],
-    ["Held keys", (s) => number(s.held_keys ?? 0), "right"],
-    ["Held messages", (s) => number(s.held ?? 0), "right"],
+    ["Waiting", (s) => stored(status, s.local_retries), "right"],
+    ["Held keys", (s) => stored(status, s.held_keys), "right"],
+    ["Held messages", (s) => stored(status, s.held), "right"],
   ]);
   return rows.length > 0 && card("Local retries", aside, list);
 }

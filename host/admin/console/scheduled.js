@@ -12,20 +12,22 @@ const showAll = () => link("Show all scheduled messages", "scheduled");
 
 /** @type {View} */
 export async function scheduledView(status, params) {
-  const { name, after = "" } = params;
+  const { name, endpoint = "", after = "" } = params;
   const subtitle = "Messages that the application has published for a later time.";
   const title = heading("Scheduled", subtitle, status.journal && findForm(name));
   if (!status.journal) {
     return [title, h("section.card", {}, empty("No journal", "Add a journal to list scheduled messages."))];
   }
-  const page = await get("scheduled", name ? { id: `name:${name}` } : { after });
+  const page = await get("scheduled", name ? { id: `name:${name}` } : { endpoint, after });
   const none = name
     ? empty("No message has this name", "Enter the whole name. The message may have been sent or cancelled.")
     : empty("No scheduled messages in the journal", "Messages that the broker delays itself are not listed.");
+  const count = status.counts_stale ? "Count unknown" : plural(status.scheduled ?? 0, "scheduled message");
+  const scope = endpoint ? `Messages for ${endpoint}` : count;
   return [
     title,
     card(
-      name ? "Matching message" : plural(status.scheduled ?? 0, "scheduled message"),
+      name ? "Matching message" : scope,
       name ? showAll() : pager(page, "scheduled", params),
       page.items.length ? scheduledTable(page.items) : none,
     ),

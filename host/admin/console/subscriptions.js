@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Profile, Status, View } from "./types.js" */
+/** @import { Profile, Status, Subscription, View } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { button } from "./actions.js";
 import { get, post } from "./api.js";
 import { h } from "./dom.js";
-import { number } from "./format.js";
+import { number, stored } from "./format.js";
 import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
 import { replicasCard } from "./replicas.js";
 import { localCard } from "./retries.js";
@@ -16,19 +16,18 @@ const replicaNote = "The counters are this replica's. Pause and Resume apply to 
 /** @type {[string, (s: {backlog?: number}) => string, "right"]} */
 const backlogColumn = ["Backlog", (s) => (s.backlog === undefined ? "unknown" : number(s.backlog)), "right"];
 
-/** @type {[string, (s: {dead_letters?: number}) => string, "right"]} */
-const storedColumn = ["Stored", (s) => number(s.dead_letters ?? 0), "right"];
-
 /** @type {View} */
 export async function subscriptionsView(status) {
   const rows = subscriptionsOf(status);
+  /** @type {[string, (s: Subscription) => string, "right"]} */
+  const storedColumn = ["Stored", (s) => stored(status, s.dead_letters), "right"];
   const list = table(rows, [
     [
       "Subscription",
       (s) => link(source(s), "subscriptions/show", { endpoint: s.endpoint, subscription: s.name }),
       "wide",
     ],
-    ["State", (s) => state(status, s)],
+    ["State", state],
     ["Rate", sparkline],
     ["Acked", (s) => number(s.counters.acked), "right"],
     ["Retried", (s) => number(s.counters.retried), "right"],
@@ -53,20 +52,20 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
   const explained = tables?.find((t) => t.subscription === subscription);
   const deadLetters = status.journal && link("Show dead letters", "dead-letters", { endpoint, subscription });
-  const subtitle = [`Subscription on ${endpoint} `, state(status, s), status.replicas && ` ${replicaNote}`];
+  const subtitle = [`Subscription on ${endpoint} `, state(s), status.replicas && ` ${replicaNote}`];
   return [
     heading(subscription, subtitle, [deadLetters, pauseButton(status, s)]),
     traffic(status, s),
-    localCard([s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
+    localCard(status, [s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
     explained?.profiles.map((profile) => explain(profile, explained.window)),
   ];
 }
 
-/** @param {Status} status @param {Source & {state: string}} s */
-function state({ stalls }, s) {
-  const stalled = stalls?.some((stall) => stall.endpoint === s.endpoint && stall.subscription === s.subscription);
-  return [badge(s.state), stalled && [" ", badge("stalled")]];
+/** A subscription with a problem does not look healthy, although it is open. @param {Subscription} s */
+function state({ state, problem }) {
+  if (!problem || !["open", "caught up"].includes(state)) return badge(state);
+  return badge(problem === "handlers_failing" ? "failing" : "blocked");
 }
 
 /** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number, oldest_handler?: string}} [only] */
@@ -78,7 +77,7 @@ function traffic(status, only) {
     Duplicates: duplicates > 0 && number(duplicates),
     Retried: number(total(status, "retried", only)),
     "Dead-lettered": number(total(status, "dead_lettered", only)),
-    "Stored dead letters": status.journal && number((only ?? status).dead_letters ?? 0),
+    "Stored dead letters": status.journal && stored(status, (only ?? status).dead_letters),
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
     Backlog: only?.backlog === undefined ? undefined : number(only.backlog),

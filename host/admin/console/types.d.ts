@@ -5,7 +5,8 @@
 export interface Status {
   ready: boolean;
   reasons: string[];
-  stalls?: { endpoint?: string; subscription?: string }[];
+  problems?: Problem[];
+  counts_stale?: boolean;
   journal: boolean;
   name?: string;
   read_only?: boolean;
@@ -16,6 +17,21 @@ export interface Status {
   outbox?: number;
   replicas?: Replica[];
   endpoints: EndpointHealth[];
+}
+
+export interface Problem {
+  kind: string;
+  critical?: boolean;
+  headline: string;
+  since: string;
+  impact: string;
+  advice: string;
+  error?: string;
+  endpoint?: string;
+  subscription?: string;
+  destination?: string;
+  messages?: "retries" | "parked" | "outbox" | "scheduled" | "dead_letters";
+  replicas?: string[];
 }
 
 export interface Replica {
@@ -36,12 +52,13 @@ export interface EndpointHealth {
   stderr?: string[];
   published: Record<"confirmed" | "refused" | "unknown", number>;
   subscriptions: Subscription[];
-  failing?: { name: string; reason: string; since: string; waiting: number }[];
+  failing?: { name: string; reason: string; since: string; waiting: number; outbox_id?: string }[];
 }
 
 export interface Subscription {
   name: string;
   state: string;
+  problem?: string;
   paused?: boolean;
   local_retries?: number;
   held_keys?: number;
@@ -208,6 +225,7 @@ export interface Routes {
   status: Status;
   endpoints: Endpoint[];
   retries: Page<Retry>;
+  "retries/outbox": Page<Retry>;
   scheduled: Page<Scheduled>;
   "held-keys": Page<HeldKey>;
   replays: Page<Replay>;

@@ -7,7 +7,7 @@ import { fromNow } from "./format.js";
 const tones = {
   good: ["ready", "up", "open", "caught up", "done"],
   warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped"],
-  bad: ["not ready", "offline", "down", "lost", "stalled"],
+  bad: ["not ready", "offline", "down", "lost", "failing", "blocked"],
 };
 
 /** @param {string} state */
@@ -16,9 +16,10 @@ export function badge(state) {
   return h(`span.badge.${tone}`, {}, state);
 }
 
-/** @param {Child} text @param {string} route @param {Record<string, string>} params */
+/** @param {Child} text @param {string} route @param {Record<string, string | undefined>} params */
 export function link(text, route, params = {}) {
-  const query = String(new URLSearchParams(params));
+  const given = Object.entries(params).flatMap(([name, value]) => (value ? [[name, value]] : []));
+  const query = String(new URLSearchParams(given));
   return h("a", { href: `#/${route}${query && `?${query}`}` }, text);
 }
 

@@ -39,13 +39,14 @@ func (a *App) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status ADDRESS",
 		Short: "Show the state of a running service",
-		Long: `Show whether a service started with --admin is ready, and if not, why. Stalls,
-failing destinations and long handlers are listed too, but leave it ready.
+		Long: `Show whether a service started with --admin is ready, and list its problems, worst
+first. Most problems, such as failing handlers or a full queue, leave it ready.
+In the suggested commands, JOURNAL is the service file, or the journal's path or URL.
 
 ADDRESS is the service's host:port, or the console link that it printed. With the
-admin token, the output also lists endpoints, subscriptions, their counters, and
-the replicas that share a PostgreSQL journal. The token is read from the link or
-from ` + serve.TokenVariable + ` or ` + serve.ReadTokenVariable + `.
+admin token, the output also has the handlers' errors, endpoints, subscriptions,
+counters, and the replicas that share a PostgreSQL journal. The token is read from
+the link or from ` + serve.TokenVariable + ` or ` + serve.ReadTokenVariable + `.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that
@@ -64,13 +65,14 @@ for a health check that restarts the service.`,
 			token = cmp.Or(token, full, readOnly)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			route := "api/v1/status"
+			route := base.JoinPath("api/v1/status")
 			if live {
-				route, token = "livez", ""
+				route, token = base.JoinPath("livez"), ""
 			} else if token == "" {
-				route = "readyz"
+				route = base.JoinPath("readyz")
+				route.RawQuery = "verbose"
 			}
-			s, body, err := fetchStatus(ctx, base.JoinPath(route), token)
+			s, body, err := fetchStatus(ctx, route, token)
 			if err != nil {
 				return fmt.Errorf("get the status of %s: %w", base.Host, err)
 			}
@@ -155,17 +157,13 @@ func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Statu
 
 func (a *App) printStatus(s admin.Status, detailed bool) error {
 	var text strings.Builder
-	headline := a.Style.Green("Ready")
-	if !s.Ready {
-		headline = a.Style.Red("Not ready")
-	}
-	fmt.Fprintln(&text, headline)
-	for _, reason := range s.Reasons {
-		fmt.Fprintf(&text, "  %s\n", escapeStatusText(reason))
-	}
+	a.writeVerdict(&text, s)
 	if detailed {
 		writeStatusTables(&text, s)
 	} else {
+		if len(s.Problems) > 0 {
+			text.WriteString("\n")
+		}
 		fmt.Fprintf(&text, "For details, pass the console link or set %s.\n", serve.TokenVariable)
 	}
 	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
@@ -186,23 +184,40 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 	for _, e := range s.Endpoints {
 		for _, sub := range e.Subscriptions {
 			c := sub.Counters
-			fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", escapeStatusText(sub.Name), escapeStatusText(e.Name), escapeStatusText(sub.State),
+			fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", escapeStatusText(sub.Name), escapeStatusText(e.Name), subscriptionState(sub),
 				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
 		}
 	}
+	writeLocalRetries(text, s)
+	writeDuplicates(text, s)
+	writeBacklogs(text, s)
+	writeStalls(text, s.Stalls)
+	if s.CountsStale {
+		text.WriteString("\nStored messages and replicas: unknown while the journal is failing\n")
+	} else {
+		writeStored(text, s)
+	}
+}
+
+// writeLocalRetries lists the subscriptions that have waiting messages.
+func writeLocalRetries(text *strings.Builder, s admin.Status) {
 	title := "\nSUBSCRIPTION\tENDPOINT\tLOCAL RETRIES\tHELD KEYS\tHELD MESSAGES\tSNOOZED\n"
 	for _, e := range s.Endpoints {
 		for _, sub := range e.Subscriptions {
 			if sub.LocalRetries+sub.HeldKeys+sub.Held+sub.Snoozed > 0 {
-				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name),
-					sub.LocalRetries, sub.HeldKeys, sub.Held, sub.Snoozed)
+				stored := fmt.Sprintf("%d\t%d\t%d", sub.LocalRetries, sub.HeldKeys, sub.Held)
+				if s.CountsStale {
+					stored = "unknown\tunknown\tunknown"
+				}
+				fmt.Fprintf(text, "%s%s\t%s\t%s\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), stored, sub.Snoozed)
 				title = ""
 			}
 		}
 	}
-	writeDuplicates(text, s)
-	writeBacklogs(text, s)
-	writeStalls(text, s.Stalls)
+}
+
+// writeStored writes what the service has read from its journal.
+func writeStored(text *strings.Builder, s admin.Status) {
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked\n", s.Waiting, s.Parked)
 	if s.Scheduled > 0 {
 		fmt.Fprintf(text, "Scheduled messages: %d\n", s.Scheduled)
@@ -214,7 +229,7 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 		fmt.Fprintf(text, "A stored message is overdue by %v.\n", wait.Round(time.Second))
 	}
 	if s.DeadLetters > 0 {
-		fmt.Fprintf(text, "Dead letters: %d stored, the oldest %v ago\n", s.DeadLetters, max(time.Since(s.OldestDeadLetter), 0).Round(time.Second))
+		fmt.Fprintf(text, "Dead letters: %d stored, the oldest %v ago\n", s.DeadLetters, age(s.OldestDeadLetter))
 	}
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
@@ -245,7 +260,7 @@ func writeBacklogs(text *strings.Builder, s admin.Status) {
 				backlog, needed = strconv.Itoa(*sub.Backlog), true
 			}
 			if !sub.OldestHandler.IsZero() {
-				handler, needed = max(time.Since(sub.OldestHandler), 0).Round(time.Second).String(), true
+				handler, needed = age(sub.OldestHandler).String(), true
 			}
 			fmt.Fprintf(&rows, "%s\t%s\t%s\t%s\n", escapeStatusText(sub.Name), escapeStatusText(e.Name), backlog, handler)
 		}
@@ -272,13 +287,19 @@ func writeReplicas(text *strings.Builder, s admin.Status) {
 	}
 	fmt.Fprintf(text, "Outbox: %d%s waiting\n\nREPLICA\tSTARTED\tLAST HEARTBEAT\n", s.Outbox, more)
 	for _, r := range s.Replicas {
-		name := escapeStatusText(r.Name)
-		if r.Self {
-			name += " (this one)"
-		}
-		fmt.Fprintf(text, "%s\t%s\t%s\n", name, r.Started.UTC().Format(time.RFC3339), r.Seen.UTC().Format(time.RFC3339))
+		fmt.Fprintf(text, "%s\t%s\t%s\n", replicaName(r.Name, r.Self), r.Started.UTC().Format(time.RFC3339), r.Seen.UTC().Format(time.RFC3339))
 	}
 	text.WriteString("\nThe counters are this replica's. Stored messages and the outbox cover all replicas.\n")
 }
+
+func replicaName(name string, self bool) string {
+	if self {
+		return escapeStatusText(name) + " (this one)"
+	}
+	return escapeStatusText(name)
+}
+
+// age is never negative, although the service's clock may be ahead.
+func age(t time.Time) time.Duration { return max(time.Since(t), 0).Round(time.Second) }
 
 func escapeStatusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }

@@ -37,3 +37,37 @@ func TestStatusTrimsTheTokenFromTheEnvironment(t *testing.T) {
 	t.Setenv("LONGSHORE_ADMIN_TOKEN", "t\r\n")
 	runSteps(t, step{"status " + server.URL, 0, "Ready"})
 }
+
+func TestStatusListsProblemsInPlaceOfReasons(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" && !r.URL.Query().Has("verbose") {
+			t.Errorf("got a request for %s, which has no problems", r.URL)
+		}
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "reasons": ["hush"], "counts_stale": true, "waiting": 7,
+			"replicas": [{"name": "a", "self": true}],
+			"problems": [
+				{"critical": true, "headline": "Down\u001b", "since": "2100-01-02T03:04:05Z", "impact": "All waits.", "advice": "Start it.",
+					"replicas": ["a", "b"], "messages": "outbox", "endpoint": "out", "destination": "x; y", "error": "one\ntwo"},
+				{"headline": "Failing", "messages": "parked", "endpoint": "in", "subscription": "mail"}],
+			"endpoints": [{"name": "in", "subscriptions": [{"name": "mail", "state": "open", "problem": "handlers_failing", "held": 2}]}]}`)
+	}))
+	defer server.Close()
+	withToken := "status " + server.URL + "#token=t"
+	runSteps(t,
+		step{withToken, 0, `Ready, with 2 problems
+
+Critical: Down\x1b
+ Since: 2100-01-02T03:04:05Z (0s ago)
+ Impact: All waits.
+ What to do: Start it.
+ Replicas: a (this one), b
+ Messages: longshore retries list JOURNAL --outbox --endpoint out --destination 'x; y'
+ Error: one\ntwo
+
+Warning: Failing
+`},
+		step{withToken, 0, "mail in failing 0"},
+		step{withToken, 0, "mail in unknown unknown unknown 0\n\nStored messages and replicas: unknown"},
+		step{"status " + server.URL, 0, "retries list JOURNAL --state parked --subscription mail\n\nFor details"},
+	)
+}

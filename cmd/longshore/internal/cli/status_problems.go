@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/admin"
+	"github.com/longshore-go/longshore/internal/term"
+)
+
+// writeVerdict writes whether the service is ready, and its problems.
+func (a *App) writeVerdict(text *strings.Builder, s admin.Status) {
+	verdict, style := "Ready", a.Style.Green
+	if !s.Ready {
+		verdict, style = "Not ready", a.Style.Red
+	}
+	switch n := len(s.Problems); n {
+	case 0:
+		fmt.Fprintln(text, style(verdict))
+		// An older service reports only reasons.
+		for _, reason := range s.Reasons {
+			fmt.Fprintf(text, "  %s\n", escapeStatusText(reason))
+		}
+	case 1:
+		fmt.Fprintln(text, a.Style.Red(verdict+", with 1 problem"))
+	default:
+		fmt.Fprintln(text, a.Style.Red(fmt.Sprintf("%s, with %d problems", verdict, n)))
+	}
+	for _, p := range s.Problems {
+		a.writeProblem(text, p, s.Replicas)
+	}
+}
+
+func (a *App) writeProblem(text *strings.Builder, p host.Problem, replicas []host.Replica) {
+	severity := "Warning"
+	if p.Critical {
+		severity = "Critical"
+	}
+	fmt.Fprintf(text, "\n%s\n", a.Style.Bold(severity+": "+escapeStatusText(p.Headline)))
+	field := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(text, "  %s:\t%s\n", name, value)
+		}
+	}
+	field("Since", fmt.Sprintf("%s (%v ago)", p.Since.UTC().Format(time.RFC3339), age(p.Since)))
+	field("Impact", escapeStatusText(p.Impact))
+	field("What to do", escapeStatusText(p.Advice))
+	var names []string
+	for _, name := range p.Replicas {
+		self := slices.ContainsFunc(replicas, func(r host.Replica) bool { return r.Self && r.Name == name })
+		names = append(names, replicaName(name, self))
+	}
+	field("Replicas", strings.Join(names, ", "))
+	field("Messages", listCommand(p))
+	field("Error", escapeStatusText(p.Error))
+}
+
+// listCommand returns the command that lists the stored messages of a problem, if it has any.
+func listCommand(p host.Problem) string {
+	flag := func(name, value string) string {
+		if value == "" {
+			return ""
+		}
+		return " --" + name + " " + term.ShellQuote(value)
+	}
+	endpoint, subscription := flag("endpoint", p.Endpoint), flag("subscription", p.Subscription)
+	// A retry matches an endpoint by its destination, which may not be on its subscription's endpoint.
+	retryFilter := cmp.Or(subscription, endpoint)
+	switch p.Messages {
+	case "retries":
+		return "longshore retries list JOURNAL" + retryFilter
+	case "parked":
+		return "longshore retries list JOURNAL --state parked" + retryFilter
+	case "outbox":
+		return "longshore retries list JOURNAL --outbox" + endpoint + flag("destination", p.Destination)
+	case "scheduled":
+		return "longshore scheduled list JOURNAL" + endpoint
+	case "dead_letters":
+		return "longshore dlq list JOURNAL" + endpoint + subscription
+	}
+	return ""
+}
+
+// subscriptionState does not call a subscription open while a problem holds it up.
+func subscriptionState(s host.SubscriptionHealth) string {
+	switch {
+	case s.Problem == "" || s.State != host.SubscriptionOpen && s.State != host.SubscriptionCaughtUp:
+		return escapeStatusText(s.State)
+	case s.Problem == "handlers_failing":
+		return "failing"
+	}
+	return "blocked"
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Problem, Status } from "./types.js" */
+import { h } from "./dom.js";
+import { number, plural } from "./format.js";
+import { badge, codeBlock, link, time } from "./widgets.js";
+
+/** The list of the first page. @param {Status} status */
+export function problemsSection(status) {
+  if (status.problems) return problemList(status, status.problems);
+  if (status.ready) return h("p.notice.good", {}, "No problems.");
+  return status.reasons.map((reason) => h("p.notice.warn", {}, reason)); // it is starting or shutting down
+}
+
+/** The line that other pages show instead of the list. @param {Status} status */
+export function problemsPointer({ problems }) {
+  if (!problems) return undefined;
+  const [worst, ...others] = problems;
+  const more = others.length ? `and ${number(others.length)} more` : "Details";
+  const text = [h("strong", {}, worst.headline), h("u", {}, more)];
+  return h(`a.notice.pointer.${tone(worst)}`, { href: "#/subscriptions" }, text);
+}
+
+/** The header's badges, which are green only if there is no problem. @param {Status} status */
+export function healthBadges({ ready, problems }) {
+  const count = problems && h(`span.badge.${tone(problems[0])}`, {}, plural(problems.length, "problem"));
+  return ready ? (count ?? badge("ready")) : [count, badge("not ready")];
+}
+
+/** @param {Status} status @param {Problem[]} problems */
+export function problemList(status, problems) {
+  const cards = problems.map((p) => problemCard(status, p));
+  return h("section", { "aria-label": "Problems" }, cards);
+}
+
+/** @param {Problem} problem */
+function tone({ critical }) {
+  return critical ? "bad" : "warn";
+}
+
+/** @param {Status} status @param {Problem} p */
+function problemCard(status, p) {
+  const since = [p.critical ? "Critical" : "Warning", " · started ", time(p.since)];
+  return h(
+    `article.card.problem.${tone(p)}`,
+    { "data-key": JSON.stringify([p.kind, p.endpoint, p.subscription, p.destination]) },
+    h("h2", {}, p.headline),
+    h("p.muted", {}, since, p.replicas && ` · on ${replicaNames(status, p.replicas)}`),
+    h("p", {}, p.impact),
+    h("p", {}, h("strong", {}, "What to do: "), p.advice),
+    h("p", {}, messagesLink(status, p)),
+    p.error && h("details", {}, h("summary", {}, "Latest error"), codeBlock(p.error)),
+  );
+}
+
+/** @param {Status} status @param {string[]} names */
+function replicaNames({ replicas }, names) {
+  const self = replicas?.find((r) => r.self)?.name;
+  return names.map((name) => (name === self ? `${name} (this replica)` : name)).join(", ");
+}
+
+/** Links to the stored messages, or else to the place of the problem. @param {Status} status @param {Problem} problem */
+function messagesLink({ journal }, { messages, endpoint, subscription, destination }) {
+  // A retry matches an endpoint by its destination, which may not be on its subscription's endpoint.
+  const retries = subscription ? { subscription } : { endpoint };
+  switch (journal && messages) {
+    case "retries":
+      return link("Show the retries", "retries", retries);
+    case "parked":
+      return link("Show the parked messages", "retries", { ...retries, state: "parked" });
+    case "outbox":
+      return link("Show the outbox messages", "retries/outbox", { endpoint, destination });
+    case "scheduled":
+      return link("Show the scheduled messages", "scheduled", { endpoint });
+    case "dead_letters":
+      return link("Show the dead letters", "dead-letters", { endpoint, subscription });
+  }
+  if (subscription) return link("Show the subscription", "subscriptions/show", { endpoint, subscription });
+  return endpoint && link("Show the plugins", "plugins");
+}
