@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Usage: node browser.mjs CONSOLE-LINK CHROMIUM READ-TOKEN LOG-LINE. console_test.go prepares the service.
+// Usage: node browser.mjs CONSOLE-LINK CHROMIUM READ-TOKEN LOG-LINE PROXY-URL. console_test.go prepares the service.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
@@ -9,7 +9,7 @@ import { after, afterEach, test } from "node:test";
 /** Unlike import, require searches NODE_PATH. @type {typeof import("playwright-core")} */
 const { chromium } = createRequire(import.meta.url)("playwright-core");
 
-const [link, executablePath, readToken, logLine] = process.argv.slice(2);
+const [link, executablePath, readToken, logLine, proxyURL] = process.argv.slice(2);
 const [base, token] = link.split("#token=");
 const markup = "<img src=x onerror=alert()>";
 const scheduleName = `${markup}/../a,b?&#%2F${"x".repeat(200)}`;
@@ -66,19 +66,22 @@ const problem = (kind, fields = {}) => ({
 });
 const replica = (name = "web-1:7", self = true) => ({ name, started: new Date(), seen: new Date(), self });
 
-test("asks for the token until it is right", async () => {
-  await page.goto(base);
-  await page.getByLabel("Token").fill("wrong €");
-  await click("Sign in");
+test("asks for the token until it is right, behind a proxy with Basic authentication", async () => {
+  await page.goto(`${proxyURL}#token=stale`);
   await see(/token was not accepted/);
+  await page.getByLabel("Token").fill("wrong €");
+  await Promise.all([
+    page.waitForResponse((r) => r.request().headers()["longshore-token"] === "wrong??"),
+    click("Sign in"),
+  ]);
   await page.getByLabel("Token").fill(token);
   await page.keyboard.press("Enter");
-  await see("ready");
+  await click("Pause", row("invoices"));
+  await click("Resume");
+  await see("Resumed invoices.");
 });
 
 test("takes the token from the link and removes it from the address", async () => {
-  await page.evaluate(() => sessionStorage.clear());
-  await page.goto("about:blank");
   await page.goto(link);
   await see("ready");
   assert.equal(await page.evaluate(() => location.href), base);

@@ -11,6 +11,11 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,7 +80,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	defer stop()
 	_, err = os.Stat("browser.mjs") // so that an edit invalidates the test cache
 	must(t, err)
-	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t), readToken, logLine)
+	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t), readToken, logLine, startProxy(t, link))
 	browser.Env = append(os.Environ(), "NODE_PATH="+strings.TrimSpace(string(modules)))
 	browser.Stdout, browser.Stderr = t.Output(), t.Output()
 	must(t, browser.Run())
@@ -196,6 +201,24 @@ func startService(ctx context.Context, t *testing.T, dir string) (link, logLine 
 		}
 		return out.String()
 	})
+}
+
+// startProxy serves the console behind Basic authentication, and returns its URL with the password.
+func startProxy(t *testing.T, link string) string {
+	target, err := url.Parse(link)
+	must(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // the browser cancels requests
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); user != "ada" || password != "secret" {
+			w.Header().Set("WWW-Authenticate", `Basic realm="proxy"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	return "http://ada:secret@" + proxy.Listener.Addr().String() + "/"
 }
 
 func findChromium(t *testing.T) string {

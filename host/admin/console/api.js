@@ -3,6 +3,8 @@
 /** @import { Details, Routes } from "./types.js" */
 
 const tokenKey = `longshore-token:${location.pathname}`;
+/** Unlike a relative URL, this has no user and password from the address bar, which fetch would refuse. */
+const apiURL = new URL("api/v1/", location.origin + location.pathname);
 const readTimeoutMs = 20_000;
 
 let reads = new AbortController();
@@ -39,7 +41,7 @@ function readSignal() {
 async function request(path, init) {
   // Authorization is left to a proxy's login. The token is never empty, because a proxy may drop such a header.
   const headers = { "Longshore-Token": getToken() || "none", "Content-Type": "application/json" };
-  const response = await fetch(`api/v1/${path}`, { ...init, headers }).catch(() => {
+  const response = await fetch(apiURL + path, { ...init, headers }).catch(() => {
     throw new ApiError(0, "The service does not answer. This page may be out of date.");
   });
   if (response.ok) return response;

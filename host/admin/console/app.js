@@ -92,7 +92,9 @@ function showStatus(route, status) {
   const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
   document.title = `${title} · ${name}`;
   document.body.classList.toggle("read-only", Boolean(status.read_only));
+  document.body.classList.toggle("redacted", Boolean(status.redacted?.length));
   render(byId("name"), name);
+  render(byId("user"), status.user);
   showTabs(route, status);
   byId("search").hidden = !status.journal;
   // Screen readers announce changes of the badges, but not of the list, whose figures keep changing.
@@ -110,6 +112,7 @@ function showFailure(route, error) {
   render(byId("problems"), text && h("p.notice.bad", { role: "alert" }, text));
   if (!signedOut) return;
   byId("search").hidden = true;
+  render(byId("user"), undefined);
   render(byId("view"), signInForm());
 }
 

@@ -9,33 +9,36 @@ import { targetField } from "./replays.js";
 
 /** @param {Letter} letter */
 export function editButton(letter) {
-  return button("Edit", async () => {
-    const payload =
-      letter.frame?.format === "text" && !letter.frame.body.truncated
-        ? framedField(letter.frame)
-        : payloadField(letter.payload);
-    const headers = headerFields(letter.headers ?? []);
-    const target = await targetField([letter]);
-    const note = h("p.muted", {}, "The dead letter keeps its original message.");
-    const content = [payload.element, headers.element, target.element, note];
-    const saved = await ask(
-      `Edit dead letter #${letter.id}`,
-      content,
-      h("button.primary", {}, "Save and replay"),
-      async () => {
-        // Only changes are sent, because this page may not have the exact values.
-        const patch = { payload: payload.change(), headers: headers.changes() };
-        if (!patch.payload && !Object.keys(patch.headers).length) return "Nothing was changed.";
-        await post(`dead-letters/${letter.id}/edit`, patch);
-        return "The edit was saved.";
-      },
-    );
-    if (!saved) return undefined;
-    await post("replays", { ids: [letter.id], ...target.options() }).catch((error) => {
-      throw new Error(`${saved} The replay failed: ${errorText(error)}`);
-    });
-    return `${saved} Replay requested.`;
+  return button("Edit", () => edit(letter), "reveals");
+}
+
+/** @param {Letter} letter */
+async function edit(letter) {
+  const payload =
+    letter.frame?.format === "text" && !letter.frame.body.truncated
+      ? framedField(letter.frame)
+      : payloadField(letter.payload);
+  const headers = headerFields(letter.headers ?? []);
+  const target = await targetField([letter]);
+  const note = h("p.muted", {}, "The dead letter keeps its original message.");
+  const content = [payload.element, headers.element, target.element, note];
+  const saved = await ask(
+    `Edit dead letter #${letter.id}`,
+    content,
+    h("button.primary", {}, "Save and replay"),
+    async () => {
+      // Only changes are sent, because this page may not have the exact values.
+      const patch = { payload: payload.change(), headers: headers.changes() };
+      if (!patch.payload && !Object.keys(patch.headers).length) return "Nothing was changed.";
+      await post(`dead-letters/${letter.id}/edit`, patch);
+      return "The edit was saved.";
+    },
+  );
+  if (!saved) return undefined;
+  await post("replays", { ids: [letter.id], ...target.options() }).catch((error) => {
+    throw new Error(`${saved} The replay failed: ${errorText(error)}`);
   });
+  return `${saved} Replay requested.`;
 }
 
 /** @param {Excerpt} payload */

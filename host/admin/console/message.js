@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Attempt, Content, Retry } from "./types.js" */
+/** @import { Attempt, Content, Excerpt, Retry } from "./types.js" */
 import { h } from "./dom.js";
 import { attempt, hexDump, indentJSON, inline, number, plural, preview } from "./format.js";
 import { card, codeBlock, empty, facts, table } from "./widgets.js";
 
 /** @param {Content} content @param {string} title */
 export function messageCard({ payload, frame, null: isNull, headers, omitted_headers = 0 }, title = "Message") {
-  const { encoding, data, truncated } = frame?.format === "text" ? frame.body : payload;
+  const shown = frame?.format === "text" ? frame.body : payload;
   const note = [
     frame && `Schema ID ${frame.schema_id}, `,
     plural(payload.size, "byte"),
-    truncated && ". Only the start is shown.",
+    shown.truncated && ". Only the start is shown.",
   ];
   const list = table(headers ?? [], [
     ["Header", (header) => h("code", {}, header.name)],
@@ -22,11 +22,15 @@ export function messageCard({ payload, frame, null: isNull, headers, omitted_hea
     h("span.muted", {}, note, omitted_headers > 0 && ` (${number(omitted_headers)} headers not shown)`),
     frame?.format === "protobuf" && facts({ "As protobuf": codeBlock(inline(frame.body)) }),
     frame?.format === "binary" && facts({ "As text": codeBlock(inline(frame.body)) }),
-    isNull
-      ? empty("Tombstone", "The payload is null.")
-      : codeBlock(encoding === "hex" ? hexDump(data) : indentJSON(data)),
+    isNull ? empty("Tombstone", "The payload is null.") : payloadBlock(shown),
     headers && list,
   );
+}
+
+/** @param {Excerpt} payload */
+function payloadBlock({ encoding, data }) {
+  if (encoding === "redacted") return empty("Redacted", "This service does not show payloads.");
+  return codeBlock(encoding === "hex" ? hexDump(data) : indentJSON(data));
 }
 
 /** @param {Content & Pick<Retry, "key" | "error">} message */

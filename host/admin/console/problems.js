@@ -30,7 +30,7 @@ export function healthBadges({ ready, problems }) {
 /** @param {Status} status @param {Problem[]} problems */
 export function problemList(status, problems) {
   const cards = problems.map((p) => problemCard(status, p));
-  return h("section", { "aria-label": "Problems" }, cards);
+  return cards.length > 0 && h("section", { "aria-label": "Problems" }, cards);
 }
 
 /** @param {Problem} problem */

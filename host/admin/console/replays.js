@@ -25,10 +25,11 @@ export function letterButtons(choose, canExport = true) {
 
 /** @param {string} label @param {() => Selection} choose */
 export function exportButton(label, choose) {
-  return button(label, async () => {
+  const save = async () => {
     await download("dead-letters/export", choose(), "dead-letters.jsonl");
     return "Exported. The file's headers are not redacted.";
-  });
+  };
+  return button(label, save, "reveals");
 }
 
 /** @param {Choice} choice */

@@ -10,6 +10,8 @@ export interface Status {
   journal: boolean;
   name?: string;
   read_only?: boolean;
+  redacted?: ("payloads" | "headers" | "errors")[];
+  user?: string;
   dead_letters?: number;
   waiting: number;
   scheduled?: number;
