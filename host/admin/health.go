@@ -15,6 +15,9 @@ type Readiness struct {
 	// Reasons lists why the host is not ready, and warnings such as stalls and failing
 	// destinations, which leave it ready.
 	Reasons []string `json:"reasons"`
+	// Problems is [host.Health.Problems], without the errors of handlers. It is set only for
+	// /readyz?verbose.
+	Problems []host.Problem `json:"problems,omitempty"`
 }
 
 // Status is the response of /api/v1/status.
@@ -42,11 +45,26 @@ func livez(h *host.Host) http.HandlerFunc {
 }
 
 func readyz(h *host.Host) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		health, code := h.Health(), http.StatusOK
 		if !health.Ready {
 			code = http.StatusServiceUnavailable
 		}
-		writeJSON(w, code, Readiness{Ready: health.Ready, State: health.State, Reasons: reasons(health)})
+		body := Readiness{Ready: health.Ready, State: health.State, Reasons: reasons(health)}
+		if r.URL.Query().Has("verbose") {
+			body.Problems = mapSlice(health.Problems, withoutToken)
+		}
+		writeJSON(w, code, body)
 	}
+}
+
+// withoutToken returns what anyone may see of a problem. A handler's error can quote a message, so
+// only the kinds whose errors also appear among the reasons keep theirs.
+func withoutToken(p host.Problem) host.Problem {
+	switch p.Kind {
+	case "journal", "journal_stalled", "pool", "plugin", "broker", "broker_stalled", "subscription", "destination", "registry", "stopping":
+	default:
+		p.Error = ""
+	}
+	return p
 }

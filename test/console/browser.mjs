@@ -376,12 +376,12 @@ test("lists problems as text, and keeps an error open and selected while they ch
   await see(/on web-1:7 \(this replica\), web-2:7/);
   assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["1 problem"]);
   await page.getByText("Latest error").click();
-  await page.getByText("first error").selectText();
+  await page.locator("details pre").selectText();
   status.problems = [problem("broker"), problem("handlers_failing", { ...failing, error: "second error" })];
   await see("2 problems");
   assert.equal(await page.evaluate(() => String(getSelection())), "first error");
   await page.evaluate(() => getSelection()?.empty());
-  await see("second error");
+  await page.locator("details pre", { hasText: "second error" }).waitFor();
   assert.equal(await page.locator("#problems img").count(), 0);
 
   await follow("Retries");
@@ -440,6 +440,20 @@ test("opens, parks and cancels the outbox messages of a problem", async () => {
   await click("Park");
   await click("Park", dialog);
   await see("The message is now retry #9.");
+  await page.unrouteAll({ behavior: "wait" });
+});
+
+test("names the user, and offers nothing that a redacting service refuses", async () => {
+  await mockStatus({ redacted: ["payloads"], user: markup });
+  await open("dead-letters");
+  await page.getByRole("button", { name: "Replay" }).first().waitFor();
+  assert.equal(await page.locator("#user").textContent(), markup);
+  assert.equal(await page.getByRole("button", { name: /Import|Export/ }).count(), 0);
+  await open("dead-letters/show?id=7");
+  await see("Dead letter #7");
+  assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["Replay", "Delete"]);
+  await search("unknown address");
+  await see("No dead letters found");
   await page.unrouteAll({ behavior: "wait" });
 });
 

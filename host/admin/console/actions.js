@@ -20,7 +20,7 @@ function toast(text, tone) {
 /**
  * Returns a button that runs an action, reports its result and refreshes the page.
  * Like everything of the class "change", it is hidden from the read-only token.
- * The style "reveals" also hides it if the service redacts anything.
+ * The style "reveals" is for actions that a service refuses if it redacts anything.
  * @param {string} label
  * @param {() => Promise<string | undefined>} action returns a message, unless it was cancelled
  * @param {string} style

@@ -11,7 +11,7 @@ import { healthBadges, problemsPointer, problemsSection } from "./problems.js";
 import { record } from "./rates.js";
 import { retriesView, retryView } from "./retries.js";
 import { scheduledMessageView, scheduledView } from "./scheduled.js";
-import { endSearch, searchView } from "./search.js";
+import { endSearch, searchHint, searchView } from "./search.js";
 import { selected } from "./selection.js";
 import { subscriptionsView, subscriptionView } from "./subscriptions.js";
 import { badge, empty, link } from "./widgets.js";
@@ -92,11 +92,12 @@ function showStatus(route, status) {
   const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
   document.title = `${title} · ${name}`;
   document.body.classList.toggle("read-only", Boolean(status.read_only));
-  document.body.classList.toggle("redacted", Boolean(status.redacted?.length));
+  document.body.classList.toggle("redacted", Boolean(status.redacted));
   render(byId("name"), name);
   render(byId("user"), status.user);
   showTabs(route, status);
   byId("search").hidden = !status.journal;
+  byId("query").setAttribute("placeholder", searchHint(status));
   // Screen readers announce changes of the badges, but not of the list, whose figures keep changing.
   render(byId("state"), [status.read_only && badge("read-only"), healthBadges(status)]);
   render(byId("problems"), route === firstPage ? problemsSection(status) : problemsPointer(status));

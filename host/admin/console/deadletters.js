@@ -19,7 +19,10 @@ const howToStore = "Failed messages appear here if the service has a journal and
 /** @type {View} */
 export async function groupsView(status, params) {
   const scope = params.subscription ? `Messages of ${params.subscription}` : "Messages";
-  const transfer = status.journal && [button("Import", importFile), exportButton("Export all", () => ({ all: true }))];
+  const transfer = status.journal && [
+    button("Import", importFile, "reveals"),
+    exportButton("Export all", () => ({ all: true })),
+  ];
   const title = heading("Dead letters", `${scope} that failed permanently, grouped by error.`, transfer);
   if (!status.journal) return [title, h("section.card", {}, empty("No journal", howToStore))];
   const [page, replays] = await Promise.all([get("dead-letters/groups", params), replaysCard()]);

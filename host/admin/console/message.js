@@ -8,7 +8,7 @@ import { card, codeBlock, empty, facts, table } from "./widgets.js";
 /** @param {Content} content @param {string} title */
 export function messageCard({ payload, frame, null: isNull, headers, omitted_headers = 0 }, title = "Message") {
   const shown = frame?.format === "text" ? frame.body : payload;
-  const note = [
+  const note = shown.encoding !== "redacted" && [
     frame && `Schema ID ${frame.schema_id}, `,
     plural(payload.size, "byte"),
     shown.truncated && ". Only the start is shown.",

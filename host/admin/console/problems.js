@@ -9,7 +9,7 @@ import { badge, codeBlock, link, time } from "./widgets.js";
 export function problemsSection(status) {
   if (status.problems) return problemList(status, status.problems);
   if (status.ready) return h("p.notice.good", {}, "No problems.");
-  return status.reasons.map((reason) => h("p.notice.warn", {}, reason)); // it is starting or shutting down
+  return status.reasons.map((reason) => h("p.notice.warn", {}, reason)); // an outage is listed after a short delay
 }
 
 /** The line that other pages show instead of the list. @param {Status} status */
@@ -49,8 +49,14 @@ function problemCard(status, p) {
     h("p", {}, p.impact),
     h("p", {}, h("strong", {}, "What to do: "), p.advice),
     h("p", {}, messagesLink(status, p)),
-    p.error && h("details", {}, h("summary", {}, "Latest error"), codeBlock(p.error)),
+    p.error && foldedError(p.kind, p.error),
   );
+}
+
+/** Only a handler's error shows its start, because the headline cannot name its cause. @param {string} kind @param {string} error */
+function foldedError(kind, error) {
+  const start = kind === "handlers_failing" && h("code", { "aria-hidden": "true" }, error);
+  return h("details", {}, h("summary", {}, "Latest error ", start), codeBlock(error));
 }
 
 /** @param {Status} status @param {string[]} names */

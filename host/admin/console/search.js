@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Letter, Page, Retry, View } from "./types.js" */
+/** @import { Letter, Page, Retry, Status, View } from "./types.js" */
 import { refreshNow } from "./actions.js";
 import { get } from "./api.js";
 import { h } from "./dom.js";
@@ -37,15 +37,20 @@ function parseQuery(query) {
   return { term: id ? unquoted.replace(/\\(["\\])/g, "$1") : unquoted, isID: Boolean(id) };
 }
 
-/** @param {Record<string, string>} params */
-function start({ q = "", text, after = "" }) {
+/** A service that redacts anything refuses to search for text. @param {Status} status */
+export function searchHint({ redacted }) {
+  return redacted ? "Message ID (text search is off)" : "Message ID or text";
+}
+
+/** @param {Status} status @param {Record<string, string>} params */
+function start({ redacted }, { q = "", text, after = "" }) {
   const { term, isID } = parseQuery(q);
   /** @type {Search} */
   const s = { controller: new AbortController(), byID: !text };
   const { signal } = s.controller;
   const findLetters = async () => {
     const exact = s.byID && (await get("dead-letters", { message_id: term, after }, signal));
-    s.byID = exact && (isID || exact.items.length > 0);
+    s.byID = exact && (isID || Boolean(redacted) || exact.items.length > 0);
     s.letters = exact && s.byID ? exact : await get("dead-letters", { text: text ?? term, after }, signal);
     refreshNow();
   };
@@ -77,10 +82,10 @@ async function readAgain(found) {
 }
 
 /** @type {View} */
-export async function searchView(_, params) {
+export async function searchView(status, params) {
   const term = params.text ?? parseQuery(params.q ?? "").term;
-  if (!term) return empty("Nothing to search for", "Enter a message ID, or text from an error, header or payload.");
-  current ??= start(params);
+  if (!term) return empty("Nothing to search for", searchHint(status));
+  current ??= start(status, params);
   const { controller, byID, done, problem, ...found } = current;
   // Reading the matches again by ID is cheap, and shows what has become of them.
   const letterIDs = idsOf(found.letters?.items);
@@ -96,7 +101,7 @@ export async function searchView(_, params) {
     heading(
       "Search",
       [byID ? "Messages with the ID " : "Errors, headers and payloads that contain ", h("code", {}, term)],
-      done ? byID && link("Search for this text instead", "search", { text: term }) : cancel,
+      done ? byID && !status.redacted && link("Search for this text instead", "search", { text: term }) : cancel,
     ),
     h(
       "div",
