@@ -136,6 +136,20 @@ func TestHealthChecksFollowTheLifecycle(t *testing.T) {
 	f.expect(request("GET /readyz"), 503, "host is stopped")
 }
 
+func TestVerboseReadinessListsProblems(t *testing.T) {
+	f := newFixture(t)
+	hosttest.Start(t, f.host)
+	f.orders.Pause()
+	f.expect(request("GET /readyz"), 200, `{"ready":true,"state":"serving","reasons":[]}`)
+	f.expect(request("GET /readyz?verbose"), 200, `"problems":[{"kind":"paused"`)
+}
+
+func TestOnlyInfrastructureErrorsNeedNoToken(t *testing.T) {
+	for kind, want := range map[string]string{"broker": "text", "handlers_failing": "", "circuit_open": "", "of a newer replica": ""} {
+		equal(t, withoutToken(host.Problem{Kind: kind, Error: "text"}), host.Problem{Kind: kind, Error: want})
+	}
+}
+
 func TestReasonsNameEachProblemOnce(t *testing.T) {
 	down := []host.SubscriptionHealth{{Name: "orders", State: host.SubscriptionDown, Reason: "denied"}}
 	got := reasons(host.Health{State: host.StateServing, Reason: "journal failed", Endpoints: []host.EndpointHealth{

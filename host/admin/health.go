@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 )
 
 // Readiness is the response of /readyz.
@@ -61,8 +62,9 @@ func readyz(h *host.Host) http.HandlerFunc {
 // withoutToken returns what anyone may see of a problem. A handler's error can quote a message, so
 // only the kinds whose errors also appear among the reasons keep theirs.
 func withoutToken(p host.Problem) host.Problem {
-	switch p.Kind {
-	case "journal", "journal_stalled", "pool", "plugin", "broker", "broker_stalled", "subscription", "destination", "registry", "stopping":
+	switch diagnosis.Kind(p.Kind) {
+	case diagnosis.Journal, diagnosis.JournalStalled, diagnosis.Pool, diagnosis.Plugin, diagnosis.Broker, diagnosis.BrokerStalled,
+		diagnosis.SubscriptionDown, diagnosis.Destination, diagnosis.Registry, diagnosis.Stopping:
 	default:
 		p.Error = ""
 	}

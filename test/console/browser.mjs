@@ -38,7 +38,9 @@ const open = async (route) => {
 /** @param {string | RegExp} text */
 const see = (text) => page.getByText(text, { exact: true }).first().waitFor();
 /** @param {string} name */
-const follow = (name) => page.getByRole("link", { name }).click();
+const follow = (name) => page.locator("nav, main").getByRole("link", { name }).click();
+/** @param {string} name */
+const followProblem = (name) => page.locator("#problems").getByRole("link", { name }).click();
 /** @param {string} name @param {import("playwright-core").Locator} within */
 const click = (name, within = page.locator("body")) => within.getByRole("button", { name }).click();
 /** @param {string} hasText */
@@ -50,9 +52,10 @@ const search = async (text) => {
   await page.keyboard.press("Enter");
 };
 const groupCounts = () => page.locator("td strong").allTextContents();
+const getStatus = async () => (await fetch(`${base}api/v1/status`, { headers: { "Longshore-Token": token } })).json();
 /** Replaces fields of the status until the routes are removed. @param {object} fields may be changed later */
 const mockStatus = async (fields) => {
-  const status = await (await page.waitForResponse(/v1\/status/)).json();
+  const status = await getStatus();
   await page.route(/v1\/status/, (route) => route.fulfill({ json: { ...status, ...fields } }));
 };
 /** @param {string} kind @param {object} fields */
@@ -83,7 +86,7 @@ test("asks for the token until it is right, behind a proxy with Basic authentica
 
 test("takes the token from the link and removes it from the address", async () => {
   await page.goto(link);
-  await see("ready");
+  await see(/^\d+ problems?$/);
   assert.equal(await page.evaluate(() => location.href), base);
 });
 
@@ -357,21 +360,22 @@ test("replays to another subscription", async () => {
 });
 
 test("lists replicas as text, and says what a pause applies to", async () => {
-  await mockStatus({ replicas: [replica(), replica(`${markup}\u202e`, false)], outbox: 10_000 });
+  await mockStatus({ replicas: [replica(), replica(`${markup}\u202e`, false)], outbox: 10_000, problems: undefined });
   await open("subscriptions");
   for (const text of [`${markup}\\u202e`, "Outbox: 10,000 or more waiting", /apply to all replicas/]) await see(text);
   await row("web-1:7").getByText("this replica").waitFor();
+  for (const text of ["ready", "No problems."]) await see(text);
   assert.equal(await page.locator("main img").count(), 0);
   await page.unrouteAll({ behavior: "wait" });
 });
 
 test("lists problems as text, and keeps an error open and selected while they change", async () => {
   const failing = { endpoint: "in", subscription: "orders", error: "first error", replicas: ["web-1:7", "web-2:7"] };
-  const subscriptions = [{ name: "orders", state: "open", problem: "handlers_failing", counters: {} }];
-  const status = { problems: [problem("handlers_failing", failing)], replicas: [replica()] };
+  const { endpoints } = await getStatus();
+  endpoints[0].subscriptions[0].problem = "handlers_failing";
+  const status = { problems: [problem("handlers_failing", failing)], replicas: [replica()], endpoints };
+  await mockStatus(status);
   await open("subscriptions");
-  await see("No problems.");
-  await mockStatus(Object.assign(status, { endpoints: [{ name: "in", subscriptions }] }));
   await row("orders on in").getByText("failing").waitFor();
   await see(/on web-1:7 \(this replica\), web-2:7/);
   assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["1 problem"]);
@@ -417,7 +421,8 @@ test("keeps the problems current while the journal hangs, and calls its counts u
   await page.route(/v1\/scheduled/, () => {});
   await Promise.all([page.waitForRequest(/v1\/scheduled/), open("scheduled")]);
   status.problems = [problem("journal")];
-  await Promise.all([page.waitForEvent("requestfailed"), follow(`journal ${markup}`)]);
+  const freed = page.waitForEvent("requestfailed", (request) => request.url().includes("v1/scheduled"));
+  await Promise.all([freed, followProblem(`journal ${markup}`)]);
   await see("Outbox: unknown");
   await page.getByRole("link", { name: "Dead letters unknown" }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
@@ -431,7 +436,7 @@ test("opens, parks and cancels the outbox messages of a problem", async () => {
   await page.route(/v1\/retries\/outbox-1(\/park)?$/, (r) => r.fulfill({ json: { ...items[0], retry: "9" } }));
   await page.route(/v1\/retries\/outbox-2\/cancel$/, (r) => r.fulfill({ json: {} }));
   await open("subscriptions");
-  await follow("Show the outbox messages");
+  await followProblem("Show the outbox messages");
   await click("Cancel", row("outbox-2"));
   await click("Discard message", dialog);
   await see("The outbox message was cancelled.");
@@ -471,7 +476,7 @@ test("reports a lost connection and recovers", async () => {
   await page.context().setOffline(true);
   await see("offline");
   await page.context().setOffline(false);
-  await see("ready");
+  await see(/^\d+ problems?$/);
 });
 
 test("starts the charts with the service's samples, and computes rates also across a restart", async () => {
