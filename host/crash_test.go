@@ -132,36 +132,6 @@ func TestOptionalEndpointOnlyTurnsReadinessOff(t *testing.T) {
 	})
 }
 
-func TestOptionalEndpointThatIsDownAtStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueues()
-		tries := 0
-		q.connected = func(context.Context, []byte) error {
-			tries++
-			if tries < 3 {
-				return unavailable("no broker")
-			}
-			return nil
-		}
-		s := newService(host.WithRestartBackoff(time.Second, time.Second))
-		host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), acks)
-		q.put("orders", "one")
-		s.run(t)
-		synctest.Wait()
-		if s.Ready() {
-			t.Error("ready without the broker")
-		}
-		time.Sleep(time.Minute)
-		if !s.Ready() {
-			t.Error("not ready with the broker")
-		}
-		if diff := cmp.Diff([]string{"ack one"}, q.verdicts("orders")); diff != "" {
-			t.Errorf("verdicts (-want +got):\n%s", diff)
-		}
-		s.shutDown(t)
-	})
-}
-
 func TestEndpointThatNeverRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueues()

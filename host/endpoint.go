@@ -30,8 +30,9 @@ type Plugin struct {
 	// Stdio passes standard input and output to the plugin. Two endpoints of a host
 	// cannot share the same files.
 	Stdio *Stdio
-	// Optional keeps the host running if the plugin keeps failing. The host then
-	// reports that it is not ready and restarts the plugin once a minute.
+	// Optional lets the host start while the broker is unreachable, and keeps it running
+	// if the plugin keeps crashing. The host then reports that it is not ready. It tries
+	// to connect every few seconds, and restarts a crashing plugin once a minute.
 	Optional bool
 	// InProcess runs the given transport inside the host process instead of
 	// starting an executable. Of the other fields, only Optional and Stdio apply.

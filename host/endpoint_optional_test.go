@@ -4,6 +4,7 @@ package host_test
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -40,35 +41,70 @@ func works(t *testing.T, s *service, main *queues) {
 	s.shutDown(t)
 }
 
-func TestOptionalEndpointNeverComesUp(t *testing.T) {
+func TestOptionalEndpointWaitsForItsBrokerWithoutCrashing(t *testing.T) {
+	for name, connect := range map[string]func(context.Context) error{
+		"refused": func(context.Context) error { return unavailable("no broker") },
+		"silent": func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var there atomic.Bool
+			q := newQueues()
+			q.connected = func(ctx context.Context, _ []byte) error {
+				if there.Load() {
+					return nil
+				}
+				return connect(ctx)
+			}
+			s := newService(host.WithConnectLimit(time.Second))
+			host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), acks)
+			s.run(t)
+			time.Sleep(150 * time.Second)
+			e := s.Health().Endpoints[0]
+			if s.Ready() || e.State != host.EndpointDisconnected || e.Restarts != 0 || !strings.HasPrefix(e.Reason, "connect: ") {
+				t.Errorf("%s: got %+v, want it disconnected, without restarts", name, e)
+			}
+			if n := len(s.log.lines("broker is unreachable")); n != 3 || len(s.log.lines("crash")) > 0 {
+				t.Errorf("%s: got %d warnings, want one a minute and no crash", name, n)
+			}
+			there.Store(true)
+			time.Sleep(6 * time.Second)
+			works(t, s, q)
+		})
+	}
+}
+
+func TestOptionalEndpointWhoseBrokerComesLateWaitsForItsQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		var tries atomic.Int64
-		var there atomic.Bool
 		side := newQueues()
 		side.connected = func(context.Context, []byte) error {
-			tries.Add(1)
-			if there.Load() {
-				return nil
+			switch time.Since(began) {
+			case 0:
+				return unavailable("no broker")
+			case time.Second:
+				return &core.Fault{Code: core.FaultDenied, Message: "no such user"}
 			}
-			return unavailable("no broker")
+			return nil
+		}
+		side.subscribed = func(context.Context, pluginapi.Registration) error {
+			if time.Since(began) < time.Minute {
+				return &core.Fault{Code: core.FaultNotFound, Message: "no such queue"}
+			}
+			return nil
 		}
 		s, main := optional(t, side)
-		s.is(t, "at once", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
-			"side(0,0) starting since 0s: connect: no broker", "side/extras waiting since 0s: connect: no broker")
-		time.Sleep(2 * time.Second)
-		tripped := "plugin crashed 2 times since " + began.Format(time.RFC3339) + ": connect: no broker"
-		s.is(t, "after two tries", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
-			"side(0,1) tripped since 1s: "+tripped, "side/extras waiting since 0s: "+tripped)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(3 * time.Second)
+		s.is(t, "without the queue", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
+			"side(3,0) up since 2s", "side/extras down since 2s: open subscription extras: no such queue")
+		time.Sleep(2 * time.Minute)
+		side.put("extras", "one")
 		synctest.Wait()
-		if n := tries.Load(); n != 12 {
-			t.Errorf("%d tries, want 2 and then one a minute", n)
+		if d := cmp.Diff([]string{"ack one"}, side.verdicts("extras")); d != "" || !s.Ready() {
+			t.Errorf("ready: %v; verdicts (-want +got):\n%s", s.Ready(), d)
 		}
-		there.Store(true)
-		time.Sleep(time.Minute)
-		s.is(t, "when it is there at last", began, "ready host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
-			"side(13,12) up since 11m1s", "side/extras open since 11m1s")
 		works(t, s, main)
 	})
 }

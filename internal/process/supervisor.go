@@ -38,8 +38,11 @@ type Hooks struct {
 	// Up is called for each started generation, with a context that ends if the
 	// generation is lost. An error ends the generation. A permanent *core.Fault also
 	// stops the supervisor. The exception is a fault that indicates a broker outage
-	// after an earlier generation was up, which is retried.
+	// after an earlier generation was up, or of an Optional plugin, which is retried.
 	Up func(ctx context.Context, g Generation) error
+	// UpFailed is called after an error from Up, unless the supervisor is stopping. If outage is
+	// set, the plugin works, and the error does not count as a crash.
+	UpFailed func(g Generation, cause error, outage bool)
 	// Down is called when a generation is lost after Up succeeded. The process has
 	// exited, and cause is a *link.LostError.
 	Down func(g Generation, cause error)
@@ -94,7 +97,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			return nil
 		case fail.outage:
 			outages++
-			if !backoff.Sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
+			if !backoff.Sleep(ctx, s.outageDelay(outages)) {
 				return nil
 			}
 			continue
@@ -113,6 +116,15 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// outageDelay returns the delay after a number of consecutive generations have met a broker outage.
+func (s *Supervisor) outageDelay(outages int) time.Duration {
+	p := s.breaker.policy
+	if !isClosed(s.firstUp) {
+		p.Max = min(p.Max, max(p.First, maxFirstConnectDelay))
+	}
+	return backoff.Delay(p.First, p.Max, outages-1)
 }
 
 // failure describes why a generation ended.
@@ -196,9 +208,13 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor
 		m.waitForExit(g) // the connection may break just before the process exits
 	}
 	died := isClosed(g.Done())
+	outage := !died && s.isOutage(g, err)
+	if s.hooks.UpFailed != nil && ctx.Err() == nil {
+		s.hooks.UpFailed(g, err, outage)
+	}
 	_ = g.End(s.EndContext)
 	switch {
-	case isFault && !died && isClosed(s.firstUp) && isOutage(fault):
+	case outage:
 		return &failure{cause: err, outage: true}
 	case isFault && !fault.Transient:
 		return &failure{cause: err, permanent: true}
@@ -210,9 +226,19 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor
 	return &failure{cause: err, stderr: g.Stderr()}
 }
 
-// isOutage reports whether a connect fault probably means a temporary broker outage. It
-// assumes that the same settings worked for an earlier generation.
-func isOutage(f *core.Fault) bool {
+// isOutage reports whether an error from Up calls for waiting for the broker. A plugin that has never
+// been up waits only if it is Optional. Its first permanent fault is still left to fail startup.
+func (s *Supervisor) isOutage(g Generation, err error) bool {
+	optional := s.breaker.policy.Optional
+	fault, isFault := errors.AsType[*core.Fault](err)
+	if !isFault {
+		return optional && errors.Is(err, context.DeadlineExceeded)
+	}
+	return isOutageFault(fault) && (isClosed(s.firstUp) || optional && (fault.Transient || g.Generation() > 1))
+}
+
+// isOutageFault reports whether a connect fault can mean a temporary broker outage.
+func isOutageFault(f *core.Fault) bool {
 	switch f.Code {
 	case core.FaultDenied, core.FaultUnavailable, core.FaultTimeout:
 		return true

@@ -30,6 +30,10 @@ const (
 	defaultRetry   = time.Minute
 )
 
+// maxFirstConnectDelay replaces Max while an Optional plugin waits for its first connection, so that
+// it notices the broker about as soon as a running plugin would.
+const maxFirstConnectDelay = 4 * time.Second
+
 func (p RestartPolicy) withDefaults() RestartPolicy {
 	set := func(d *time.Duration, to time.Duration) {
 		if *d <= 0 {

@@ -107,17 +107,17 @@ func (s *Supervisor) setResume(resume []byte) {
 }
 
 // subscribe opens all subscriptions that have not ended, and attaches their consumers once all
-// of them are open. After a restart, it leaves a subscription that the broker refuses for now to
+// of them are open. After startup, it leaves a subscription that the broker refuses for now to
 // ReopenFailed, so that the rest of the endpoint can work.
 func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	if s.o.Host.Stopping() {
 		return nil // shutdown may still publish copies, but receives no more messages
 	}
 	s.mu.Lock()
-	wasUp := s.history.Generation > 0
+	afterStartup := s.history.Generation > 0 || s.o.Restart.Optional && g.Generation.Generation() > 1
 	s.mu.Unlock()
 	// Startup does not wait for an optional endpoint, whose plugin is restarted instead.
-	retries := !wasUp && !s.o.Restart.Optional
+	retries := !afterStartup && !s.o.Restart.Optional
 	retrying, stopRetrying := context.WithTimeout(ctx, s.o.ConnectTimeout)
 	defer stopRetrying()
 	attachments := make([]*stream.Attachment, len(s.subs))
@@ -138,7 +138,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 		})
 	}
 	all.Wait()
-	if slices.ContainsFunc(errs, func(err error) bool { return err != nil && (!wasUp || !mayRecover(err)) }) {
+	if slices.ContainsFunc(errs, func(err error) bool { return err != nil && (!afterStartup || !mayRecover(err)) }) {
 		for _, at := range attachments {
 			if at != nil {
 				at.Cancel()

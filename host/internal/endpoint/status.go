@@ -33,7 +33,7 @@ type Status struct {
 	Generation uint64    // the last generation that was up, or 0
 
 	// Only Supervisor.Status sets the remaining fields.
-	Restarts  uint64   // attempts to start the plugin again
+	Restarts  uint64   // attempts to start the plugin again, except those that only try to connect again
 	Discarded uint64   // messages that the plugins have discarded
 	Stderr    []string // of the last plugin that started
 	Panic     string   // the first line of the latest panic since the endpoint was up
@@ -42,7 +42,8 @@ type Status struct {
 // history is what a supervisor remembers for its Status.
 type history struct {
 	Status
-	starts       uint64             // attempts to start the plugin
+	restarts     uint64
+	outage       bool               // the last plugin was ended because it could not connect
 	last         process.Generation // the last plugin that started, kept for its stderr
 	earlierPanic string             // the first line of an earlier plugin process's panic
 	losses       losses
@@ -86,7 +87,7 @@ func (s *Supervisor) Status() Status {
 	h := s.history
 	s.mu.Unlock()
 	status := h.Status
-	status.Restarts, status.Discarded, status.Panic = h.starts-1, h.losses.total(), h.lastPanic()
+	status.Restarts, status.Discarded, status.Panic = h.restarts, h.losses.total(), h.lastPanic()
 	if h.last != nil {
 		status.Stderr = h.last.Stderr()
 	}
@@ -113,6 +114,14 @@ func (s *Supervisor) markUp(g process.Generation) {
 	})
 }
 
+// markOutage records that a working plugin could not connect to its broker.
+func (s *Supervisor) markOutage(cause error) {
+	s.updateStatus(func() {
+		s.history.outage = true
+		s.history.set(Disconnected, cause.Error())
+	})
+}
+
 // setDownReason records why the endpoint is not up, without changing its state.
 func (s *Supervisor) setDownReason(cause error) {
 	s.updateStatus(func() { s.history.set(s.history.State, cause.Error()) })
@@ -130,11 +139,14 @@ func (s *Supervisor) updateStatus(f func()) {
 	}
 }
 
-// recordStart counts an attempt to start the plugin. g is nil if it failed.
-func (s *Supervisor) recordStart(number uint64, g process.Generation) {
+// recordRestart counts an attempt to start the plugin again. g is nil if it failed.
+func (s *Supervisor) recordRestart(g process.Generation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.history.starts = max(s.history.starts, number)
+	if !s.history.outage {
+		s.history.restarts++
+	}
+	s.history.outage = false
 	if g != nil {
 		s.history.earlierPanic = s.history.lastPanic()
 		s.history.last = g

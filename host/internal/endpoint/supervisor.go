@@ -23,6 +23,9 @@ import (
 // stream. A plugin that is still running then has violated the protocol and is killed.
 const brokenStreamGrace = 2 * time.Second
 
+// outageLogInterval limits the warnings while new plugins cannot reach the broker.
+const outageLogInterval = time.Minute
+
 // Host is the part of a running host that all its supervisors use.
 type Host struct {
 	Lifetime   context.Context // ends when the run is over
@@ -77,6 +80,7 @@ type Supervisor struct {
 	stop           context.CancelFunc // ends the restarts
 	cancelExitWait context.CancelFunc // ends the wait for the last plugin to exit
 	done           chan struct{}      // closed when supervise has returned
+	outageLogged   time.Time          // only supervise uses it
 
 	mu          sync.Mutex
 	live        *Generation // nil while the endpoint is down
@@ -107,8 +111,8 @@ type Generation struct {
 // New returns a supervisor that has not started.
 func New(o Options) *Supervisor {
 	s := &Supervisor{o: o, opened: make(chan error, 1), done: make(chan struct{})}
-	s.history.State, s.history.Since = Starting, o.Since
-	s.recordStart(1, o.First)
+	s.history.State, s.history.Since, s.history.DownSince = Starting, o.Since, o.Since
+	s.history.last = o.First
 	o.Publish.Endpoint, o.Publish.Broken = o.Name, s.StreamBroken
 	s.window = publish.New(o.Publish)
 	return s
@@ -157,7 +161,7 @@ func (s *Supervisor) Lost() bool {
 // to exit ends when exitWait is done.
 func (s *Supervisor) supervise(ctx, exitWait context.Context) {
 	plugins := process.NewSupervisor(s.startGeneration, s.o.Restart, process.Hooks{
-		Up: s.onUp, Down: s.onDown, State: s.onBreaker, Link: s.onLink, Lost: s.countLost, Stats: s.onStats,
+		Up: s.onUp, UpFailed: s.onUpFailed, Down: s.onDown, State: s.onBreaker, Link: s.onLink, Lost: s.countLost, Stats: s.onStats,
 		Resume: func(_ process.Generation, resume []byte) { s.setResume(resume) },
 	})
 	plugins.EndContext = exitWait
@@ -176,7 +180,7 @@ func (s *Supervisor) startGeneration(ctx context.Context, number uint64) (proces
 		return g, nil
 	}
 	g, err := s.o.Spawn(ctx, number)
-	s.recordStart(number, g)
+	s.recordRestart(g)
 	if err != nil && ctx.Err() == nil {
 		s.setDownReason(err)
 	}
@@ -191,6 +195,7 @@ func (s *Supervisor) onUp(ctx context.Context, g process.Generation) error {
 			sub.staleBefore.Store(sub.o.Consumer.Counters().Stale)
 		}
 		s.markUp(g)
+		s.outageLogged = time.Time{}
 		attrs := []any{"generation", g.Generation()}
 		if !s.o.InProcess { // an in-process plugin has the host's PID
 			attrs = append(attrs, "pid", g.PID())
@@ -198,13 +203,28 @@ func (s *Supervisor) onUp(ctx context.Context, g process.Generation) error {
 		s.o.Log.Info("endpoint is up", attrs...)
 	} else if ctx.Err() == nil {
 		s.setDownReason(err)
-		if g.Generation() > 1 {
-			s.o.Log.Warn("endpoint could not be opened", "generation", g.Generation(), "error", err)
-		}
 	}
 	s.reportOpened(err)
 	s.o.Host.Changed()
 	return err
+}
+
+// onUpFailed logs why a plugin could not be opened. During an outage, each attempt to connect takes a
+// new plugin, but the endpoint looks like one whose plugin is reconnecting.
+func (s *Supervisor) onUpFailed(g process.Generation, cause error, outage bool) {
+	if outage {
+		s.markOutage(cause)
+	}
+	_, isFault := errors.AsType[*core.Fault](cause)
+	switch {
+	case outage && (!isFault || isTransient(cause)):
+		if time.Since(s.outageLogged) >= outageLogInterval {
+			s.outageLogged = time.Now()
+			s.o.Log.Warn("broker is unreachable; trying again", "generation", g.Generation(), "error", cause)
+		}
+	case g.Generation() > 1: // startup reports the first error
+		s.o.Log.Warn("endpoint could not be opened", "generation", g.Generation(), "error", cause)
+	}
 }
 
 // reportOpened does not block, because startup reads only the first result.

@@ -36,7 +36,7 @@ type Endpoint struct {
 	Checksum  string         `json:"checksum" doc:"Expected checksum of the plugin executable. Startup fails on a mismatch." like:"^sha256:[0-9a-f]{64}$" as:"sha256: and 64 hexadecimal digits, as sha256sum prints them"`
 	Env       []string       `json:"env" doc:"Environment variables to pass to the plugin, in addition to a small default set. A final * matches a prefix, as in AWS_*." like:"^[A-Za-z_][A-Za-z0-9_]*[*]?$" as:"the name of a variable, or a prefix such as AWS_*"`
 	Stdio     bool           `json:"stdio" doc:"Give the plugin this process's standard input and output. At most one endpoint can have them."`
-	Optional  bool           `json:"optional" doc:"Keep the service running if this plugin keeps crashing, and retry it once a minute."`
+	Optional  bool           `json:"optional" doc:"Keep the service running if the broker is unreachable at startup, or the plugin keeps crashing."`
 	Settings  map[string]any `json:"settings" env:"true" doc:"Transport settings. Run longshore plugin describe NAME to list them."`
 	Defaults  *Defaults      `json:"defaults" doc:"Default policy for this endpoint's subscriptions. Overrides the top-level defaults."`
 
