@@ -19,7 +19,7 @@ func (r *run) checkDestinations(ctx context.Context) {
 		if check == nil {
 			r.goroutines.Go(func() { a.warnOfMissingDestinations(ctx) })
 		} else if g := a.supervisor.Current(); g != nil && g.FindsDestinations {
-			check(g.Link())
+			check(g.Link(), g.FindsSources)
 		}
 	}
 }
@@ -85,6 +85,19 @@ func (a *attachedEndpoint) fixedDestinations() []destination.Fixed {
 		if len(d.Uses) > 0 {
 			all = append(all, d)
 		}
+	}
+	return all
+}
+
+// sources returns what the endpoint's subscriptions read.
+func (a *attachedEndpoint) sources() []destination.Fixed {
+	var all []destination.Fixed
+	for _, source := range a.usage.request.GetRegistrations() {
+		s := a.subs[source.GetId()].config
+		all = append(all, destination.Fixed{
+			To: core.Destination{Endpoint: a.config.name, Name: s.name}, Source: source,
+			Uses: []destination.Use{{Endpoint: a.config.name, Subscription: s.name, Option: "Subscription", Places: locationStrings(s.location)}},
+		})
 	}
 	return all
 }

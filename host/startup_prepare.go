@@ -55,7 +55,7 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.check(found)...)
 	if list := destination.Lister(ctx); list != nil && len(errorsOnly(found)) == 0 {
 		for _, a := range r.endpoints {
-			list(a.config.name, a.fixedDestinations())
+			list(a.config.name, append(a.sources(), a.fixedDestinations()...))
 		}
 	}
 	return found

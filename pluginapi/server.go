@@ -242,11 +242,12 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	}
 	s.registerCallbacks(d, conn)
 	_, finds := conn.(DestinationFinder)
+	_, findsSources := conn.(sourceFinder)
 	_, findsSchemas := conn.(SchemaFinder)
 	_, aborts := conn.(PublishAborter)
 	return &transportpb.ConnectResponse{
 		Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds, AbortsPublishes: aborts,
-		FindsSchemas: findsSchemas,
+		FindsSchemas: findsSchemas, FindsSources: findsSources,
 	}, nil
 }
 

@@ -13,27 +13,28 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// FindDestination asks the transport whether a destination exists.
+// sourceFinder is a DestinationFinder that can also look for the topic or queue of a subscription.
+// FindSource has the rules of FindDestination, and consumes nothing.
+type sourceFinder interface {
+	DestinationFinder
+	FindSource(ctx context.Context, source Registration) error
+}
+
+// FindDestination asks the transport whether a destination or a source exists.
 func (s *server) FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error) {
 	const call = "find destination"
 	d, conn, err := s.requireConn(call)
 	if err != nil {
 		return nil, err
 	}
-	finder, ok := conn.(DestinationFinder)
-	if !ok {
-		return nil, newFault(core.FaultUnsupported, "%s: transport %s cannot look for destinations", call, d.spec.Name)
-	}
-	to := r.GetDestination()
-	options, diags := d.spec.Publish.parseOptions(slices.Clone(to.GetOptions()))
-	if len(diags) > 0 {
-		return nil, invalidFault("options of destination "+to.GetName(), diags)
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	target := Target{Name: to.GetName(), Purpose: purposeFromProto(to.GetPurpose()), Options: options, Subscribed: r.GetSubscribed()}
-	if f := guard.Transport(s.log, "FindDestination", func() { err = finder.FindDestination(ctx, target) }); f != nil {
+	find := d.findDestination
+	if r.GetSource() != nil {
+		find = d.findSource
+	}
+	if f := guard.Transport(s.log, "FindDestination", func() { err = find(ctx, conn, r) }); f != nil {
 		return nil, f
 	}
 	response := new(transportpb.FindDestinationResponse)
@@ -46,4 +47,29 @@ func (s *server) FindDestination(ctx context.Context, r *transportpb.FindDestina
 		response.Fault = convert.FromFault(truncateFault(toFault(call, err)))
 	}
 	return response, nil
+}
+
+func (d *description) findDestination(ctx context.Context, conn Conn, r *transportpb.FindDestinationRequest) error {
+	finder, ok := conn.(DestinationFinder)
+	if !ok {
+		return newFault(core.FaultUnsupported, "transport %s cannot look for destinations", d.spec.Name)
+	}
+	to := r.GetDestination()
+	options, diags := d.spec.Publish.parseOptions(slices.Clone(to.GetOptions()))
+	if len(diags) > 0 {
+		return invalidFault("options of destination "+to.GetName(), diags)
+	}
+	return finder.FindDestination(ctx, Target{Name: to.GetName(), Purpose: purposeFromProto(to.GetPurpose()), Options: options, Subscribed: r.GetSubscribed()})
+}
+
+func (d *description) findSource(ctx context.Context, conn Conn, r *transportpb.FindDestinationRequest) error {
+	finder, ok := conn.(sourceFinder)
+	if !ok {
+		return newFault(core.FaultUnsupported, "transport %s cannot look for sources", d.spec.Name)
+	}
+	source, diags := d.parseRegistration(r.GetSource())
+	if len(diags) > 0 {
+		return invalidFault("options of subscription "+source.Name, diags)
+	}
+	return finder.FindSource(ctx, source)
 }

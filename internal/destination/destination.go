@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package destination checks that a service's fixed destinations exist. The host does that at
-// startup. The doctor does it on a connection of its own, and reaches into the host through
-// contexts, which keeps that out of the public API.
+// startup. The doctor does it on a connection of its own, where it also checks the sources of
+// subscriptions. It reaches into the host through contexts, which keeps that out of the public API.
 package destination
 
 import (
@@ -20,10 +20,11 @@ import (
 // maxConcurrent limits the requests in flight, since each may take a channel at the broker.
 const maxConcurrent = 8
 
-// Fixed is a destination that the configuration names.
+// Fixed is a destination or a source that the configuration names.
 type Fixed struct {
 	To     core.Destination
 	Target *transportpb.Target
+	Source *transportpb.Registration // in place of Target
 	Uses   []Use
 	// Subscribed reports that the service also subscribes to the destination.
 	Subscribed bool
@@ -73,8 +74,11 @@ func Find(ctx context.Context, plugin link.Link, all []Fixed) []Result {
 var errNoAnswer = errors.New("the broker did not answer in time")
 
 func find(ctx context.Context, plugin link.Link, d Fixed) Result {
-	target := &transportpb.Target{Name: d.Target.GetName(), Purpose: d.Target.GetPurpose(), Options: d.Target.GetOptions()}
-	r, err := plugin.FindDestination(ctx, &transportpb.FindDestinationRequest{Destination: target, Subscribed: d.Subscribed})
+	request := &transportpb.FindDestinationRequest{Source: d.Source, Subscribed: d.Subscribed}
+	if t := d.Target; t != nil {
+		request.Destination = &transportpb.Target{Name: t.GetName(), Purpose: t.GetPurpose(), Options: t.GetOptions()}
+	}
+	r, err := plugin.FindDestination(ctx, request)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return Result{Fixed: d, Err: errNoAnswer}

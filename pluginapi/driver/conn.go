@@ -155,24 +155,37 @@ func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message,
 	return reply, err
 }
 
-// FindDestination never fails the session, because the check is only advice.
 func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if _, err := c.catalog.destination(to.Name); err != nil {
 		return err
 	}
-	s, err := c.link.acquire()
+	return find(ctx, c.link, "destinations", func(ctx context.Context, f pluginapi.DestinationFinder) error { return f.FindDestination(ctx, to) })
+}
+
+type sourceFinder interface {
+	FindSource(ctx context.Context, source pluginapi.Registration) error
+}
+
+func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	return find(ctx, c.link, "sources", func(ctx context.Context, f sourceFinder) error { return f.FindSource(ctx, source) })
+}
+
+// find calls ask with the current session, if that is a Finder. It never fails the session, because
+// the check is only advice.
+func find[Finder any](ctx context.Context, l *link, what string, ask func(context.Context, Finder) error) error {
+	s, err := l.acquire()
 	if err != nil {
-		return toFault(errors.New(err.Error())) // a NotFound fault from Dial is not about this destination
+		return toFault(errors.New(err.Error())) // a NotFound fault from Dial is not about this name
 	}
 	defer s.release()
-	finder, ok := s.Session.(pluginapi.DestinationFinder)
+	finder, ok := s.Session.(Finder)
 	if !ok {
-		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot look for destinations"}
+		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot look for " + what}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	return finder.FindDestination(ctx, to)
+	return ask(ctx, finder)
 }
 
 // AbortPublishes also reaches a session that has failed, because it may not have closed yet.

@@ -26,3 +26,8 @@ func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) erro
 	}
 	return nil
 }
+
+// FindSource checks that a subscription's topic exists or would be created.
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	return s.FindDestination(ctx, pluginapi.Target{Name: source.Name})
+}

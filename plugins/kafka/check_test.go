@@ -5,13 +5,18 @@
 package kafka_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-func TestFindDestinationLooksForATopicAndCreatesNone(t *testing.T) {
+type sourceFinder interface {
+	FindSource(context.Context, pluginapi.Registration) error
+}
+
+func TestFindLooksForATopicAndCreatesNone(t *testing.T) {
 	f := setup(t, 1)
 	find := func(autoCreate bool, topic string) error {
 		f.settings.AutoCreate = autoCreate
@@ -22,4 +27,7 @@ func TestFindDestinationLooksForATopicAndCreatesNone(t *testing.T) {
 	for range 2 { // the first request must not make the broker create it
 		f.expectFault(find(false, f.name+"-dead"), core.FaultNotFound, "auto_create")
 	}
+	sources := f.connect().conn.(sourceFinder)
+	f.must(sources.FindSource(f.ctx, pluginapi.Registration{Name: f.name}))
+	f.expectFault(sources.FindSource(f.ctx, pluginapi.Registration{Name: f.name + "-dead"}), core.FaultNotFound, "auto_create")
 }

@@ -4,9 +4,11 @@ package nats
 
 import (
 	"context"
+	"errors"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
 // FindDestination implements [pluginapi.DestinationFinder].
@@ -21,4 +23,21 @@ func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) erro
 		return nil
 	}
 	return noStream(to.Name)
+}
+
+// FindSource checks that a subscription's stream exists or would be created. The subscription always
+// creates its consumer.
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	var o settings.SubscribeOptions
+	if err := source.Options.Bind(&o); err != nil {
+		return err
+	}
+	_, err := s.sourceStream(ctx, source.Name, &o, false)
+	switch f, ok := errors.AsType[*core.Fault](err); {
+	case ok && f.Code == core.FaultConflict: // no single stream has the subject
+		return fault(core.FaultNotFound, "%s", f.Message)
+	case ok && f.Code == core.FaultNotFound && o.Stream == "" && !o.Temporary:
+		return s.FindDestination(ctx, pluginapi.Target{Name: source.Name}) // auto_create has the same rules for both
+	}
+	return err
 }

@@ -3,6 +3,7 @@
 package nats_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -23,4 +24,25 @@ func TestFindDestinationLooksForAStreamAndCreatesNone(t *testing.T) {
 	wantFault(t, find(false, subject), core.FaultNotFound, "auto_create")
 	f.createStream(jetstream.StreamConfig{})
 	check(t, find(false, subject))
+}
+
+type sourceFinder interface {
+	FindSource(context.Context, pluginapi.Registration) error
+}
+
+func TestFindSourceLooksForAStreamAndCreatesNone(t *testing.T) {
+	f := newFixture(t)
+	find := func(autoCreate bool, subject, options string) error {
+		f.settings.AutoCreate = autoCreate
+		return f.connect().(sourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: subject, Options: pluginapi.NewOptions([]byte(options))})
+	}
+	subject, group, named := f.name+".placed", `{"group":"g"}`, `{"group":"g","stream":"`+f.name+`"}`
+	check(t, find(true, subject, group))
+	wantFault(t, find(true, subject, `{"temporary":true}`), core.FaultNotFound, "creates none")
+	wantFault(t, find(true, subject, named), core.FaultNotFound, "; create")
+	wantFault(t, find(false, subject, group), core.FaultNotFound, "auto_create")
+	f.createStream(jetstream.StreamConfig{})
+	check(t, find(false, subject, group))
+	check(t, find(false, subject, named))
+	wantFault(t, find(false, "other."+subject, named), core.FaultNotFound, "matches nothing")
 }

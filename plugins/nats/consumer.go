@@ -46,24 +46,11 @@ func startPosition(o *settings.SubscribeOptions) (jetstream.DeliverPolicy, *time
 // openConsumer finds or creates a subscription's consumer. It then reduces the subscription's
 // capabilities to match the consumer's configuration. It never changes an existing consumer.
 func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o *settings.SubscribeOptions) (jetstream.Consumer, error) {
-	var found jetstream.Stream
-	var err error
-	if o.Stream != "" {
-		found, err = s.stream(ctx, o.Stream)
-	} else {
-		found, err = s.findStream(ctx, sub.Name, s.settings.AutoCreate && !o.Temporary)
-	}
-	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && o.Temporary && o.Stream == "" {
-		return nil, fault(f.Code, "no stream stores subject %s, and a temporary subscription creates none; start the service or publish first", sub.Name)
-	} else if err != nil {
+	found, err := s.sourceStream(ctx, sub.Name, o, s.settings.AutoCreate)
+	if err != nil {
 		return nil, err
 	}
 	stream := &found.CachedInfo().Config
-	if o.Stream != "" {
-		if err := s.checkFilter(ctx, found, sub.Name); err != nil {
-			return nil, err
-		}
-	}
 	// Lift the limit on pending messages, which is 1,000 by default. Messages with a delayed nak
 	// count as pending, so 1,000 waiting retries would stall the consumer.
 	want := jetstream.ConsumerConfig{

@@ -4,16 +4,35 @@ package nats
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
 // subjectsTimeout is how long to wait for a list of a stream's subjects that is not essential.
 const subjectsTimeout = time.Second
+
+// sourceStream returns the stream that a subscription to subject reads. If create is true, it
+// creates a missing one, unless the subscription is temporary or names its stream.
+func (s *session) sourceStream(ctx context.Context, subject string, o *settings.SubscribeOptions, create bool) (jetstream.Stream, error) {
+	if o.Stream != "" {
+		stream, err := s.stream(ctx, o.Stream)
+		if err != nil {
+			return nil, err
+		}
+		return stream, s.checkFilter(ctx, stream, subject)
+	}
+	stream, err := s.findStream(ctx, subject, create && !o.Temporary)
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && o.Temporary {
+		return nil, fault(f.Code, "no stream stores subject %s, and a temporary subscription creates none; start the service or publish first", subject)
+	}
+	return stream, err
+}
 
 // findStream returns the stream that stores subject. If there is none, it creates one if create is
 // true, and otherwise returns a fault.

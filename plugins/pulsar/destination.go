@@ -3,7 +3,9 @@
 package pulsar
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -47,6 +49,26 @@ func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	return c.checkRetention(ctx, partition)
 }
 
+// FindSource checks that a subscription's topics exist. A pattern may match none yet.
+func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	r, found := c.endpoint.readRegistration(&source)
+	if len(found) > 0 {
+		return &found[0]
+	}
+	var doubt error
+	for _, n := range r.topics {
+		_, exists, err := c.findPartition(ctx, n)
+		if err == nil && !exists {
+			err = c.explainMissing(ctx, n, true)
+		}
+		if _, isDoubt := errors.AsType[*pluginapi.Finding](err); err != nil && !isDoubt {
+			return err
+		}
+		doubt = cmp.Or(doubt, err)
+	}
+	return doubt
+}
+
 // findPartition returns one existing partition of n, or n itself if it has none. It reads the
 // namespace's list of topics, because a request for the topic could create it.
 func (c *conn) findPartition(ctx context.Context, n topic.Name) (partition topic.Name, exists bool, err error) {
@@ -72,7 +94,7 @@ func (c *conn) explainMissing(ctx context.Context, n topic.Name, getsSubscriptio
 	})
 	switch {
 	case err != nil && client.Explain("look up", err).Code == core.FaultNotFound:
-		return fault.Permanent(core.FaultNotFound, "the topic or its namespace %s does not exist; correct the name, or create them", n.NamespacePath())
+		return fault.Permanent(core.FaultNotFound, "topic %s or its namespace %s does not exist; correct the name, or create them", n.LocalName(), n.NamespacePath())
 	case n.NonPersistent: // those are never listed
 		return err
 	case getsSubscription:

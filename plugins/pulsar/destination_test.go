@@ -5,6 +5,7 @@
 package pulsar_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -73,5 +74,34 @@ func TestFindDestinationExplainsEachProblemAndCreatesNothing(t *testing.T) {
 	}
 	if after := topics(); !slices.Equal(after, before) {
 		t.Errorf("got topics %q, want %q", after, before)
+	}
+}
+
+type sourceFinder interface {
+	FindSource(context.Context, pluginapi.Registration) error
+}
+
+func TestFindSourceReportsATopicThatTheBrokerWouldNotCreate(t *testing.T) {
+	t.Parallel()
+	creating, strict := isolated(t, serviceOptions{}), isolated(t, serviceOptions{})
+	strict.b.CreatePartitioned(strict.topic("orders"), 2)
+	strict.b.Admin(http.MethodPost, "namespaces/"+strict.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
+	finder := connection(t, strict.b, settings.Settings{}, pluginapi.Usage{}).(sourceFinder)
+	find := func(name string, more ...string) error {
+		return finder.FindSource(t.Context(), registration(t, name, settings.SubscribeOptions{Subscription: sub, Topics: more}))
+	}
+	if err := find(strict.topic("orders")); err != nil {
+		t.Errorf("got %v for a topic that exists", err)
+	}
+	for range 2 { // the first request must not make the broker create it
+		if f, ok := errors.AsType[*pluginapi.Finding](find(creating.topic("new"))); !ok || f.Risk {
+			t.Errorf("got %v for a topic that the broker would create, want a warning", f)
+		}
+	}
+	for _, missing := range []string{strict.topic("typo"), "public/missing/typo"} {
+		err := find(creating.topic("new"), missing)
+		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultNotFound || !strings.Contains(f.Message, "typo") {
+			t.Errorf("got %v for %s, want that it does not exist", err, missing)
+		}
 	}
 }

@@ -4,6 +4,7 @@ package rabbitmq
 
 import (
 	"context"
+	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -11,24 +12,53 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
+const fixMissing = "create it, or set auto_create: true"
+
 // FindDestination implements [pluginapi.DestinationFinder]. For an exchange it cannot tell whether
 // a queue is bound to the routing key, because AMQP has no request for that.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	p := publication{route: parseName(to.Name), isReply: to.Purpose == pluginapi.PurposeReply}
-	find, missing := findQueue(p.key), "there is no such queue; create it, or set auto_create: true"
 	switch {
 	case p.isDirectReply():
 		return faultf(core.FaultUnsupported, "a direct reply-to address is not a queue")
 	case p.exchange == "" && p.isReply: // auto_create makes no reply queue
-		missing = "there is no such queue; create it"
+		return s.lookUp(ctx, findQueue(p.key), "there is no such queue; create it")
 	case s.settings.AutoCreate:
 		return nil
 	case p.exchange != "":
-		missing = "there is no such exchange; create it, or set auto_create: true"
-		find = func(ch *amqp.Channel) error {
-			return ch.ExchangeDeclarePassive(p.exchange, amqp.ExchangeTopic, false, false, false, false, nil)
+		return s.lookUp(ctx, findExchange(p.exchange), "there is no such exchange; "+fixMissing)
+	}
+	return s.lookUp(ctx, findQueue(p.key), "there is no such queue; "+fixMissing)
+}
+
+// FindSource checks that a subscription's queue, and the exchanges that it binds to, exist or would
+// be created.
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	src, err := parseSource(s.settings, source)
+	if err != nil {
+		return err
+	}
+	fix := fixMissing
+	switch {
+	case src.Temporary:
+		fix = "create it, since a temporary subscription does not"
+	case s.settings.AutoCreate:
+		return nil
+	default:
+		if err := s.lookUp(ctx, findQueue(src.queue), fmt.Sprintf("there is no queue %q; %s", src.queue, fix)); err != nil {
+			return err
 		}
 	}
+	for _, b := range src.bindings {
+		if err := s.lookUp(ctx, findExchange(b.exchange), fmt.Sprintf("there is no exchange %q; %s", b.exchange, fix)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookUp runs a passive declaration. If its object does not exist, the fault has the message missing.
+func (s *session) lookUp(ctx context.Context, find func(*amqp.Channel) error, missing string) error {
 	// The client takes no context. The request ends with the connection at the latest. It uses the
 	// consuming connection, because the broker does not read the other during an alarm.
 	answer := make(chan error, 1)

@@ -5,6 +5,7 @@
 package rabbitmq_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -35,4 +36,25 @@ func TestFindDestinationLooksForAQueueOrExchangeAndCreatesNone(t *testing.T) {
 	exclusive, err := f.ch.QueueDeclare("", false, true, true, false, nil)
 	f.check(err)
 	f.check(find(exclusive.Name, purpose))
+}
+
+type sourceFinder interface {
+	FindSource(context.Context, pluginapi.Registration) error
+}
+
+func TestFindSourceLooksForTheQueueAndItsExchangesAndCreatesNone(t *testing.T) {
+	f := newFixture(t)
+	find := func(autoCreate bool, name, options string) error {
+		f.set.AutoCreate = autoCreate
+		return f.connect().(sourceFinder).FindSource(f.context(), pluginapi.Registration{Name: name, Options: pluginapi.NewOptions([]byte(options))})
+	}
+	missing, queue, exchange := f.prefix+"missing", f.queue("orders", "classic"), f.exchange("events", "fanout")
+	group, temporary := `{"group":"`+queue+`"}`, `{"temporary":true}`
+	f.check(find(true, missing, "{}"))
+	f.check(find(true, missing+"/key", group))
+	f.expectFault(find(true, missing+"/key", temporary), core.FaultNotFound, "a temporary subscription does not")
+	f.expectFault(find(false, missing, "{}"), core.FaultNotFound, `no queue "`+missing+`"; create it, or set auto_create`)
+	f.expectFault(find(false, missing+"/key", group), core.FaultNotFound, `no exchange "`+missing)
+	f.check(find(false, exchange+"/key", group))
+	f.check(find(false, exchange+"/key", temporary))
 }

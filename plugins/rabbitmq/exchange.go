@@ -16,10 +16,14 @@ import (
 func (c *connection) createExchange(name string) error {
 	_, err := c.create(func(ch *amqp.Channel) error {
 		return ch.ExchangeDeclare(name, amqp.ExchangeTopic, true, false, false, false, nil)
-	}, func(ch *amqp.Channel) error {
-		return ch.ExchangeDeclarePassive(name, amqp.ExchangeTopic, false, false, false, false, nil)
-	})
+	}, findExchange(name))
 	return err
+}
+
+func findExchange(name string) func(*amqp.Channel) error {
+	return func(ch *amqp.Channel) error {
+		return ch.ExchangeDeclarePassive(name, amqp.ExchangeTopic, false, false, false, false, nil)
+	}
 }
 
 // isHeadersExchange reports whether an exchange is known to have the type headers.

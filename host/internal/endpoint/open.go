@@ -83,6 +83,7 @@ func (s *Supervisor) connect(ctx context.Context, g *Generation) error {
 	}
 	s.setAddresses(g, r.GetAddresses())
 	g.FindsDestinations = r.GetFindsDestinations()
+	g.FindsSources = r.GetFindsSources()
 	g.FindsSchemas = r.GetFindsSchemas()
 	g.abortsPublishes = r.GetAbortsPublishes()
 	return nil

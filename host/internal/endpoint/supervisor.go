@@ -101,6 +101,8 @@ type Generation struct {
 	Addresses []string
 	// FindsDestinations reports that the plugin answers FindDestination.
 	FindsDestinations bool
+	// FindsSources reports that FindDestination also looks for sources.
+	FindsSources bool
 	// FindsSchemas reports that the plugin answers FindSchema.
 	FindsSchemas bool
 

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -40,6 +42,20 @@ func (finder) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	return nil
 }
 
+// checkWith checks a service that has one endpoint.
+func checkWith(t *testing.T, transport pluginapi.Transport, offline bool, declare func(*host.Host, *host.Endpoint)) (r Report) {
+	r.CheckService(t.Context(), Service{
+		NewHost: func(options ...host.Option) (*host.Host, []host.Finding) {
+			h := host.New(options...)
+			declare(h, h.Endpoint("e", host.Plugin{InProcess: transport}, nil))
+			return h, nil
+		},
+		Format: func(f host.Finding) string { return f.Option + ": " + f.Message + "; " + f.Fix },
+		Log:    slog.New(slog.DiscardHandler), Offline: offline, Timeout: DefaultTimeout,
+	})
+	return r
+}
+
 func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -64,16 +80,7 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 					return finder{}, nil
 				},
 			}
-			var r Report
-			r.CheckService(t.Context(), Service{
-				NewHost: func(options ...host.Option) (*host.Host, []host.Finding) {
-					h := host.New(options...)
-					host.To[[]byte](h, h.Endpoint("e", host.Plugin{InProcess: d.Transport()}, nil).To(test.name))
-					return h, nil
-				},
-				Format: func(f host.Finding) string { return f.Option + ": " + f.Message + "; " + f.Fix },
-				Log:    slog.New(slog.DiscardHandler), Offline: test.offline, Timeout: DefaultTimeout,
-			})
+			r := checkWith(t, d.Transport(), test.offline, func(h *host.Host, e *host.Endpoint) { host.To[[]byte](h, e.To(test.name)) })
 			var got []string
 			for _, c := range r.Checks {
 				if c.Name == destinationCheck {
@@ -87,5 +94,58 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 				t.Errorf("%+v: got %v with --strict, %v without, and dialed %v", test, r.Err(true), r.Err(false), dialed.Load())
 			}
 		})
+	}
+}
+
+// sourceFinder also looks for sources.
+type sourceFinder struct{ finder }
+
+func (f sourceFinder) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	return f.FindDestination(ctx, pluginapi.Target{Name: source.Name})
+}
+
+// olderTransport is a transport whose connections can look for destinations only.
+type olderTransport struct{ pluginapi.Transport }
+
+type olderEndpoint struct{ pluginapi.Endpoint }
+
+func (o olderTransport) Configure(ctx context.Context, c pluginapi.Config) (pluginapi.Endpoint, error) {
+	e, err := o.Transport.Configure(ctx, c)
+	return olderEndpoint{e}, err
+}
+
+func (o olderEndpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
+	conn, err := o.Endpoint.Connect(ctx, resume)
+	return struct {
+		pluginapi.Conn
+		pluginapi.DestinationFinder
+	}{conn, finder{}}, err
+}
+
+func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
+	transport := func(s driver.Session) pluginapi.Transport {
+		return driver.Driver[struct{}]{
+			Name: "test", Version: "1", Capabilities: hosttest.CountingQueue(),
+			Dial: func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return s, nil },
+		}.Transport()
+	}
+	for _, test := range []struct {
+		transport  pluginapi.Transport
+		name, want string
+		fails      bool
+	}{
+		{transport(sourceFinder{}), "present", "ok source present@e exists or will be created", false},
+		{transport(sourceFinder{}), "missing", "warn source Subscription: missing@e: no such queue; create it", true},
+		{transport(finder{}), "missing", "skip source missing@e was not checked: the transport cannot look for sources", false},
+		{olderTransport{transport(sourceFinder{})}, "missing", "ok endpoint e connected to test; subscriptions were not checked", false},
+	} {
+		r := checkWith(t, test.transport, false, func(_ *host.Host, e *host.Endpoint) {
+			host.Handle(e.Subscription(test.name), func(context.Context, *host.Message[[]byte]) error { return nil })
+		})
+		last := r.Checks[len(r.Checks)-1]
+		fails := strings.Contains(fmt.Sprint(r.Err(true)), "topic or queue does not exist")
+		if !strings.HasPrefix(last.Status+" "+last.Name+" "+last.Detail, test.want) || fails != test.fails || r.Err(false) != nil {
+			t.Errorf("got %+v and %v with --strict, want %q", r.Checks, r.Err(true), test.want)
+		}
 	}
 }

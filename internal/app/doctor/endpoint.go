@@ -49,10 +49,10 @@ func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bo
 		return "", inUseWarning(err)
 	case ok && fault.Transient && e.plugin.Optional:
 		return "", warning{err}
-	case tools.GetImplicitTopics():
+	case tools.GetImplicitTopics(), e.destinations.findsSources:
 		return "connected to " + transport, err
-	case len(e.destinations.results) > 0:
-		return "connected to " + transport + "; subscriptions were not checked", err
+	case e.destinations.finder != nil:
+		return "connected to " + transport + "; subscriptions were not checked, because the plugin cannot look for their sources", err
 	}
 	return "connected to " + transport + "; topics and queues were not checked", err
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/identity"
 	"github.com/longshore-go/longshore/internal/settingvalue"
-	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -50,8 +49,8 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 	return settings, nil
 }
 
-// probe connects to e in a host of its own, looks for its destinations, and disconnects. If
-// subscribe is not nil, it may add subscriptions first. The host declares no destinations, because
+// probe connects to e in a host of its own, looks for its sources and destinations, and disconnects.
+// If subscribe is not nil, it may add subscriptions first. The host declares no destinations, because
 // a transport may create them when it connects.
 func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Object, timeout time.Duration, subscribe func(*host.Endpoint)) error {
 	h := host.New(host.WithLogger(s.Log), host.WithConnectLimit(timeout+connectGrace))
@@ -63,16 +62,15 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if identity.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
-	var finder link.Link // set before the host is ready, if the plugin can look for destinations
-	running, stop := context.WithCancel(destination.WithChecker(ctx, func(plugin link.Link) { finder = plugin }))
+	running, stop := context.WithCancel(destination.WithChecker(ctx, e.destinations.setFinder))
 	defer stop()
 	connecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ran := make(chan error, 1)
 	go func() { ran <- h.Run(running) }()
 	connected := h.WaitReady(connecting) == nil
-	if connected && finder != nil {
-		e.destinations.find(ctx, finder, s.Timeout)
+	if connected {
+		e.destinations.find(ctx, s.Timeout)
 	}
 	// After a failure Run returns by itself, and stopping it early would hide its error.
 	defer context.AfterFunc(connecting, stop)()

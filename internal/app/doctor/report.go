@@ -28,7 +28,7 @@ type Check struct {
 	Name   string `json:"name"`
 	Status string `json:"status"` // ok, warn, fail or skip
 	Detail string `json:"detail"` // ends with the fix if there is a problem
-	Risk   bool   `json:"risk"`   // the warning is a missing destination, or a way to lose messages or multiply retries
+	Risk   bool   `json:"risk"`   // the warning is a missing source or destination, or a way to lose messages or multiply retries
 }
 
 // warning is a problem that does not prevent startup.
@@ -62,6 +62,8 @@ func (r *Report) Err(strict bool) error {
 	switch {
 	case r.Failed > 0:
 		return &rewordedError{"the service cannot start; fix the failed checks", &host.StartError{}}
+	case strict && slices.ContainsFunc(r.Checks, isMissingSource):
+		return &rewordedError{"a subscription's topic or queue does not exist; fix it and any other risks", &host.StartError{}}
 	case strict && slices.ContainsFunc(r.Checks, isMissingDestination):
 		return &rewordedError{"a destination does not exist or cannot take messages; fix it and any other risks", &host.StartError{}}
 	case strict && r.Risks > 0:

@@ -28,7 +28,7 @@ import (
 
 // The help texts and defaults of the command's flags.
 const (
-	StrictHelp     = "also fail if a destination is missing, or the configuration can lose messages or multiply retries"
+	StrictHelp     = "also fail if a topic or queue is missing, or the configuration can lose messages or multiply retries"
 	OfflineHelp    = "check only the configuration, and skip the journal and all connections"
 	TimeoutHelp    = "timeout for each connection"
 	DefaultTimeout = 10 * time.Second

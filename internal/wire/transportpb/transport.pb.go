@@ -2797,7 +2797,9 @@ type ConnectResponse struct {
 	// The plugin answers AbortPublishes.
 	AbortsPublishes bool `protobuf:"varint,4,opt,name=aborts_publishes,json=abortsPublishes,proto3" json:"aborts_publishes,omitempty"`
 	// The plugin answers FindSchema.
-	FindsSchemas  bool `protobuf:"varint,5,opt,name=finds_schemas,json=findsSchemas,proto3" json:"finds_schemas,omitempty"`
+	FindsSchemas bool `protobuf:"varint,5,opt,name=finds_schemas,json=findsSchemas,proto3" json:"finds_schemas,omitempty"`
+	// The plugin also answers a FindDestination that names a source.
+	FindsSources  bool `protobuf:"varint,6,opt,name=finds_sources,json=findsSources,proto3" json:"finds_sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2863,6 +2865,13 @@ func (x *ConnectResponse) GetAbortsPublishes() bool {
 func (x *ConnectResponse) GetFindsSchemas() bool {
 	if x != nil {
 		return x.FindsSchemas
+	}
+	return false
+}
+
+func (x *ConnectResponse) GetFindsSources() bool {
+	if x != nil {
+		return x.FindsSources
 	}
 	return false
 }
@@ -4840,7 +4849,11 @@ type FindDestinationRequest struct {
 	// The destination. Inspect may never have seen it, so its "for" is empty.
 	Destination *Target `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
 	// The service also subscribes to the destination, on this endpoint.
-	Subscribed    bool `protobuf:"varint,2,opt,name=subscribed,proto3" json:"subscribed,omitempty"`
+	Subscribed bool `protobuf:"varint,2,opt,name=subscribed,proto3" json:"subscribed,omitempty"`
+	// In place of the fields above: a subscription, which Inspect may never have seen.
+	// The response then says whether its topic or queue exists, or subscribing would
+	// create it.
+	Source        *Registration `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4887,6 +4900,13 @@ func (x *FindDestinationRequest) GetSubscribed() bool {
 		return x.Subscribed
 	}
 	return false
+}
+
+func (x *FindDestinationRequest) GetSource() *Registration {
+	if x != nil {
+		return x.Source
+	}
+	return nil
 }
 
 // FindDestinationResponse answers FindDestination.
@@ -5808,13 +5828,14 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xc6\x01\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xeb\x01\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
 	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\x12)\n" +
 	"\x10aborts_publishes\x18\x04 \x01(\bR\x0fabortsPublishes\x12#\n" +
-	"\rfinds_schemas\x18\x05 \x01(\bR\ffindsSchemas\"\x98\x03\n" +
+	"\rfinds_schemas\x18\x05 \x01(\bR\ffindsSchemas\x12#\n" +
+	"\rfinds_sources\x18\x06 \x01(\bR\ffindsSources\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
@@ -5943,12 +5964,13 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\boutgoing\x18\x01 \x01(\v2 .longshore.transport.v1.OutgoingR\boutgoing\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x03R\atimeout\"H\n" +
 	"\x0fRequestResponse\x125\n" +
-	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"z\n" +
+	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"\xb8\x01\n" +
 	"\x16FindDestinationRequest\x12@\n" +
 	"\vdestination\x18\x01 \x01(\v2\x1e.longshore.transport.v1.TargetR\vdestination\x12\x1e\n" +
 	"\n" +
 	"subscribed\x18\x02 \x01(\bR\n" +
-	"subscribed\"\xbe\x01\n" +
+	"subscribed\x12<\n" +
+	"\x06source\x18\x03 \x01(\v2$.longshore.transport.v1.RegistrationR\x06source\"\xbe\x01\n" +
 	"\x17FindDestinationResponse\x123\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\x123\n" +
 	"\x04risk\x18\x02 \x01(\v2\x1f.longshore.transport.v1.FindingR\x04risk\x129\n" +
@@ -6261,41 +6283,42 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	58, // 68: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
 	17, // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
 	30, // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
-	21, // 71: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
-	28, // 72: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
-	28, // 73: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
-	21, // 74: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
-	73, // 75: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	75, // 76: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 77: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	26, // 78: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	31, // 79: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	35, // 80: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	37, // 81: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	59, // 82: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	62, // 83: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	64, // 84: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	66, // 85: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
-	68, // 86: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
-	70, // 87: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	72, // 88: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 89: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	27, // 90: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	34, // 91: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	36, // 92: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	45, // 93: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	61, // 94: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	63, // 95: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	65, // 96: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	67, // 97: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
-	69, // 98: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
-	71, // 99: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	74, // 100: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	89, // [89:101] is the sub-list for method output_type
-	77, // [77:89] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	29, // 71: longshore.transport.v1.FindDestinationRequest.source:type_name -> longshore.transport.v1.Registration
+	21, // 72: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
+	28, // 73: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
+	28, // 74: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
+	21, // 75: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
+	73, // 76: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	75, // 77: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	22, // 78: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	26, // 79: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	31, // 80: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	35, // 81: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	37, // 82: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	59, // 83: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	62, // 84: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	64, // 85: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	66, // 86: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
+	68, // 87: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	70, // 88: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	72, // 89: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	23, // 90: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	27, // 91: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	34, // 92: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	36, // 93: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	45, // 94: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	61, // 95: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	63, // 96: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	65, // 97: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	67, // 98: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
+	69, // 99: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	71, // 100: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	74, // 101: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	90, // [90:102] is the sub-list for method output_type
+	78, // [78:90] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }

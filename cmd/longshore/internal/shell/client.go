@@ -205,7 +205,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	defer stop()
 	ran := make(chan error, 1)
 	go func() {
-		ran <- h.Run(destination.WithChecker(ctx, func(link.Link) {})) // a publish itself reports a missing destination
+		ran <- h.Run(destination.WithChecker(ctx, func(link.Link, bool) {})) // a publish itself reports a missing destination
 		stop()
 	}()
 	timeout := c.target.Timeout
