@@ -52,6 +52,9 @@ type Result struct {
 // Problem returns what is wrong with a missing or doubtful destination, and the fix.
 func (r Result) Problem() (message, fix string) {
 	message, fix, _ = strings.Cut(r.Err.Error(), "; ")
+	if r.Source != nil { // its use names it
+		return message, fix
+	}
 	return r.To.String() + ": " + message, fix
 }
 

@@ -36,7 +36,7 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	switch f, ok := errors.AsType[*core.Fault](err); {
 	case ok && f.Code == core.FaultConflict: // no single stream has the subject
 		return fault(core.FaultNotFound, "%s", f.Message)
-	case ok && f.Code == core.FaultNotFound && o.Stream == "" && !o.Temporary:
+	case isNotFound(err) && o.Stream == "" && !o.Temporary:
 		return s.FindDestination(ctx, pluginapi.Target{Name: source.Name}) // auto_create has the same rules for both
 	}
 	return err

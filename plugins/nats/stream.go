@@ -22,14 +22,17 @@ const subjectsTimeout = time.Second
 func (s *session) sourceStream(ctx context.Context, subject string, o *settings.SubscribeOptions, create bool) (jetstream.Stream, error) {
 	if o.Stream != "" {
 		stream, err := s.stream(ctx, o.Stream)
+		if isNotFound(err) {
+			return nil, fault(core.FaultNotFound, "%v; create it, or correct the stream option", err)
+		}
 		if err != nil {
 			return nil, err
 		}
 		return stream, s.checkFilter(ctx, stream, subject)
 	}
 	stream, err := s.findStream(ctx, subject, create && !o.Temporary)
-	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound && o.Temporary {
-		return nil, fault(f.Code, "no stream stores subject %s, and a temporary subscription creates none; start the service or publish first", subject)
+	if isNotFound(err) && o.Temporary {
+		return nil, fault(core.FaultNotFound, "no stream stores subject %s, and a temporary subscription creates none; start the service or publish first", subject)
 	}
 	return stream, err
 }
@@ -77,6 +80,11 @@ func (s *session) storedSubjects(ctx context.Context, subject string) ([]string,
 		subjects = stream.CachedInfo().Config.Subjects
 	}
 	return subjects, nil
+}
+
+func isNotFound(err error) bool {
+	f, ok := errors.AsType[*core.Fault](err)
+	return ok && f.Code == core.FaultNotFound
 }
 
 func noStream(subject string) *core.Fault {

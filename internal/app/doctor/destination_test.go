@@ -109,8 +109,8 @@ type olderTransport struct{ pluginapi.Transport }
 
 type olderEndpoint struct{ pluginapi.Endpoint }
 
-func (o olderTransport) Configure(ctx context.Context, c pluginapi.Config) (pluginapi.Endpoint, error) {
-	e, err := o.Transport.Configure(ctx, c)
+func (o olderTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+	e, err := o.Transport.Configure(s)
 	return olderEndpoint{e}, err
 }
 
@@ -118,8 +118,9 @@ func (o olderEndpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Co
 	conn, err := o.Endpoint.Connect(ctx, resume)
 	return struct {
 		pluginapi.Conn
+		pluginapi.LinkReporter
 		pluginapi.DestinationFinder
-	}{conn, finder{}}, err
+	}{conn, conn.(pluginapi.LinkReporter), finder{}}, err
 }
 
 func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
@@ -135,7 +136,7 @@ func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
 		fails      bool
 	}{
 		{transport(sourceFinder{}), "present", "ok source present@e exists or will be created", false},
-		{transport(sourceFinder{}), "missing", "warn source Subscription: missing@e: no such queue; create it", true},
+		{transport(sourceFinder{}), "missing", "warn source Subscription: no such queue; create it", true},
 		{transport(finder{}), "missing", "skip source missing@e was not checked: the transport cannot look for sources", false},
 		{olderTransport{transport(sourceFinder{})}, "missing", "ok endpoint e connected to test; subscriptions were not checked", false},
 	} {
