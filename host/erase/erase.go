@@ -9,7 +9,11 @@
 // # Caveats
 //
 // Brokers, logs, traces, exports and backups keep their own copies. A message that the service
-// receives later can be stored again.
+// receives later can be stored again. For some minutes, a running service keeps its latest handler
+// error in memory, and in SQLite's lock file or PostgreSQL's replicas table.
+//
+// SQLite can move deleted bytes between pages while the service writes. Run then overwrites the
+// file a second time, which makes it very unlikely that any remain. To be certain, stop the service.
 package erase
 
 import (

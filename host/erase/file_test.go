@@ -131,6 +131,7 @@ func TestBytesLeaveTheFiles(t *testing.T) {
 				stop = f.keepWriting()
 			} else {
 				check(t, f.Close())
+				check(t, os.WriteFile(f.path+".lock", []byte(person), 0o600)) // the problems of a host that has crashed
 			}
 			r, err := Run(t.Context(), f.admin, Query{Key: person}, agree)
 			stop()

@@ -113,6 +113,7 @@ func (d *database) eraseUnchanged(rows []erasure.Row) (deleted []string, err err
 func (e eraser) ClearTraces(ctx context.Context, t erasure.Traces) error {
 	return e.write(ctx, func(w *database) error {
 		return errors.Join(
+			clearUnusedLock(w.path),
 			w.ifVersionAtLeast(localVersion, func() error { return w.clearMarks(t) }),
 			w.ifVersionAtLeast(deadLetterVersion, func() error { return w.clearReplays(t, "reason", erasure.ErasedReason, "FALSE") }),
 			w.ifVersionAtLeast(editVersion, func() error { return w.clearReplays(t, "error", "", "state != 'running'") }),

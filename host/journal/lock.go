@@ -71,3 +71,19 @@ func flock(f *os.File, how int) error {
 	}
 	return nil
 }
+
+// clearUnusedLock empties the lock file unless a host holds it. A host that crashes leaves its
+// problems there.
+func clearUnusedLock(path string) error {
+	f, err := os.OpenFile(path+lockSuffix, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err = flock(f, unix.LOCK_SH); errors.Is(err, ErrInUse) {
+		return f.Close()
+	}
+	return errors.Join(err, f.Truncate(0), unlock(f))
+}
