@@ -87,11 +87,12 @@ func (d *database) findDirty(pages []uint32) (dirty []uint32, err error) {
 	if _, err := d.exec("BEGIN"); err != nil {
 		return nil, err
 	}
-	err = cleanPages(d.readPage, pages, func(owner, _ uint32, _ []byte) error {
-		dirty = append(dirty, owner)
+	err = cleanPages(d.readPage, pages, func(owner, n uint32, _ []byte) error {
+		dirty = append(dirty, owner, n) // the host may free an overflow page meanwhile
 		return nil
 	})
 	_, ended := d.exec("ROLLBACK")
+	slices.Sort(dirty)
 	return slices.Compact(dirty), errors.Join(err, ended)
 }
 
