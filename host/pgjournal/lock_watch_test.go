@@ -152,9 +152,23 @@ func TestViewHasTheLockThatStopsEveryInboxWorkerUntilItIsReleased(t *testing.T) 
 		h.Endpoints[0].Subscriptions[0].Problem != "lock" {
 		t.Errorf("got %+v, want one problem that names the lock and its holder", h)
 	}
+	n.until("a problem names the holder", func(h host.Health) bool { return strings.Contains(fmt.Sprint(h.Problems), got.Holder) })
 	succeed(t, errorOf(holder.Exec(t.Context(), "COMMIT")))
 	n.awaitAcked(2)
 	waittest.Until(t, "the lock is forgotten", func() bool { return n.journal.Shared().View().Lock == nil })
+}
+
+func TestViewHasTheLockThatBlocksTheHeartbeat(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	j := open(t, pool, "shop")
+	j.db.locks.reportAfter = 0
+	must(j.replica.ownerID(t.Context()))
+	psql(t, pool, "BEGIN; LOCK longshore.pauses")
+	waittest.Until(t, "the view has the lock", func() bool {
+		view := j.Shared().View()
+		return view.Err != nil && view.Lock != nil && view.Lock.Lock == "table longshore.pauses"
+	})
 }
 
 func TestWaitsThatTimeOutAddUpWhileTheHolderStays(t *testing.T) {
