@@ -9,7 +9,7 @@ import { badge, codeBlock, link, time } from "./widgets.js";
 export function problemsSection(status) {
   if (status.problems) return problemList(status, status.problems);
   if (status.ready) return h("p.notice.good", {}, "No problems.");
-  return status.reasons.map((reason) => h("p.notice.warn", {}, reason)); // an outage is listed after a short delay
+  return status.reasons.map((reason) => h("p.notice.warn", {}, reason));
 }
 
 /** The line that other pages show instead of the list. @param {Status} status */
@@ -40,15 +40,15 @@ function tone({ critical }) {
 
 /** @param {Status} status @param {Problem} p */
 function problemCard(status, p) {
-  const since = [p.critical ? "Critical" : "Warning", " · started ", time(p.since)];
   return h(
     `article.card.problem.${tone(p)}`,
     { "data-key": JSON.stringify([p.kind, p.endpoint, p.subscription, p.destination]) },
     h("h2", {}, p.headline),
-    h("p.muted", {}, since, p.replicas && ` · on ${replicaNames(status, p.replicas)}`),
+    h("p.muted", {}, p.critical ? "Critical" : "Warning", " · started ", time(p.since)),
     h("p", {}, p.impact),
     h("p", {}, h("strong", {}, "What to do: "), p.advice),
     h("p", {}, messagesLink(status, p)),
+    h("p.muted", {}, p.replicas && `On ${replicaNames(status, p.replicas)}`),
     p.error && foldedError(p.kind, p.error),
   );
 }
