@@ -119,7 +119,10 @@ func erasePerson(ctx context.Context, j letterJournal) error {
 	if _, err := j.Write(ctx, host.JournalBatch{DeadLetters: letters}); err != nil {
 		return err
 	}
-	_, err := erase.Run(ctx, j.admin, erase.Query{Text: address}, func(erase.Report) error { return nil })
+	r, err := erase.Run(ctx, j.admin, erase.Query{Text: address}, func(erase.Report) error { return nil })
+	if r.Deleted == len(letters) && len(r.Gaps) == 1 && r.Gaps[0].Reason == "files" { // a large SQLite file is in use
+		return nil
+	}
 	return err
 }
 

@@ -3,7 +3,7 @@
 // Package erase deletes one person's messages from a journal: dead letters, retries, scheduled
 // messages and the outbox. The service may be running.
 //
-// On SQLite it also overwrites all deleted data in the journal's files. PostgreSQL keeps deleted
+// On SQLite it also removes all deleted data from the journal's files. PostgreSQL keeps deleted
 // rows until it reuses their space, and in its write-ahead log.
 //
 // # Caveats
@@ -12,8 +12,9 @@
 // receives later can be stored again. For some minutes, a running service keeps its latest handler
 // error in memory, and in SQLite's lock file or PostgreSQL's replicas table.
 //
-// SQLite can move deleted bytes between pages while the service writes. Run then overwrites the
-// file a second time, which makes it very unlikely that any remain. To be certain, stop the service.
+// SQLite's file is rewritten with VACUUM, during which the service cannot write to it. If the
+// service is running and the file has over 64 MiB of data, Run overwrites only the messages that it
+// deletes, and reports that older copies may remain.
 package erase
 
 import (

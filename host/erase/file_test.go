@@ -174,20 +174,13 @@ func TestBytesOfFinishedMessagesLeaveTheFilesOfEarlierReleases(t *testing.T) {
 	}
 }
 
-func TestBytesThatMayRemainAreReported(t *testing.T) {
-	for name, statement := range map[string]string{
-		"a long reader": "BEGIN; SELECT * FROM letters",
-		"auto_vacuum":   "PRAGMA auto_vacuum = FULL; VACUUM",
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := newFixture(t)
-				f.addLetters(1, person)
-				_, err := openSQL(t, f.path).Exec(statement)
-				check(t, err)
-				r, err := Run(t.Context(), f.admin, byPerson, agree)
-				expect(t, r, err, "1 deleted, files: 0 with 0 IDs")
-			})
-		})
-	}
+func TestLongReaderThatKeepsBytesInTheFilesIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.addLetters(1, person)
+		_, err := openSQL(t, f.path).Exec("BEGIN; SELECT * FROM letters")
+		check(t, err)
+		r, err := Run(t.Context(), f.admin, byPerson, agree)
+		expect(t, r, err, "1 deleted, files: 0 with 0 IDs")
+	})
 }

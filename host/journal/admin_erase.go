@@ -13,10 +13,13 @@ import (
 
 // Erasure gives package erase access to the file. Do not call it. A type that wraps the Admin
 // must embed the *Admin, so that it keeps this method.
-func (a *Admin) Erasure() erasure.Store { return eraser{a} }
+func (a *Admin) Erasure() erasure.Store { return eraser{a, maxOnlineVacuum} }
 
 // eraser implements erasure.Store.
-type eraser struct{ *Admin }
+type eraser struct {
+	*Admin
+	onlineLimit int64 // see maxOnlineVacuum
+}
 
 func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) {
 	err = e.db.read(ctx, func() error {

@@ -4,27 +4,35 @@ package journal
 
 import (
 	"bytes"
-	"encoding/binary"
+	"errors"
+	"os"
 	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/erasure"
 )
 
-func FuzzScrubOfADamagedPageOnlyWritesZeros(f *testing.F) {
-	const size, count = 512, 3
-	f.Add([]byte{leafTablePage, 0, 0, 0, 1, 0, 16, 0, 0, 16, 9, 9, 9, 9, 9, 9, 0x84, 0, 1}, uint8(0))
-	f.Add([]byte{0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 3, 9}, uint8(2))
-	f.Fuzz(func(t *testing.T, data []byte, trunk uint8) {
-		file := make([]byte, size*count)
-		binary.BigEndian.PutUint32(file[pageCountAt:], count)
-		binary.BigEndian.PutUint32(file[firstTrunkAt:], uint32(trunk))
-		copy(file[size:], data)
-		read := func(n uint32) ([]byte, error) { return bytes.Clone(file[(n-1)*size : n*size]), nil }
-		_ = cleanPages(read, []uint32{2, 3}, func(_, n uint32, page []byte) error { // most inputs are corrupt
-			for i, old := range must(read(n)) {
-				if page[i] != old && page[i] != 0 {
-					t.Fatalf("byte %d of page %d: got %d, want %d or 0", i, n, page[i], old)
-				}
-			}
-			return nil
-		})
-	})
+func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
+	j := openAt(t, tempPath(t))
+	store := func(text string) []string {
+		e := entry("a", 0)
+		e.Copy.Message.Payload = bytes.Repeat([]byte(text), 5000)
+		return add(j, e)
+	}
+	inFiles := func(text string) bool {
+		log, _ := os.ReadFile(j.db.path + "-wal") // it may not exist
+		return bytes.Contains(append(must(os.ReadFile(j.db.path)), log...), []byte(text))
+	}
+	finished, listed := store("finished"), store("listed") // in this order, no page split copies the listed one
+	must(j.Write(t.Context(), host.JournalBatch{Remove: finished}))
+	e := eraser{Admin: adminAt(t, j.db.path), onlineLimit: 1}
+	must(e.Delete(t.Context(), erasure.Entries, []erasure.Row{{ID: listed[0]}}))
+
+	if err := e.Scrub(t.Context()); !errors.Is(err, erasure.ErrBytesRemain) {
+		t.Errorf("got %v while the host runs, want ErrBytesRemain", err)
+	}
+	equal(t, []bool{inFiles("listed"), inFiles("finished")}, []bool{false, true})
+	check(t, j.Close())
+	check(t, e.Scrub(t.Context()))
+	equal(t, inFiles("finished"), false)
 }

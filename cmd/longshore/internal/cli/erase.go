@@ -28,7 +28,8 @@ func (a *App) eraseCommand() *cobra.Command {
 		Short: "Delete one person's messages from a journal",
 		Long: `List one person's dead letters, retries, scheduled messages and outbox messages,
 and then delete those on the list, whether or not the service is running. On SQLite,
-also overwrite all deleted data in the journal's files.
+also rewrite the file without any deleted data. For a journal of over 64 MiB, that
+step needs the service to be stopped.
 
 --text also matches inside longer words, so check the list: bob@example.com is part
 of jimbob@example.com.
