@@ -14,17 +14,17 @@ import (
 
 func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
 	j := openAt(t, tempPath(t))
-	store := func(text string) []string {
+	store := func(text string, times int) []string {
 		e := entry("a", 0)
-		e.Copy.Message.Payload = bytes.Repeat([]byte(text), 5000)
+		e.Copy.Message.Payload = bytes.Repeat([]byte(text), times)
 		return add(j, e)
 	}
 	inFiles := func(text string) bool {
 		log, _ := os.ReadFile(j.db.path + "-wal") // it may not exist
 		return bytes.Contains(append(must(os.ReadFile(j.db.path)), log...), []byte(text))
 	}
-	finished, listed := store("finished"), store("listed") // in this order, no page split copies the listed one
-	must(j.Write(t.Context(), host.JournalBatch{Remove: finished}))
+	must(j.Write(t.Context(), host.JournalBatch{Remove: store("finished", 10_000)}))
+	listed := store("listed", 1000) // alone in its table, so that no page split copies it
 	e := eraser{Admin: adminAt(t, j.db.path), onlineLimit: 1}
 	must(e.Delete(t.Context(), erasure.Entries, []erasure.Row{{ID: listed[0]}}))
 
