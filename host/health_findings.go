@@ -69,16 +69,19 @@ func (s *servedSubscription) needsJournal() bool {
 
 func (f *finder) findInJournal(stored *durable.Status) {
 	h := f.health
+	var failure diagnosis.Finding
 	if stored.Err != nil {
-		failure := diagnosis.JournalFailure(stored.Err)
+		failure = diagnosis.JournalFailure(stored.Err)
 		failure.HoldsUp = f.subscriptions((*servedSubscription).needsJournal)
 		f.add(failure)
 	}
 	if l := stored.Lock; l != nil {
-		f.add(diagnosis.Finding{
-			Kind: diagnosis.Lock, Since: l.Since, Count: l.Waiting, Cause: l.Holder, Detail: l.Lock,
-			HoldsUp: f.subscriptions((*servedSubscription).hasInbox),
-		})
+		lock := diagnosis.Finding{Kind: diagnosis.Lock, Since: l.Since, Count: l.Waiting, Cause: l.Holder, Detail: l.Lock}
+		lock.Error, lock.HoldsUp = failure.Error, failure.HoldsUp
+		if stored.Err == nil {
+			lock.HoldsUp = f.subscriptions((*servedSubscription).hasInbox)
+		}
+		f.add(lock)
 	}
 	if h.Parked > 0 {
 		f.add(diagnosis.Finding{Kind: diagnosis.Parked, Count: h.Parked, Messages: diagnosis.InParked})
@@ -187,8 +190,9 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	if h.Paused {
 		add(diagnosis.Finding{Kind: diagnosis.Paused})
 	}
+	failures, failing := s.trends.failures.Finding()
 	if !h.OldestHandler.IsZero() {
-		add(diagnosis.Finding{Kind: diagnosis.HandlerSlow, Since: h.OldestHandler})
+		add(diagnosis.Finding{Kind: diagnosis.HandlerSlow, Since: h.OldestHandler, Count: clampInt(h.Counters.InWork), Total: failures.Total})
 	}
 	if state.Unacked > 0 {
 		add(diagnosis.Finding{Kind: diagnosis.Unacked, Count: clampInt(state.Unacked)})
@@ -198,11 +202,22 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 		reason, fix, _ := strings.Cut(blocked, "; ")
 		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: reason, Cause: fix})
 	}
-	failures, failing := s.trends.failures.Finding()
 	if h.State == SubscriptionTripped {
 		add(diagnosis.Finding{Kind: diagnosis.CircuitOpen, Error: failures.Error})
 	}
+	final := failing && failures.Detail == "" // the failed messages are not retried
+	if n, since := s.trends.dropped.Update(h.Counters.Dropped-min(h.Counters.Lost, h.Counters.Dropped), eventListed); n > 0 {
+		discarded := diagnosis.Finding{Kind: diagnosis.Discarded, Since: since, Count: n}
+		if final { // one entry is enough for both
+			discarded.Critical, discarded.Error = failures.Critical, failures.Error
+			failing = false
+		}
+		add(discarded)
+	}
 	if failing {
+		if final && h.DeadLetters > 0 {
+			failures.Messages = diagnosis.InDeadLetters
+		}
 		if blocked != "" || h.State == SubscriptionTripped {
 			failures.Critical, failures.HoldsUp = true, []core.Destination{at}
 		}
@@ -233,12 +248,8 @@ func (f *finder) findInMessages(s *servedSubscription, h *SubscriptionHealth, e 
 		finding.Endpoint, finding.Subscription = e.Name, h.Name
 		f.add(finding)
 	}
-	c := &h.Counters
-	if n, since := s.trends.lost.Update(c.Lost, lossListed); n > 0 {
+	if n, since := s.trends.lost.Update(h.Counters.Lost, lossListed); n > 0 {
 		add(diagnosis.Finding{Kind: diagnosis.Lost, Since: since, Count: n})
-	}
-	if n, since := s.trends.dropped.Update(c.Dropped-min(c.Lost, c.Dropped), eventListed); n > 0 {
-		add(diagnosis.Finding{Kind: diagnosis.Discarded, Since: since, Count: n})
 	}
 	if h.Held > 0 {
 		held := diagnosis.Finding{Kind: diagnosis.KeysHeld, Count: h.HeldKeys, Total: h.Held}
@@ -279,7 +290,8 @@ func (f *finder) findInStall(s *Stall) {
 		isListed := func(other diagnosis.Finding) bool {
 			return other.Kind == diagnosis.Destination && other.Endpoint == s.Endpoint
 		}
-		if !slices.ContainsFunc(f.findings, isListed) {
+		// This adds publishes that hang. A stall with an error, or the outbox's, is listed until the failure ends.
+		if s.Destination != "" && finding.Error == "" && !slices.ContainsFunc(f.findings, isListed) {
 			finding.Kind, finding.Critical, finding.Error = diagnosis.Destination, true, s.Reason
 			finding.Endpoint, finding.Destination, finding.Detail = s.Endpoint, s.Destination, s.Destination
 			f.add(finding)

@@ -154,6 +154,29 @@ func TestProblemsOfMessagesAreListedWorstFirst(t *testing.T) {
 	})
 }
 
+func TestFailuresWithoutRetriesAreOneProblem(t *testing.T) {
+	for name, c := range map[string]struct {
+		result         error
+		want, messages string
+	}{
+		"dropped":       {host.Drop(errProvider), "[!Subscription orders has discarded 25 messages]", ""},
+		"dead-lettered": {host.DeadLetter(errProvider), "[!The handler of orders is failing]", "dead_letters"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, hosttest.Kafka(), true)
+				r.start(func(context.Context, *rawMessage) error { return c.result }, host.MaxAttempts(3), host.StoreDeadLetters())
+				r.sendMany(25)
+				r.after(30 * time.Second)
+				r.expect(c.want, r.headlines())
+				if p := r.Health().Problems[0]; p.Error != errProvider.Error() || p.Messages != c.messages {
+					t.Errorf("got %+v", p)
+				}
+			})
+		})
+	}
+}
+
 func TestBacklogThatKeepsGrowingIsAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newFrozenQueues()

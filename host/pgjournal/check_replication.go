@@ -3,11 +3,14 @@
 package pgjournal
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 // standbyName matches a name in synchronous_standby_names. It also matches the keywords and the
@@ -41,12 +44,24 @@ func (r *replication) warning() string {
 		return "synchronous_standby_names is empty" + loss + "set it on the primary, unless the standby is never promoted"
 	case r.synchronousCommit == "off" || r.synchronousCommit == "local":
 		return "synchronous_commit is " + r.synchronousCommit + loss + "set it to on for the service's role"
-	case !slices.ContainsFunc(r.receivers, r.isSynchronous):
+	case r.lacksStandby():
 		return "synchronous_standby_names matches no connected standby, so every commit waits: start the standby, or correct its application_name"
 	case len(r.standbys) > 0 && !slices.ContainsFunc(r.standbys, r.isSynchronous):
 		return "synchronous_standby_names matches only a backup tool or a logical subscriber" + loss + "name the standby there"
 	}
 	return ""
+}
+
+// lacksStandby reports whether every commit waits for a standby that is not connected.
+func (r *replication) lacksStandby() bool {
+	waits := r.synchronousNames != "" && r.synchronousCommit != "off" && r.synchronousCommit != "local"
+	return waits && !slices.ContainsFunc(r.receivers, r.isSynchronous)
+}
+
+// checkStandby finds out whether heartbeats fail for lack of a standby. Their errors are only timeouts.
+func (d *database) checkStandby(ctx context.Context, view *shared.View) {
+	var r replication
+	d.standbyMissing.Store(view.Err != nil && d.transact(ctx, 0, r.read) == nil && r.lacksStandby())
 }
 
 func (r *replication) isSynchronous(applicationName string) bool {

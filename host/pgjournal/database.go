@@ -39,6 +39,8 @@ type database struct {
 	scheduleSeen atomic.Bool // see hasSchedule
 	keyLanes     atomic.Bool // see shared.Outbox.UseKeyLanes
 
+	standbyMissing atomic.Bool // see checkStandby
+
 	// Callers wait for these locks before they take a connection, so that one stays
 	// free for the heartbeat.
 	writeLock    contextMutex // held by writes that call lockMessages
@@ -98,9 +100,9 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 	tag := newTxTag()
 	if owner != 0 {
 		b.Queue(tagTransaction, lockReplica, int32(owner), int64(tag))
-		d.locks.begin(tag)
-		defer d.locks.end(tag)
 	}
+	d.locks.begin(tag)
+	defer d.locks.end(tag)
 	queue(&b)
 	return d.pool.use(ctx, func(conn *pgx.Conn) error {
 		defer d.abandoned.addIfBroken(tag, conn.PgConn())

@@ -42,6 +42,9 @@ func (d *database) wrapError(err error) error {
 		return nil
 	}
 	headline, fix := diagnose(err)
+	if d.standbyMissing.Load() {
+		headline, fix = "PostgreSQL waits for a missing synchronous standby", "start the standby, or correct synchronous_standby_names"
+	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixBySQLState[e.Code] != "" {
 		err = fmt.Errorf("%w: %s", err, fixBySQLState[e.Code])
 	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errStandby) {
@@ -61,7 +64,6 @@ var headlineBySQLState = map[string]string{
 	"28P01": "PostgreSQL refuses the login",
 	"3D000": "The PostgreSQL database does not exist",
 	"42501": "PostgreSQL denies access to the journal",
-	"25006": "PostgreSQL is read-only",
 	"53100": "PostgreSQL's disk is full",
 	"53300": "PostgreSQL has no free connection",
 }
@@ -73,16 +75,16 @@ func diagnose(err error) (headline, fix string) {
 		code = e.Code
 	}
 	switch {
+	case isReadOnly(err), errors.Is(err, errStandby):
+		return "PostgreSQL is read-only", "after a failover, make the URL reach the new primary. Otherwise check default_transaction_read_only and the disk"
 	case headlineBySQLState[code] != "":
 		return headlineBySQLState[code], fixBySQLState[code]
-	case errors.Is(err, errStandby):
-		return headlineBySQLState["25006"], fixBySQLState["25006"]
 	case errors.Is(err, errUnconfirmed):
 		return "PostgreSQL's standby does not confirm commits", "check the synchronous standby"
 	case isLockTimeout(err):
 		return "A lock in PostgreSQL blocks the journal", "find the transaction that locks a table of the schema longshore, and end it"
 	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):
-		return "PostgreSQL does not answer", "check the network, and check the server for overload, locks or a missing synchronous standby"
+		return "PostgreSQL does not answer", "check whether the server is frozen or overloaded, and check the network"
 	case isUnavailable(err):
 		return "PostgreSQL is unreachable", "check that PostgreSQL is running, and that this replica can reach it"
 	default:

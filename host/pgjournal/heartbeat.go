@@ -82,6 +82,9 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		r.outbox.reset() // a new relay starts from what the table holds
 	}
 	view.Lock = r.db.locks.reported.Load()
+	if r.db.standbyMissing.Load() { // a commit keeps its locks while it waits
+		view.Lock = nil
+	}
 	r.view.Store(view)
 	r.stable.Store(time.Since(r.lastFailureAt) > reconnectGrace)
 	if r.member.Changed != nil && r.lifetime.Err() == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
 func TestOtherReplicasAndTheAdminSeeAReplicasProblem(t *testing.T) {
@@ -31,4 +32,32 @@ func TestOtherReplicasAndTheAdminSeeAReplicasProblem(t *testing.T) {
 	}
 	succeed(t, failing.service.Stop())
 	other.until("the problem has left with its replica", func(h host.Health) bool { return len(h.Problems) == 0 })
+}
+
+// untilOnly waits for a list of one problem, whose headline or impact contains text.
+func (n *node) untilOnly(text string) {
+	n.until("the only problem mentions "+text, func(h host.Health) bool {
+		return len(h.Problems) == 1 && strings.Contains(h.Problems[0].Headline+h.Problems[0].Impact, text)
+	})
+}
+
+func TestLockThatBlocksOnlyTheJournalsReadsIsNamed(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	n := newNode(t, pool)
+	n.journal.db.locks.reportAfter = 0
+	n.start(func(context.Context, *rawMessage) error { return nil }, inAnHour())
+	holder := psql(t, pool, "BEGIN; LOCK TABLE longshore.entries")
+	n.untilOnly("table longshore.entries")
+	succeed(t, errorOf(holder.Exec(t.Context(), "COMMIT")))
+}
+
+func TestMissingStandbyIsNamedInsteadOfTheTimeoutsThatItCauses(t *testing.T) {
+	t.Parallel()
+	server := postgres.New(t)
+	n := newNode(t, postgres.Pool(t, server.URL("postgres"))).start(func(context.Context, *rawMessage) error { return nil })
+	server.Set(t, "synchronous_standby_names", "absent")
+	n.untilOnly("missing synchronous standby")
+	server.Set(t, "synchronous_standby_names", "")
+	n.until("the problem has ended", func(h host.Health) bool { return len(h.Problems) == 0 })
 }

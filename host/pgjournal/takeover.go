@@ -22,6 +22,7 @@ const (
 // heartbeat reports a failing database and the next round tries again.
 func (r *replica) maintain(ctx context.Context) {
 	r.db.abandoned.terminate(ctx, r.db.pool) // even if heartbeats fail, since they may be waiting for its locks
+	r.db.checkStandby(ctx, r.view.Load())
 	r.db.locks.update(ctx, r.db, r.view.Load())
 	if !r.stable.Load() {
 		return

@@ -53,9 +53,12 @@ function problemCard(status, p) {
   );
 }
 
-/** Only a handler's error shows its start, because the headline cannot name its cause. @param {string} kind @param {string} error */
+/** The kinds whose error shows its start, because their headline cannot name the cause. */
+const causeInError = new Set(["handlers_failing", "circuit_open", "discarded", "broker", "subscription"]);
+
+/** @param {string} kind @param {string} error */
 function foldedError(kind, error) {
-  const start = kind === "handlers_failing" && h("code", { "aria-hidden": "true" }, error);
+  const start = causeInError.has(kind) && h("code", { "aria-hidden": "true" }, error);
   return h("details", {}, h("summary", {}, "Latest error ", start), codeBlock(error));
 }
 

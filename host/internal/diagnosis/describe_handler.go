@@ -20,18 +20,24 @@ var retriesWait = map[string]string{
 	"":        "The failed messages are not retried.",
 }
 
+const fixHandler = "Read the latest error, and fix the handler or the service that it calls."
+
 // Count is the recent calls that failed, Total all recent calls, and Detail where the retries wait.
 // Waiting is set if the failures have stopped the subscription.
 func describeHandlersFailing(f *Finding) text {
 	share := fmt.Sprintf("%d of its last %d calls failed (%d%%).", f.Count, f.Total, 100*f.Count/max(f.Total, 1))
+	where := retriesWait[f.Detail]
+	if f.Messages == InDeadLetters {
+		where = "The failed messages become dead letters, which you can replay."
+	}
 	var stopped string
 	if f.Waiting != "" {
 		stopped = "New messages wait too."
 	}
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
-		impact:   sentences(share, retriesWait[f.Detail], stopped),
-		advice:   "Read the latest error, and fix the handler or the service that it calls. Pause the subscription meanwhile to save attempts.",
+		impact:   sentences(share, where, stopped),
+		advice:   fixHandler + " Pause the subscription meanwhile to save attempts.",
 	}
 }
 
@@ -39,7 +45,7 @@ func describeCircuitOpen(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Handler failures have opened the circuit breaker of %s", name(f.Subscription)),
 		impact:   "Its messages wait in the broker. Now and then, a few run as a test.",
-		advice:   "Find the handler's error in the log under L-ERR, and fix its cause. The breaker then closes by itself.",
+		advice:   fixHandler + " The breaker then closes by itself.",
 	}
 }
 
@@ -47,16 +53,21 @@ func describePaused(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
 		impact:   "Its messages and retries wait. The broker keeps messages only until its retention ends.",
-		advice:   "Resume it once the reason for the pause is gone.",
+		advice:   "Open the subscription and choose Resume, once the reason for the pause is gone. A restart may not end a pause.",
 	}
 }
 
+// Count is the messages in flight, and Total the calls that have ended in the last minute.
 func describeHandlerSlow(f *Finding) text {
-	return text{
+	t := text{
 		headline: fmt.Sprintf("A handler of %s is slow or hung", name(f.Subscription)),
 		impact:   "It occupies a worker, so other messages may wait. Its own message is safe.",
 		advice:   "Find the message in the log under L-SLOW. If the handler is hung, restart its replica, and give the handler a timeout.",
 	}
+	if f.Total == 0 && f.Count > 1 {
+		t.impact = fmt.Sprintf("No call has finished for a minute, while %d messages are running or waiting. They are safe.", f.Count)
+	}
+	return t
 }
 
 // Detail is the reason, and Cause its fix if one is known.

@@ -9,20 +9,27 @@ import (
 
 // This file words the problems of the journal and of the messages in it.
 
+const storedWait = "Retries and the outbox wait. Nothing is lost."
+
 // Cause is the journal's headline, and Detail is its fix.
 func describeJournal(f *Finding) text {
 	return text{
 		headline: cmp.Or(f.Cause, "The journal is failing"),
-		impact:   sentences(f.waitingText(), "Retries and stored messages wait. Nothing is lost."),
+		impact:   sentences(f.waitingText(), storedWait),
 		advice:   sentences(sentence(cmp.Or(f.Detail, "read the error, and repair the journal")), "The service recovers without a restart."),
 	}
 }
 
-// Count is the waiting transactions, Cause the holder and Detail the lock.
+// Count is the waiting transactions, Cause the holder and Detail the lock. Error is set if the
+// journal fails too.
 func describeLock(f *Finding) text {
+	var stored string
+	if f.Error != "" {
+		stored = storedWait
+	}
 	return text{
 		headline: "Another transaction holds a lock in the database",
-		impact:   sentences(sentence(count(f.Count, "transaction waits", "transactions wait")+" for "+f.Detail), f.waitingText()),
+		impact:   sentences(sentence(count(f.Count, "transaction waits", "transactions wait")+" for "+f.Detail), f.waitingText(), stored),
 		advice:   fmt.Sprintf("The lock is held by %s. Commit or end that transaction.", f.Cause),
 	}
 }
@@ -31,7 +38,8 @@ func describePool(f *Finding) text {
 	return text{
 		headline: "Handlers cannot get a database connection",
 		impact:   sentences(f.waitingText(), "The messages are safe in the broker."),
-		advice:   "Raise pool_max_conns in the database URL or the server's connection limit, or shorten the handlers.",
+		advice: "Look in the log under L-SLOW for slow handlers that keep the connections. " +
+			"Otherwise raise pool_max_conns in the database URL, or the server's connection limit.",
 	}
 }
 
@@ -56,7 +64,7 @@ func describeOrphaned(f *Finding) text {
 	return text{
 		headline: count(f.Count, "stored message belongs", "stored messages belong") + " to a removed subscription or endpoint",
 		impact:   "Nothing delivers these messages. They are safe in the journal.",
-		advice:   "After a rename, move them to the new name with longshore retries move. Otherwise cancel them.",
+		advice:   "Open the messages to see their old name. After a rename, move them with longshore retries move. Otherwise cancel them.",
 	}
 }
 

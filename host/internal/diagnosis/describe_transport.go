@@ -57,9 +57,13 @@ func describeBroker(f *Finding) text {
 	if f.Detail != "" && f.Detail != f.Endpoint {
 		broker = fmt.Sprintf("The %s broker of endpoint %s", name(f.Detail), name(f.Endpoint))
 	}
+	publishes := "Publishes wait or fail."
+	if f.Messages == InOutbox {
+		publishes = "Outgoing messages wait safely in the outbox."
+	}
 	return text{
 		headline: broker + " is unavailable",
-		impact:   sentences(f.waitingText(), "Publishes wait or fail."),
+		impact:   sentences(f.waitingText(), publishes),
 		advice: "Check that the broker is running and reachable, has a quorum, and is not out of disk or memory. " +
 			"Leave the service running: it reconnects by itself.",
 	}
@@ -90,7 +94,7 @@ func describeBrokerStalled(f *Finding) text {
 	return text{
 		headline: stalled + " is stuck, although the broker is connected",
 		impact:   sentence(f.Detail),
-		advice:   "Check the broker's health and its limits for this service. If it looks well, restart this replica.",
+		advice:   "Check the broker's health, and whether it has paused or limited this service. If it looks well, restart the replica.",
 	}
 }
 
@@ -98,11 +102,8 @@ func describeBrokerStalled(f *Finding) text {
 type refusal struct{ singular, plural, advice string }
 
 var refusals = map[string]refusal{
-	"missing": {
-		"does not exist", "do not exist",
-		"Create the topic or queue. If its name is mistyped, fix the program and move the messages with longshore retries move.",
-	},
-	"full":      {"is full", "are full", "Free some space or raise the limit. If one large message is in the way, park or cancel it."},
+	"missing":   {"does not exist", "do not exist", "Create the topic, stream or queue. If its name is mistyped, fix the program."},
+	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker. If one large message is in the way, park or cancel it."},
 	"denied":    {"denies access", "deny access", "Grant the service permission to publish there."},
 	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit, or park or cancel the message."},
 }
@@ -132,8 +133,14 @@ func describeDestination(f *Finding) text {
 		t.headline = fmt.Sprintf("%d destinations on %s %s, such as %s", f.Count, name(f.Endpoint), r.plural, name(f.Detail))
 		t.impact = "Publishes to them fail or wait."
 	}
-	if f.Messages == InOutbox {
+	switch f.Messages {
+	case InOutbox:
 		t.impact = "Messages wait safely in the outbox, behind the one that was refused."
+		if f.Cause == "missing" {
+			t.advice += " Then redirect the messages with longshore retries move."
+		}
+	case InParked:
+		t.impact += " Parked messages are safe in the journal, and are tried again every few minutes."
 	}
 	t.impact = sentences(t.impact, f.waitingText())
 	return t

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
@@ -55,6 +56,26 @@ func TestCauseExplainsOnlyTheWorkThatItHoldsUp(t *testing.T) {
 	}
 	if want := "broker@a subscription@b destination@b"; strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o Onsets
+		effect := Finding{Kind: JournalStalled}
+		o.Lasting([]Finding{{Kind: Journal}, effect})
+		for _, want := range []int{0, 1} {
+			time.Sleep(recovery / 2)
+			if got := o.Lasting([]Finding{effect}); len(got) != want {
+				t.Errorf("got %v, want %d findings", got, want)
+			}
+		}
+	})
+}
+
+func TestLockIsTheCauseOfAFailingJournal(t *testing.T) {
+	if got := Causes([]Finding{{Kind: Journal}, {Kind: JournalStalled}, {Kind: Lock}}); len(got) != 1 || got[0].Kind != Lock {
+		t.Errorf("got %v", got)
 	}
 }
 

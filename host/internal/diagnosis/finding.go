@@ -103,6 +103,8 @@ func (f *Finding) explains(effect *Finding) bool {
 	switch {
 	case !slices.Contains(kindOf(f.Kind).explains, effect.Kind):
 		return false
+	case f.Kind == HandlersFailing && effect.Kind == DeadLetters:
+		return f.Messages == InDeadLetters && f.covers(effect.place())
 	case effect.Subscription != "":
 		return f.covers(effect.place())
 	default:

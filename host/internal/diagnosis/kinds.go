@@ -23,6 +23,8 @@ type kind struct {
 	serviceWide bool
 	// harmless means that its subscription keeps working.
 	harmless bool
+	// sampled means that it can come from a stall, which outlasts its cause until the next sample.
+	sampled bool
 	// sums means that the counts of several replicas add up.
 	sums bool
 }
@@ -35,20 +37,20 @@ func waiting(more ...Kind) []Kind {
 // kinds is in the order of the list, except that critical problems come first.
 var kinds = []kind{
 	{name: Lost, describe: describeLost, critical: true, harmless: true, sums: true},
+	{name: Lock, describe: describeLock, critical: true, explains: waiting(Journal, Pool, JournalStalled, HandlerSlow)},
 	{
 		name: Journal, describe: describeJournal, critical: true,
-		explains: waiting(Lock, Pool, JournalStalled, HandlersFailing, CircuitOpen, HandlerSlow, Parked, Orphaned, DeadLetters),
+		explains: waiting(Pool, JournalStalled, HandlersFailing, CircuitOpen, HandlerSlow, Parked, Orphaned, DeadLetters),
 	},
-	{name: Lock, describe: describeLock, critical: true, explains: waiting(Pool, JournalStalled, HandlerSlow)},
-	{name: Pool, describe: describePool, critical: true, explains: waiting(JournalStalled)},
-	{name: JournalStalled, describe: describeJournalStalled, critical: true, explains: waiting()},
+	{name: Pool, describe: describePool, critical: true, sampled: true, explains: waiting(JournalStalled, HandlerSlow)},
+	{name: JournalStalled, describe: describeJournalStalled, critical: true, sampled: true, explains: waiting()},
 	{name: Plugin, describe: describePlugin, sums: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
 	{name: Broker, describe: describeBroker, critical: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
 	{name: SubscriptionDown, describe: describeSubscriptionDown, critical: true, explains: waiting(BrokerStalled)},
 	{name: Registry, describe: describeRegistry, critical: true, explains: waiting(BrokerStalled)},
-	{name: Destination, describe: describeDestination, explains: waiting(Parked)},
-	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, explains: []Kind{Overdue, Backlog}},
-	{name: HandlersFailing, describe: describeHandlersFailing, sums: true, explains: waiting(CircuitOpen, BrokerStalled, Unacked)},
+	{name: Destination, describe: describeDestination, sampled: true, explains: waiting(Parked)},
+	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, sampled: true, explains: []Kind{Overdue, Backlog}},
+	{name: HandlersFailing, describe: describeHandlersFailing, sums: true, explains: waiting(CircuitOpen, BrokerStalled, Unacked, DeadLetters)},
 	{name: CircuitOpen, describe: describeCircuitOpen, critical: true, explains: waiting()},
 	{name: Paused, describe: describePaused, explains: waiting()},
 	{name: HandlerSlow, describe: describeHandlerSlow, after: time.Minute, explains: waiting()},

@@ -4,7 +4,10 @@ package diagnosis
 
 import (
 	"math"
+	"slices"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 // This file has the findings that need a memory. The zero value of each type is ready to use.
@@ -63,11 +66,14 @@ func (g *Growth) Update(backlog *int) (growing bool, since time.Time) {
 	return g.steps >= growthSteps && *backlog > minBacklog, g.since
 }
 
-// Onsets remembers when findings first appeared.
-type Onsets struct{ seen map[identity]time.Time }
+// recovery is how long a sampled finding may outlast its cause.
+const recovery = 3 * stall.Interval
+
+// Onsets remembers when findings first appeared, and when another one last explained them.
+type Onsets struct{ seen, explained map[identity]time.Time }
 
 // Lasting takes all current findings, and sets Since in those that lack it. It returns the ones that
-// have lasted long enough to be problems.
+// have lasted long enough to be problems, and are not left over from a cause that has just ended.
 func (o *Onsets) Lasting(all []Finding) (lasting []Finding) {
 	earlier, now := o.seen, time.Now()
 	o.seen = nil
@@ -87,5 +93,20 @@ func (o *Onsets) Lasting(all []Finding) (lasting []Finding) {
 			lasting = append(lasting, f)
 		}
 	}
-	return lasting
+	return o.withoutAftereffects(lasting)
+}
+
+// withoutAftereffects removes the sampled findings whose cause has just ended.
+func (o *Onsets) withoutAftereffects(all []Finding) []Finding {
+	earlier, now := o.explained, time.Now()
+	o.explained = make(map[identity]time.Time)
+	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool {
+		id := f.identity()
+		if f.explainedBy(all) {
+			o.explained[id] = now
+			return false
+		}
+		o.explained[id] = earlier[id]
+		return kindOf(f.Kind).sampled && now.Sub(earlier[id]) < recovery
+	})
 }
