@@ -215,7 +215,7 @@ func TestFailingJournalIsOneProblemAndMakesTheCountsStale(t *testing.T) {
 			r.after(wait)
 			r.expect("[!The journal is failing] journal true", r.headlines(), r.health().Problem, r.Health().CountsStale)
 		}
-		if p := r.Health().Problems[0]; p.Since.Sub(r.began) > 2*time.Second || !strings.HasPrefix(p.Impact, "It holds up orders.") {
+		if p := r.Health().Problems[0]; p.Since.Sub(r.began) > 2*time.Second || !strings.HasPrefix(p.Impact, "It holds up subscription orders.") {
 			t.Errorf("got %+v", p)
 		}
 		down.heal()

@@ -377,7 +377,7 @@ test("lists problems as text, and keeps an error open and selected while they ch
   await mockStatus(status);
   await open("subscriptions");
   await row("orders on in").getByText("failing").waitFor();
-  await see("On web-1:7 (this replica), web-2:7");
+  await see("On web-1:7 (this replica), replica web-2:7");
   assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["1 problem"]);
   await page.getByText("Latest error").click();
   await page.locator("details pre").selectText();

@@ -65,7 +65,7 @@ function foldedError(kind, error) {
 /** @param {Status} status @param {string[]} names */
 function replicaNames({ replicas }, names) {
   const self = replicas?.find((r) => r.self)?.name;
-  return names.map((name) => (name === self ? `${name} (this replica)` : name)).join(", ");
+  return names.map((name) => (name === self ? `${name} (this replica)` : `replica ${name}`)).join(", ");
 }
 
 /** Links to the stored messages, or else to the place of the problem. @param {Status} status @param {Problem} problem */

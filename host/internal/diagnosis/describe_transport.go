@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/longshore-go/longshore/core"
 )
@@ -137,7 +138,7 @@ func describeDestination(f *Finding) text {
 	case InOutbox:
 		t.impact = "Messages wait safely in the outbox, behind the one that was refused."
 		if f.Cause == "missing" {
-			t.advice += " Then redirect the messages with longshore retries move."
+			t.advice = strings.TrimSuffix(t.advice, ".") + " and redirect the messages with longshore retries move."
 		}
 	case InParked:
 		t.impact += " Parked messages are safe in the journal, and are tried again every few minutes."

@@ -51,8 +51,11 @@ func sentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 
-// subscriptionNames returns a phrase such as "a, b, c and 2 more", or "".
+// subscriptionNames returns a phrase such as "subscriptions a, b, c and 2 more", or "".
 func subscriptionNames(all []core.Destination) string {
+	if len(all) == 0 {
+		return ""
+	}
 	var names []string
 	for _, at := range all[:min(len(all), maxNames)] {
 		names = append(names, name(at.Name))
@@ -61,9 +64,9 @@ func subscriptionNames(all []core.Destination) string {
 		names = append(names, fmt.Sprintf("%d more", len(all)-maxNames))
 	}
 	if last := len(names) - 1; last > 0 {
-		return strings.Join(names[:last], ", ") + " and " + names[last]
+		return "subscriptions " + strings.Join(names[:last], ", ") + " and " + names[last]
 	}
-	return strings.Join(names, "")
+	return "subscription " + names[0]
 }
 
 // waitingText says which subscriptions a finding holds up, if any.
