@@ -290,8 +290,8 @@ func (f *finder) findInStall(s *Stall) {
 		isListed := func(other diagnosis.Finding) bool {
 			return other.Kind == diagnosis.Destination && other.Endpoint == s.Endpoint
 		}
-		// This adds publishes that hang. A stall with an error, or the outbox's, is listed until the failure ends.
-		if s.Destination != "" && finding.Error == "" && !slices.ContainsFunc(f.findings, isListed) {
+		// The outbox's stall names no destination, and outlasts the failure by up to one sample.
+		if s.Destination != "" && !slices.ContainsFunc(f.findings, isListed) {
 			finding.Kind, finding.Critical, finding.Error = diagnosis.Destination, true, s.Reason
 			finding.Endpoint, finding.Destination, finding.Detail = s.Endpoint, s.Destination, s.Destination
 			f.add(finding)
