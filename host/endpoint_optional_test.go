@@ -76,6 +76,26 @@ func TestOptionalEndpointWaitsForItsBrokerWithoutCrashing(t *testing.T) {
 	}
 }
 
+func TestOptionalEndpointWhoseLoginIsRefusedLaterBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logins atomic.Int32
+		q := newQueues()
+		q.connected = func(context.Context, []byte) error {
+			if logins.Add(1) == 1 {
+				return unavailable("no broker")
+			}
+			return &core.Fault{Code: core.FaultDenied, Message: "wrong password"}
+		}
+		s := newService(host.WithConnectLimit(time.Second))
+		host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), acks)
+		s.run(t)
+		time.Sleep(10 * time.Minute)
+		if n := logins.Load(); n < 10 || n > 50 {
+			t.Errorf("got %d logins in ten minutes, want a few a minute", n)
+		}
+	})
+}
+
 func TestOptionalEndpointWhoseBrokerComesLateWaitsForItsQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

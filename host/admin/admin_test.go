@@ -148,6 +148,9 @@ func TestOnlyInfrastructureErrorsNeedNoToken(t *testing.T) {
 	for kind, want := range map[string]string{"broker": "text", "handlers_failing": "", "circuit_open": "", "of a newer replica": ""} {
 		equal(t, withoutToken(host.Problem{Kind: kind, Error: "text"}), host.Problem{Kind: kind, Error: want})
 	}
+	if got := withoutToken(host.Problem{Kind: "lock", Impact: "psql", Advice: "psql"}); strings.Contains(got.Impact+got.Advice, "psql") {
+		t.Errorf("got %+v, want no details of the lock", got)
+	}
 }
 
 func TestReasonsNameEachProblemOnce(t *testing.T) {

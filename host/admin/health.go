@@ -65,6 +65,8 @@ func withoutToken(p host.Problem) host.Problem {
 	switch diagnosis.Kind(p.Kind) {
 	case diagnosis.Journal, diagnosis.JournalStalled, diagnosis.Pool, diagnosis.Plugin, diagnosis.Broker, diagnosis.BrokerStalled,
 		diagnosis.SubscriptionDown, diagnosis.Destination, diagnosis.Registry, diagnosis.Stopping:
+	case diagnosis.Lock: // it names another program's session and table
+		p.Impact, p.Advice = "Messages wait for the lock.", "Use the admin token to see the lock and its holder."
 	default:
 		p.Error = ""
 	}

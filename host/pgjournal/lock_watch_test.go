@@ -147,12 +147,10 @@ func TestViewHasTheLockThatStopsEveryInboxWorkerUntilItIsReleased(t *testing.T) 
 	equal(t, *got, shared.LockWait{
 		Waiting: 2, Since: got.Since, Lock: "a row of table stock", Holder: fmt.Sprintf("session %d (user postgres, psql)", pid),
 	})
-	h := n.Health()
-	if len(h.Problems) != 1 || !strings.Contains(h.Problems[0].Impact, got.Lock) || !strings.Contains(h.Problems[0].Advice, got.Holder) ||
-		h.Endpoints[0].Subscriptions[0].Problem != "lock" {
-		t.Errorf("got %+v, want one problem that names the lock and its holder", h)
-	}
-	n.until("a problem names the holder", func(h host.Health) bool { return strings.Contains(fmt.Sprint(h.Problems), got.Holder) })
+	n.until("one problem names the lock and its holder", func(h host.Health) bool {
+		return len(h.Problems) == 1 && strings.Contains(h.Problems[0].Impact, got.Lock) && strings.Contains(h.Problems[0].Advice, got.Holder) &&
+			h.Endpoints[0].Subscriptions[0].Problem == "lock"
+	})
 	succeed(t, errorOf(holder.Exec(t.Context(), "COMMIT")))
 	n.awaitAcked(2)
 	waittest.Until(t, "the lock is forgotten", func() bool { return n.journal.Shared().View().Lock == nil })

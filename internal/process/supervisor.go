@@ -97,7 +97,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			return nil
 		case fail.outage:
 			outages++
-			if !backoff.Sleep(ctx, s.outageDelay(outages)) {
+			if !backoff.Sleep(ctx, s.outageDelay(outages, fail.cause)) {
 				return nil
 			}
 			continue
@@ -119,9 +119,11 @@ func (s *Supervisor) Run(ctx context.Context) error {
 }
 
 // outageDelay returns the delay after a number of consecutive generations have met a broker outage.
-func (s *Supervisor) outageDelay(outages int) time.Duration {
+func (s *Supervisor) outageDelay(outages int, cause error) time.Duration {
 	p := s.breaker.policy
-	if !isClosed(s.firstUp) {
+	fault, isFault := errors.AsType[*core.Fault](cause)
+	denied := isFault && fault.Code == core.FaultDenied // frequent logins could lock the account
+	if !isClosed(s.firstUp) && !denied {
 		p.Max = min(p.Max, max(p.First, maxFirstConnectDelay))
 	}
 	return backoff.Delay(p.First, p.Max, outages-1)
