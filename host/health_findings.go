@@ -87,7 +87,7 @@ func (f *finder) findInJournal(stored *durable.Status) {
 		f.add(diagnosis.Finding{Kind: diagnosis.Parked, Count: h.Parked, Messages: diagnosis.InParked})
 	}
 	if h.Orphaned > 0 {
-		f.add(diagnosis.Finding{Kind: diagnosis.Orphaned, Count: h.Orphaned, Messages: diagnosis.InRetries})
+		f.add(diagnosis.Finding{Kind: diagnosis.Orphaned, Count: h.Orphaned, Messages: stored.OrphanedIn})
 	}
 	if !h.OverdueSince.IsZero() {
 		f.add(diagnosis.Finding{Kind: diagnosis.Overdue, Since: h.OverdueSince, Messages: diagnosis.InRetries})

@@ -12,8 +12,9 @@ import (
 // problemWatch is what a run remembers in order to find problems. Its lock also guards the trends
 // of the endpoints and subscriptions.
 type problemWatch struct {
-	mu     sync.Mutex
-	onsets diagnosis.Onsets
+	mu      sync.Mutex
+	onsets  diagnosis.Onsets
+	sampled chan struct{} // has room for one signal to shareProblems
 }
 
 type endpointTrends struct{ lost, restarts diagnosis.Burst }
@@ -24,16 +25,31 @@ type subscriptionTrends struct {
 	backlog       diagnosis.Growth
 }
 
-// sampleProblems counts the recent failures, and shares this replica's problems through the journal.
-// Call it every stall.Interval.
+// sampleProblems counts the recent failures. Call it every stall.Interval.
 func (r *run) sampleProblems() {
 	r.problems.mu.Lock()
 	for _, s := range r.subs {
 		s.trends.failures.Sample(s.consumer.Calls())
 	}
 	r.problems.mu.Unlock()
-	_, causes := r.host.snapshot()
-	r.durable.ShareProblems(diagnosis.Encode(causes))
+	select {
+	case r.problems.sampled <- struct{}{}:
+	default:
+	}
+}
+
+// shareProblems passes this replica's problems to the journal after each sample, until the run ends.
+// It has its own goroutine, so that a disk that hangs cannot stop the sampling.
+func (r *run) shareProblems() {
+	for {
+		select {
+		case <-r.problems.sampled:
+			_, causes := r.host.snapshot()
+			r.durable.ShareProblems(diagnosis.Encode(causes))
+		case <-r.lifetime.Done():
+			return
+		}
+	}
 }
 
 // addProblems completes the snapshot of a serving host, and returns this replica's causes.

@@ -55,6 +55,7 @@ func newRun(h *Host) *run {
 		failed:   make(chan error, 1),
 	}
 	r.stalls.Log = r.log
+	r.problems.sampled = make(chan struct{}, 1)
 	r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	return r
 }
@@ -89,6 +90,7 @@ func (h *Host) Run(ctx context.Context) error {
 		defer h.run.Store(nil)
 		defer r.unbindPublishers()
 		r.goroutines.Go(r.watchStalls)
+		r.goroutines.Go(r.shareProblems)
 		err = r.stop(r.serve(ctx))
 	}
 	h.setState(StateStopped, err)

@@ -32,14 +32,12 @@ type failure struct {
 	replacement   error // for SQLite's own message, if that would mislead
 }
 
-const restoreFix = "restore a backup"
-
 var (
 	unwritable = failure{headline: "The journal's file is not writable", fix: "check that this user can write to the file and its directory"}
 
 	failureByCode = map[int]failure{
-		sqlite3.SQLITE_CORRUPT:  {"The journal's file is corrupt", restoreFix, errCorrupt},
-		sqlite3.SQLITE_NOTADB:   {"The journal's file is corrupt", restoreFix, errNotJournal},
+		sqlite3.SQLITE_CORRUPT:  {headline: diagnosis.Corrupt, replacement: errCorrupt},
+		sqlite3.SQLITE_NOTADB:   {headline: diagnosis.Corrupt, replacement: errNotJournal},
 		sqlite3.SQLITE_FULL:     {headline: "The journal's disk is full", fix: "free some disk space"},
 		sqlite3.SQLITE_IOERR:    {headline: "The journal's disk is failing", fix: "check for a full or failing disk, a quota or a file size limit"},
 		sqlite3.SQLITE_BUSY:     {headline: "Another program has locked the journal", fix: "close the other program that is writing to the file"},

@@ -11,8 +11,18 @@ import (
 
 const storedWait = "Retries and the outbox wait. Nothing is lost."
 
+// Corrupt is the headline of a journal that cannot recover.
+const Corrupt = "The journal's file is corrupt"
+
 // Cause is the journal's headline, and Detail is its fix.
 func describeJournal(f *Finding) text {
+	if f.Cause == Corrupt {
+		return text{
+			headline: Corrupt,
+			impact:   sentences(f.waitingText(), "Its retries and dead letters may be lost."),
+			advice:   "Stop the service first. Then restore a backup, or move the file and its -wal file away.",
+		}
+	}
 	return text{
 		headline: cmp.Or(f.Cause, "The journal is failing"),
 		impact:   sentences(f.waitingText(), storedWait),

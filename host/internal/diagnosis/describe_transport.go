@@ -65,7 +65,7 @@ func describeBroker(f *Finding) text {
 	return text{
 		headline: broker + " is unavailable",
 		impact:   sentences(f.waitingText(), publishes),
-		advice: "Check that the broker is running and reachable, has a quorum, and is not out of disk or memory. " +
+		advice: "Check that the broker is running and reachable, accepts the credentials, has a quorum, and has disk and memory left. " +
 			"Leave the service running: it reconnects by itself.",
 	}
 }

@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,6 +77,20 @@ func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
 func TestLockIsTheCauseOfAFailingJournal(t *testing.T) {
 	if got := Causes([]Finding{{Kind: Journal}, {Kind: JournalStalled}, {Kind: Lock}}); len(got) != 1 || got[0].Kind != Lock {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestFailingJournalHidesItsStaleCounts(t *testing.T) {
+	causes := Causes([]Finding{{Kind: DeadLetters, Endpoint: "a", Subscription: "orders"}, {Kind: Parked}, {Kind: Journal}})
+	if len(causes) != 1 || causes[0].Kind != Journal {
+		t.Errorf("got %+v, want only the journal", causes)
+	}
+}
+
+func TestCorruptJournalIsNotCalledHarmless(t *testing.T) {
+	p := List([]Report{{Findings: []Finding{JournalFailure(Explain(errors.New("malformed"), Corrupt, ""))}}})[0]
+	if strings.Contains(p.Impact, "Nothing is lost") || !strings.HasPrefix(p.Advice, "Stop the service") {
+		t.Errorf("got %+v", p)
 	}
 }
 

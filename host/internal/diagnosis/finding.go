@@ -53,6 +53,7 @@ const (
 	InRetries     = "retries"
 	InParked      = "parked"
 	InOutbox      = "outbox"
+	InScheduled   = "scheduled"
 	InDeadLetters = "dead_letters"
 )
 
@@ -105,6 +106,8 @@ func (f *Finding) explains(effect *Finding) bool {
 		return false
 	case f.Kind == HandlersFailing && effect.Kind == DeadLetters:
 		return f.Messages == InDeadLetters && f.covers(effect.place())
+	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // its count is stale
+		return true
 	case effect.Subscription != "":
 		return f.covers(effect.place())
 	default:

@@ -9,17 +9,19 @@ import (
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
 type Status struct {
-	Waiting   int       // copies and stored local retries
-	Scheduled int       // messages that the application has scheduled; with a plain journal, Waiting has them
-	Parked    int       // copies whose publish has failed
-	Orphaned  int       // messages for endpoints or subscriptions that are not configured
-	NextDue   time.Time // the earliest due time of a stored retry that has not started, or zero
-	Err       error     // see Runtime.Err
+	Waiting    int       // copies and stored local retries
+	Scheduled  int       // messages that the application has scheduled; with a plain journal, Waiting has them
+	Parked     int       // copies whose publish has failed
+	Orphaned   int       // messages for endpoints or subscriptions that are not configured
+	OrphanedIn string    // where some of them are, such as diagnosis.InRetries
+	NextDue    time.Time // the earliest due time of a stored retry that has not started, or zero
+	Err        error     // see Runtime.Err
 
 	DeadLetters []dlq.Stats
 
@@ -45,6 +47,14 @@ func (r *Runtime) Status() Status {
 		NextDue:     clock.Earliest(copied.NextDue, local.NextDue),
 		Err:         r.Err(),
 		DeadLetters: r.letters.latest(),
+	}
+	switch {
+	case copied.Orphaned+local.Orphaned > 0:
+		s.OrphanedIn = diagnosis.InRetries
+	case named.orphaned > 0:
+		s.OrphanedIn = diagnosis.InScheduled
+	default:
+		s.OrphanedIn = diagnosis.InOutbox
 	}
 	if j := &r.o.Journal; j.IsShared() {
 		s.addView(j.shared.View())
