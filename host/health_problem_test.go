@@ -66,7 +66,7 @@ func TestFailingHandlerIsAProblemThatSaysWhereItsRetriesWait(t *testing.T) {
 				r.start(down.provider, append(c.rules, host.MaxAttempts(10), every(30*time.Minute))...)
 				r.sendMany(40)
 				r.after(29 * time.Minute)
-				r.expect("[!The handler of orders is failing] handlers_failing true", r.headlines(), r.health().Problem, r.Ready())
+				r.expect(`[!The handler of "orders" is failing] handlers_failing true`, r.headlines(), r.health().Problem, r.Ready())
 				p := r.Health().Problems[0]
 				if !strings.HasPrefix(p.Impact, "40 of its last 40 calls failed (100%).") || !strings.Contains(p.Impact, c.want) ||
 					p.Error != errProvider.Error() || p.Messages != c.messages || p.Since.Sub(r.began) > 5*time.Second {
@@ -119,7 +119,7 @@ func TestFailingHandlerExplainsItsBreakerKeysAndFullWindow(t *testing.T) {
 					r.send(strconv.Itoa(i))
 				}
 				r.after(55 * time.Second)
-				r.expect("[!The handler of orders is failing]", r.headlines())
+				r.expect(`[!The handler of "orders" is failing]`, r.headlines())
 				r.after(time.Minute)
 				if p := r.Health().Problems; len(p) != 1 || p[0].Error != errProvider.Error() {
 					t.Errorf("got %+v, want one problem with the handler's error", p)
@@ -144,10 +144,10 @@ func TestProblemsOfMessagesAreListedWorstFirst(t *testing.T) {
 		}, host.MaxAttempts(1), host.StoreDeadLetters())
 		r.send("drop", "fail", "hang")
 		r.after(2 * time.Minute)
-		r.expect("[A handler of orders is slow or hung; Subscription orders has discarded 1 message; 1 message has failed permanently in orders]", r.headlines())
+		r.expect(`[A handler of "orders" is slow or hung; Subscription "orders" has discarded 1 message; 1 message has failed permanently in "orders"]`, r.headlines())
 		r.after(10 * time.Minute)
 		r.sub.Pause()
-		r.expect("[Subscription orders is paused; 1 message has failed permanently in orders]", r.headlines())
+		r.expect(`[Subscription "orders" is paused; 1 message has failed permanently in "orders"]`, r.headlines())
 		r.broker.Down()
 		r.after(time.Second)
 		r.expect("broker broker", r.Health().Problems[0].Kind, r.health().Problem)
@@ -159,8 +159,8 @@ func TestFailuresWithoutRetriesAreOneProblem(t *testing.T) {
 		result         error
 		want, messages string
 	}{
-		"dropped":       {host.Drop(errProvider), "[!Subscription orders has discarded 25 messages]", ""},
-		"dead-lettered": {host.DeadLetter(errProvider), "[!The handler of orders is failing]", "dead_letters"},
+		"dropped":       {host.Drop(errProvider), `[!Subscription "orders" has discarded 25 messages]`, ""},
+		"dead-lettered": {host.DeadLetter(errProvider), `[!The handler of "orders" is failing]`, "dead_letters"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -190,7 +190,7 @@ func TestBacklogThatKeepsGrowingIsAProblem(t *testing.T) {
 			}
 			got = append(got, s.headlines())
 		}
-		if got[0] != "[]" || got[3] != "[Subscription orders is falling behind]" || got[5] != "[]" {
+		if got[0] != "[]" || got[3] != `[Subscription "orders" is falling behind]` || got[5] != "[]" {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -215,7 +215,7 @@ func TestFailingJournalIsOneProblemAndMakesTheCountsStale(t *testing.T) {
 			r.after(wait)
 			r.expect("[!The journal is failing] journal true", r.headlines(), r.health().Problem, r.Health().CountsStale)
 		}
-		if p := r.Health().Problems[0]; p.Since.Sub(r.began) > 2*time.Second || !strings.HasPrefix(p.Impact, "It holds up subscription orders.") {
+		if p := r.Health().Problems[0]; p.Since.Sub(r.began) > 2*time.Second || !strings.HasPrefix(p.Impact, `It holds up subscription "orders".`) {
 			t.Errorf("got %+v", p)
 		}
 		down.heal()

@@ -111,7 +111,7 @@ func TestRetriesListStartsWithTheFailingHandlersOfTheRunningService(t *testing.T
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
 	errs.waitFor(t, "L-ERR")
 	waittest.Until(t, "the failures are shared", func() bool { return len(listRetries(t, file).Failing) > 0 })
-	expect(t, 0, "The handler of orders is failing. 5 of its last 5 calls failed (100%). The retries wait in the journal.\nLatest error: ",
+	expect(t, 0, "The handler of \"orders\" is failing. 5 of its last 5 calls failed (100%). The retries wait in the journal.\nLatest error: ",
 		"retries", "list", file)
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -76,7 +76,7 @@ func diagnose(err error) (headline, fix string) {
 	}
 	switch {
 	case isReadOnly(err), errors.Is(err, errStandby):
-		return "PostgreSQL is read-only", "after a failover, make the URL reach the new primary. Otherwise check default_transaction_read_only and the disk"
+		return "PostgreSQL is read-only", "after a failover, point the database's address at the new primary. Otherwise check default_transaction_read_only and the disk"
 	case headlineBySQLState[code] != "":
 		return headlineBySQLState[code], fixBySQLState[code]
 	case errors.Is(err, errUnconfirmed):

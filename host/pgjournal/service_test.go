@@ -317,9 +317,9 @@ func TestOutageAcksNothingUnstoredAndEndsByItself(t *testing.T) {
 	n.until("it is unready", func(h host.Health) bool {
 		return !h.Ready && strings.Contains(h.Reason, "check that PostgreSQL is running")
 	})
-	if h := n.Health(); len(h.Problems) != 1 || h.Problems[0].Headline != "PostgreSQL is unreachable" || !h.CountsStale {
-		t.Errorf("got %+v, want one problem and stale counts", h)
-	}
+	n.until("it has one problem, and stale counts", func(h host.Health) bool {
+		return len(h.Problems) == 1 && h.Problems[0].Headline == "PostgreSQL is unreachable" && h.CountsStale
+	})
 	if verdicts := append(n.broker.Verdicts("orders"), n.broker.Verdicts("payments")...); len(verdicts) > 0 {
 		t.Errorf("got verdicts %v during the outage", verdicts)
 	}

@@ -37,7 +37,7 @@ func describeHandlersFailing(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
 		impact:   sentences(share, where, stopped),
-		advice:   fixHandler + " Pause the subscription meanwhile to save attempts.",
+		advice:   fixHandler + " Meanwhile, pause the subscription, so that its messages do not run out of attempts.",
 	}
 }
 
@@ -53,7 +53,7 @@ func describePaused(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
 		impact:   "Its messages and retries wait. The broker keeps messages only until its retention ends.",
-		advice:   "Open the subscription and choose Resume, once the reason for the pause is gone. A restart may not end a pause.",
+		advice:   "Open the subscription and choose Resume, once the reason for the pause is gone.",
 	}
 }
 
@@ -62,7 +62,7 @@ func describeHandlerSlow(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("A handler of %s is slow or hung", name(f.Subscription)),
 		impact:   "It occupies a worker, so other messages may wait. Its own message is safe.",
-		advice:   "Find the message in the log under L-SLOW. If the handler is hung, restart its replica, and give the handler a timeout.",
+		advice:   "Search the log for the code L-SLOW, which names the message. If the handler is hung, restart its replica, and give the handler a timeout.",
 	}
 	if f.Total == 0 && f.Count > 1 {
 		t.impact = fmt.Sprintf("No call has finished for a minute, while %d messages are running or waiting. They are safe.", f.Count)
@@ -74,7 +74,7 @@ func describeHandlerSlow(f *Finding) text {
 func describeBlocked(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("Subscription %s has stopped reading", name(f.Subscription)),
-		impact:   sentence(f.Detail),
+		impact:   sentences("It holds as many unfinished messages as it may, and the rest wait at the broker.", sentence(f.Detail)),
 		advice:   "Fix what its unfinished messages wait for. Reading then continues.",
 	}
 	if f.Cause != "" {

@@ -40,7 +40,7 @@ func describeLock(f *Finding) text {
 	return text{
 		headline: "Another transaction holds a lock in the database",
 		impact:   sentences(sentence(count(f.Count, "transaction waits", "transactions wait")+" for "+f.Detail), f.waitingText(), stored),
-		advice:   fmt.Sprintf("The lock is held by %s. Commit or end that transaction.", f.Cause),
+		advice:   fmt.Sprintf("The lock is held by %s. Have its owner finish that transaction, or terminate the session.", f.Cause),
 	}
 }
 
@@ -48,7 +48,7 @@ func describePool(f *Finding) text {
 	return text{
 		headline: "Handlers cannot get a database connection",
 		impact:   sentences(f.waitingText(), "The messages are safe in the broker."),
-		advice: "Look in the log under L-SLOW for slow handlers that keep the connections. " +
+		advice: "Search the log for the code L-SLOW, which marks slow handlers that keep the connections. " +
 			"Otherwise raise pool_max_conns in the database URL, or the server's connection limit.",
 	}
 }
@@ -66,7 +66,7 @@ func describeParked(f *Finding) text {
 	return text{
 		headline: count(f.Count, "message", "messages") + " could not be published",
 		impact:   "Parked messages are safe in the journal, and are tried again every few minutes.",
-		advice:   "Read the error of a parked message. Fix the cause and run it now, or cancel it.",
+		advice:   "Read the error of a parked message. Fix the cause and run it now, or cancel it, which deletes it.",
 	}
 }
 
@@ -74,7 +74,7 @@ func describeOrphaned(f *Finding) text {
 	return text{
 		headline: count(f.Count, "stored message belongs", "stored messages belong") + " to a removed subscription or endpoint",
 		impact:   "Nothing delivers these messages. They are safe in the journal.",
-		advice:   "Open the messages to see their old name. After a rename, move them with longshore retries move. Otherwise cancel them.",
+		advice:   "Open the messages to see their old name. After a rename, move them with longshore retries move. Cancelling deletes them.",
 	}
 }
 

@@ -54,11 +54,11 @@ func describePlugin(f *Finding) text {
 
 // Detail is the transport.
 func describeBroker(f *Finding) text {
-	broker := fmt.Sprintf("The %s broker", name(f.Endpoint))
+	broker := fmt.Sprintf("The %s broker", shortName(f.Endpoint))
 	if f.Detail != "" && f.Detail != f.Endpoint {
-		broker = fmt.Sprintf("The %s broker of endpoint %s", name(f.Detail), name(f.Endpoint))
+		broker = fmt.Sprintf("The %s broker of endpoint %s", shortName(f.Detail), name(f.Endpoint))
 	}
-	publishes := "Publishes wait or fail."
+	publishes := "Publishes wait, or return an error."
 	if f.Messages == InOutbox {
 		publishes = "Outgoing messages wait safely in the outbox."
 	}
@@ -104,9 +104,9 @@ type refusal struct{ singular, plural, advice string }
 
 var refusals = map[string]refusal{
 	"missing":   {"does not exist", "do not exist", "Create the topic, stream or queue. If its name is mistyped, fix the program."},
-	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker. If one large message is in the way, park or cancel it."},
+	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker. If one large message is in the way, park it so that the others pass."},
 	"denied":    {"denies access", "deny access", "Grant the service permission to publish there."},
-	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit, or park or cancel the message."},
+	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit, or park the message so that the others pass."},
 }
 
 var otherRefusal = refusal{"does not accept messages", "do not accept messages", "Check that the topic or queue exists, has room and has a leader."}
@@ -127,12 +127,12 @@ func describeDestination(f *Finding) text {
 	r := cmp.Or(refusals[f.Cause], otherRefusal)
 	t := text{
 		headline: fmt.Sprintf("Destination %s on %s %s", name(f.Detail), name(f.Endpoint), r.singular),
-		impact:   "Publishes to it fail or wait.",
+		impact:   "Publishes to it wait, or return an error.",
 		advice:   r.advice,
 	}
 	if f.Count > 1 {
 		t.headline = fmt.Sprintf("%d destinations on %s %s, such as %s", f.Count, name(f.Endpoint), r.plural, name(f.Detail))
-		t.impact = "Publishes to them fail or wait."
+		t.impact = "Publishes to them wait, or return an error."
 	}
 	switch f.Messages {
 	case InOutbox:

@@ -21,12 +21,15 @@ const (
 // text is the wording of a problem. The headline has no final period.
 type text struct{ headline, impact, advice string }
 
-// name shortens a name for a sentence.
-func name(s string) string {
-	if short := errtext.OneLine(s, maxNameBytes); len(s) > maxNameBytes {
-		return short + "..."
+// name quotes a name, which could otherwise pass for a word of its sentence.
+func name(s string) string { return `"` + shortName(s) + `"` }
+
+func shortName(s string) string {
+	short := errtext.OneLine(s, maxNameBytes)
+	if len(s) > maxNameBytes {
+		short += "..."
 	}
-	return errtext.OneLine(s, maxNameBytes)
+	return short
 }
 
 // count returns n followed by the singular or the plural.
