@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -81,9 +82,7 @@ func (o *Onsets) Lasting(all []Finding) (lasting []Finding) {
 		if f.Since.IsZero() {
 			id := f.identity()
 			id.cause = "" // an outage goes on when its error changes
-			if f.Since = earlier[id]; f.Since.IsZero() {
-				f.Since = now
-			}
+			f.Since = cmp.Or(earlier[id], now)
 			if o.seen == nil {
 				o.seen = make(map[identity]time.Time)
 			}
