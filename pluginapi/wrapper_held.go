@@ -283,7 +283,13 @@ func (h *held) settleNow(ctx context.Context, vs []Verdict) []Result {
 		return failedResults(len(vs), toFault("settle", ctx.Err()))
 	}
 	defer h.unlockSource()
-	return h.source.Settle(ctx, vs)
+	return h.settleSource(ctx, vs)
+}
+
+// settleSource returns results that stay valid once the caller has released sourceLock. The source
+// may reuse their memory in its next call, which can come from the other goroutine.
+func (h *held) settleSource(ctx context.Context, vs []Verdict) []Result {
+	return slices.Clone(h.source.Settle(ctx, vs))
 }
 
 // splitDelayed queues the delayed requeues and writes their results to out. It returns

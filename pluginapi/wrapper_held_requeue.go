@@ -96,7 +96,7 @@ func (h *held) requeue(ctx context.Context, due []*heldEntry) {
 	for i, entry := range due {
 		vs[i] = entry.verdict
 	}
-	rs := h.source.Settle(ctx, vs)
+	rs := h.settleSource(ctx, vs)
 	h.unlockSource()
 	h.mu.Lock()
 	var ids []uint64

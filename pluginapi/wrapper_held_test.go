@@ -112,6 +112,35 @@ func TestHeldRequeuesInOrderOfDueTime(t *testing.T) {
 	})
 }
 
+// reusingSource returns the same memory from every call of Settle, as package driver does.
+type reusingSource struct {
+	*source
+	results []Result
+}
+
+func (s *reusingSource) Settle(ctx context.Context, vs []Verdict) []Result {
+	s.results = append(s.results[:0], s.source.Settle(ctx, vs)...)
+	return s.results
+}
+
+func TestHeldRequeueDoesNotOverwriteTheResultOfAnAck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		src := &reusingSource{source: newSource(requeueNow())}
+		src.fail = 1
+		sub := Held(src, 0)
+		sub.Settle(t.Context(), []Verdict{requeue("a", time.Second)})
+		failed := sub.Settle(t.Context(), []Verdict{{Handle: "b", Kind: core.VerdictAck}})
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		if len(src.notes()) != 2 || failed[0].Status != ResultFailed {
+			t.Errorf("got %+v for the failed ack, after the verdicts %+v", failed[0], src.notes())
+		}
+		if err := sub.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestHeldTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := newSource(requeueNow())
