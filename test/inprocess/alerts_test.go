@@ -58,8 +58,8 @@ type figures struct {
 	Backlog, Unacked, LocalRetries, Snoozed int
 }
 
+// It does not run in parallel, because a scrape that waits behind the other tests' load times out.
 func TestPrometheusFiresTheShippedAlertsOnlyForServicesInTrouble(t *testing.T) {
-	t.Parallel()
 	down := errors.New("the provider is down")
 	backoff := host.RetryAfter(30*time.Minute, down)
 	growing := host.Backoff(host.Delays(time.Millisecond, 10*time.Millisecond, 30*time.Minute).Jitter(0))
@@ -89,7 +89,10 @@ func TestPrometheusFiresTheShippedAlertsOnlyForServicesInTrouble(t *testing.T) {
 		hosts[s.job], _ = s.serve(t, url, metrics)
 		handler, err := prom.Handler(metrics)
 		succeed(t, err)
-		server := httptest.NewServer(handler)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Del("Accept-Encoding") // gzip is very slow under the race detector
+			handler.ServeHTTP(w, r)
+		}))
 		t.Cleanup(server.Close)
 		targets += fmt.Sprintf("- {job_name: %s, static_configs: [{targets: [%q]}]}\n", s.job, server.Listener.Addr())
 		if s.alert != "" {
@@ -190,7 +193,7 @@ func prometheusSetup(scrapeConfigs string) daemon.Setup {
 		s.Command = func() *exec.Cmd {
 			return exec.Command("prometheus", "--config.file", file, "--storage.tsdb.path", filepath.Join(s.Dir, "data"), "--web.listen-address", address)
 		}
-		config := "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [alerts.yml]\nscrape_configs:\n" + scrapeConfigs
+		config := "global: {scrape_interval: 4s, scrape_timeout: 4s, evaluation_interval: 1s}\nrule_files: [alerts.yml]\nscrape_configs:\n" + scrapeConfigs
 		return errors.Join(os.WriteFile(file, []byte(config), 0o600), os.WriteFile(filepath.Join(s.Dir, "alerts.yml"), rules, 0o600))
 	}
 }
