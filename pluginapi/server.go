@@ -242,7 +242,7 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	}
 	s.registerCallbacks(d, conn)
 	_, finds := conn.(DestinationFinder)
-	_, findsSources := conn.(sourceFinder)
+	_, findsSources := conn.(SourceFinder)
 	_, findsSchemas := conn.(SchemaFinder)
 	_, aborts := conn.(PublishAborter)
 	return &transportpb.ConnectResponse{

@@ -13,13 +13,6 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// sourceFinder is a DestinationFinder that can also look for the topic or queue of a subscription.
-// FindSource has the rules of FindDestination, and consumes nothing.
-type sourceFinder interface {
-	DestinationFinder
-	FindSource(ctx context.Context, source Registration) error
-}
-
 // FindDestination asks the transport whether a destination or a source exists.
 func (s *server) FindDestination(ctx context.Context, r *transportpb.FindDestinationRequest) (*transportpb.FindDestinationResponse, error) {
 	const call = "find destination"
@@ -63,7 +56,7 @@ func (d *description) findDestination(ctx context.Context, conn Conn, r *transpo
 }
 
 func (d *description) findSource(ctx context.Context, conn Conn, r *transportpb.FindDestinationRequest) error {
-	finder, ok := conn.(sourceFinder)
+	finder, ok := conn.(SourceFinder)
 	if !ok {
 		return newFault(core.FaultUnsupported, "transport %s cannot look for sources", d.spec.Name)
 	}

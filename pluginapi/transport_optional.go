@@ -132,6 +132,13 @@ type DestinationFinder interface {
 	FindDestination(ctx context.Context, destination Target) error
 }
 
+// SourceFinder is a [DestinationFinder] that can also look for the topic or queue of a subscription,
+// for "longshore doctor". FindSource has the rules of FindDestination, and consumes nothing.
+type SourceFinder interface {
+	DestinationFinder
+	FindSource(ctx context.Context, source Registration) error
+}
+
 // SchemaFinder is a [Conn] whose broker stores schemas. Such a transport sets [core.SchemaHeader] on
 // deliveries, and the host passes the header's value to FindSchema. The host caches the answer, so a
 // reference must never come to mean another schema. A reference may be forged.

@@ -162,12 +162,8 @@ func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	return find(ctx, c.link, "destinations", func(ctx context.Context, f pluginapi.DestinationFinder) error { return f.FindDestination(ctx, to) })
 }
 
-type sourceFinder interface {
-	FindSource(ctx context.Context, source pluginapi.Registration) error
-}
-
 func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) error {
-	return find(ctx, c.link, "sources", func(ctx context.Context, f sourceFinder) error { return f.FindSource(ctx, source) })
+	return find(ctx, c.link, "sources", func(ctx context.Context, f pluginapi.SourceFinder) error { return f.FindSource(ctx, source) })
 }
 
 // find calls ask with the current session, if that is a Finder. It never fails the session, because

@@ -89,7 +89,7 @@ type Source struct {
 
 // Session is a connection to the broker. Its methods run concurrently with each other. The
 // package overview explains how their errors are handled. It may also implement [Pinger],
-// [pluginapi.DestinationFinder] and [pluginapi.PublishAborter].
+// [pluginapi.DestinationFinder], [pluginapi.SourceFinder] and [pluginapi.PublishAborter].
 type Session interface {
 	// Read runs one subscription. It opens a consumer, returns the result of
 	// [Subscription.Poll], and closes the consumer in a deferred call. ctx ends after

@@ -5,16 +5,11 @@
 package kafka_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 )
-
-type sourceFinder interface {
-	FindSource(context.Context, pluginapi.Registration) error
-}
 
 func TestFindLooksForATopicAndCreatesNone(t *testing.T) {
 	f := setup(t, 1)
@@ -27,7 +22,7 @@ func TestFindLooksForATopicAndCreatesNone(t *testing.T) {
 	for range 2 { // the first request must not make the broker create it
 		f.expectFault(find(false, f.name+"-dead"), core.FaultNotFound, "auto_create")
 	}
-	sources := f.connect().conn.(sourceFinder)
+	sources := f.connect().conn.(pluginapi.SourceFinder)
 	f.must(sources.FindSource(f.ctx, pluginapi.Registration{Name: f.name}))
 	f.expectFault(sources.FindSource(f.ctx, pluginapi.Registration{Name: f.name + "-dead"}), core.FaultNotFound, "auto_create")
 }

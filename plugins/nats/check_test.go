@@ -3,7 +3,6 @@
 package nats_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -26,15 +25,11 @@ func TestFindDestinationLooksForAStreamAndCreatesNone(t *testing.T) {
 	check(t, find(false, subject))
 }
 
-type sourceFinder interface {
-	FindSource(context.Context, pluginapi.Registration) error
-}
-
 func TestFindSourceLooksForAStreamAndCreatesNone(t *testing.T) {
 	f := newFixture(t)
 	find := func(autoCreate bool, subject, options string) error {
 		f.settings.AutoCreate = autoCreate
-		return f.connect().(sourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: subject, Options: pluginapi.NewOptions([]byte(options))})
+		return f.connect().(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: subject, Options: pluginapi.NewOptions([]byte(options))})
 	}
 	subject, group, named := f.name+".placed", `{"group":"g"}`, `{"group":"g","stream":"`+f.name+`"}`
 	check(t, find(true, subject, group))

@@ -5,7 +5,6 @@
 package pulsar_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -77,16 +76,12 @@ func TestFindDestinationExplainsEachProblemAndCreatesNothing(t *testing.T) {
 	}
 }
 
-type sourceFinder interface {
-	FindSource(context.Context, pluginapi.Registration) error
-}
-
 func TestFindSourceReportsATopicThatTheBrokerWouldNotCreate(t *testing.T) {
 	t.Parallel()
 	creating, strict := isolated(t, serviceOptions{}), isolated(t, serviceOptions{})
 	strict.b.CreatePartitioned(strict.topic("orders"), 2)
 	strict.b.Admin(http.MethodPost, "namespaces/"+strict.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
-	finder := connection(t, strict.b, settings.Settings{}, pluginapi.Usage{}).(sourceFinder)
+	finder := connection(t, strict.b, settings.Settings{}, pluginapi.Usage{}).(pluginapi.SourceFinder)
 	find := func(name string, more ...string) error {
 		return finder.FindSource(t.Context(), registration(t, name, settings.SubscribeOptions{Subscription: sub, Topics: more}))
 	}

@@ -5,7 +5,6 @@
 package rabbitmq_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -38,15 +37,11 @@ func TestFindDestinationLooksForAQueueOrExchangeAndCreatesNone(t *testing.T) {
 	f.check(find(exclusive.Name, purpose))
 }
 
-type sourceFinder interface {
-	FindSource(context.Context, pluginapi.Registration) error
-}
-
 func TestFindSourceLooksForTheQueueAndItsExchangesAndCreatesNone(t *testing.T) {
 	f := newFixture(t)
 	find := func(autoCreate bool, name, options string) error {
 		f.set.AutoCreate = autoCreate
-		return f.connect().(sourceFinder).FindSource(f.context(), pluginapi.Registration{Name: name, Options: pluginapi.NewOptions([]byte(options))})
+		return f.connect().(pluginapi.SourceFinder).FindSource(f.context(), pluginapi.Registration{Name: name, Options: pluginapi.NewOptions([]byte(options))})
 	}
 	missing, queue, exchange := f.prefix+"missing", f.queue("orders", "classic"), f.exchange("events", "fanout")
 	group, temporary := `{"group":"`+queue+`"}`, `{"temporary":true}`
