@@ -21,7 +21,7 @@ export GORACE ?= atexit_sleep_ms=0
 export RAPID_SEED ?= 1
 
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
-PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka)
+PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres)
 # Separate Go modules.
 EXAMPLES := ./examples/custom-transport ./examples/database-sql ./examples/redis-transport
 MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// abandonedQuery describes up to ten abandoned groups of the topic $1, or of all if it is empty.
+const abandonedQuery = `SELECT ARRAY(
+	SELECT format('%s of the topic %s, since %s', coalesce('the group ' || to_json(group_name), 'the messages without a group'),
+		to_json(topic), to_char(since, 'YYYY-MM-DD'))
+	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
+
+// FindDestination warns of the topic's abandoned groups, which keep every message. Every topic exists.
+func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
+	return s.findAbandoned(ctx, to.Name)
+}
+
+// FindSource is like FindDestination.
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	return s.findAbandoned(ctx, source.Name)
+}
+
+func (s *session) logAbandoned(ctx context.Context) {
+	if err := s.findAbandoned(ctx, ""); err != nil && ctx.Err() == nil {
+		s.log.Warn(err.Error())
+	}
+}
+
+// findAbandoned returns a *pluginapi.Finding if there are abandoned groups.
+func (s *session) findAbandoned(ctx context.Context, topic string) error {
+	if !s.schema.current.Load() {
+		return nil
+	}
+	var groups []string
+	if err := s.db.call(ctx, abandonedQuery, []any{topic}, &groups); err != nil {
+		return fmt.Errorf("look for abandoned groups: %w", err)
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return &pluginapi.Finding{
+		Warning: true,
+		Message: "unread messages are piling up, because no replica reads " + strings.Join(groups, "; "),
+		Fix:     "start a consumer, or call longshore_queue.remove_group(topic, group_name) for that row of the view longshore_queue.abandoned",
+	}
+}

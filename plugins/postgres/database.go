@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/plugins/postgres/settings"
+)
+
+const (
+	// connectTimeout applies to each host, so that a frozen one leaves time for the next.
+	connectTimeout = 3 * time.Second
+	// callTimeout ends a call on a dead connection, for which the kernel would wait 15 minutes.
+	callTimeout = 20 * time.Second
+	// lockTimeout frees a connection whose query waits for somebody's open transaction.
+	lockTimeout = "3s"
+)
+
+// ignoredParameters are settings of libpq that pgx would send to the server, which refuses them.
+var ignoredParameters = []string{
+	"keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "fallback_application_name",
+	"gsslib", "gssdelegation", "load_balance_hosts", "sslcompression",
+}
+
+// cancelledWaitKey marks, in a connection's custom data, a commit that no standby has confirmed.
+const cancelledWaitKey = "cancelled_wait"
+
+// database is a pool of connections to the primary. It keeps no state in their sessions, so it
+// works through PgBouncer.
+type database struct {
+	pool   *pgxpool.Pool
+	open   context.Context //nolint:containedctx // ends at close
+	cancel context.CancelFunc
+}
+
+func openDatabase(s *settings.Settings) (*database, error) {
+	config, err := pgxpool.ParseConfig(s.URL.Reveal())
+	if err != nil {
+		return nil, invalidURL(err)
+	}
+	db := new(database)
+	db.open, db.cancel = context.WithCancel(context.Background())
+	config.MaxConns, config.MinConns, config.MinIdleConns = int32(s.MaxConnections), 0, 0 //nolint:gosec // at most 100
+	db.configure(config.ConnConfig)
+	db.pool, err = pgxpool.NewWithConfig(db.open, config)
+	if err != nil {
+		db.cancel()
+		return nil, invalidURL(err)
+	}
+	return db, nil
+}
+
+func (db *database) configure(c *pgx.ConnConfig) {
+	c.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
+	c.ValidateConnect = requireWritable
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "longshore-transport-postgres")
+	c.RuntimeParams["client_encoding"] = "UTF8"
+	c.RuntimeParams["standard_conforming_strings"] = "on"
+	for _, name := range ignoredParameters {
+		delete(c.RuntimeParams, name)
+	}
+	if mode := c.RuntimeParams["gssencmode"]; mode != "require" {
+		delete(c.RuntimeParams, "gssencmode")
+	}
+	c.OnNotice = func(conn *pgconn.PgConn, n *pgconn.Notice) {
+		// A commit whose wait for the standby is cancelled succeeds, with only this warning.
+		if n.Routine == "SyncRepWaitForLSN" {
+			conn.CustomData()[cancelledWaitKey] = true
+		}
+	}
+	// pgx dials to cancel the query of a broken connection, which must not delay close.
+	dial := c.DialFunc
+	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(db.open, cancel)()
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return newSocket(db.open, conn), nil
+	}
+}
+
+// close makes running calls return, and waits for them.
+func (db *database) close() {
+	// Idle connections say goodbye first, so that the server logs no error.
+	for _, conn := range db.pool.AcquireAllIdle(db.open) {
+		_ = conn.Conn().Close(db.open)
+		conn.Release()
+	}
+	db.cancel()
+	db.pool.Close()
+}
+
+// use calls f with a connection, and converts its error for the driver. If ctx ends or the call
+// times out, the connection is reset before use returns, so no more of the query can arrive.
+func (db *database) use(ctx context.Context, f func(context.Context, *pgx.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	conn, err := db.pool.Acquire(ctx)
+	if err != nil {
+		return db.convert(err)
+	}
+	defer conn.Release()
+	raw := conn.Conn().PgConn()
+	socket := socketOf(raw)
+	delete(raw.CustomData(), cancelledWaitKey)
+	err = f(ctx, conn.Conn())
+	switch {
+	case err != nil && raw.IsClosed():
+		socket.reset()
+	case err == nil && raw.CustomData()[cancelledWaitKey] != nil:
+		err = errUnconfirmed
+	}
+	return db.convert(err)
+}
+
+// call runs a query of one row in its own transaction, and scans the row into results. The whole
+// transaction is one message of the protocol, so it never waits for the client while it holds locks.
+func (db *database) call(ctx context.Context, query string, args []any, results ...any) error {
+	batch := new(pgx.Batch)
+	batch.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+	batch.Queue("SET LOCAL lock_timeout = '" + lockTimeout + "'")
+	batch.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
+	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return conn.SendBatch(ctx, batch).Close() })
+}
+
+func requireWritable(ctx context.Context, conn *pgconn.PgConn) error {
+	err := pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, conn)
+	if errors.Is(err, pgconn.ErrReadOnlyConnection) {
+		return errReadOnly
+	}
+	return err
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package postgres is the transport that keeps topics and consumer groups in PostgreSQL 14 or later.
+// Its manual is docs/reference/transports/postgres.md.
+//
+// # Design
+//
+// The queue is a set of SQL functions in the schema longshore_queue; see the directory schema. Only
+// publish, create_group, remove_group and the views are meant for other programs.
+//
+//  1. A publish inserts one row into the table messages for each group. It takes no lock that a
+//     reader or another publisher waits for, except on its deduplication ID.
+//  2. A claim admits the group's next messages to the table deliveries, and leases those that are
+//     due. With KeepOrder, it leases a run of each key's oldest messages, and the key's others wait
+//     until the whole run is settled.
+//  3. An ack deletes both rows.
+//
+// Claims and acks hold an advisory lock on their group. Each is a single query with a small result,
+// so a client that freezes or disappears cannot keep that lock.
+//
+// pgmq and MassTransit find the next rows with SKIP LOCKED from the start of an index. That slows
+// down with each deleted row while a snapshot is held. Here every scan starts at a cursor instead.
+// A cursor would skip a transaction that commits late, so it records which transactions were open,
+// as PgQ does. Unlike PgQ, the transport needs no ticker, and no TRUNCATE that a backup would block.
+//
+// # Caveats
+//
+// Keys are compared by a 64-bit hash, so two keys can, very rarely, wait for each other.
+//
+// The plugin's publishes wait for the disk even if synchronous_commit is off, because a confirmed
+// message must survive a crash. The SQL function uses the setting of its caller.
+//
+// Every call has a timeout, so libpq's keepalive settings in the URL are ignored. So are gsslib,
+// gssdelegation, load_balance_hosts, sslcompression and pgx's pool settings.
+package postgres

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+var (
+	errReadOnly    = errors.New("the server is read-only: connect to the primary, or check default_transaction_read_only")
+	errUnconfirmed = errors.New("the primary has committed, but no standby has confirmed it: check the synchronous standby")
+)
+
+// faultBySQLState has the errors that leave the connection usable, or that a new one would not end.
+// A key is a code or its class. The message is the fix.
+var faultBySQLState = map[string]core.Fault{
+	"28":    {Code: core.FaultDenied, Message: "check the user name, the password and the server's pg_hba.conf"},
+	"3D000": {Code: core.FaultNotFound, Message: "create the database, or correct its name"},
+	"42501": {Code: core.FaultDenied, Message: "grant the privileges in docs/reference/transports/postgres.md"},
+	"42704": {Code: core.FaultInvalid, Message: "remove that parameter from the URL"},
+	"22":    {Code: core.FaultInvalid, Message: "use a name that the database's encoding can store"},
+	"40":    {Code: core.FaultConflict, Transient: true, Message: "it will be repeated"},
+	"53":    {Code: core.FaultExhausted, Transient: true, Message: "check the server's disk, memory and max_connections"},
+	"55P03": {Code: core.FaultConflict, Transient: true, Message: "end the transaction that holds a lock in the schema longshore_queue"},
+	"57014": {Code: core.FaultUnavailable, Transient: true, Message: "check the server's load and the role's statement_timeout"},
+	"P0002": {Code: core.FaultNotFound, Transient: true, Message: "stop its replicas first, or they create it again"},
+}
+
+// convert returns a fault if err certainly had no effect. Any other error makes the driver reconnect.
+func (db *database) convert(err error) error {
+	if err == nil {
+		return nil
+	}
+	text := db.oneLine(err)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		for _, key := range []string{e.Code, e.Code[:min(2, len(e.Code))]} {
+			if fault, known := faultBySQLState[key]; known {
+				fault.Message = text + ": " + fault.Message
+				return &fault
+			}
+		}
+	} else if errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errReadOnly) {
+		text += ": check that PostgreSQL is running, and the URL's host, port and sslmode"
+	} else if pgconn.Timeout(err) {
+		text = "PostgreSQL did not answer in time: " + text
+	}
+	return errors.New(text)
+}
+
+// oneLine joins the lines that pgx writes for its attempts to connect. By default it tries each
+// address with TLS and without, and the lack of TLS is then not the cause.
+func (db *database) oneLine(err error) string {
+	lines := strings.Split(err.Error(), "\n")
+	allowsPlainText := slices.ContainsFunc(db.pool.Config().ConnConfig.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	lines = slices.DeleteFunc(lines, func(line string) bool {
+		return allowsPlainText && strings.HasSuffix(line, "server refused TLS connection")
+	})
+	return strings.Join(strings.Fields(strings.Join(slices.Compact(lines), " ")), " ")
+}
+
+func hasCode(err error, code core.FaultCode) bool {
+	f, ok := errors.AsType[*core.Fault](err)
+	return ok && f.Code == code
+}
+
+// invalidURL omits the URL that pgx quotes, because pgx cannot find the password in a malformed one.
+func invalidURL(err error) error {
+	message := "is not a valid connection string"
+	if e, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		withoutURL := *e
+		withoutURL.ConnString = ""
+		_, reason, _ := strings.Cut(withoutURL.Error(), ": ")
+		if !strings.HasPrefix(reason, "failed to parse") { // those quote parts of it
+			message = fmt.Sprintf("%s (%s)", message, reason)
+		}
+	}
+	return invalid("url", message, "use the form postgres://user:password@host:5432/database, and percent-encode the password")
+}
+
+// invalid returns the fault for a wrong setting, option or name.
+func invalid(path, message, fix string) error {
+	return &core.Fault{Code: core.FaultInvalid, Message: Name, Diagnostics: []core.Diagnostic{{Path: path, Message: message, Fix: fix}}}
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/postgres/settings"
+)
+
+// rejoinInterval is how often a subscription records that its group is in use.
+const rejoinInterval = time.Minute
+
+// group is a subscription's consumer group.
+type group struct {
+	id          int32
+	topic, name string
+	temporary   bool
+}
+
+func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
+	var o settings.SubscribeOptions
+	if err := sub.Options.Bind(&o); err != nil {
+		return err
+	}
+	if err := s.schema.ensure(ctx); err != nil {
+		return err
+	}
+	g := group{topic: sub.Name, name: o.Group, temporary: o.Temporary}
+	if g.temporary {
+		g.name = fmt.Sprintf("temporary-%s-%d", s.instanceID, sub.ID)
+	}
+	var err error
+	g.id, err = s.join(ctx, g, !sub.Opened.IsZero())
+	if err != nil {
+		return err
+	}
+	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.pollInterval, wake: make(chan struct{}, 1)}
+	defer s.listener.watch(r)()
+
+	var rejoining sync.WaitGroup
+	defer rejoining.Wait() // Poll ends ctx
+	rejoining.Go(func() {
+		for sleep(ctx, rejoinInterval, nil) {
+			if _, err := s.join(ctx, g, true); err != nil && ctx.Err() == nil {
+				s.log.Warn("could not record that the group is in use", "topic", g.topic, "group", g.name, "error", err)
+			}
+		}
+	})
+	sub.OnSplitBacklog(r.backlog)
+	sub.OnHandBack(func(ctx context.Context, handles []any) error {
+		if g.temporary {
+			return s.db.call(ctx, "SELECT longshore_queue.remove_group($1, $2)", []any{g.topic, g.name}, nil)
+		}
+		return r.release(ctx, handles, actionRequeue)
+	})
+	return sub.Poll(func(ctx context.Context, room pluginapi.Room) error {
+		err := r.fetch(ctx, room)
+		if hasCode(err, core.FaultNotFound) {
+			sub.SourceLost()
+		}
+		return err
+	})
+}
+
+// join returns the ID of a group, which it creates if necessary.
+func (s *session) join(ctx context.Context, g group, existed bool) (id int32, err error) {
+	var created, isFirst bool
+	const query = "SELECT * FROM longshore_queue.join_group($1, $2, $3)"
+	if err := s.db.call(ctx, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst); err != nil {
+		return 0, fmt.Errorf("join the group %q: %w", g.name, err)
+	}
+	switch log := s.log.With("topic", g.topic, "group", g.name); {
+	case created && existed:
+		log.Warn("the group was removed with its unacked messages, and has been created again")
+	case !created, g.temporary:
+	case isFirst:
+		log.Info("created the topic's first group")
+	default:
+		log.Info("created a group, which gets the messages that are published from now on")
+	}
+	return id, nil
+}

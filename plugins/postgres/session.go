@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/postgres/settings"
+)
+
+// session implements driver.Session for one database.
+type session struct {
+	*publisher
+
+	db           *database
+	schema       *schema
+	listener     *listener
+	log          *slog.Logger
+	instanceID   string
+	pollInterval time.Duration
+
+	stop       context.CancelFunc
+	background sync.WaitGroup
+}
+
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+	db, err := openDatabase(e.Settings)
+	if err != nil {
+		return nil, err
+	}
+	schema, err := checkSchema(ctx, db, e.Settings.SkipMigration, e.Logger)
+	if err != nil {
+		db.close()
+		return nil, err
+	}
+	s := &session{
+		publisher: newPublisher(db, schema), db: db, schema: schema, listener: newListener(db, e.Logger),
+		log: e.Logger, instanceID: e.InstanceID, pollInterval: time.Duration(e.Settings.PollInterval),
+	}
+	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.background.Go(func() { s.listener.run(ctx) })
+	s.background.Go(func() { s.maintain(ctx) })
+	return s, nil
+}
+
+// Ping also fails on a server that has become read-only, so that the next Dial finds the new primary.
+func (s *session) Ping(ctx context.Context) error {
+	return s.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return requireWritable(ctx, conn.PgConn()) })
+}
+
+func (s *session) Close(context.Context) error {
+	s.stop()
+	s.db.close()
+	s.queue.Close()
+	s.background.Wait()
+	return nil
+}
+
+// sleep waits for d or a value from wake, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
