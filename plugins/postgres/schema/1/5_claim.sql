@@ -33,8 +33,15 @@ BEGIN
 	UPDATE deliveries SET due = lease_end, lease = token, attempt = attempt + 1,
 		run_start = starts[array_position(ids, message_id)], run_end = ends[array_position(ids, message_id)]
 	WHERE message_id = ANY (ids);
-	UPDATE deliveries SET due = NULL, lease = NULL
-	WHERE message_id = ANY (ARRAY(SELECT message_id FROM unnest(candidates) EXCEPT SELECT unnest(ids)));
+	-- So does the rest of an expired run, whose last holder could otherwise still extend it.
+	UPDATE deliveries SET due = NULL, lease = NULL WHERE message_id = ANY (ARRAY(
+		SELECT message_id FROM unnest(candidates)
+		UNION ALL
+		SELECT rest.message_id FROM (SELECT DISTINCT key, run_start, run_end FROM unnest(candidates) WHERE run_start < run_end) k, LATERAL (
+			SELECT message_id FROM deliveries
+			WHERE group_id = g.id AND key = k.key AND place BETWEEN k.run_start AND k.run_end AND due <= at OFFSET 0
+		) rest
+		EXCEPT SELECT unnest(ids)));
 	RETURN ids;
 END $$;
 
@@ -88,7 +95,8 @@ BEGIN
 		ids := ids || admit(g, fresh.ids, c.last_place, ordered, at, room - cardinality(due_now), token, at + hold);
 		c.last_place := c.last_place + cardinality(fresh.ids);
 	END IF;
-	IF ordered THEN
+	-- After a full list, this could find scheduled messages, and the cursor would pass them.
+	IF ordered AND cardinality(due_now) < room THEN
 		due_now := due_deliveries(c, at, room);
 	END IF;
 	ids := lease_due(g, due_now, at, room - cardinality(ids), token, at + hold) || ids;

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package postgres_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// queue calls the SQL functions of one group, as a replica does.
+type queue struct {
+	client
+	topic string
+	group int32
+}
+
+// leased is a message that a claim has returned. Its payload is a number.
+type leased struct {
+	id, token       int64
+	number, attempt int
+}
+
+// verdict has an action of the SQL function settle.
+type verdict struct {
+	leased
+	action string
+	after  time.Duration
+}
+
+func newQueue(c client, topic string) queue {
+	return queue{c, topic, value[int32](c, "SELECT group_id FROM join_group($1, 'g', false)", topic)}
+}
+
+// publish publishes a message for each key, numbered from first.
+func (q queue) publish(first int, keys []string, delay time.Duration) {
+	q.Helper()
+	q.exec("SELECT publish($1, $2 + i - 1, key, delay => $4) FROM unnest($3::text[]) WITH ORDINALITY u (key, i)", q.topic, first, keys, delay)
+}
+
+func (q queue) claim(ordered bool, room int, lease time.Duration) (all []leased, more bool) {
+	q.Helper()
+	var ids []int64
+	l := leased{token: rand.Int64()}
+	claimed := q.conn.QueryRow(context.Background(), "SELECT ids, more FROM claim($1, $2, $3, $4, $5)", q.group, ordered, room, l.token, lease)
+	check(q, claimed.Scan(&ids, &more))
+	if len(ids) == 0 {
+		return nil, more
+	}
+	const read = "SELECT id, attempt, convert_from(payload, 'UTF8')::integer FROM read($1, $2, $3, 1 << 30)"
+	rows, _ := q.conn.Query(context.Background(), read, q.group, ids, l.token)
+	_, err := pgx.ForEachRow(rows, []any{&l.id, &l.attempt, &l.number}, func() error {
+		all = append(all, l)
+		return nil
+	})
+	check(q, err)
+	if len(all) != len(ids) || len(ids) > room {
+		q.Fatalf("a claim with room for %d leased %d messages, of which %d can be read", room, len(ids), len(all))
+	}
+	return all, more
+}
+
+// settle reports which of the verdicts were applied.
+func (q queue) settle(verdicts ...verdict) []bool {
+	q.Helper()
+	var ids, tokens, microseconds []int64
+	var actions []string
+	for _, v := range verdicts {
+		ids = append(ids, v.id)
+		tokens = append(tokens, v.token)
+		actions = append(actions, v.action)
+		microseconds = append(microseconds, v.after.Microseconds())
+	}
+	applied := make([]bool, len(verdicts))
+	for _, i := range value[[]int](q.client, `SELECT settle($1, $2, $3, $4::text[]::"char"[], $5)`, q.group, ids, tokens, actions, microseconds) {
+		applied[i-1] = true
+	}
+	return applied
+}
+
+// drain acks messages until none is available, and returns their numbers.
+func (q queue) drain(ordered bool, room int, lease time.Duration) (numbers []int) {
+	q.Helper()
+	for {
+		all, more := q.claim(ordered, room, lease)
+		if len(all) == 0 && !more {
+			return numbers
+		}
+		var acks []verdict
+		for _, l := range all {
+			numbers = append(numbers, l.number)
+			acks = append(acks, verdict{leased: l, action: "a"})
+		}
+		q.settle(acks...)
+	}
+}
+
+// advance imitates the passing of time, by moving the group's timestamps back.
+func (q queue) advance(d time.Duration) {
+	q.Helper()
+	q.exec(`WITH m AS (UPDATE messages SET not_before = not_before - $3::interval WHERE topic = $1 AND not_before IS NOT NULL),
+		d AS (UPDATE deliveries SET due = due - $3::interval WHERE group_id = $2 AND due IS NOT NULL)
+		UPDATE cursors SET due_from = due_from - $3::interval WHERE group_id = $2`, q.topic, q.group, d)
+}
+
+func (q queue) expectDrained(room int, want string) {
+	q.Helper()
+	if got := fmt.Sprint(q.drain(true, room, time.Hour)); got != want {
+		q.Fatalf("got the messages %s, want %s", got, want)
+	}
+}
+
+func TestMoreDelayedMessagesThanRoomAreAllDelivered(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"k", "k", "k", "k", "k"}, time.Hour)
+	q.expectDrained(2, "[]")
+	q.advance(time.Hour)
+	q.expectDrained(2, "[1 2 3 4 5]")
+}
+
+func TestExpiredLeaseCannotBeExtendedOnceAnotherClaimHasItsKey(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"k", "k"}, 0)
+	run, _ := q.claim(true, 2, time.Hour)
+	q.advance(time.Hour)
+	q.claim(true, 1, time.Hour)
+	if q.settle(verdict{run[1], "e", time.Hour})[0] {
+		t.Error("two claims hold the key")
+	}
+}
+
+func TestIdleClaimWritesNothing(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"k"}, 0)
+	q.expectDrained(10, "[1]")
+	q.exec("BEGIN")
+	q.expectDrained(10, "[]")
+	q.expectRows("SELECT pg_current_xact_id_if_assigned() IS NULL", "(t)")
+}
+
+func TestConcurrentPublishersAndConsumersKeepKeyOrder(t *testing.T) {
+	const keys, perKey, consumers = 4, 200, 3
+	f := newFixture(t)
+	var (
+		holders [keys]atomic.Int64 // the token of the claim that has each key
+		acked   [keys]atomic.Int64
+		total   atomic.Int64
+		running sync.WaitGroup
+	)
+	start := func(name string, work func(queue)) {
+		q := newQueue(f.newClient(), "t")
+		running.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				q.reporter = t
+				work(q)
+			})
+		})
+	}
+	for key := range keys {
+		start("publisher", func(q queue) {
+			for n := 0; n < perKey; {
+				q.exec("BEGIN")
+				q.publish(key*perKey+n, []string{fmt.Sprint(key), fmt.Sprint(key)}, 0)
+				if rand.N(5) == 0 {
+					q.exec("ROLLBACK")
+					continue
+				}
+				q.exec("COMMIT")
+				n += 2
+			}
+		})
+	}
+	consume := func(q queue) {
+		all, _ := q.claim(true, 1+rand.N(20), time.Hour)
+		var verdicts []verdict
+		ackCount := rand.N(2*len(all) + 1)
+		for i, l := range all {
+			key := l.number / perKey
+			if holder := holders[key].Swap(l.token); holder != 0 && holder != l.token {
+				q.Fatalf("two claims hold the key %d", key)
+			}
+			if i >= ackCount {
+				verdicts = append(verdicts, verdict{leased: l, action: "r"})
+				continue
+			}
+			if want := int(acked[key].Add(1)) - 1; l.number%perKey != want {
+				q.Fatalf("got message %d of the key %d, want %d", l.number%perKey, key, want)
+			}
+			verdicts = append(verdicts, verdict{leased: l, action: "a"})
+			total.Add(1)
+		}
+		for _, l := range all {
+			holders[l.number/perKey].Store(0)
+		}
+		q.settle(verdicts...)
+	}
+	for range consumers {
+		start("consumer", func(q queue) {
+			for deadline := time.Now().Add(waittest.Timeout); total.Load() < keys*perKey && !t.Failed(); consume(q) {
+				if time.Now().After(deadline) {
+					q.Fatalf("got only %d messages", total.Load())
+				}
+			}
+		})
+	}
+	running.Wait()
+	f.expectStored()
+}
+
+// From 1000 late messages, the cursor moves back instead of admitting them all at once.
+func TestLargeLateCommitIsDeliveredOnceAndInOrder(t *testing.T) {
+	f := newFixture(t)
+	for _, late := range []int{999, 1000, 1500} {
+		q := newQueue(f.db, fmt.Sprint("t", late))
+		slow := newQueue(f.newClient(), q.topic)
+		slow.exec("BEGIN; SAVEPOINT s")
+		slow.publish(0, slices.Repeat([]string{"k"}, late), 0)
+		q.publish(-2, []string{"leased", "acked"}, 0)
+		q.claim(true, 1, time.Hour)
+		q.expectDrained(10, "[-1]")
+		slow.exec("COMMIT")
+		q.publish(late, []string{"k"}, 0)
+		want := make([]int, late+1)
+		for i := range want {
+			want[i] = i
+		}
+		q.expectDrained(300, fmt.Sprint(want))
+		q.expectRows(fmt.Sprintf("SELECT unread, admitted FROM backlog(%d)", q.group), "(0,1)")
+	}
+}
