@@ -68,16 +68,22 @@ demo: ## run one handler on three transports, with a plugin crash
 	$(BIN)/longshore demo
 
 .PHONY: shop
-shop: ## run examples/shop on a temporary Kafka and PostgreSQL (needs Java, Maven and PostgreSQL)
+shop: ## run examples/shop on a temporary PostgreSQL
 	@mkdir -p $(BIN)
-	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./examples/shop ./internal/testkit/longshore-shop $(call plugins,kafka)
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./examples/shop ./internal/testkit/longshore-shop $(call plugins,postgres)
 	@$(BIN)/longshore-shop -shop $(BIN)/shop
 
 .PHONY: servers
-servers: ## run only those two servers, for the tutorial
+servers: ## run a temporary PostgreSQL for the tutorial
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/longshore-shop
-	@$(BIN)/longshore-shop -env $(BIN)/servers.env
+	@$(BIN)/longshore-shop -postgres $(BIN)/servers.env
+
+.PHONY: kafka
+kafka: ## run a temporary Kafka for the tutorial's last step (needs Java and Maven)
+	@mkdir -p $(BIN)
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/longshore-shop
+	@$(BIN)/longshore-shop -kafka $(BIN)/kafka.env
 
 # Most of a first run goes on compiling and linking, which are faster with fewer garbage
 # collections. The tests themselves keep Go's defaults, because some measure memory.

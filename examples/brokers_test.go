@@ -19,7 +19,8 @@ import (
 
 func init() {
 	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
-	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./internal/testkit/longshore-shop")
+	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./plugins/postgres/longshore-transport-postgres")
+	programs = append(programs, "./internal/testkit/longshore-shop")
 	for _, name := range []string{"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop", "shipping"} {
 		programs = append(programs, "./examples/"+name)
 	}

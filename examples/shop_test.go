@@ -48,7 +48,12 @@ func TestShopTour(t *testing.T) {
 		return request(t, http.MethodGet, stock, "") == `{"anchor":9,"rope":98}`+"\n"
 	})
 	waittest.Until(t, "the mistyped order is a dead letter", func() bool {
-		return strings.Contains(request(t, http.MethodGet, console+"/metrics", ""), `longshore_dead_letters_stored{endpoint="kafka",subscription="orders"} 1`)
+		return strings.Contains(request(t, http.MethodGet, console+"/metrics", ""), `longshore_dead_letters_stored{endpoint="broker",subscription="orders"} 1`)
+	})
+	status := find(`psql .*`)[0][0]
+	awaitOutput(t, "shipments | | 2 | ...", func() string {
+		out, _ := shell(t.Context(), status).CombinedOutput() // a failure shows in the output
+		return string(out)
 	})
 	if out, err := exec.CommandContext(t.Context(), "sh", "-c", find(`.* doctor --strict`)[0][0]).CombinedOutput(); err != nil {
 		t.Errorf("doctor: %v\n%s", err, out)

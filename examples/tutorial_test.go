@@ -7,6 +7,7 @@ package examples
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,17 +28,17 @@ const commandTimeout = 10 * time.Minute
 
 var (
 	// instruction matches a code block, a bold request to start or stop the shop, or a Go file's name.
-	instruction = regexp.MustCompile(codeBlock.String() + `|\*\*(\w+) the shop\*\*|` + "`(\\w+\\.go)`")
+	instruction = regexp.MustCompile(codeBlock.String() + `|\*\*(\w+) the shop\*\*( in terminal 4)?|` + "`(\\w+\\.go)`")
 	// query matches the commands that only read, and whose output may take a moment to change.
 	query = regexp.MustCompile(` list |/metrics |/stock$`)
+	// goRun matches the command that starts the shop, and the variables before it.
+	goRun = regexp.MustCompile(`(.*)go run \.`)
 )
 
-// TestTutorial follows the tutorial as a reader would, in a new module and on the servers of make servers.
+// TestTutorial follows the tutorial as a reader would, in a new module and on the servers of make servers and make kafka.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	dir, envFile := t.TempDir(), filepath.Join(t.TempDir(), "servers.env")
-	servers := startScript(t, fmt.Sprintf("exec '%s/longshore-shop' -env '%s'", bin, envFile), "The servers are ready")
-	t.Cleanup(func() { stopCleanly(t, servers) })
+	dir, postgresFile, kafkaFile := t.TempDir(), startServer(t, "postgres"), startServer(t, "kafka")
 
 	address := func() string { return fmt.Sprint("127.0.0.1:", freeport.Hold(t)) }
 	api := address()
@@ -45,7 +46,7 @@ func TestTutorial(t *testing.T) {
 		dir:     dir,
 		profile: "export SHOP_ADDRESS=" + api + "\n",
 		local: strings.NewReplacer(
-			"make servers", "make -n servers", "bin/servers.env", envFile, "../shop", dir,
+			"make ", "make -n ", "bin/servers.env", postgresFile, "$LONGSHORE_SRC/bin/kafka.env", kafkaFile, "../shop", dir,
 			"127.0.0.1:8080", api, "127.0.0.1:8081", address(), "127.0.0.1:9090", address(), "127.0.0.1:9091", address(),
 		),
 	}
@@ -58,7 +59,8 @@ func TestTutorial(t *testing.T) {
 	t.Run("ends with the code of examples/shop", func(t *testing.T) {
 		files, _ := filepath.Glob("shop/*.go")
 		for _, file := range files {
-			if strings.HasSuffix(file, "_test.go") {
+			// The example's broker.go chooses between the tutorial's two versions of that file.
+			if strings.HasSuffix(file, "_test.go") || file == "shop/broker.go" {
 				continue
 			}
 			_, want, _ := strings.Cut(readText(t, file), "package main")
@@ -67,6 +69,17 @@ func TestTutorial(t *testing.T) {
 				t.Errorf("%s (-example +tutorial):\n%s", file, diff)
 			}
 		}
+	})
+	stopCleanly(t, r.shop)
+	r.profile += ". " + kafkaFile + "\n"
+	t.Run("examples/shop ships on Kafka, under the endpoint name kafka", func(t *testing.T) {
+		admin := address()
+		shop := startScript(t, r.profile+"exec "+filepath.Join(bin, "shop")+" --admin "+admin, "host is ready")
+		t.Cleanup(func() { stopCleanly(t, shop) })
+		request(t, http.MethodPost, api+"/orders", `{"item": "rope", "quantity": 1}`)
+		request(t, http.MethodPost, api+"/payments", `{"order": 5, "address": "Pier 4"}`)
+		awaitOutput(t, "... shipped order=5", shop.Output)
+		awaitOutput(t, `longshore_link_up{endpoint="kafka"} 1`, func() string { return request(t, http.MethodGet, admin+"/metrics", "") })
 	})
 	t.Run("README's service passes doctor and ships an order", func(t *testing.T) {
 		shipping := filepath.Join(bin, "shipping")
@@ -77,23 +90,35 @@ func TestTutorial(t *testing.T) {
 	})
 }
 
+// startServer starts postgres or kafka, and returns the script that exports its address.
+func startServer(t *testing.T, name string) string {
+	file := filepath.Join(t.TempDir(), name+".env")
+	server := startScript(t, fmt.Sprintf("exec '%s/longshore-shop' -%s '%s'", bin, name, file), "The server is ready")
+	t.Cleanup(func() { stopCleanly(t, server) })
+	return file
+}
+
 // reader holds the state of someone who follows the tutorial.
 type reader struct {
 	dir     string            // the new module
 	local   *strings.Replacer // puts the test's paths and ports into commands
 	profile string            // the variables and functions that the terminals have
 	file    string            // the Go file that the text named last
-	shop    *daemon.Server    // the first replica
+	shop    *daemon.Server    // the replica in terminal 2
+	second  *daemon.Server    // the replica in terminal 4
+	latest  *daemon.Server    // the replica that was started last, whose log the text shows
 }
 
 func (r *reader) follow(t *testing.T, step string) {
 	for _, m := range instruction.FindAllStringSubmatch(step, -1) {
-		language, body, verb, file := m[1], m[2], m[3], m[4]
+		language, body, verb, terminal, file := m[1], m[2], m[3], m[4], m[5]
 		switch {
 		case file != "":
 			r.file = filepath.Join(r.dir, file)
+		case terminal != "":
+			control(t, r.second, verb)
 		case verb != "":
-			r.control(t, verb)
+			control(t, r.shop, verb)
 		case language == "go" && strings.HasPrefix(body, "package "):
 			r.write(t, body)
 		case language == "go":
@@ -107,7 +132,7 @@ func (r *reader) follow(t *testing.T, step string) {
 		case language == "console":
 			r.checkSession(t, r.local.Replace(body))
 		case language == "text":
-			awaitOutput(t, body, r.shop.Output)
+			awaitOutput(t, body, r.latest.Output)
 		default:
 			t.Fatalf("cannot follow a code block of type %q", language)
 		}
@@ -115,12 +140,12 @@ func (r *reader) follow(t *testing.T, step string) {
 }
 
 // control carries out Start, Stop or Restart.
-func (r *reader) control(t *testing.T, verb string) {
+func control(t *testing.T, shop *daemon.Server, verb string) {
 	if verb != "Start" {
-		stopCleanly(t, r.shop)
+		stopCleanly(t, shop)
 	}
 	if verb != "Stop" {
-		if err := r.shop.Start(); err != nil {
+		if err := shop.Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -138,10 +163,12 @@ func (r *reader) enter(t *testing.T, commands string) {
 		r.profile += commands
 	case strings.Contains(commands, "--admin"):
 		// go run would not pass on the signal that stops the shop.
-		script := "go build -ldflags=-s\nexec env " + strings.Replace(commands, "go run .", "./shop", 1)
-		replica := startScript(t, r.profile+script, "host is ready")
-		if r.shop == nil {
-			r.shop = replica
+		script := goRun.ReplaceAllString(commands, "go build -ldflags=-s\nexec env ${1}./shop")
+		r.latest = startScript(t, r.profile+script, "host is ready")
+		if strings.Contains(commands, "SHOP_ADDRESS=") {
+			r.second = r.latest
+		} else {
+			r.shop = r.latest
 		}
 	default:
 		r.run(t, commands)

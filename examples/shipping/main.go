@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command shipping is the README's service. It reads orders from Kafka, and keeps waiting retries
-// and dead letters in shipping.db in the working directory. To try it, leave "make servers"
+// and dead letters in shipping.db in the working directory. To try it, leave "make kafka"
 // running and enter this in another terminal:
 //
 //	make build
-//	. bin/servers.env
+//	. bin/kafka.env
 //	export PATH="$PWD/bin:$PATH"
 //	longshore pub -t kafka -s brokers="$KAFKA_BROKERS" -s auto_create=true paid-orders '{"ID": "A-1", "Address": "Pier 4"}'
 //	go run ./examples/shipping --admin 127.0.0.1:9090

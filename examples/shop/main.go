@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command shop is an order system on Kafka and PostgreSQL. Its HTTP API publishes events through
-// the outbox, and its worker handles them with the inbox. To run it with temporary servers:
+// Command shop is an order system on PostgreSQL. Its HTTP API publishes events through the outbox,
+// and its worker handles them with the inbox. To run it on a temporary database:
 //
 //	make shop
 package main
@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/host/service"
-	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
 type shop struct {
@@ -31,16 +30,14 @@ type shop struct {
 func main() { new(shop).service().Main() }
 
 func (s *shop) service() service.Service {
-	options := []host.Option{host.WithOutboxOrderByKey()}
-	return service.Service{Name: "shop", Journal: os.Getenv("DATABASE_URL"), Options: options, Register: s.register, Setup: s.setup}
+	return service.Service{Name: "shop", Journal: os.Getenv("DATABASE_URL"), Register: s.register, Setup: s.setup}
 }
 
 func (s *shop) register(h *host.Host) {
-	cluster := settings.Settings{Brokers: os.Getenv("KAFKA_BROKERS"), AutoCreate: true}
-	kafka := h.Endpoint("kafka", host.Plugin{Name: "kafka"}, cluster)
-	s.orders = host.To[any](h, kafka.To("orders"))
-	s.shipments = host.To[Shipment](h, kafka.To("shipments"))
-	orders := kafka.Subscription("orders", host.Options(settings.SubscribeOptions{Group: "warehouse"}))
+	broker := connect(h)
+	s.orders = host.To[any](h, broker.To("orders"))
+	s.shipments = host.To[Shipment](h, broker.To("shipments"))
+	orders := broker.Subscription("orders", host.Options(map[string]any{"group": "warehouse"}))
 	events := host.HandleTypes(orders, host.CloudEvents(), host.Inbox(), host.Publishes(s.orders, s.shipments),
 		host.Workers(4), host.ByKey(), host.KeepOrder())
 	host.On(events, "order.placed", s.reserve)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +37,7 @@ func TestCommittedEventIsPublished(t *testing.T) {
 		})
 		running.Wait()
 
-		if got := broker.Published("shipments"); len(got) != 1 || got[0].Header("ce_type") != "shipment.requested" {
+		if got := broker.Published("shipments"); len(got) != 1 || !strings.Contains(got[0].Text(), `"order":1`) {
 			t.Errorf("published %v, with the error %v", got, err)
 		}
 	})
@@ -44,11 +45,12 @@ func TestCommittedEventIsPublished(t *testing.T) {
 
 func TestOrderIsOverdueAfterThirtyMinutes(t *testing.T) {
 	t.Setenv("SHOP_PAYMENT_TIMEOUT", "")
+	t.Setenv("KAFKA_BROKERS", "") // on Kafka, the header would be ce_type
 	synctest.Test(t, func(t *testing.T) {
 		s, broker := new(shop), hosttest.NewBroker()
 		api := s.service()
 		api.Register = func(h *host.Host) { // without the handlers, which need SQL
-			s.orders = host.To[any](h, h.Endpoint("kafka", host.Plugin{Name: "kafka"}, nil).To("orders"))
+			s.orders = host.To[any](h, connect(h).To("orders"))
 		}
 		running := hosttest.StartService(t, api, broker)
 		if err := running.Transact(func(tx host.Tx) error { return s.startTimer(t.Context(), tx, 1) }); err != nil {
@@ -62,7 +64,7 @@ func TestOrderIsOverdueAfterThirtyMinutes(t *testing.T) {
 		}
 		running.Sleep(time.Second)
 		running.Wait()
-		if got := broker.Published("orders"); len(got) != 1 || got[0].Header("ce_type") != "order.overdue" {
+		if got := broker.Published("orders"); len(got) != 1 || got[0].Header("ce-type") != "order.overdue" {
 			t.Errorf("published %v, want order.overdue", got)
 		}
 	})

@@ -117,16 +117,16 @@ func (u user) shipTheShop(module, tag string) {
 	u.sh(fmt.Sprintf(`mkdir shop; cd shop; cp "$SRC"/examples/shop/*.go .; rm *_test.go
 		go mod init example.com/shop
 		go get %[1]s@%[2]s
-		go get -tool %[1]s/plugins/kafka/longshore-transport-kafka@%[2]s
+		go get -tool %[1]s/plugins/postgres/longshore-transport-postgres@%[2]s
 		go mod tidy
 		! grep replace go.mod`, module, tag))
 	u.sh("cd shop; " + build + "; mv dist ../image")
-	for _, program := range []string{"shop", "longshore-transport-kafka"} {
+	for _, program := range []string{"shop", "longshore-transport-postgres"} {
 		u.sh("go version -m image/"+program, module+"\t"+tag+"\th1:")
 	}
 
 	// Without PATH and HOME, the shop can only find the plugin next to itself. Neither command connects.
-	shop := "env -i DATABASE_URL=postgres://127.0.0.1:1/shop KAFKA_BROKERS=127.0.0.1:1 image/" + entrypoint
+	shop := "env -i DATABASE_URL=postgres://127.0.0.1:1/shop image/" + entrypoint
 	u.sh(shop+" doctor --strict --offline", "plugins start")
 	u.sh(shop+" "+args+" --help", "Flags of run") // --help is reached only if the earlier arguments are valid
 

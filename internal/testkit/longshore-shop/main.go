@@ -2,9 +2,9 @@
 
 //go:build integration
 
-// Command longshore-shop starts a temporary Kafka and PostgreSQL. For make shop, it runs the built
-// examples/shop on them. For make servers, it writes their addresses to a file. A signal stops
-// everything and deletes the data.
+// Command longshore-shop starts a temporary server. For make shop, it runs the built examples/shop
+// on PostgreSQL. For make servers and make kafka, it writes the server's address to a file. A signal
+// stops everything and deletes the data.
 package main
 
 import (
@@ -48,36 +48,54 @@ Add stock, and both succeed at the next retry:
 A mistyped item becomes a dead letter, which you can edit and replay in the console:
   curl API/orders -d '{"item": "rpoe", "quantity": 1}'
 
-Check for settings that can lose messages:
-  SHOP doctor --strict
+Nothing reads the topic "shipments", so the database keeps its messages for a first consumer group:
+  psql 'DSN' -c 'TABLE longshore_queue.status'
 
-Press Ctrl-C to stop the servers and delete their data.
+Check for settings that can lose messages:
+  DATABASE_URL='DSN' KAFKA_BROKERS= SHOP doctor --strict
+
+Press Ctrl-C to stop the shop and delete its data.
 
 `
 
 func main() {
 	log.SetFlags(0)
 	shop := flag.String("shop", "", "run the shop at this `path`")
-	env := flag.String("env", "", "write the servers' addresses to this `file`, and wait")
+	postgresFile := flag.String("postgres", "", "write PostgreSQL's address to this `file`, and wait")
+	kafkaFile := flag.String("kafka", "", "write Kafka's address to this `file`, and wait")
 	flag.Parse()
-	if (*shop == "") == (*env == "") {
-		log.Fatal("usage: longshore-shop -shop PATH | -env FILE")
+	if flag.NFlag() != 1 {
+		log.Fatal("usage: longshore-shop -shop PATH | -postgres FILE | -kafka FILE")
 	}
-	if err := run(*shop, *env); err != nil {
+	if err := run(*shop, *postgresFile, *kafkaFile); err != nil {
 		log.Fatal("longshore-shop: ", err)
 	}
 }
 
-func run(program, envFile string) (err error) {
+func run(program, postgresFile, kafkaFile string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	log.Print("Starting PostgreSQL and Kafka...")
+	if kafkaFile != "" {
+		return runKafka(ctx, kafkaFile)
+	}
+	log.Print("Starting PostgreSQL...")
 	var database postgres.Shared
 	defer database.Close()
 	url, err := database.URL()
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
+	if postgresFile != "" {
+		return offerServer(ctx, postgresFile, "DATABASE_URL", url)
+	}
+	if err := runShop(ctx, program, url); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+func runKafka(ctx context.Context, file string) error {
+	log.Print("Starting Kafka...")
 	kafka, err := daemon.New(kafkabroker.Config{Partitions: 4}.Setup)
 	if err != nil && ctx.Err() != nil {
 		return nil // Ctrl-C also ends the programs that prepare Kafka
@@ -85,28 +103,20 @@ func run(program, envFile string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, kafka.Close()) }()
-	if envFile != "" {
-		return offerServers(ctx, envFile, url, kafka.URL)
-	}
-	if err := runShop(ctx, program, url, kafka.URL); !errors.Is(err, context.Canceled) {
-		return err
-	}
-	return nil
+	return errors.Join(offerServer(ctx, file, "KAFKA_BROKERS", kafka.URL), kafka.Close())
 }
 
-// offerServers keeps the servers' addresses in a shell script until ctx ends.
-func offerServers(ctx context.Context, file, database, brokers string) error {
-	script := fmt.Sprintf("export DATABASE_URL='%s'\nexport KAFKA_BROKERS=%s\n", database, brokers)
-	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
+// offerServer keeps a shell script that exports a server's address, until ctx ends.
+func offerServer(ctx context.Context, file, variable, address string) error {
+	if err := os.WriteFile(file, fmt.Appendf(nil, "export %s='%s'\n", variable, address), 0o600); err != nil {
 		return err
 	}
-	log.Printf("The servers are ready, and their addresses are in %s.\nPress Ctrl-C to stop them and delete their data.", file)
+	log.Printf("The server is ready, and %s sets %s.\nPress Ctrl-C to stop it and delete its data.", file, variable)
 	<-ctx.Done()
 	return os.Remove(file)
 }
 
-func runShop(ctx context.Context, program, database, brokers string) error {
+func runShop(ctx context.Context, program, database string) error {
 	port, release, err := freeport.Reserve()
 	if err != nil {
 		return err
@@ -115,15 +125,15 @@ func runShop(ctx context.Context, program, database, brokers string) error {
 	address := fmt.Sprint("127.0.0.1:", port)
 
 	shop := exec.CommandContext(ctx, program, "--admin", "127.0.0.1:0")
-	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS="+brokers, "SHOP_ADDRESS="+address)
+	// A temporary shop must not consume from a Kafka that the user's shell names.
+	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS=", "SHOP_ADDRESS="+address)
 	shop.Stderr = os.Stderr
 	shop.SysProcAttr = childproc.Attributes() // in its own process group, it gets one signal for one Ctrl-C
 	shop.Cancel = func() error { return interrupt(shop.Process) }
 	defer childproc.Pin()()
 	go func() {
 		if waittest.Within(waittest.Timeout, func() bool { return answers(address) }) {
-			command := fmt.Sprintf("DATABASE_URL='%s' KAFKA_BROKERS=%s %s", database, brokers, program)
-			_, _ = strings.NewReplacer("API", address, "SHOP", command).WriteString(os.Stdout, tour)
+			_, _ = strings.NewReplacer("API", address, "DSN", database, "SHOP", program).WriteString(os.Stdout, tour)
 		}
 	}()
 	return shop.Run()
