@@ -60,6 +60,16 @@ func TestShopTour(t *testing.T) {
 	}
 }
 
+// The journal reads PGPORT, so without a warning the plugin could use another server unnoticed.
+func TestShopWarnsOfAConnectionVariableThatThePluginLacks(t *testing.T) {
+	t.Parallel()
+	doctor := "PGPORT=1 KAFKA_BROKERS= DATABASE_URL=postgres://127.0.0.1/shop " + filepath.Join(bin, "shop") + " doctor --offline"
+	out, err := shell(t.Context(), doctor).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "PGPORT") {
+		t.Errorf("got %v, want a warning that names PGPORT:\n%s", err, out)
+	}
+}
+
 func request(t *testing.T, method, address, body string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+address, strings.NewReader(body))

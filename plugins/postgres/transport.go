@@ -44,12 +44,19 @@ func New() pluginapi.Transport {
 			MaxBytes: maxMessageBytes, MaxDelay: maxDelay,
 		},
 		Tools:               &pluginapi.Tools{Watches: []pluginapi.Watch{{Options: `{"temporary": true}`}}, Groups: []string{"group"}},
+		Env:                 connectionVariables(),
 		RetriesReads:        true,
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		CheckSource:         checkSource,
 		CheckDestination:    func(_ *settings.Settings, name string, _ *core.Publishing) error { return checkName("name", name) },
 		Dial:                dial,
 	}.Transport()
+}
+
+// connectionVariables returns the variables that can complete a URL. The host warns if it withholds
+// one, because the plugin could then use another server or login than the service does.
+func connectionVariables() []string {
+	return []string{"PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASS*", "PGSERVICE*", "PGSSL*"}
 }
 
 func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.Source) error {
