@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -47,6 +48,12 @@ func openDatabase(s *settings.Settings) (*database, error) {
 	if err != nil {
 		return nil, invalidURL(err)
 	}
+	// pgx reads a URL with a wrong scheme as key=value pairs, and the server would quote the first key.
+	for name := range config.ConnConfig.RuntimeParams {
+		if strings.ContainsAny(name, ":@/ ") {
+			return nil, invalidURL(nil)
+		}
+	}
 	db := new(database)
 	db.open, db.cancel = context.WithCancel(context.Background())
 	config.MaxConns, config.MinConns, config.MinIdleConns = int32(s.MaxConnections), 0, 0 //nolint:gosec // at most 100
@@ -65,6 +72,7 @@ func (db *database) configure(c *pgx.ConnConfig) {
 	c.ValidateConnect = requireWritable
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "longshore-transport-postgres")
 	c.RuntimeParams["client_encoding"] = "UTF8"
+	c.RuntimeParams["datestyle"] = "ISO" // pgx can parse no other
 	c.RuntimeParams["standard_conforming_strings"] = "on"
 	for _, name := range ignoredParameters {
 		delete(c.RuntimeParams, name)

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -24,7 +25,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
-type options = settings.SubscribeOptions
+// longLease does not expire, however slow the machine is.
+const longLease = core.Duration(time.Hour)
 
 // reporter is what testing.T and rapid.T have in common.
 type reporter interface {
@@ -97,7 +99,7 @@ func newFixture(t *testing.T) *fixture {
 // emptyFixture is like newFixture, without the schema.
 func emptyFixture(t *testing.T) *fixture {
 	t.Parallel()
-	return fixtureAt(t, server.Database(t))
+	return fixtureAt(t, server.Database(t)+"&connect_timeout=60")
 }
 
 func fixtureAt(t *testing.T, url string) *fixture {

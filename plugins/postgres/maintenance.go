@@ -23,12 +23,18 @@ func (s *session) maintain(ctx context.Context) {
 			sweptTo = time.Unix(0, 0) // for IDs that were locked or uncommitted when a sweep passed them
 			s.logAbandoned(ctx)
 		}
-		for more := true; more; {
-			err := s.db.call(ctx, "SELECT * FROM longshore_queue.sweep($1)", []any{sweptTo}, &sweptTo, &more)
-			if err != nil && ctx.Err() == nil {
-				s.log.Warn("could not remove expired deduplication IDs and temporary groups", "error", err)
-			}
-			more = more && err == nil
+		var err error
+		sweptTo, err = s.db.sweep(ctx, sweptTo)
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("could not remove expired deduplication IDs and temporary groups", "error", err)
 		}
 	}
+}
+
+// sweep removes what has expired since a time, and returns the time for the next call.
+func (db *database) sweep(ctx context.Context, since time.Time) (next time.Time, err error) {
+	for more := true; more && err == nil; {
+		err = db.call(ctx, "SELECT * FROM longshore_queue.sweep($1)", []any{since}, &since, &more)
+	}
+	return since, err
 }

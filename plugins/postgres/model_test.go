@@ -277,11 +277,7 @@ func (m *model) finish(t *rapid.T) {
 	for len(m.unacked) > 0 {
 		m.deliveries = nil
 		m.claimAll(t)
-		var acks []verdict
-		for _, l := range m.deliveries {
-			acks = append(acks, verdict{leased: l, action: "a"})
-		}
-		m.checkSettle(acks)
+		m.checkSettle(acks(m.deliveries))
 	}
 	m.pass(time.Hour)
 	m.claimAll(t)

@@ -39,6 +39,13 @@ type verdict struct {
 	after  time.Duration
 }
 
+func acks(all []leased) (verdicts []verdict) {
+	for _, l := range all {
+		verdicts = append(verdicts, verdict{leased: l, action: "a"})
+	}
+	return verdicts
+}
+
 func newQueue(c client, topic string) queue {
 	return queue{c, topic, value[int32](c, "SELECT group_id FROM join_group($1, 'g', false)", topic)}
 }
@@ -97,12 +104,10 @@ func (q queue) drain(ordered bool, room int, lease time.Duration) (numbers []int
 		if len(all) == 0 && !more {
 			return numbers
 		}
-		var acks []verdict
 		for _, l := range all {
 			numbers = append(numbers, l.number)
-			acks = append(acks, verdict{leased: l, action: "a"})
 		}
-		q.settle(acks...)
+		q.settle(acks(all)...)
 	}
 }
 
@@ -119,6 +124,15 @@ func (q queue) expectDrained(room int, want string) {
 	if got := fmt.Sprint(q.drain(true, room, time.Hour)); got != want {
 		q.Fatalf("got the messages %s, want %s", got, want)
 	}
+}
+
+// upTo returns the numbers from 0 to n-1.
+func upTo(n int) []int {
+	numbers := make([]int, n)
+	for i := range numbers {
+		numbers[i] = i
+	}
+	return numbers
 }
 
 func TestMoreDelayedMessagesThanRoomAreAllDelivered(t *testing.T) {
@@ -231,11 +245,7 @@ func TestLargeLateCommitIsDeliveredOnceAndInOrder(t *testing.T) {
 		q.expectDrained(10, "[-1]")
 		slow.exec("COMMIT")
 		q.publish(late, []string{"k"}, 0)
-		want := make([]int, late+1)
-		for i := range want {
-			want[i] = i
-		}
-		q.expectDrained(300, fmt.Sprint(want))
+		q.expectDrained(300, fmt.Sprint(upTo(late+1)))
 		q.expectRows(fmt.Sprintf("SELECT unread, admitted FROM backlog(%d)", q.group), "(0,1)")
 	}
 }

@@ -11,7 +11,9 @@ BEGIN
 			WHERE hashtextextended(topic, slot) = hashtextextended(g.topic, g.slot) AND xid BETWEEN open.first AND open.last
 			OFFSET 0
 		) m
-		WHERE m.id <= c.last_id ORDER BY m.id LIMIT n);
+		-- A restored message can have the ID of any transaction of this server.
+		WHERE m.id <= c.last_id AND (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
+		ORDER BY m.id LIMIT n);
 END $$;
 
 -- Returns the messages that a group has not admitted yet: all late ones, and up to n others. more

@@ -11,6 +11,9 @@ BEGIN
 	END LOOP;
 END $$;
 
+-- read takes the size of the headers from their storage, so they must not be compressed.
+ALTER TABLE messages ALTER headers SET STORAGE EXTERNAL;
+
 -- Most rows live for milliseconds, so a share of the live ones is a poor measure for vacuum.
 -- Truncation would need a lock that stops readers and publishers.
 ALTER TABLE messages SET (autovacuum_vacuum_scale_factor = 0.05, vacuum_truncate = false, toast.vacuum_truncate = false);

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package postgres_test
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/postgres"
+)
+
+// expectDialFault checks that connecting fails permanently, and returns the fault's text.
+func (f *fixture) expectDialFault(code core.FaultCode, text string) string {
+	f.Helper()
+	_, err := f.dial()
+	if fault, _ := errors.AsType[*core.Fault](err); fault == nil || fault.Code != code || fault.Transient || !strings.Contains(err.Error(), text) {
+		f.Fatalf("got %v, want a permanent %v fault with %q", err, code, text)
+	}
+	return err.Error()
+}
+
+// useNewRole makes later connections use a role without privileges, and returns its name.
+func (f *fixture) useNewRole() string {
+	role := value[string](f.db, "SELECT current_database()")
+	f.db.exec("CREATE ROLE " + role + " LOGIN PASSWORD 'hunter2'")
+	f.editURL(func(u *url.URL) { u.User = url.UserPassword(role, "hunter2") })
+	return role
+}
+
+func TestPrintedMigrationCanBeRepeatedAndRunConcurrently(t *testing.T) {
+	f := emptyFixture(t)
+	f.settings.SkipMigration = true
+	f.expectDialFault(core.FaultNotFound, `has no schema longshore_queue: run the SQL from "longshore-transport-postgres --migrations"`)
+	var running sync.WaitGroup
+	for range 3 {
+		running.Go(func() {
+			if err := f.psql(postgres.MigrationSQL()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	running.Wait()
+	f.produce("kept")
+	check(t, f.psql(postgres.MigrationSQL()))
+	f.subscribe(f.connect(), options{Group: "g"}).expect("kept")
+}
+
+func TestMigrationKeepsTheCallersSearchPath(t *testing.T) {
+	f := emptyFixture(t)
+	f.db.exec("BEGIN; SET LOCAL search_path = public;" + postgres.MigrationSQL())
+	f.db.expectRows("SELECT current_setting('search_path')", "(public)")
+}
+
+func TestSchemaIsCreatedAtFirstUseAndNotByADial(t *testing.T) {
+	f := emptyFixture(t)
+	conn := f.connect()
+	check(t, conn.(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: "t"}))
+	check(t, conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}))
+	f.db.expectRows("SELECT to_regnamespace('longshore_queue') IS NULL", "(t)")
+	f.publish(conn, message("1"))
+	f.expectStored("1")
+}
+
+func TestNewerSchemaWorksUnlessItNeedsANewerPlugin(t *testing.T) {
+	f := newFixture(t)
+	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (98, 1)")
+	f.roundTrip(f.connect())
+	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (99, 99)")
+	f.expectDialFault(core.FaultUnsupported, "has version 99, but this plugin has version 1: upgrade the plugin")
+}
+
+func TestServiceRunsWithTheDocumentedGrants(t *testing.T) {
+	f := emptyFixture(t)
+	role := f.useNewRole()
+	f.expectDialFault(core.FaultNotFound, "as a role that may create it")
+	f.db.exec(postgres.MigrationSQL())
+	f.expectDialFault(core.FaultDenied, "grant the privileges")
+	f.db.exec("GRANT USAGE ON SCHEMA longshore_queue TO " + role)
+	f.db.exec("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore_queue TO " + role)
+	f.roundTrip(f.connect())
+	f.newClient().exec(maintenanceCalls)
+}
+
+// maintenanceCalls has the calls that a round trip does not make.
+const maintenanceCalls = `SELECT backlog(1), sweep('epoch'), create_group('t', 'h', true); SELECT remove_group('t', 'h');
+	TABLE status; TABLE abandoned; UPDATE dedup_ids SET expires_at = now(); SELECT sweep('epoch')`
+
+func TestProgramPublishesWithTheDocumentedGrants(t *testing.T) {
+	f := newFixture(t)
+	role := f.useNewRole()
+	f.db.exec(strings.ReplaceAll(`GRANT USAGE ON SCHEMA longshore_queue TO app;
+		GRANT SELECT ON longshore_queue.groups TO app;
+		GRANT INSERT ON longshore_queue.messages TO app;
+		GRANT SELECT, INSERT, UPDATE ON longshore_queue.dedup_ids TO app`, "app", role))
+	program := f.newClient()
+	program.exec("SELECT publish('t', '1')")
+	f.db.exec("SELECT create_group('t', 'g')")
+	program.exec("SELECT publish('t', '2', 'k', dedup_id => 'a'), publish('t', 'duplicate', dedup_id => 'a')")
+	program.expectError("SELECT remove_group('t', 'g')", "42501", "permission denied")
+	f.expectStored("1", "2")
+}
+
+// A table without a replica identity refuses updates and deletes once it is published.
+func TestWorksUnderAPublicationOfAllTables(t *testing.T) {
+	f := newFixture(t)
+	f.db.exec("CREATE PUBLICATION everything FOR ALL TABLES")
+	f.roundTrip(f.connect())
+	f.db.exec(maintenanceCalls)
+}
+
+func TestRunningServiceCreatesADroppedSchemaAgain(t *testing.T) {
+	f := newFixture(t)
+	s := f.serve(options{Group: "g"}, servicetest.Always(nil))
+	f.produce("1")
+	s.AwaitRuns(1)
+	f.awaitRows(statusQuery, "(t,g,0)")
+	s.Eventually("the schema is dropped", func() bool { // the drop can deadlock with a claim
+		_, err := f.db.conn.Exec(t.Context(), "DROP SCHEMA longshore_queue CASCADE")
+		return err == nil
+	})
+	s.Eventually("the loss is logged", func() bool { return len(s.Log.Lines("WARN", "removed with its unacked messages")) > 0 })
+	f.produce("2")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 2")
+}
