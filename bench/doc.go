@@ -5,6 +5,7 @@
 //
 //	make bench ROUNDS=3                  # everything, in about 45 minutes; run "make needs" first
 //	make bench BENCH='Host|File|ZeroMQ'  # these parts need only Go
+//	make bench BENCH='Realistic/broker=PostgreSQL'
 //	make bench BENCH='Host/case=json' ROUNDS=10 SCALE=10
 //
 // BENCH matches the names of the Benchmark functions, whose comments describe their setups. SCALE

@@ -79,20 +79,31 @@ func BenchmarkDriver(b *testing.B) {
 	compare(b, "publish", 300_000, both(func(s *service) { s.publish("orders") })...)
 }
 
-// buildWatermill builds the program in the directory watermill, and returns its path.
-var buildWatermill = sync.OnceValues(func() (string, error) {
-	path, err := filepath.Abs("../bin/bench-watermill")
-	if err != nil {
-		return "", err
-	}
-	if out, err := exec.CommandContext(context.Background(), "go", "build", "-C", "watermill", "-o", path).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build watermill's program: %w\n%s", err, out)
-	}
-	return path, nil
-})
+var buildWatermill, buildRiver = moduleBuilder("watermill"), moduleBuilder("river")
+
+// moduleBuilder returns a function that builds the program in a directory once, and returns its path.
+func moduleBuilder(dir string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		path, err := filepath.Abs("../bin/bench-" + dir)
+		if err != nil {
+			return "", err
+		}
+		cmd := exec.CommandContext(context.Background(), "go", "build", "-C", dir, "-buildvcs=false", "-ldflags=-s -w", "-o", path)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build %s's program: %w\n%s", dir, err, out)
+		}
+		return path, nil
+	})
+}
 
 func (s *sample) watermillProgram() string {
 	path, err := buildWatermill()
+	s.check(err)
+	return path
+}
+
+func (s *sample) riverProgram() string {
+	path, err := buildRiver()
 	s.check(err)
 	return path
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka"
 	"github.com/longshore-go/longshore/plugins/mqtt"
 	"github.com/longshore-go/longshore/plugins/nats"
+	"github.com/longshore-go/longshore/plugins/postgres"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/rabbitmq"
 	"github.com/longshore-go/longshore/plugins/zmq"
@@ -61,7 +62,13 @@ func (s *sample) runPeer(p peer) (resume func()) {
 	spec, err := json.Marshal(p)
 	s.check(err)
 	cmd := exec.CommandContext(s.ctx, os.Args[0])
-	cmd.Env, cmd.Stderr = append(cmd.Environ(), peerEnv+"="+string(spec)), os.Stderr
+	cmd.Env = append(cmd.Environ(), peerEnv+"="+string(spec))
+	return s.startPeer(cmd)
+}
+
+// startPeer starts a program and waits for its first output. resume sends it a line.
+func (s *sample) startPeer(cmd *exec.Cmd) (resume func()) {
+	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe() // closes if this process dies, which stops the peer
 	s.check(err)
 	out, err := cmd.StdoutPipe()
@@ -85,7 +92,7 @@ func servePeer(spec string) error {
 	}
 	transports := map[string]pluginapi.Transport{
 		"file": file.New(), "kafka": kafka.New(), "mqtt": mqtt.New(), "nats": nats.New(),
-		"pulsar": pulsar.New(), "rabbitmq": rabbitmq.New(), "zmq": zmq.New(),
+		"postgres": postgres.New(), "pulsar": pulsar.New(), "rabbitmq": rabbitmq.New(), "zmq": zmq.New(),
 	}
 	ctx, h := context.Background(), newHost()
 	e := h.Endpoint("peer", host.Plugin{Name: p.Transport, InProcess: transports[p.Transport]}, p.Settings)

@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -32,18 +31,10 @@ import (
 const insertRow = "INSERT INTO orders (customer, amount) VALUES ($1, $2)"
 
 // A pgServer is a PostgreSQL server with default settings, so every commit is synced.
-type pgServer struct {
-	*postgres.Server
-	riverProgram func() (string, error)
-}
+type pgServer struct{ *postgres.Server }
 
-func newPGServer(b *testing.B) pgServer {
-	path := filepath.Join(b.TempDir(), "river")
-	return pgServer{postgres.New(b), sync.OnceValues(func() (string, error) {
-		cmd := exec.CommandContext(b.Context(), "go", "build", "-C", "river", "-buildvcs=false", "-ldflags=-s -w", "-o", path)
-		cmd.Stderr = os.Stderr
-		return path, cmd.Run()
-	})}
+func newPGServer(b *testing.B, settings ...string) pgServer {
+	return pgServer{postgres.New(b, settings...)}
 }
 
 // reset empties the server's main database and returns its URL. The checkpoint keeps the
@@ -52,7 +43,11 @@ func (pg pgServer) reset(s *sample) string {
 	url := pg.URL("postgres")
 	conn, err := pgx.Connect(s.ctx, url)
 	s.check(err)
-	_, err = conn.Exec(s.ctx, `DROP SCHEMA IF EXISTS longshore, public CASCADE; CREATE SCHEMA public;
+	// A killed program's last statement may still run, and could deadlock with DROP.
+	_, err = conn.Exec(s.ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+		WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`)
+	s.check(err)
+	_, err = conn.Exec(s.ctx, `DROP SCHEMA IF EXISTS longshore, longshore_queue, public CASCADE; CREATE SCHEMA public;
 		CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer integer, amount float8); CHECKPOINT`)
 	s.check(err)
 	s.check(conn.Close(s.ctx))
@@ -73,8 +68,8 @@ func (s *sample) replica(url string) *service {
 	return s.synthetic(host.WithJournal(s.pgJournal(postgres.Pool(s, url))))
 }
 
-// shortened returns d, or less at a scale that only checks that the benchmarks run.
-func shortened(d time.Duration) time.Duration { return time.Duration(float64(d) * min(10**scale, 1)) }
+// shortened returns a duration or a count, or less at a scale that only checks that the benchmarks run.
+func shortened[T time.Duration | int](v T) T { return T(float64(v) * min(10**scale, 1)) }
 
 // span starts a measurement of the given processes and the server. The returned function ends it
 // and reports the figures for n messages.
@@ -121,9 +116,7 @@ func serverCPU() (total time.Duration) {
 
 // river runs one benchmark of the program in the directory of that name.
 func (pg pgServer) river(s *sample, url string, args ...string) {
-	path, err := pg.riverProgram()
-	s.check(err)
-	cmd := exec.CommandContext(s.ctx, path, slices.Concat([]string{"-url", url, "-n", strconv.Itoa(s.n), "-order", string(payload), "-row", insertRow}, args)...)
+	cmd := exec.CommandContext(s.ctx, s.riverProgram(), slices.Concat([]string{"-url", url, "-n", strconv.Itoa(s.n), "-order", string(payload), "-row", insertRow}, args)...)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe() // closes if this process dies, which stops the program
 	s.check(err)

@@ -5,6 +5,7 @@
 package bench
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -22,13 +23,18 @@ func BenchmarkPostgresSnapshot(b *testing.B) {
 		variant{"default", func(s *sample) { relayThenIdle(s, pg.reset(s)) }},
 		variant{"held-snapshot", func(s *sample) {
 			url := pg.reset(s)
-			backup, err := postgres.Pool(s, url).BeginTx(s.ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
-			s.check(err)
-			defer backup.Rollback(s.ctx)
-			_, err = backup.Exec(s.ctx, "SELECT FROM orders")
-			s.check(err)
+			s.holdSnapshot(url)
 			relayThenIdle(s, url)
 		}})
+}
+
+// holdSnapshot keeps vacuum from removing rows until the sample ends.
+func (s *sample) holdSnapshot(url string) {
+	backup, err := postgres.Pool(s, url).BeginTx(s.ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	s.check(err)
+	s.Cleanup(func() { s.check(backup.Rollback(context.Background())) })
+	_, err = backup.Exec(s.ctx, "SELECT FROM orders")
+	s.check(err)
 }
 
 // relayThenIdle copies one batch of messages in SQL, because the application would be slower than the relay.

@@ -58,15 +58,22 @@ func (p *consumerProgram) read(word string) reading {
 	return p.s.read(withPlugins(p.pid))
 }
 
-// finish waits for the last message, and returns the 99th percentile wait of the healthy ones.
-func (p *consumerProgram) finish(ordered bool) (wait time.Duration) {
+// finish waits for the last message, and returns the median and 99th percentile waits of the healthy ones.
+func (p *consumerProgram) finish(ordered bool) (median, p99 time.Duration) {
 	var overtakes int
-	_, err := fmt.Sscan(p.await(workload.Done), &wait, &overtakes)
+	_, err := fmt.Sscan(p.await(workload.Done), &median, &p99, &overtakes)
 	p.s.check(err)
 	if ordered && overtakes > 0 {
 		p.s.Fatalf("%d messages succeeded after a later one with their key", overtakes)
 	}
-	return wait
+	return median, p99
+}
+
+// reportWaits waits for the last message, and reports how long the healthy ones waited.
+func (p *consumerProgram) reportWaits(ordered bool) {
+	median, p99 := p.finish(ordered)
+	p.s.ReportMetric(float64(median), "p50-ns")
+	p.s.ReportMetric(float64(p99), "p99-ns")
 }
 
 // reportMemory reports the peak resident sizes of the program and its plugin, added up.

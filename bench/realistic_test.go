@@ -29,10 +29,8 @@ import (
 const (
 	realisticBacklog = 100_000
 	rareFailures     = 0.005
-	// The paced case publishes 1,000 messages a second.
-	pacedMessages = 3000
-	pacedInterval = time.Millisecond
-	brokerDelay   = 10 * time.Millisecond // for a round trip
+	pacedMessages    = 3000
+	brokerDelay      = 10 * time.Millisecond // for a round trip
 )
 
 // BenchmarkRealistic runs package workload on each broker.
@@ -55,6 +53,8 @@ const (
 // watermill has no Pub/Sub for Pulsar, so longshore is compared with command pulsarclient there.
 // Both read a shared subscription of a topic without partitions or batches, retry with delayed
 // nacks, and log each failure. The broker is as in BenchmarkPulsar.
+//
+// realisticOnPostgres describes the setup on PostgreSQL.
 //
 // The ceiling is the rate of 64 goroutines that only sleep. No consumer can reach it: failures take
 // 5% of the calls, and Go rounds an idle process's timers up to a millisecond.
@@ -90,6 +90,7 @@ func BenchmarkRealistic(b *testing.B) {
 		c := realisticCase{transport: "pulsar", addressKey: "url", url: startPulsar(b).URL(), failures: workload.Failures, filled: map[int]string{}}
 		c.run(b, "pulsar")
 	})
+	b.Run("broker=PostgreSQL", realisticOnPostgres)
 }
 
 type realisticCase struct {
@@ -172,11 +173,11 @@ func (c realisticCase) paced(start starter) func(*sample) {
 		p := start(s, topic)
 		p.await(workload.Ready)
 		publisher := c.publisher(topic, s.n/5)
-		publisher.Later, publisher.Every = s.n-s.n/5, pacedInterval
+		publisher.Later, publisher.Every = s.n-s.n/5, workload.Pace
 		resume := s.runPeer(publisher)
 		p.await(workload.Warm) // so that the time to join a group is not counted as waiting
 		resume()
-		s.ReportMetric(float64(p.finish(c.keepOrder)), "p99-ns")
+		p.reportWaits(c.keepOrder)
 	}
 }
 
@@ -238,6 +239,9 @@ func (c realisticCase) subscription(url, topic string) (settings, options map[st
 	switch c.transport {
 	case "mqtt":
 		settings = map[string]any{c.addressKey: url, "client_id": topic, "clean_start": false, "session_expiry": "1h"}
+	case "postgres":
+		settings = map[string]any{c.addressKey: url}
+		options["group"] = "orders"
 	case "kafka", "nats":
 		options["group"] = rand.Text()
 	case "pulsar": // the subscription of newTopic is never read, so it retains the messages

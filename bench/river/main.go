@@ -5,7 +5,7 @@
 //
 // The caller keeps the time. The program prints a line, waits for a byte of input, runs the timed
 // part and prints any latencies as JSON. It lives until its input closes, so that the caller can
-// read its CPU time.
+// read its CPU time. The benchmarks "orders" and "feed" follow package workload instead.
 package main
 
 import (
@@ -30,6 +30,8 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
 	"github.com/riverqueue/river/rivertype"
+
+	"github.com/longshore-go/longshore/bench/workload"
 )
 
 // order matches source.Order.
@@ -45,7 +47,10 @@ func (order) Kind() string { return "order" }
 
 type bench struct {
 	n, workers int
+	later      int
+	failures   float64
 	delay      time.Duration
+	cooldown   time.Duration
 	tuned      bool
 	insertRow  string
 	order      order
@@ -61,10 +66,15 @@ func main() {
 	flag.DurationVar(&b.delay, "delay", 0, "the retry delay, or the mean time between inserts")
 	flag.BoolVar(&b.tuned, "tuned", false, "fetch as often as River allows")
 	flag.StringVar(&b.insertRow, "row", "", "`SQL` that inserts a business row from a customer and an amount")
+	flag.DurationVar(&b.cooldown, "cooldown", river.FetchCooldownMin, "the time between fetches of orders")
+	flag.IntVar(&b.later, "later", 0, "jobs that feed inserts at a steady pace, after the first n")
+	flag.Float64Var(&b.failures, "failures", workload.Failures, "the share of orders that fail once")
 	flag.Parse()
-	run := map[string]func(context.Context) []time.Duration{"fail-once": b.failOnce, "insert": b.insert, "latency": b.latency}[flag.Arg(0)]
+	run := map[string]func(context.Context) []time.Duration{
+		"fail-once": b.failOnce, "insert": b.insert, "latency": b.latency, "orders": b.orders, "feed": b.feed,
+	}[flag.Arg(0)]
 	if run == nil {
-		log.Fatalf("unknown benchmark %q: use fail-once, insert or latency", flag.Arg(0))
+		log.Fatalf("unknown benchmark %q: use fail-once, insert, latency, orders or feed", flag.Arg(0))
 	}
 	check(json.Unmarshal([]byte(*payload), &b.order))
 

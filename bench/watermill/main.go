@@ -39,22 +39,32 @@ var nextPayload = workload.Cycle(func(i int) []byte {
 
 func main() {
 	n := flag.Int64("n", 100_000, "messages, of which the first tenth is warm-up")
-	name := flag.String("broker", "", "kafka, nats or rabbitmq; the default is watermill's Go channel")
+	name := flag.String("broker", "", "kafka, nats, rabbitmq or, with -orders, postgres; the default is watermill's Go channel")
 	url := flag.String("url", "", "the broker's address")
 	topic := flag.String("topic", "orders", "an existing topic, subject or queue")
 	publish := flag.Bool("publish", false, "publish to the broker instead of consuming its backlog")
 	orders := flag.Bool("orders", false, "run package workload instead, which prints its own lines")
-	keepOrder := flag.Bool("keep-order", false, "with -orders on Kafka, keep each key in order through retries")
+	keepOrder := flag.Bool("keep-order", false, "with -orders on Kafka or PostgreSQL, keep each key in order through retries")
 	failures := flag.Float64("failures", workload.Failures, "with -orders, the share of messages that fail once")
 	database := flag.String("database", "", "run the production benchmark instead, on Kafka and this PostgreSQL URL")
 	forwarders := flag.Int("forwarders", 1, "with -database, the number of outbox tables")
+	var tables sqlTables
+	flag.IntVar(&tables.count, "tables", 1, "on PostgreSQL, the number of tables that share the keys")
+	flag.DurationVar(&tables.poll, "poll", pollInterval, "on PostgreSQL, the time between the queries of an idle table")
+	flag.BoolVar(&tables.queue, "queue", false, "on PostgreSQL, use the queue schema instead of offsets")
+	feed := flag.Bool("feed", false, "publish the messages of package workload to PostgreSQL instead")
+	later := flag.Int("later", 0, "with -feed, messages to publish at a steady pace, after the first n")
 	flag.Parse()
+	if *feed {
+		tables.feed(*url, int(*n), *later)
+		return
+	}
 	if *database != "" {
 		runProduction(*database, *url, *topic, int(*n), *forwarders)
 		return
 	}
 	if *orders {
-		runOrders(*name, *url, *topic, workload.NewHandler(int(*n), *failures, os.Stdout), *keepOrder)
+		runOrders(*name, *url, *topic, workload.NewHandler(int(*n), *failures, os.Stdout), *keepOrder, tables)
 		return
 	}
 

@@ -34,7 +34,7 @@ type orders struct {
 	subscribed func() // if not nil, runs once the router has subscribed
 }
 
-func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder bool) {
+func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder bool, tables sqlTables) {
 	router, err := message.NewRouter(message.RouterConfig{}, errorLogger)
 	check(err)
 	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: handler, router: router}
@@ -45,6 +45,8 @@ func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder b
 		o.onNATS()
 	case "rabbitmq":
 		o.onRabbitMQ()
+	case "postgres":
+		o.onPostgres(tables)
 	default:
 		log.Fatalf("unknown broker %q", broker)
 	}
@@ -58,12 +60,14 @@ func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder b
 	check(router.Run(context.Background()))
 }
 
-func (o *orders) handle(m *message.Message) error {
+func (o *orders) handle(m *message.Message) error { return decode(m, o.handler.Handle) }
+
+func decode(m *message.Message, handle func(*workload.Order) error) error {
 	var order workload.Order
 	if err := json.Unmarshal(m.Payload, &order); err != nil {
 		return err
 	}
-	return o.handler.Handle(&order)
+	return handle(&order)
 }
 
 // partitionBuffer is how many messages sarama may queue for each partition. It holds a whole fetch.

@@ -29,7 +29,7 @@ const (
 	Ready    = "ready"
 	Warm     = "warm"     // a fifth of the messages have succeeded
 	Measured = "measured" // four fifths; after that the last retries leave the workers idle
-	Done     = "done"     // all of them; followed by the 99th percentile wait and the overtakes
+	Done     = "done"     // all of them; followed by the median and 99th percentile waits, and the overtakes
 )
 
 var errBusy = errors.New("the database is busy")
@@ -39,6 +39,7 @@ type Handler struct {
 	out      io.Writer
 	n        int
 	failures float64
+	slots    chan struct{} // one for each worker
 
 	mu        sync.Mutex
 	states    []state // by number
@@ -67,7 +68,7 @@ const maxWaits = 100_000
 // NewHandler returns a handler that reports to out until n orders have succeeded. failures is the
 // share of orders that fail their first attempt.
 func NewHandler(n int, failures float64, out io.Writer) *Handler {
-	return &Handler{out: out, n: n, failures: failures, states: make([]state, n)}
+	return &Handler{out: out, n: n, failures: failures, slots: make(chan struct{}, Workers), states: make([]state, n)}
 }
 
 // Handle takes [Work], whether it fails or not.
@@ -102,20 +103,28 @@ func (h *Handler) Handle(o *Order) error {
 	case n - n/5:
 		h.report(Measured)
 	case n:
-		h.report(Done, h.longWait().Nanoseconds(), h.overtakes)
+		h.report(Done, h.wait(50).Nanoseconds(), h.wait(99).Nanoseconds(), h.overtakes)
 	}
 	return nil
+}
+
+// HandleInTurn is like [Handler.Handle], but waits while [Workers] other calls run. A library can
+// then prefetch messages by running more workers than that.
+func (h *Handler) HandleInTurn(o *Order) error {
+	h.slots <- struct{}{}
+	defer func() { <-h.slots }()
+	return h.Handle(o)
 }
 
 // Ready reports that the program is subscribed.
 func (h *Handler) Ready() { h.report(Ready) }
 
-func (h *Handler) longWait() time.Duration {
+func (h *Handler) wait(percentile int) time.Duration {
 	if len(h.waits) == 0 {
 		return 0
 	}
 	slices.Sort(h.waits)
-	return h.waits[len(h.waits)*99/100]
+	return h.waits[len(h.waits)*percentile/100]
 }
 
 func (h *Handler) report(line ...any) {

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"testing"
+
+	"github.com/longshore-go/longshore/bench/workload"
+)
+
+// realisticOnPostgres is the part of BenchmarkRealistic in which PostgreSQL is the broker. Each
+// sample starts with new tables. longshore has default settings, and its journal in the same
+// database. The rivals are tuned separately for the backlog and for the paced case.
+func realisticOnPostgres(b *testing.B) {
+	pg := newPGServer(b, "max_connections=300")
+	url := pg.URL("postgres")
+	c := postgresCase{pg: pg, realisticCase: realisticCase{
+		transport: "postgres", addressKey: "url", url: url, failures: workload.Failures,
+		journal: func(*sample) string { return url },
+	}}
+	compare(b, "postgres", realisticBacklog,
+		c.backlog(c.longshore()),
+		c.backlog(c.river("-workers=2000", "-cooldown=20ms")),
+		c.backlog(c.watermill(96, "-queue")))
+	compare(b, "postgres-paced", pacedMessages,
+		c.paced(c.longshore()),
+		c.paced(c.river("-workers=2000", "-cooldown=1ms")),
+		c.paced(c.watermill(8, "-queue", "-poll=1ms")))
+	c.keepOrder = true
+	compare(b, "postgres-keep-order", realisticBacklog, c.backlog(c.longshore()), c.backlog(c.watermill(256, "-queue")))
+	c.failures = 0
+	compare(b, "postgres-keep-order-no-failures", realisticBacklog, c.backlog(c.longshore()), c.backlog(c.watermill(96, "-queue")))
+}
+
+// A postgresCase is a realisticCase in which each library has its own tables and publisher.
+type postgresCase struct {
+	realisticCase
+	pg pgServer
+}
+
+// A library is one variant of a postgresCase.
+type library struct {
+	name string
+	// publish stores n messages. After resume, it publishes later more at a steady pace.
+	publish func(s *sample, n, later int) (resume func())
+	consume func(s *sample) *consumerProgram
+}
+
+func (c postgresCase) longshore() library {
+	const topic = "orders"
+	return library{
+		name: "default",
+		publish: func(s *sample, n, later int) func() {
+			p := c.publisher(topic, n)
+			if later > 0 {
+				p.Later, p.Every = later, workload.Pace
+			}
+			return s.runPeer(p)
+		},
+		consume: func(s *sample) *consumerProgram { return c.realisticCase.longshore(s, topic) },
+	}
+}
+
+func (c postgresCase) river(tuning ...string) library {
+	flags := append([]string{"-url", withConnections(c.url, 10), "-delay=925ms"}, tuning...)
+	return library{
+		name: "river-tuned",
+		publish: func(s *sample, n, later int) func() {
+			return s.feed(s.riverProgram(), n, later, append(flags, "feed")...)
+		},
+		consume: func(s *sample) *consumerProgram {
+			return s.startConsumer(s.riverProgram(), append(flags, fmt.Sprint("-n=", s.n), "orders")...)
+		},
+	}
+}
+
+func (c postgresCase) watermill(tables int, tuning ...string) library {
+	tables = max(shortened(tables), 1)
+	flags := append([]string{"-url", c.url, fmt.Sprint("-tables=", tables)}, tuning...)
+	return library{
+		name: "watermill-tuned",
+		publish: func(s *sample, n, later int) func() {
+			return s.feed(s.watermillProgram(), n, later, append(flags, "-feed")...)
+		},
+		consume: func(s *sample) *consumerProgram {
+			if c.keepOrder && c.failures > 0 { // after that, the luckiest tables run dry
+				s.n = max(s.n/2, minMessages)
+			}
+			return s.startConsumer(s.watermillProgram(), slices.Concat(flags, c.flags(s, "orders"), []string{"-orders"})...)
+		},
+	}
+}
+
+// feed runs a program that publishes with workload.Feed.
+func (s *sample) feed(program string, n, later int, args ...string) (resume func()) {
+	counts := []string{fmt.Sprint("-n=", n), fmt.Sprint("-later=", later)}
+	return s.startPeer(exec.CommandContext(s.ctx, program, append(counts, args...)...))
+}
+
+// backlog measures a library that starts behind, in a database with current statistics.
+func (c postgresCase) backlog(l library) variant {
+	return variant{l.name, func(s *sample) {
+		c.pg.reset(s)
+		l.publish(s, s.n, 0)
+		c.pg.Exec(s, "VACUUM ANALYZE")
+		c.pg.Exec(s, "CHECKPOINT")
+		p := l.consume(s)
+		from, serverFrom := p.read(workload.Warm), serverCPU()
+		to, serverTo := p.read(workload.Measured), serverCPU()
+		measured := s.n - 2*(s.n/5)
+		s.reportRate(measured, from, to)
+		if serverTo > 0 {
+			s.ReportMetric(float64(serverTo-serverFrom)/float64(measured), "postgres-cpu-ns/msg")
+		}
+		p.finish(c.keepOrder)
+		p.reportMemory()
+	}}
+}
+
+// paced measures how long healthy messages wait under a light load.
+func (c postgresCase) paced(l library) variant {
+	return variant{l.name, func(s *sample) {
+		c.pg.reset(s)
+		resume := l.publish(s, s.n/5, s.n-s.n/5)
+		p := l.consume(s)
+		p.await(workload.Warm)
+		resume()
+		p.reportWaits(c.keepOrder)
+	}}
+}
