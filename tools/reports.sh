@@ -87,7 +87,14 @@ for settings in tools/conformance/*.yaml; do
 		broker "${name%%-*}" bin/longshore-broker "${name%%-*}"
 		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
-		args+=(--broker "${url#*://}" --create "bin/longshore-broker ${name%%-*} create" --refuse "bin/longshore-broker ${name%%-*} refuse")
+		address=${url#*://}
+		address=${address#*@}
+		args+=(--broker "${address%%/*}" --refuse "bin/longshore-broker ${name%%-*} refuse")
+		if [ "$name" = postgres ]; then # its topics always exist
+			args+=(--stalled stalled --restart "tools/conformance/hook.sh restart '$scratch/postgres.url' ${brokers##* }")
+		else
+			args+=(--create "bin/longshore-broker ${name%%-*} create")
+		fi
 	fi
 	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
 	report "$name" "${args[@]}" &

@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func orderCases() []Case {
@@ -26,6 +27,12 @@ func orderCases() []Case {
 			Claim:   "After a graceful restart, a key's unfinished messages arrive in order, before newer ones, and without waiting for a lease.",
 			Fix:     "Before the subscription closes, flush its acks and hand its unfinished messages back to the broker in order.",
 			Applies: applies, Needs: needs, KeepsOrder: true, Run: caseKeyOrderAcrossRestart,
+		},
+		{
+			ID: "order/second-consumer", Section: sectionStreams,
+			Claim:   "With orders_keys, a second consumer gets no later message of a key while an earlier one is unacked.",
+			Fix:     "Declare orders_keys only if the broker locks a key while one of its messages is unacked.",
+			Applies: allConditions(ifSubscribes, ifOrdersKeys), Needs: needs, KeepsOrder: true, Run: caseKeyOrderAcrossConsumers,
 		},
 	}
 }
@@ -68,7 +75,7 @@ func caseKeyOrderAcrossOutage(t *Trial) {
 	case k.endsOnNewest():
 	case expired:
 		t.Skipf("the lease of %v expired before the plugin had reconnected; configure a longer one", k.lease)
-	case reordered && !t.Info.All(ordersKeys):
+	case reordered && !t.Info.OrdersKeys:
 		t.Skipf("the broker reordered the key's messages")
 	default:
 		t.Errorf("a message was delivered after newer ones of its key: a host would have handled %v", k.handled)
@@ -96,11 +103,57 @@ func caseKeyOrderAcrossRestart(t *Trial) {
 
 	t.Notef("the key's messages were handled in the order %v", k.handled)
 	switch {
-	case !slices.IsSorted(k.handled) && t.Info.All(ordersKeys):
+	case !slices.IsSorted(k.handled) && t.Info.OrdersKeys:
 		t.Errorf("the profile declares orders_keys, but a host would have handled %v", k.handled)
 	case waited:
 		t.Skipf("unfinished messages were not redelivered before their lease of %v expired; hand them back at shutdown", k.lease)
 	case !slices.IsSorted(k.handled):
 		t.Skipf("the broker reordered the key's messages")
 	}
+}
+
+// caseKeyOrderAcrossConsumers fills one consumer's window with a key's oldest message, so that a
+// broker which does not lock the key gives the next one to another consumer.
+func caseKeyOrderAcrossConsumers(t *Trial) {
+	first := t.StartConnected()
+	k := &keyHandler{t: t, sub: first.Open(t.registration())}
+	k.sub.Credit(1, defaultWindowBytes)
+	k.feed(1)
+	if oldest := k.next(); oldest.Caps.Unsettled == core.UnsettledOnTimeout {
+		k.lease = oldest.Caps.MaxHold
+	}
+	k.feed(3)
+	_, other := t.startSecondConsumer(0)
+	other.awaitDelivery(t.Subject.Quiet)
+	k.sub.End()
+	first.Close()
+
+	k.sub = other
+	k.handleAll()
+	k.sub.shutDown()
+	if k.handled[0] != 0 {
+		t.Errorf("a second consumer got later messages of a key before its oldest: a host would have handled %v", k.handled)
+	}
+}
+
+func ifOrdersKeys(info *PluginInfo) string {
+	if !info.OrdersKeys {
+		return "the plugin does not declare orders_keys"
+	}
+	return ""
+}
+
+// ordersKeysOnRequest reports whether every profile of a subscription with KeepOrder has OrdersKeys.
+// A plugin may lock keys only for such subscriptions.
+func (p *Process) ordersKeysOnRequest() bool {
+	r := p.t.registration()
+	r.KeepOrder = true
+	ctx, cancel := p.t.stepContext()
+	defer cancel()
+	response, err := p.link.Inspect(ctx, &transportpb.InspectRequest{Registrations: []*transportpb.Registration{r}})
+	if err != nil || len(response.GetRegistrations()) != 1 {
+		return false // the next Inspect reports the failure
+	}
+	profiles := response.GetRegistrations()[0].GetProfiles()
+	return len(profiles) > 0 && !slices.ContainsFunc(profiles, func(c *transportpb.Capabilities) bool { return !c.GetOrdersKeys() })
 }

@@ -35,7 +35,9 @@ func ownershipCases() []Case {
 // ifKeysCanMove limits a case to sources that can give a key to another consumer while this one
 // still has messages of it.
 func ifKeysCanMove(info *PluginInfo) string {
-	shared := func(c core.Capabilities) bool { return redelivers(c) && !c.Exclusive && !c.OrdersKeys }
+	shared := func(c core.Capabilities) bool {
+		return redelivers(c) && !c.Exclusive && !c.OrdersKeys && !info.OrdersKeys
+	}
 	if info.ConfirmsOwnership || info.Any(survivesReconnect) {
 		return ""
 	}

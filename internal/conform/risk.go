@@ -40,8 +40,9 @@ var risks = map[string]string{
 		"Keep one replica active, or check a version number in the handler.",
 	"unsettled/ownership": "With KeepOrder, a replica that was frozen or cut off may handle old messages after another has handled newer ones. " +
 		"Run one replica, or use the inbox.",
-	"order/disconnect": "With KeepOrder, a key may end on an old message after a lost connection. Check a version number in the handler.",
-	"order/restart":    "With KeepOrder, a restart may delay a key or make it end on an old message. Check a version number in the handler.",
+	"order/disconnect":      "With KeepOrder, a key may end on an old message after a lost connection. Check a version number in the handler.",
+	"order/second-consumer": "With KeepOrder, two replicas may handle one key at once. Run one replica.",
+	"order/restart":         "With KeepOrder, a restart may delay a key or make it end on an old message. Check a version number in the handler.",
 }
 
 // risk returns what a user risks if c is not proved.

@@ -267,6 +267,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	if fault := p.Configure(t.Settings); fault != nil {
 		return nil, &SettingsError{Plugin: d.GetName(), Step: "settings", Fault: fault}
 	}
+	info.OrdersKeys = !s.SendOnly && p.ordersKeysOnRequest()
 	if err := info.inspect(t, p); err != nil {
 		return nil, err
 	}
@@ -286,6 +287,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 		info.Profiles = sub.Profiles()
 		sub.Cancel()
 		info.ConfirmsOwnership = sub.confirmsOwnership
+		info.OrdersKeys = info.OrdersKeys || info.All(ordersKeys)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

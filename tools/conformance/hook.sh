@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# hook.sh has the --create and --refuse commands that reports.sh uses for Mosquitto and Pulsar.
+# hook.sh has the --create, --refuse and --restart commands that reports.sh uses.
 set -euo pipefail
 request() { curl --silent --show-error --noproxy '*' --max-time 60 --header 'Content-Type: application/json' "$@"; }
 topic=admin/v2/persistent/public/default/${LONGSHORE_CONFORM_NAME:-}
@@ -19,6 +19,14 @@ pulsar-create) # ADMIN_URL
 pulsar-refuse) # ADMIN_URL
 	request --fail --data 2048 "$2/$topic/maxMessageSize"
 	until [ "$(request "$2/$topic/maxMessageSize")" = 2048 ]; do sleep 0.05; done
+	;;
+restart) # OUTPUT_FILE PID. longshore-broker prints a line after each start.
+	starts=$(wc -l <"$2")
+	kill -HUP "$3"
+	while [ "$(wc -l <"$2")" = "$starts" ]; do
+		kill -0 "$3"
+		sleep 0.05
+	done
 	;;
 *)
 	echo "unknown hook $1" >&2

@@ -77,12 +77,17 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 		{id: "order/disconnect", defect: "ignores-failed-acks", lease: "8s", want: conform.Failed, text: "[0 1 2 3 4 5 6 7 1"},
 		{id: "order/restart", want: conform.Passed},
 		{id: "order/restart", defect: "keeps-leases", lease: "3s", want: conform.NotRun, text: "hand them back"},
+		{id: "order/second-consumer", want: conform.NotApplicable},
+		{id: "order/second-consumer", defect: "claims-key-order", want: conform.Failed, text: "before its oldest"},
 	} {
 		runs.Go(func() {
 			t.Run(tt.id+"/"+cmp.Or(tt.defect, "correct"), func(t *testing.T) {
 				s := queueSubject(t, tt.defect, tt.lease)
 				if tt.defect == "ignores-failed-entries" {
 					s.Wait = 10 * time.Second // the loss shows only as a timeout
+				}
+				if tt.defect == "claims-key-order" {
+					s.Quiet = time.Minute // the second consumer must get a delivery in this time
 				}
 				r := run(t, s, func() {}, tt.id)[0]
 				if text := fmt.Sprint(r.Reason, r.Faults); r.Status != tt.want || !strings.Contains(text, tt.text) {

@@ -34,6 +34,7 @@ var hooks = map[string]func(context.Context, destination) error{
 	"rabbitmq refuse": limitQueue,
 	"kafka create":    createTopic,
 	"kafka refuse":    limitTopic,
+	"postgres refuse": limitPostgresTopic,
 }
 
 // destination is a name that the suite passes to a command, with the plugin's settings.

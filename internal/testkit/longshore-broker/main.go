@@ -2,9 +2,9 @@
 
 //go:build integration
 
-// Command longshore-broker runs a NATS, RabbitMQ or Kafka test broker until SIGINT or SIGTERM,
-// and prints its address. With the second argument "create" or "refuse", it is instead the command
-// for that flag of "longshore conform".
+// Command longshore-broker runs a NATS, RabbitMQ, Kafka or PostgreSQL test broker until SIGINT or
+// SIGTERM, and prints its address. With the second argument "create" or "refuse", it is instead the
+// command for that flag of "longshore conform".
 package main
 
 import (
@@ -41,8 +41,11 @@ func run(args []string) (err error) {
 	if hook := hooks[strings.Join(args, " ")]; hook != nil {
 		return runHook(ctx, hook)
 	}
+	if len(args) == 1 && args[0] == "postgres" {
+		return servePostgres(ctx)
+	}
 	if len(args) != 1 || setups[args[0]] == nil {
-		return errors.New("usage: longshore-broker nats|rabbitmq|kafka [create|refuse]")
+		return errors.New("usage: longshore-broker nats|rabbitmq|kafka|postgres [create|refuse]")
 	}
 	s, err := daemon.New(setups[args[0]])
 	if err != nil {

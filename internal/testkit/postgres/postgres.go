@@ -205,6 +205,12 @@ func (s *Shared) URL() (string, error) {
 	return s.server.URL("postgres"), s.err
 }
 
+// Restart crashes the running server, and starts it again. No other test may be using it.
+func (s *Shared) Restart() error {
+	s.server.Stop()
+	return s.server.daemon.Start()
+}
+
 // Close stops the server, if it was started.
 func (s *Shared) Close() {
 	if s.server.daemon != nil {

@@ -41,11 +41,12 @@ type handle struct {
 func main() {
 	pluginapi.Serve(driver.Driver[settings]{
 		Name: "queue", Version: "0.1.0",
-		Capabilities: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour},
+		Capabilities: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour, OrdersKeys: true},
 		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport},
 		Dial:         dial,
-		CheckSource: func(s *settings, _ pluginapi.Registration, source *driver.Source) error {
+		CheckSource: func(s *settings, r pluginapi.Registration, source *driver.Source) error {
 			source.Capabilities.MaxHold = time.Duration(s.Lease)
+			source.Capabilities.OrdersKeys = r.KeepOrder && s.Defect == "claims-key-order"
 			return nil
 		},
 	}.Transport())

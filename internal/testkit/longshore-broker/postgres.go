@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	transport "github.com/longshore-go/longshore/plugins/postgres"
+)
+
+// faultsSQL blocks publishes to the topic "stalled", and imitates a full disk for messages above a
+// topic's limit. The trigger is created at startup, because that needs a lock on all topics.
+const faultsSQL = `
+CREATE TABLE public.limits (topic text, max_bytes integer);
+CREATE FUNCTION public.inject_faults() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+	IF NEW.topic = 'stalled' THEN
+		PERFORM pg_sleep_for('1 hour');
+	ELSIF EXISTS (SELECT FROM public.limits WHERE topic = NEW.topic AND max_bytes < octet_length(NEW.payload)) THEN
+		RAISE disk_full;
+	END IF;
+	RETURN NEW;
+END $$;
+CREATE TRIGGER faults BEFORE INSERT ON longshore_queue.messages FOR EACH ROW EXECUTE FUNCTION public.inject_faults()`
+
+// servePostgres runs a server until ctx ends. SIGHUP crashes and restarts it. It prints the URL
+// after each start.
+func servePostgres(ctx context.Context) error {
+	restart := make(chan os.Signal, 1)
+	signal.Notify(restart, syscall.SIGHUP)
+	var server postgres.Shared
+	defer server.Close()
+	url, err := server.URL()
+	if err != nil {
+		return err
+	}
+	if err := execSQL(ctx, url, transport.MigrationSQL()+faultsSQL); err != nil {
+		return err
+	}
+	for {
+		if _, err := fmt.Fprintln(os.Stdout, url); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-restart:
+		}
+		if err := server.Restart(); err != nil {
+			return err
+		}
+	}
+}
+
+func limitPostgresTopic(ctx context.Context, d destination) error {
+	return execSQL(ctx, d.URL, "INSERT INTO limits VALUES ($1, $2)", d.name, sizeLimit)
+}
+
+func execSQL(ctx context.Context, url, sql string, args ...any) error {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, sql, args...)
+	return errors.Join(err, conn.Close(ctx))
+}

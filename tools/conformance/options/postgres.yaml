@@ -1,0 +1,3 @@
+# Cases wait for leases to expire.
+group: conform
+lease: 2s

@@ -1,0 +1,2 @@
+# reports.sh substitutes the URL of the server it starts.
+url: BROKER_URL
