@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/fallback"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/process"
@@ -132,7 +133,8 @@ func ReplaceEach(brokers map[string]*Broker) host.Option {
 // substitute returns the broker's replacement for an endpoint's plugin and settings.
 func (b *Broker) substitute(p host.Plugin, s any, source ...core.Capabilities) (host.Plugin, any) {
 	fake := newTransport(b, source)
-	fake.eventPrefix = specOf(p).CloudEventsPrefix
+	spec := specOf(p)
+	fake.eventPrefix, fake.ordersOnRequest = spec.CloudEventsPrefix, fallback.For(spec.Name).OrdersOnRequest
 	plugin := host.Plugin{Name: transportName, InProcess: fake, Optional: p.Optional}
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
 		return plugin, s // keep settings that cannot be encoded, so that startup reports them
@@ -171,13 +173,13 @@ func (b *Broker) Destination(name string, p core.Publishing) {
 
 // settings returns the memory transport's settings. source is the default for
 // subscriptions that Broker.Source has not configured.
-func (b *Broker) settings(source []core.Capabilities) settings.Settings {
+func (b *Broker) settings(source []core.Capabilities, ordersOnRequest bool) settings.Settings {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(source) == 0 {
 		source = []core.Capabilities{Queue()}
 	}
-	s := settings.Settings{Address: "in process"}.With(Rest, source...)
+	s := settings.Settings{Address: "in process"}.WithSource(Rest, settings.Source{OrdersOnRequest: ordersOnRequest}).With(Rest, source...)
 	for name, profiles := range b.sources {
 		s = s.With(name, profiles...)
 	}

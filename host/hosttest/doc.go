@@ -44,6 +44,7 @@
 //	                             MaxHold and UnsettledOnTimeout
 //	Pulsar Exclusive, Failover   the same, without delivery counts
 //	Kafka, NATS, RabbitMQ        the functions of those names
+//	PostgreSQL                   NATS; with KeepOrder, also OrdersKeys
 //	other log with offsets       Log
 //	Redis Streams example        CountingLease, unordered; MaxHold is its hold
 //	SQS and similar              CountingLease; MaxHold is the visibility timeout

@@ -46,6 +46,33 @@ func TestKinds(t *testing.T) {
 	}
 }
 
+func TestOrdersKeysHoldsAKeyUntilItsLeaseExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := hosttest.NATS()
+		source.OrdersKeys = true
+		b := hosttest.NewBroker()
+		b.Source("orders", source)
+		h := host.New(b.Replace(), hosttest.Logger(t))
+		var handled []string
+		host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			handled = append(handled, string(m.Value))
+			return nil
+		})
+		s := hosttest.Start(t, h)
+		keyed := func(key, text string) hosttest.Message {
+			return hosttest.Message{Payload: []byte(text), Headers: core.Headers{{Name: "partition-key", Value: []byte(key)}}}
+		}
+		b.Lose("orders", 1)
+		b.Deliver("orders", keyed("a", "a1"))
+		synctest.Wait()
+		b.Deliver("orders", keyed("a", "a2"), keyed("b", "b1"))
+		s.Wait()
+		if got := fmt.Sprint(handled); got != "[b1 a1 a2]" {
+			t.Errorf("handled %v, want a2 to wait for a1", got)
+		}
+	})
+}
+
 // Where headers are enveloped a dead letter has those of the message alone.
 func TestEnveloped(t *testing.T) {
 	for name, p := range map[string]core.Publishing{"stored": hosttest.Stored(), "enveloped": hosttest.Enveloped()} {

@@ -19,7 +19,8 @@ type fakeTransport struct {
 	memory *transport.Transport
 	source []core.Capabilities
 
-	eventPrefix *string // the CloudEvents prefix of the replaced transport, if known
+	eventPrefix     *string // the CloudEvents prefix of the replaced transport, if known
+	ordersOnRequest bool    // the replaced transport orders keys only with KeepOrder
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)
@@ -41,7 +42,7 @@ func (t *fakeTransport) Describe() pluginapi.Spec {
 
 // Configure ignores the endpoint's settings and uses the broker's.
 func (t *fakeTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	return t.memory.ConfigureWith(t.broker.settings(t.source), s)
+	return t.memory.ConfigureWith(t.broker.settings(t.source, t.ordersOnRequest), s)
 }
 
 // Began implements process.GenerationObserver.

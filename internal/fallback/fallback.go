@@ -21,6 +21,7 @@ type Transport struct {
 	CloudEventsPrefix *string
 	Tools             *transportpb.Tools
 	Typical           *core.Capabilities // what package hosttest imitates
+	OrdersOnRequest   bool               // Typical has OrdersKeys only for subscriptions with KeepOrder
 
 	drops           bool
 	falseDuplicates bool

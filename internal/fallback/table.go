@@ -47,6 +47,8 @@ func For(name string) Transport {
 		}
 	case "pipe":
 		return Transport{Typical: new(stream())}
+	case "postgres":
+		return Transport{Typical: new(postgres()), OrdersOnRequest: true}
 	case "pulsar":
 		return Transport{
 			Typical: new(sharedTopic()),

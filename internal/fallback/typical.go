@@ -44,6 +44,14 @@ func RabbitMQ() core.Capabilities {
 	}
 }
 
+func postgres() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
+		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
+		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true, OrdersKeys: true,
+	}
+}
+
 func sharedTopic() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true,

@@ -296,7 +296,7 @@ func (b *Broker) finish(r *record, s State, reason string) {
 // of the queue. Other sources keep its position.
 func (b *Broker) requeue(r *record, order core.OrderMode, d time.Duration) {
 	b.finish(r, Queued, "")
-	if order == core.OrderNone {
+	if order == core.OrderNone && r.lockedKey == "" {
 		b.lastSortKey++
 		r.sortKey = b.lastSortKey
 	}

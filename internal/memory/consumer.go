@@ -235,9 +235,12 @@ func (b *Broker) takeNext(c *consumer) *record {
 
 // firstReadable returns the first ready record that no other connection or member owns.
 func (b *Broker) firstReadable(q *queue, c *consumer) *record {
-	readable := func(r *record) bool { return (r.owner == nil || r.owner == c.peer) && b.mayRead(c, r) }
 	if len(q.ready) == 0 {
 		return nil
+	}
+	locked := q.lockedKeys(c)
+	readable := func(r *record) bool {
+		return (r.owner == nil || r.owner == c.peer) && b.mayRead(c, r) && !locked[r.key()]
 	}
 	if r := q.ready[0]; readable(r) {
 		return r
@@ -258,6 +261,9 @@ func (b *Broker) deliver(c *consumer, r *record) {
 	r.deliveries++
 	r.queue.totals.Deliveries++
 	r.deliveryID, r.profile, r.session, r.released = b.deliveryCount, i, "", false
+	if profile.OrdersKeys {
+		r.lockedKey, r.queue.locksKeys = r.key(), true
+	}
 	b.limitReached = b.limitReached || b.totalLimit > 0 && b.deliveryCount >= b.totalLimit
 	b.checkRedeliveryLimit(r)
 	if b.applyLoss(c, r, profile) {

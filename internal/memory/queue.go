@@ -17,6 +17,7 @@ type record struct {
 	deliveryID   uint64
 	consumer     *consumer // the subscription that holds the unsettled delivery, while it is connected
 	profile      uint32    // profile index of the last delivery
+	lockedKey    string    // the message's key, if the profile of its last delivery has OrdersKeys
 	session      string    // the disconnected session that holds the unsettled delivery, if any
 	ackDeadline  *alarm    // voids the delivery when it fires
 	delayAlarm   *alarm    // makes the record ready when it fires
@@ -25,6 +26,11 @@ type record struct {
 	// lastSeq is the number of that delivery within lastConsumer, counted from 1.
 	lastSeq       uint64
 	lostInTransit bool // Broker.Lose dropped the last delivery
+}
+
+func (r *record) key() string {
+	key, _ := r.msg.Headers.Get("partition-key")
+	return string(key)
 }
 
 func (r *record) stopAlarms() {
@@ -48,6 +54,7 @@ type queue struct {
 	// count header.
 	fingerprintCounts map[string]int
 	paused            bool
+	locksKeys         bool // some record has had a lockedKey
 	endWhenDrained    bool // set by Broker.End
 	reportsCaughtUp   bool // set by Broker.CatchUp
 	faults            faults
@@ -68,6 +75,22 @@ func (q *queue) pending() int {
 		}
 	}
 	return n
+}
+
+// lockedKeys returns the keys that have a delayed retry, or an unsettled delivery that c will not settle.
+func (q *queue) lockedKeys(c *consumer) map[string]bool {
+	if !q.locksKeys {
+		return nil
+	}
+	keys := map[string]bool{}
+	for _, r := range q.records {
+		isDelayed := r.state == Queued && r.delayAlarm != nil
+		isElsewhere := r.state == Outstanding && (r.consumer != c || r.released)
+		if r.lockedKey != "" && (isDelayed || isElsewhere) {
+			keys[r.lockedKey] = true
+		}
+	}
+	return keys
 }
 
 func newQueue(name string) *queue {

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka"
 	"github.com/longshore-go/longshore/plugins/mqtt"
 	"github.com/longshore-go/longshore/plugins/nats"
+	"github.com/longshore-go/longshore/plugins/postgres"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/rabbitmq"
 )
@@ -48,6 +49,8 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		{kafka.New(), "a", brokers, temporary, "", []string{"temporary"}},
 		{nats.New(), "a", url("nats"), group, "", nil},
 		{nats.New(), "a", url("nats"), temporary, "", []string{"temporary"}},
+		{postgres.New(), "a", url("postgres"), group, "dead", nil},
+		{postgres.New(), "a", url("postgres"), temporary, "", []string{"temporary"}},
 		{rabbitmq.New(), "a", url("amqp"), nil, "", nil},
 		{rabbitmq.New(), "a", url("amqp"), values{"queue_type": "classic"}, "", nil},
 		{rabbitmq.New(), "a/b", url("amqp"), temporary, "", []string{"temporary"}},
@@ -111,6 +114,10 @@ func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
 		{nats.New(), "url", [2]subscription{{"localhost:1", "a", g}, {"nats://localhost:2,nats://localhost:1", "a", g}}, []subscription{
 			{"localhost:3", "a", g}, {"localhost:1", "b", g}, {"localhost:1", "a", other}, {"localhost:1", "a", temporary}, {"localhost:1", "a", temporary},
 			{"nats://tenant:pw@localhost:1", "a", g}, {"localhost:1", "a", values{"group": "g", "stream": "mirror"}},
+		}},
+		{postgres.New(), "url", [2]subscription{{"postgres://localhost:1/db", "a", g}, {"postgresql://u:pw@LOCALHOST:1/db", "a", g}}, []subscription{
+			{"postgres://localhost:3/db", "a", g}, {"postgres://localhost:1/other", "a", g}, {"postgres://localhost:1/db", "b", g},
+			{"postgres://localhost:1/db", "a", other}, {"postgres://localhost:1/db", "a", temporary}, {"postgres://localhost:1/db", "a", temporary},
 		}},
 		{rabbitmq.New(), "url", [2]subscription{{"amqp://localhost:1", "g", nil}, {"amqp://u:pw@localhost:1", "x/a", g}}, []subscription{
 			{"amqp://localhost:3", "g", nil}, {"amqp://localhost:1/vhost", "g", nil}, {"amqp://localhost:1", "x/a", other},

@@ -27,7 +27,7 @@ type Profile struct {
 	Overcounts    bool   `json:"overcounts,omitempty"`
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty" doc:"Declared, but not enforced."`
 	FansOut       bool   `json:"fans_out,omitempty"`
-	OrdersKeys    bool   `json:"orders_keys,omitempty" doc:"Declared, but not enforced."`
+	OrdersKeys    bool   `json:"orders_keys,omitempty" doc:"One consumer at a time gets a key's messages."`
 }
 
 // The names of the modes, indexed by core's constants.

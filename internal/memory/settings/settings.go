@@ -42,6 +42,8 @@ type Source struct {
 	Profiles []Profile `json:"profiles,omitempty" doc:"Capability sets."`
 	// Started, if set, replaces Profiles once the subscription is open.
 	Started []Profile `json:"started,omitempty" doc:"Narrower capability sets reported once subscribed."`
+	// OrdersOnRequest limits the profiles' OrdersKeys to subscriptions with KeepOrder.
+	OrdersOnRequest bool `json:"orders_on_request,omitempty" doc:"Orders keys only with KeepOrder."`
 	// Raw skips the pluginapi.Cumulative wrapper, so cumulative acks reach the broker
 	// unchanged.
 	Raw bool `json:"raw,omitempty" doc:"Bypass the SDK's helpers."`

@@ -25,7 +25,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 		return subscribe(ctx, r)
 	}
 	src := c.endpoint.settings.Source(r.Name)
-	s := newSubscription(c.link, r.Name, capabilities(r.Name, src.Started), !src.NoIdentity)
+	s := newSubscription(c.link, r.Name, capabilities(r, src, src.Started), !src.NoIdentity)
 	if src.SessionTimeout > 0 {
 		s.member = newMember(s, src)
 	}

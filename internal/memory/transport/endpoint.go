@@ -38,7 +38,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	for _, r := range u.Registrations {
 		src := e.settings.Source(r.Name)
 		report := pluginapi.RegistrationReport{
-			Profiles: effectiveProfiles(src, capabilities(r.Name, src.Profiles)),
+			Profiles: effectiveProfiles(src, capabilities(r, src, src.Profiles)),
 			Findings: findings(src.Refuse, src.Warn),
 		}
 		in.Registrations = append(in.Registrations, report)
@@ -61,10 +61,13 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 }
 
 // capabilities parses profiles that Configure has already validated.
-func capabilities(name string, ps []settings.Profile) []core.Capabilities {
+func capabilities(r pluginapi.Registration, src settings.Source, ps []settings.Profile) []core.Capabilities {
 	cs := make([]core.Capabilities, len(ps))
 	for i, p := range ps {
-		cs[i], _ = p.Capabilities(name, "")
+		cs[i], _ = p.Capabilities(r.Name, "")
+		if src.OrdersOnRequest && !r.KeepOrder {
+			cs[i].OrdersKeys = false
+		}
 	}
 	return cs
 }

@@ -162,17 +162,18 @@ func (d *decoder) bytes() []byte {
 
 func (d *decoder) capabilities() core.Capabilities {
 	return core.Capabilities{
-		Ack:       core.AckMode(d.byte()),
-		Requeue:   core.RequeueMode(d.byte()),
-		Reject:    core.RejectMode(d.byte()),
-		Counts:    core.CountMode(d.byte()),
-		Unsettled: core.Unsettled(d.byte()),
-		Order:     core.OrderMode(d.byte()),
-		Extend:    d.bool(),
-		Durable:   d.bool(),
-		MaxDelay:  time.Duration(d.int()),
-		MaxHold:   time.Duration(d.int()),
-		Address:   d.string(),
+		Ack:        core.AckMode(d.byte()),
+		Requeue:    core.RequeueMode(d.byte()),
+		Reject:     core.RejectMode(d.byte()),
+		Counts:     core.CountMode(d.byte()),
+		Unsettled:  core.Unsettled(d.byte()),
+		Order:      core.OrderMode(d.byte()),
+		Extend:     d.bool(),
+		Durable:    d.bool(),
+		OrdersKeys: d.bool(),
+		MaxDelay:   time.Duration(d.int()),
+		MaxHold:    time.Duration(d.int()),
+		Address:    d.string(),
 	}
 }
 

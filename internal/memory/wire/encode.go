@@ -89,6 +89,7 @@ func appendCapabilities(b []byte, c *core.Capabilities) []byte {
 	b = append(b, byte(c.Ack), byte(c.Requeue), byte(c.Reject), byte(c.Counts), byte(c.Unsettled), byte(c.Order))
 	b = appendBool(b, c.Extend)
 	b = appendBool(b, c.Durable)
+	b = appendBool(b, c.OrdersKeys)
 	b = binary.AppendVarint(b, int64(c.MaxDelay))
 	b = binary.AppendVarint(b, int64(c.MaxHold))
 	return appendString(b, c.Address)

@@ -28,7 +28,7 @@ func full() *wire.Frame {
 		Profiles: []core.Capabilities{{
 			Ack: core.AckCumulative, Requeue: core.RequeueDelayed, MaxDelay: time.Hour, MaxHold: time.Minute,
 			Extend: true, Reject: core.RejectDeadLetters, Counts: core.CountNative, Address: "own",
-			Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal,
+			Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal, OrdersKeys: true,
 		}, {}},
 		Items: []wire.Item{{
 			ID: 9, Kind: 3, Attempt: 2, Profile: 1, Flag: true, Retain: 2, Dedup: true, Name: "orders",
