@@ -66,6 +66,8 @@ func (f *shellFlags) targetArgCount() int {
 func (f *shellFlags) checkArgs(extra int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch n := f.targetArgCount(); {
+		case f.transport == "" && len(args) > 0 && strings.Contains(args[0], "://"):
+			return errors.New("the first argument is a URL, not a service file: pass it as a setting, as in --transport TRANSPORT --set url=URL")
 		case len(args) < n || args[n-1] == "":
 			return errors.New("expected SERVICE_FILE ENDPOINT NAME, or --transport TRANSPORT and NAME")
 		case len(args) > n+extra:

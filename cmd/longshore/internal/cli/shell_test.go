@@ -10,6 +10,7 @@ import (
 func TestShellToolsRejectBadArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"pub service.yaml orders":            "expected SERVICE_FILE ENDPOINT NAME",
+		"pub postgres://db/shop orders x":    "is a URL, not a service file",
 		"pub -t file a two words":            `unexpected argument "words"`,
 		"pub -t file a x -f payload":         "cannot be combined",
 		"pub -t file a -f absent":            "read payload",
