@@ -103,7 +103,7 @@ test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
 	$(if $(MAIN_PKG),$(PURETEST) $(if $(PKG),,$(WAITING)) $(MAIN_PKG))
 	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
-	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
 
 .PHONY: test-integration
 test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part

@@ -53,6 +53,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 		noAcks bool // such a transport never passes --strict
 		goOnly bool // the page has no plugin or service file of its own
 	}{
+		{name: "postgres"},
 		{name: "kafka"},
 		{name: "kafka-logins", goOnly: true},
 		{name: "nats"},

@@ -75,9 +75,36 @@ func linked(t *testing.T, folders ...string) []string {
 // transport, no database and no telemetry library.
 func TestWhatAServiceLinks(t *testing.T) {
 	for _, dep := range linked(t, "host", "host/hosttest", "pluginapi", "pluginapi/inproc") {
-		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "database/sql", "opentelemetry", "prometheus", module + "plugins/"} {
+		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "pgx", "database/sql", "opentelemetry", "prometheus", module + "plugins/"} {
 			if strings.Contains(dep, banned) {
 				t.Errorf("%s is linked", dep)
+			}
+		}
+	}
+}
+
+// Package service links pgx for its journal, but must not link the transport.
+func TestOnlyThePostgresPluginLinksItsTransport(t *testing.T) {
+	const transport = module + "plugins/postgres"
+	if slices.Contains(linked(t, "cmd/longshore", "host/...", "plugins/postgres/settings"), transport) {
+		t.Errorf("%s is linked", transport)
+	}
+	for _, dep := range linked(t, "plugins/postgres/settings") {
+		if strings.Contains(dep, "pgx") {
+			t.Errorf("the settings link %s", dep)
+		}
+	}
+}
+
+func TestThePostgresPluginUsesOnlyWhatAThirdPartyCan(t *testing.T) {
+	all, err := imports()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, pkg := range linked(t, "plugins/postgres/...") {
+		for _, i := range all[pkg] {
+			if strings.HasPrefix(pkg, module+"plugins/") && strings.HasPrefix(i, module) && strings.Contains(i, "/internal") {
+				t.Errorf("%s imports %s", pkg, i)
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func HoldOnDeadLetter() KeepOrderOption { return func(s *ruleSet) { s.holdOnDead
 // A message that is dead-lettered, dropped or left to the transport releases its key.
 //
 // It implies [LocalRetries], and cannot be used with [HandleBatch]. The order kept is that of
-// arrival at this host, or at any replica that shares its journal.
+// arrival at this host, or at any replica that shares its journal. A broker that keeps a key on
+// one replica uses the key of [WithKey], so ByKeyFunc must return the same one.
 func KeepOrder(opts ...KeepOrderOption) Rule {
 	return Rule{"KeepOrder", caller(), func(s *ruleSet) *problem {
 		s.local, s.keepOrder = true, true

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -24,7 +25,7 @@ import (
 var bin string
 
 // transports are the plugins in bin.
-var transports = []string{"file", "kafka", "mqtt", "nats", "pipe", "pulsar", "rabbitmq", "zmq"}
+var transports = strings.Split(process.BundledNames, ", ")
 
 // TestMain builds the programs as a user does.
 func TestMain(m *testing.M) {

@@ -54,8 +54,9 @@ var transportSetups = map[string][]transportSetup{
 		{label: "QoS 1 and 2, clean session", settings: mqttClean},
 		{label: "QoS 0", settings: mqttClean, options: `{"qos": 0}`},
 	},
-	"kafka": {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
-	"nats":  {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},
+	"kafka":    {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
+	"nats":     {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},
+	"postgres": {{label: "Consumer group", settings: `{"url": "postgres://127.0.0.1"}`, options: `{"group": "a"}`}},
 	"rabbitmq": {
 		{label: "Quorum queue", settings: `{"url": "amqp://127.0.0.1"}`, model: new(hosttest.RabbitMQ())},
 		{label: "Classic queue", settings: `{"url": "amqp://127.0.0.1", "queue_type": "classic"}`},

@@ -31,6 +31,7 @@ func TestBundledTransportsAcceptTheDefaults(t *testing.T) {
 		"kafka":              {object{"brokers": "127.0.0.1:1"}, object{"group": "g"}, "local"},
 		"rabbitmq":           {object{"url": "amqp://127.0.0.1:1"}, object{}, "local"},
 		"nats":               {object{"url": "nats://127.0.0.1:1"}, object{"group": "g"}, "native"},
+		"postgres":           {object{"url": "postgres://127.0.0.1:1"}, object{"group": "g"}, "native"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			transport := strings.Fields(name)[0]

@@ -18,12 +18,13 @@ import (
 // mayNameTransports lists the directories that the test skips.
 var mayNameTransports = []string{"internal/fallback", "internal/testkit", "cmd/longshore/internal/demo"}
 
-// otherFiles counts the uses of "file" that do not mean the transport.
-var otherFiles = map[string]int{
-	"cmd/longshore/internal/cli/shell_flags.go":  1, // --file
-	"cmd/longshore/internal/config/variables.go": 1, // ${file:...}
-	"host/journal/database.go":                   1, // SQLite's URL scheme
-	"host/pgjournal/import_source.go":            1, // the same
+// otherMeanings lists the uses of a name that do not mean the transport.
+var otherMeanings = map[string][]string{
+	"cmd/longshore/internal/cli/shell_flags.go":  {"file"},                             // --file
+	"cmd/longshore/internal/config/schema.go":    {"postgres", "postgres", "postgres"}, // the journal's setting
+	"cmd/longshore/internal/config/variables.go": {"file"},                             // ${file:...}
+	"host/journal/database.go":                   {"file"},                             // SQLite's URL scheme
+	"host/pgjournal/import_source.go":            {"file"},                             // the same
 }
 
 func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {
@@ -36,7 +37,7 @@ func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {
 			return err
 		}
 		source, err := fs.ReadFile(module, path)
-		if got := transportsIn(source); !slices.Equal(got, slices.Repeat([]string{"file"}, otherFiles[path])) {
+		if got := transportsIn(source); !slices.Equal(got, otherMeanings[path]) {
 			t.Errorf("%s names the transports %q; use a capability, or a field of the plugin's description", path, got)
 		}
 		return err

@@ -24,6 +24,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -32,7 +33,7 @@ import (
 var bin string
 
 // transports are the plugins in bin.
-var transports = []string{"file", "kafka", "mqtt", "nats", "pipe", "pulsar", "rabbitmq", "zmq"}
+var transports = strings.Split(process.BundledNames, ", ")
 
 func TestMain(m *testing.M) {
 	programtest.HideInstalled()
