@@ -48,7 +48,7 @@ func openDatabase(s *settings.Settings) (*database, error) {
 	if err != nil {
 		return nil, invalidURL(err)
 	}
-	// pgx reads a URL with a wrong scheme as key=value pairs, and the server would quote the first key.
+	// pgx takes stray text for a key, which the server would quote. It can be part of a password.
 	for name := range config.ConnConfig.RuntimeParams {
 		if strings.ContainsAny(name, ":@/ ") {
 			return nil, invalidURL(nil)

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -28,6 +29,9 @@ const (
 	maxDelay = 100 * 365 * 24 * time.Hour
 )
 
+// connectionString matches the start of a URL, or of libpq's key=value form.
+var connectionString = regexp.MustCompile(`^(postgres(ql)?://|\s*\w+\s*=)`)
+
 // New returns the transport.
 func New() pluginapi.Transport {
 	capabilities := core.Capabilities{
@@ -47,6 +51,7 @@ func New() pluginapi.Transport {
 		Env:                 connectionVariables(),
 		RetriesReads:        true,
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
+		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
 		CheckDestination:    func(_ *settings.Settings, name string, _ *core.Publishing) error { return checkName("name", name) },
 		Dial:                dial,
@@ -57,6 +62,15 @@ func New() pluginapi.Transport {
 // one, because the plugin could then use another server or login than the service does.
 func connectionVariables() []string {
 	return []string{"PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASS*", "PGSERVICE*", "PGSSL*"}
+}
+
+// checkSettings checks only the URL's form, because parsing it reads files. pgx would take an empty
+// URL to mean a local server.
+func checkSettings(s *settings.Settings) error {
+	if !connectionString.MatchString(s.URL.Reveal()) {
+		return invalidURL(nil)
+	}
+	return nil
 }
 
 func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.Source) error {

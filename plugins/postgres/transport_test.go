@@ -36,16 +36,27 @@ func TestMalformedURLIsRefusedWithoutShowingThePassword(t *testing.T) {
 		"postgres://app:hunter2%zz@" + address + "/shop",
 		"postgres://app:hunter2@" + address + "/shop?sslmode=yes",
 		"postgres://" + address + "/shop?password=hunter2&connect_timeout=soon",
-		"postgresql+psycopg://app:hunter2@" + address + "/shop",
-		"postgresql+psycopg://app:hunter2@" + address + "/shop?sslmode=require",
-		"app:hunter2@" + address + "/shop?sslmode=disable",
 		"password='hunter2",
 		"password=two hunter2",
+		"password=two hunter2 user=app",
 	} {
 		_, err := configure(t, url).Connect(t.Context(), nil)
 		fault, _ := errors.AsType[*core.Fault](err)
 		if fault == nil || len(fault.Diagnostics) != 1 || fault.Diagnostics[0].Path != "url" || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want a fault about the URL, without the password", url, err)
+		}
+	}
+}
+
+func TestURLOfAnotherKindIsRefusedBeforeConnecting(t *testing.T) {
+	for _, url := range []string{"", "postgresql+psycopg://app:hunter2@db/shop?sslmode=require", "app:hunter2@db/shop?sslmode=disable"} {
+		raw, err := pluginapi.EncodeSettings(map[string]string{"url": url})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = postgres.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions(raw)})
+		if err == nil || !strings.Contains(err.Error(), "use the form postgres://") || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: got %v, want a fault about the URL, without the password", url, err)
 		}
 	}
 }
