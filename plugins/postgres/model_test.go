@@ -6,11 +6,14 @@ package postgres_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
 // modelLease is the lease of every claim. The model's times are whole hours, so real time does not matter.
@@ -58,8 +61,22 @@ type model struct {
 	deliveries []leased        // without a final verdict, including stale ones
 }
 
+// smallMigration lowers the limits of the SQL functions, so that a few messages reach them.
+func smallMigration(t *testing.T) string {
+	script := postgres.MigrationSQL()
+	for name, limit := range map[string]string{"max_late": "5", "max_examined": "7", "max_run": "4"} {
+		constant := regexp.MustCompile("(" + name + ` CONSTANT integer := )\d+`)
+		if !constant.MatchString(script) {
+			t.Fatalf("the schema has no constant %s", name)
+		}
+		script = constant.ReplaceAllString(script, "${1}"+limit)
+	}
+	return script
+}
+
 func TestQueueFollowsItsModel(t *testing.T) {
-	f := newFixture(t)
+	f := emptyFixture(t)
+	f.db.exec(smallMigration(t))
 	clients := []client{f.newClient(), f.newClient()}
 	runs := 0
 	rapid.Check(t, func(t *rapid.T) {

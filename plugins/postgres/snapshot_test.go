@@ -10,9 +10,22 @@ import (
 	"time"
 )
 
-// workQuery counts the blocks and index entries that the session has read in the transport's schema.
-const workQuery = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid) + pg_stat_get_xact_tuples_returned(oid))::bigint
-	FROM pg_class WHERE relnamespace = 'longshore_queue'::regnamespace`
+const (
+	holdSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT"
+	// Acks still count after so short a lease, and claims pass its dead index entries at once.
+	shortLease = time.Microsecond
+)
+
+// work returns how many blocks and index entries of the transport's schema a call reads.
+func (q queue) work(call func()) int {
+	const query = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid) + pg_stat_get_xact_tuples_returned(oid))::bigint
+		FROM pg_class WHERE relnamespace = 'longshore_queue'::regnamespace`
+	q.exec("BEGIN") // a session resets its counters only between transactions
+	defer q.exec("COMMIT")
+	before := value[int](q.client, query)
+	call()
+	return value[int](q.client, query) - before
+}
 
 func TestWorkDoesNotGrowWhileASnapshotIsHeld(t *testing.T) {
 	t.Parallel()
@@ -34,27 +47,17 @@ func TestWorkDoesNotGrowWhileASnapshotIsHeld(t *testing.T) {
 
 // checkSteadyWork compares the work for a few messages before and after the dead rows have grown fivefold.
 func checkSteadyWork(f *fixture, ordered bool, keyCount int) {
-	// Acks still count after so short a lease, and claims pass its dead index entries at once.
-	const lease = time.Microsecond
-	f.newClient().exec("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT")
+	f.newClient().exec(holdSnapshot)
 	q := newQueue(f.db, "t")
 	q.exec("SELECT setseed(0)")
 	keys := make([]string, 100)
 	for i := range keys {
 		keys[i] = fmt.Sprint(i % keyCount)
 	}
-	// A session reports and resets its counters only between transactions.
-	measure := func(call func()) int {
-		q.exec("BEGIN")
-		defer q.exec("COMMIT")
-		before := value[int](q.client, workQuery)
-		call()
-		return value[int](q.client, workQuery) - before
-	}
 	workAfter := func(rounds int) (work int) {
 		for range rounds {
 			q.publish(0, keys, 0)
-			q.drain(ordered, 1000, lease)
+			q.drain(ordered, 1000, shortLease)
 		}
 		for i := range 50 {
 			if i == 30 { // by now, hot keys have markers after the large rounds
@@ -62,15 +65,28 @@ func checkSteadyWork(f *fixture, ordered bool, keyCount int) {
 			}
 			q.publish(0, keys[i:i+2], 0)
 			var all []leased
-			work += measure(func() { all, _ = q.claim(ordered, 10, lease) })
-			work += measure(func() { q.settle(acks(all)...) })
+			work += q.work(func() { all, _ = q.claim(ordered, 10, shortLease) })
+			work += q.work(func() { q.settle(acks(all)...) })
 		}
 		return work
 	}
 	early := workAfter(10)
 	late := workAfter(40)
-	f.Log(early, late)
 	if early == 0 || late > early*3/2 {
 		f.Errorf("the work grew from %d to %d blocks and index entries", early, late)
+	}
+}
+
+func TestIdleClaimsDoNotKeepScanningDeadLeases(t *testing.T) {
+	const count = 300
+	f := newFixture(t)
+	f.newClient().exec(holdSnapshot)
+	q := newQueue(f.db, "t")
+	q.publish(0, make([]string, count), 0)
+	q.drain(false, 1000, shortLease)
+	q.advance(time.Minute)
+	q.claim(false, 1, shortLease)
+	if work := q.work(func() { q.claim(false, 1, shortLease) }); work >= count {
+		t.Errorf("an idle claim read %d blocks and index entries", work)
 	}
 }

@@ -76,8 +76,9 @@ BEGIN
 	-- Due deliveries are older, so they come first. Reading at least one keeps new messages moving.
 	fresh := unread(g, c, greatest(room - cardinality(due_now), 1));
 	more := fresh.more;
-	IF cardinality(due_now) = 0 AND cardinality(fresh.ids) = 0 AND fresh.last_id = c.last_id AND c.server_start = pg_postmaster_start_time() THEN
-		RETURN; -- an idle poll writes nothing
+	IF cardinality(due_now) = 0 AND cardinality(fresh.ids) = 0 AND fresh.last_id = c.last_id AND c.server_start = pg_postmaster_start_time()
+		AND c.due_from > at - interval '10 seconds' THEN
+		RETURN; -- an idle poll rarely writes: only so that later ones skip the dead rows that it has scanned
 	END IF;
 	c.last_id := fresh.last_id;
 	c.snapshot := fresh.snapshot;
