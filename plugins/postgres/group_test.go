@@ -125,12 +125,12 @@ func TestReplicaCreatesItsRemovedGroupAgain(t *testing.T) {
 	sub.expect("removed")
 	f.db.expectRows("SELECT remove_group('t', 'g')", "(1)")
 	f.db.expectRows("SELECT (SELECT count(*) FROM deliveries), (SELECT count(*) FROM cursors WHERE group_id = 1)", "(0,0)")
-	f.produce("kept")
 	if voids := sub.receive(servicetest.AmpleRoom).Voids; len(voids) != 1 || voids[0].Returns {
 		t.Errorf("got the voids %+v, want one that does not return", voids)
 	}
 	f.awaitLog("WARN", "the group was removed with its unacked messages")
-	sub.expect("kept")
+	f.produce("new")
+	sub.expect("new")
 }
 
 func TestGroupFunctionsRefuseBadInput(t *testing.T) {

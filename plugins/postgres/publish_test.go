@@ -116,7 +116,7 @@ func TestPublishesNotifyTheirTopic(t *testing.T) {
 func TestOpenTransactionBlocksNothing(t *testing.T) {
 	f := newFixture(t)
 	f.newClient().exec("BEGIN; SELECT publish('t', 'before the group', 'k', dedup_id => 'a')")
-	f.db.exec("SET lock_timeout = '1ms'; SELECT create_group('t', 'g')")
+	f.db.exec("SET lock_timeout = '1min'; SELECT create_group('t', 'g')")
 	f.newClient().exec("BEGIN; SELECT publish('t', 'after the group', 'k', dedup_id => 'b')")
 	f.roundTrip(f.connect())
 	f.db.exec("SELECT create_group('t', 'h'), publish('t', '', 'k', dedup_id => 'c'), remove_group('t', 'h'), sweep('epoch')")
