@@ -240,7 +240,7 @@ func (b *Broker) firstReadable(q *queue, c *consumer) *record {
 	}
 	locked := q.lockedKeys(c)
 	readable := func(r *record) bool {
-		return (r.owner == nil || r.owner == c.peer) && b.mayRead(c, r) && !locked[r.key()]
+		return (r.owner == nil || r.owner == c.peer) && b.mayRead(c, r) && (locked == nil || !locked[r.key()])
 	}
 	if r := q.ready[0]; readable(r) {
 		return r
