@@ -73,9 +73,12 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	}
 	stream := &stream{reader: reader, lost: c.lost}
 	var sub pluginapi.Subscription = stream
-	if reader.leased() {
+	switch {
+	case reader.buffer.ledger.locksKeys:
+		sub = keyedStream{leasedStream{stream}}
+	case reader.leased():
 		sub = leasedStream{stream}
-	} else if reader.confirms {
+	case reader.confirms:
 		sub = confirmingStream{stream}
 	}
 	switch {

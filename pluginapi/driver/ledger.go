@@ -17,6 +17,7 @@ import (
 type ledger struct {
 	cumulative bool
 	ordered    bool          // see Subscription.OnUnacked
+	locksKeys  bool          // see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 
@@ -60,7 +61,8 @@ type entry struct {
 // delivery gets its own.
 type lease struct {
 	timer     *time.Timer
-	entries   []*entry // includes entries that were settled or extended since
+	sureUntil time.Time // the broker started its clock before the timer, but does not end the lease before this
+	entries   []*entry  // includes entries that were settled or extended since
 	unsettled int
 }
 
@@ -110,7 +112,7 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 	if l.leaseTime == 0 {
 		return
 	}
-	shared := l.newLease(l.leaseTime)
+	shared := l.newLease(l.leaseTime, time.Now().Add(l.sureTime()))
 	for i := range entries {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))
@@ -129,8 +131,8 @@ func (l *ledger) identify(e *entry, identity string) {
 	e.identity, l.identities[identity] = identity, e
 }
 
-// settle records the result of a verdict.
-func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
+// settle records the result of a verdict, which was sent no earlier than sentAt.
+func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sentAt time.Time) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
 	if l.ordered && done && isFinal(v.Kind) && !l.revoked(e) {
 		l.acks.remember(e.identity, *v) // a dead connection or a failover can lose an ack without an error
@@ -144,10 +146,12 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus) {
 			newer.expired = true
 			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack has removed its message, so it does not return
 		}
+	case v.Kind == core.VerdictExtend && l.locksKeys && e.lease != nil && (!done || time.Now().After(e.lease.sureUntil)):
+		l.expireEntry(e) // another consumer may have had its key meanwhile
 	case v.Kind == core.VerdictExtend && status != pluginapi.ResultStale:
 		if done && e.lease != nil {
 			l.leave(e)
-			l.join(e, l.newLease(v.Hold))
+			l.join(e, l.newLease(v.Hold, sentAt.Add(v.Hold)))
 		}
 	case l.cumulative:
 		l.advance(e.scope, max(e.number-e.scope.finished, 0))
@@ -216,8 +220,8 @@ func (l *ledger) takeVoids() []pluginapi.Void {
 	return voids
 }
 
-func (l *ledger) newLease(d time.Duration) *lease {
-	lease := new(lease)
+func (l *ledger) newLease(d time.Duration, sureUntil time.Time) *lease {
+	lease := &lease{sureUntil: sureUntil}
 	lease.timer = time.AfterFunc(d, func() { l.onExpiry(lease) })
 	l.leases[lease] = struct{}{}
 	return lease

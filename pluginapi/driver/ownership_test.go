@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
 // plainQueue needs no wrapper, so the tests can call the optional interfaces of its subscription.
@@ -139,4 +140,45 @@ func TestOwnershipIsConfirmedOnlyWithOnConfirmAndWithoutLeases(t *testing.T) {
 	}
 	run(t, plainQueue, check)
 	runConfirming(t, leased, confirmAfterASecond, check)
+}
+
+// runKeyed is like run, on a broker that locks keys with leases of a minute.
+func runKeyed(t *testing.T, test func(*testing.T, *broker)) {
+	caps := leased
+	caps.OrdersKeys = true
+	runWith(t, caps, func(b *broker) { b.keepOrder = true }, test)
+}
+
+var extendByAMinute = pluginapi.Verdict{Kind: core.VerdictExtend, Hold: time.Minute}
+
+func TestLockedKeysAreOwnedUntilTheFirstLeaseCanEnd(t *testing.T) {
+	runKeyed(t, func(_ *testing.T, b *broker) {
+		b.wantOwnership(54 * time.Second)
+		b.deliver("a1", "b1")
+		time.Sleep(20 * time.Second)
+		b.settleGate = make(chan struct{})
+		time.AfterFunc(10*time.Second, func() { close(b.settleGate) })
+		b.settle(extendByAMinute, "a1", pluginapi.ResultDone)
+		b.wantOwnership(24 * time.Second)
+		b.sub.(pluginapi.Releaser).Release([]any{b.handles["b1"]})
+		b.wantOwnership(50 * time.Second) // from the start of the extension
+		time.Sleep(50 * time.Second)
+		b.wantOwnership(0)
+	})
+}
+
+func TestStaleOrLateExtensionOfALockedKeyVoidsItsDelivery(t *testing.T) {
+	runKeyed(t, func(_ *testing.T, b *broker) {
+		b.deliver("a1", "b1")
+		b.set(&b.settleErr, driver.ErrStale)
+		b.settle(extendByAMinute, "a1", pluginapi.ResultStale)
+		b.wantOwnership(0)
+		b.wantReceive(wide, "void a1, returns true")
+
+		b.set(&b.settleErr, nil)
+		time.Sleep(55 * time.Second)
+		b.settle(extendByAMinute, "b1", pluginapi.ResultDone)
+		b.wantReceive(wide, "void b1, returns true")
+		b.wantOwnership(54 * time.Second)
+	})
 }

@@ -71,6 +71,7 @@ func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slo
 	buf.toResend = make(chan struct{}, 1)
 	buf.settling = make(callLock, 1)
 	buf.ledger = newLedger(caps, buf.expire)
+	buf.ledger.locksKeys = r.KeepOrder && caps.OrdersKeys && caps.Unsettled == core.UnsettledOnTimeout && caps.Extend
 	buf.leaving = make(map[string]bool)
 	if caps.Ack == core.AckCumulative {
 		buf.maxUncommitted = max(minUncommitted, uncommittedWindows*r.MaxWindow)
@@ -344,11 +345,11 @@ func (buf *receiveBuffer) awaitSettle() {
 }
 
 // settled records the results of verdicts.
-func (buf *receiveBuffer) settled(vs []pluginapi.Verdict, results []pluginapi.Result) {
+func (buf *receiveBuffer) settled(vs []pluginapi.Verdict, results []pluginapi.Result, sentAt time.Time) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	for i := range vs {
-		buf.ledger.settle(&vs[i], results[i].Status)
+		buf.ledger.settle(&vs[i], results[i].Status, sentAt)
 	}
 	if buf.maxUncommitted > 0 {
 		signal(buf.toPoll)

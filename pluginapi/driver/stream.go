@@ -79,8 +79,9 @@ func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi
 	}
 	s.buffer.mu.Unlock()
 	if len(s.verdicts) > 0 {
+		sentAt := time.Now()
 		s.apply(ctx, vs)
-		s.buffer.settled(vs, s.results)
+		s.buffer.settled(vs, s.results, sentAt)
 		clear(s.verdicts)
 	}
 	return s.results
@@ -232,7 +233,10 @@ func (s leasedStream) AckLate(ctx context.Context, handles []any) []pluginapi.Re
 // confirmingStream also confirms that the consumer still owns its deliveries.
 type confirmingStream struct{ *stream }
 
-var errReconnecting = &core.Fault{Code: core.FaultUnavailable, Message: "the subscription is reconnecting", Transient: true}
+var (
+	errReconnecting = &core.Fault{Code: core.FaultUnavailable, Message: "the subscription is reconnecting", Transient: true}
+	errTakenBack    = &core.Fault{Code: core.FaultConflict, Message: "the broker has taken messages back", Transient: true}
+)
 
 func (s confirmingStream) ConfirmOwnership(ctx context.Context) (validFor time.Duration, err error) {
 	sub := s.current.Load()
@@ -252,7 +256,7 @@ func (s confirmingStream) ConfirmOwnership(ctx context.Context) (validFor time.D
 	case err != nil:
 		return 0, toFault(err)
 	case s.buffer.hasVoids():
-		return 0, &core.Fault{Code: core.FaultConflict, Message: "the broker has taken messages back", Transient: true}
+		return 0, errTakenBack
 	}
 	return validFor, nil
 }

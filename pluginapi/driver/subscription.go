@@ -92,7 +92,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		s.flushAcks() // before a fetch brings their messages back
 		watcher.Go(s.keepResending)
 	}
-	if s.restoresOrder() {
+	if s.restoresOrder() || buf.ledger.locksKeys {
 		r.extendAll(s.ctx)
 	}
 	if r.leased() && buf.caps.Extend {
@@ -172,7 +172,8 @@ func (s *Subscription) setDemand(wanted bool) error {
 // Handle is any value that Settle needs. Set Scope for cumulative acks and for Revoke. With
 // [core.UnsettledOnTimeout], a lease of MaxHold starts now. Set Identity there, so that
 // a redelivery voids the earlier delivery. With Extend, the lease is extended while the delivery
-// waits for room in the host.
+// waits for room in the host. With OrdersKeys, the broker's lease must have begun at most a tenth
+// of MaxHold ago.
 func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.buffer.put(deliveries) }
 
 // Revoke voids the deliveries of a scope that the broker is taking away, as in a rebalance.
@@ -244,7 +245,7 @@ func (s *Subscription) OnSeek(seek func(ctx context.Context, to pluginapi.Positi
 // OnConfirm sets the function that asks the broker whether this consumer still owns its messages.
 // Set it if the broker gives the messages of a silent consumer to another one, so that key order
 // survives a frozen process. Call OnConfirm before Poll, in every Read. It has no effect with
-// [core.UnsettledOnTimeout].
+// [core.UnsettledOnTimeout]. With OrdersKeys and Extend, the leases then confirm ownership instead.
 //
 // confirm returns how long after its start the broker would wait for a silent consumer. It must
 // fail if the broker has taken messages back that have not been revoked. It runs concurrently with

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// transitShare allows for a tenth of a lease to have passed at the broker before Put.
+const transitShare = 10
+
+var errLeaseEnding = &core.Fault{Code: core.FaultUnavailable, Message: "a lease was not extended in time", Transient: true}
+
+// keyedStream keeps key order on a broker that locks a key for as long as its messages are leased.
+// The leases confirm ownership. A host that was frozen therefore starts no prefetched message
+// before it has learned which leases have expired.
+type keyedStream struct{ leasedStream }
+
+// ConfirmOwnership returns the time until the first lease can end. It needs no round trip.
+func (s keyedStream) ConfirmOwnership(context.Context) (time.Duration, error) {
+	s.buffer.mu.Lock()
+	defer s.buffer.mu.Unlock()
+	l := &s.buffer.ledger
+	if l.hasVoids() {
+		return 0, errTakenBack
+	}
+	now, validFor := time.Now(), l.sureTime()
+	for lease := range l.leases {
+		for _, e := range lease.entries {
+			if e.lease == lease && !e.released {
+				validFor = min(validFor, lease.sureUntil.Sub(now))
+			}
+		}
+	}
+	if validFor <= 0 {
+		return 0, errLeaseEnding
+	}
+	return validFor, nil
+}
+
+// sureTime returns how long a new delivery's lease is sure to last.
+func (l *ledger) sureTime() time.Duration { return l.leaseTime - l.leaseTime/transitShare }
