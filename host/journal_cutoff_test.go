@@ -110,6 +110,8 @@ func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testi
 	transient.Durable = false
 	limited.MaxDeliveries = 3
 	classic := core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect, Durable: true}
+	keyed := hosttest.NATS()
+	keyed.OrdersKeys = true
 	for name, tt := range map[string]struct {
 		source                       core.Capabilities
 		rules                        []host.Rule
@@ -117,6 +119,7 @@ func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testi
 	}{
 		"inbox":                {hosttest.Kafka(), []host.Rule{host.Inbox()}, 2, 1, 1},
 		"quorum queue":         {hosttest.RabbitMQ(), ordered, 2, 2, 1},
+		"locked keys":          {keyed, ordered, 2, 1, 1},
 		"needs no journal":     {hosttest.Kafka(), nil, 2, 2, 0},
 		"only replica":         {hosttest.Kafka(), ordered, 1, 1, 0},
 		"not durable":          {transient, ordered, 2, 2, 0},

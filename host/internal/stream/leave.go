@@ -36,7 +36,7 @@ func (s *Source) Leave() *core.Fault {
 	}
 	var fault *core.Fault
 	switch {
-	case !slices.ContainsFunc(c.Profiles, keepsNoOrderAcrossReplicas):
+	case !slices.ContainsFunc(c.Profiles, keepsNoOrderAcrossReplicas), !slices.ContainsFunc(c.Profiles, locksNoKeys):
 		fault = ErrLeftGroup
 	case c.ownership.required && !slices.ContainsFunc(c.Profiles, needsItsConsumer):
 		fault = ErrSteppedBack
@@ -47,6 +47,9 @@ func (s *Source) Leave() *core.Fault {
 	s.advance(Ended, fault)
 	return fault
 }
+
+// locksNoKeys reports whether no other replica has to wait for this one's unacked messages.
+func locksNoKeys(c core.Capabilities) bool { return !c.OrdersKeys || c.Exclusive }
 
 // needsItsConsumer reports whether a queue's consumer must not close even for a moment. No capability
 // tells that a queue is deleted with its last consumer, but such queues do not count deliveries.
