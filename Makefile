@@ -184,7 +184,8 @@ KILLS      ?= 2000
 BURST      ?= 20000
 FAULTS     ?= 20
 # PostgreSQL is the run with three replicas. It has FAULTS rounds and no share of KILLS.
-SERVERS    := MQTT Pulsar NATS RabbitMQ Kafka PostgreSQL
+# PostgresQueue is the transport postgres.
+SERVERS    := MQTT Pulsar NATS RabbitMQ Kafka PostgresQueue PostgreSQL
 TRANSPORTS ?= Pipe File ZeroMQ $(SERVERS)
 UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS),none))
 
@@ -200,7 +201,7 @@ PARALLEL ?= 5
 
 .PHONY: chaos
 chaos: FAULTS = all
-chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka, RabbitMQ and Pulsar (partitions need root)
+chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka, RabbitMQ, Pulsar and PostgresQueue (partitions need root)
 	@./tools/needs.sh chaos
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -parallel $(PARALLEL) -v ./test/chaos \
 		-timed -clusters '$(CLUSTERS)' -faults '$(FAULTS)' | grep --line-buffered -v '^ .*--- PASS'

@@ -27,7 +27,7 @@ type object = map[string]any
 // A message's payload is its ID.
 type broker interface {
 	String() string
-	start(t *testing.T, via daemon.Route) []*daemon.Server
+	start(t *testing.T, via daemon.Route) nodes
 
 	// create creates the topics, with a replica on each node that stores messages. It may be repeated after an error.
 	create(ctx context.Context, urls []string, t topics) error

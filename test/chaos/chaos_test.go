@@ -20,7 +20,7 @@ var (
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 
-var brokers = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}, pulsarBroker{}}
+var brokers = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}, pulsarBroker{}, postgresBroker{}}
 
 // results has a row for each trial that has run.
 var results []result

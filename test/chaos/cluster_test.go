@@ -6,19 +6,16 @@ package chaos
 
 import (
 	"context"
-	"errors"
-	"sync"
-	"syscall"
+	"slices"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // cluster is the running nodes of a broker. It serves one trial after another.
 type cluster struct {
 	broker
-	nodes   []*daemon.Server
+	nodes   nodes
 	network *network
 }
 
@@ -28,27 +25,16 @@ func startCluster(t *testing.T, b broker) *cluster {
 }
 
 // urls returns the addresses of all nodes, starting at the index first.
-func (c *cluster) urls(first int) (urls []string) {
-	for i := range c.nodes {
-		urls = append(urls, c.nodes[(first+i)%len(c.nodes)].URL)
-	}
-	return urls
+func (c *cluster) urls(first int) []string {
+	urls := c.nodes.urls()
+	first %= len(urls)
+	return slices.Concat(urls[first:], urls[:first])
 }
 
 // restore ends all faults of the nodes and of the network.
-func (c *cluster) restore() error {
+func (c *cluster) restore(t *testing.T) {
 	c.network.heal()
-	errs := make([]error, len(c.nodes))
-	var starting sync.WaitGroup
-	for i, node := range c.nodes {
-		if hasExited(node) {
-			starting.Go(func() { errs[i] = node.Start() }) // a node may wait for another
-		} else {
-			node.Process.Signal(syscall.SIGCONT)
-		}
-	}
-	starting.Wait()
-	return errors.Join(errs...)
+	c.nodes.restore(t)
 }
 
 // ask repeats a request to the cluster until it succeeds.
@@ -63,14 +49,5 @@ func (c *cluster) ask(t *testing.T, what string, request func(ctx context.Contex
 	})
 	if err != nil {
 		t.Fatalf("%s: %v", what, err)
-	}
-}
-
-func hasExited(s *daemon.Server) bool {
-	select {
-	case <-s.Process.Exited():
-		return true
-	default:
-		return false
 	}
 }

@@ -7,10 +7,8 @@ package chaos
 import (
 	"context"
 	"slices"
-	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -30,7 +28,7 @@ func (f fault) String() string { return f.name }
 func (f fault) appliesTo(b broker) bool { return f.only == nil || slices.Contains(f.only, b) }
 
 // replicating lists the brokers whose nodes copy messages to each other, and elect leaders.
-// Pulsar's share their storage instead.
+// Pulsar's share their storage instead, and the test promotes PostgreSQL's standby.
 var replicating = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}}
 
 var faults = []fault{
@@ -39,14 +37,12 @@ var faults = []fault{
 	{name: "freeze", title: "Leader frozen", inject: freezeLeader},
 	{name: "cut", title: "Leader cut off", inject: cutLeaderOff, only: replicating},
 	{name: "quorum", title: "Quorum lost", inject: loseQuorum, only: replicating},
-	{name: "outage", title: "All brokers killed", inject: killAllNodes, only: []broker{pulsarBroker{}}},
+	{name: "outage", title: "All brokers killed", inject: killAllNodes, only: []broker{pulsarBroker{}, postgresBroker{}}},
 	{name: "unload", title: "Topics unloaded", inject: unloadTopics, only: []broker{pulsarBroker{}}},
 	{name: "replica", title: "Replica frozen", inject: freezeReplica},
-	{name: "election", title: "Start in an election", inject: startInElection, only: replicating},
-	{name: "deploy", title: "Rolling deploy", inject: deploy, only: []broker{kafkaBroker{}}, graceful: true},
+	{name: "election", title: "Start in an election", inject: startInElection, only: append([]broker{postgresBroker{}}, replicating...)},
+	{name: "deploy", title: "Rolling deploy", inject: deploy, only: []broker{kafkaBroker{}, postgresBroker{}}, graceful: true},
 }
-
-func (tr *trial) leaderProcess() *daemon.Process { return tr.cluster.nodes[tr.leader].Process }
 
 // hold keeps a fault in place until both teams work again, or the service has missed its time.
 func (tr *trial) hold() {
@@ -61,42 +57,42 @@ func (tr *trial) hold() {
 }
 
 func restartNodes(tr *trial) {
-	for i, node := range tr.cluster.nodes {
+	for i := range tr.cluster.urls(0) {
 		tr.note("shutting down node %d", i)
-		check(tr.T, node.Process.Stop())
+		tr.cluster.nodes.shutDown(tr.T, i)
 		tr.restore()
 	}
 }
 
 func killLeader(tr *trial) {
-	tr.leaderProcess().Kill()
+	tr.cluster.nodes.kill(tr.T, tr.leader)
 	tr.hold()
 }
 
 func freezeLeader(tr *trial) {
-	tr.leaderProcess().Signal(syscall.SIGSTOP)
+	tr.cluster.nodes.freeze(tr.T, tr.leader)
 	tr.hold()
 }
 
 // cutLeaderOff separates the leader from the other nodes. Its clients still reach it.
 func cutLeaderOff(tr *trial) {
-	tr.cluster.network.isolate(tr.leader, tr.leaderProcess())
+	tr.cluster.network.isolate(tr.leader, tr.cluster.nodes.(daemons)[tr.leader].Process)
 	tr.hold()
 }
 
 // loseQuorum spares the leader, which can go on answering as if nothing had happened.
 func loseQuorum(tr *trial) {
-	for i, node := range tr.cluster.nodes {
+	for i := range tr.cluster.urls(0) {
 		if i != tr.leader {
-			node.Process.Kill()
+			tr.cluster.nodes.kill(tr.T, i)
 		}
 	}
 	tr.awaitStalls()
 }
 
 func killAllNodes(tr *trial) {
-	for _, node := range tr.cluster.nodes {
-		node.Process.Kill()
+	for i := range tr.cluster.urls(0) {
+		tr.cluster.nodes.kill(tr.T, i)
 	}
 	tr.awaitStalls()
 }
@@ -121,20 +117,12 @@ func unloadTopics(tr *trial) {
 	}
 }
 
-// freezeReplica freezes a replica with its plugin, as when a virtual machine is suspended. It lasts
-// until the broker has given the replica's messages to the other one.
+// freezeReplica lasts until the broker has given the replica's messages to the other one.
 func freezeReplica(tr *trial) {
-	pair := tr.oldestPair()
-	signal := func(s syscall.Signal) {
-		for _, r := range pair {
-			r.Process.Signal(s)
-			if pid := tr.timeline.pluginPID(r.Name); pid != 0 {
-				check(tr.T, syscall.Kill(pid, s))
-			}
-		}
+	for _, r := range tr.oldestPair() {
+		thaw := r.freeze(tr.T, &tr.timeline)
+		defer thaw()
 	}
-	signal(syscall.SIGSTOP)
-	defer signal(syscall.SIGCONT)
 	tr.hold()
 	first := tr.load.nextID()
 	waittest.Until(tr, "the other replica has handled the frozen one's messages", func() bool { return tr.ledger.hasHandledBelow(first) })
@@ -143,7 +131,7 @@ func freezeReplica(tr *trial) {
 // startInElection replaces all replicas, so that work resumes only if the new ones start.
 func startInElection(tr *trial) {
 	stop(tr.T, tr.running())
-	tr.leaderProcess().Kill()
+	tr.cluster.nodes.kill(tr.T, tr.leader)
 	tr.startPair()
 	tr.startPair()
 	tr.hold()

@@ -25,8 +25,8 @@ type kafkaBroker struct{}
 
 func (kafkaBroker) String() string { return "Kafka" }
 
-func (kafkaBroker) start(t *testing.T, via daemon.Route) []*daemon.Server {
-	return kafkabroker.StartCluster(t, clusterSize, via)
+func (kafkaBroker) start(t *testing.T, via daemon.Route) nodes {
+	return daemons(kafkabroker.StartCluster(t, clusterSize, via))
 }
 
 // dialKafka returns a client that looks for a new leader sooner than by default.

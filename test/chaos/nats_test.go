@@ -25,8 +25,8 @@ type natsBroker struct{}
 
 func (natsBroker) String() string { return "NATS" }
 
-func (natsBroker) start(t *testing.T, via daemon.Route) []*daemon.Server {
-	return natsbroker.StartClusterVia(t, clusterSize, via)
+func (natsBroker) start(t *testing.T, via daemon.Route) nodes {
+	return daemons(natsbroker.StartClusterVia(t, clusterSize, via))
 }
 
 // dialNATS connects to the first server that answers. By default, the client would take minutes

@@ -29,7 +29,7 @@ const (
 
 // orderedBroker is a single node, set up as docs/guides/key-order.md says.
 type orderedBroker interface {
-	startNode(*testing.T) *daemon.Server
+	startNode(*testing.T) (url string)
 	layout() layout
 	// orderedOptions returns the options of a subscription.
 	orderedOptions(topic string) object
@@ -41,6 +41,7 @@ type orderedBroker interface {
 type layout struct {
 	shards     int // the parts of a topic, each of which goes to one replica
 	secondRole role
+	keysMove   bool // each key goes to whichever replica asks first, until that has acked its messages
 }
 
 // orderedClient uses only the broker's own client.
@@ -52,8 +53,8 @@ type orderedClient interface {
 	read(ctx context.Context, topic string, found func(id string, payload []byte)) error
 }
 
-func (kafkaBroker) startNode(t *testing.T) *daemon.Server {
-	return daemon.Start(t, kafkabroker.Config{}.Setup)
+func (kafkaBroker) startNode(t *testing.T) string {
+	return daemon.Start(t, kafkabroker.Config{}.Setup).URL
 }
 
 func (kafkaBroker) layout() layout                     { return layout{shards: kafkaShards, secondRole: consumerRole} }
@@ -95,8 +96,8 @@ func (c kafkaClient) read(ctx context.Context, topic string, found func(string, 
 	return ctx.Err()
 }
 
-func (natsBroker) startNode(t *testing.T) *daemon.Server {
-	return daemon.Start(t, natsbroker.Config{}.Setup)
+func (natsBroker) startNode(t *testing.T) string {
+	return daemon.Start(t, natsbroker.Config{}.Setup).URL
 }
 
 func (natsBroker) layout() layout                     { return layout{shards: 1, secondRole: relayRole} }
@@ -136,8 +137,8 @@ func (c natsClient) read(ctx context.Context, topic string, found func(string, [
 	return ctx.Err()
 }
 
-func (rabbitBroker) startNode(t *testing.T) *daemon.Server {
-	return daemon.Start(t, rabbitmqbroker.Config{}.Setup)
+func (rabbitBroker) startNode(t *testing.T) string {
+	return daemon.Start(t, rabbitmqbroker.Config{}.Setup).URL
 }
 
 func (rabbitBroker) layout() layout               { return layout{shards: 1, secondRole: consumerRole} }
@@ -167,8 +168,8 @@ func (c rabbitClient) read(_ context.Context, queue string, found func(string, [
 	})
 }
 
-func (pulsarBroker) startNode(t *testing.T) *daemon.Server {
-	return pulsarNode(pulsarbroker.Start(t, pulsarbroker.Config{Lines: pulsarDefaults}))
+func (pulsarBroker) startNode(t *testing.T) string {
+	return pulsarNode(pulsarbroker.Start(t, pulsarbroker.Config{Lines: pulsarDefaults})).URL
 }
 
 func (pulsarBroker) layout() layout {

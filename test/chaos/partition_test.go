@@ -30,7 +30,10 @@ type partition struct {
 	traffic          netns.Traffic
 	lasts            time.Duration // at least
 	// healsEarly ends the cut while Pulsar still has the old connection, and would accept its packets.
-	healsEarly bool
+	healsEarly  bool
+	oneDatabase bool   // the topics are in the journal's database
+	freezes     bool   // the replica and its plugin are suspended instead
+	only        broker // nil for all
 }
 
 func (p partition) String() string { return p.name }
@@ -47,6 +50,9 @@ var partitions = []partition{
 	{name: "postgres-in", database: true, traffic: netns.Incoming, lasts: normalCut},
 	{name: "postgres-existing", database: true, traffic: netns.Existing, lasts: normalCut},
 	{name: "isolated", broker: true, database: true, traffic: netns.Both, lasts: normalCut},
+	{name: "shared-both", database: true, traffic: netns.Both, lasts: normalCut, oneDatabase: true, only: postgresBroker{}},
+	{name: "shared-existing", database: true, traffic: netns.Existing, lasts: normalCut, oneDatabase: true, only: postgresBroker{}},
+	{name: "frozen", freezes: true, lasts: normalCut, only: postgresBroker{}},
 }
 
 // The trials share their servers, and run in parallel. Each drops only its own replica's packets.
@@ -70,15 +76,24 @@ func TestKeysKeepTheirOrderThroughPartitions(t *testing.T) {
 	t.Cleanup(func() { table.print(os.Stdout) })
 	database := postgres.New(t, "fsync=off", "max_connections=500")
 	for _, b := range chosenBrokers {
-		node := b.startNode(t)
+		brokerURL := b.startNode(t)
 		for _, p := range chosen {
+			if p.only != nil && p.only != b {
+				continue
+			}
 			result := table.add(b, p)
 			t.Run(b.String()+"/"+p.name, func(t *testing.T) {
 				t.Parallel()
 				t.Cleanup(func() { result.failed = t.Failed() })
-				tr := &partitionTrial{T: t, partition: p, broker: b, brokerURL: node.URL, databaseURL: database.Database(t), result: result}
+				tr := &partitionTrial{T: t, partition: p, broker: b, brokerURL: brokerURL, databaseURL: database.Database(t), result: result}
+				if p.oneDatabase {
+					tr.brokerURL = tr.databaseURL
+				}
 				tr.run(servers)
 			})
 		}
+	}
+	if len(table) == 0 {
+		t.Fatalf("none of the partitions %v applies to %v: choose other faults or clusters", chosen, chosenBrokers)
 	}
 }

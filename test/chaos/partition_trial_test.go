@@ -104,7 +104,11 @@ func (tr *partitionTrial) note(text string) {
 func (tr *partitionTrial) occupyVictim() {
 	tr.load.changeKeys() // the old ones may wait behind retries
 	before := tr.load.version
-	tr.load.sendBacklog(tr.broker.layout().shards)
+	layout := tr.broker.layout()
+	tr.load.sendBacklog(layout.shards)
+	if layout.keysMove { // a key's first update is leased before the others are published
+		before += layout.shards
+	}
 	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
 	var relay string
 	check(tr.T, tr.load.pool.QueryRow(tr.Context(), relayName).Scan(&relay))
@@ -122,6 +126,9 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	}
 	if p.database {
 		heals = append(heals, victimHost.Drop(tr, p.traffic, portOf(tr.T, tr.databaseURL)))
+	}
+	if p.freezes {
+		heals = append(heals, tr.victim.freeze(tr.T, &tr.timeline))
 	}
 	began := time.Now()
 	tr.note("the cut begins")

@@ -41,9 +41,9 @@ type pulsarBroker struct{}
 
 func (pulsarBroker) String() string { return "Pulsar" }
 
-func (pulsarBroker) start(t *testing.T, _ daemon.Route) []*daemon.Server {
+func (pulsarBroker) start(t *testing.T, _ daemon.Route) nodes {
 	first, second := pulsarbroker.StartCluster(t, pulsarDefaults...)
-	return []*daemon.Server{pulsarNode(first), pulsarNode(second)}
+	return daemons{pulsarNode(first), pulsarNode(second)}
 }
 
 // pulsarNode gives a broker one URL for both of its ports. The fragment is the admin API's URL.

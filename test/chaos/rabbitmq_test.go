@@ -22,8 +22,8 @@ type rabbitBroker struct{}
 
 func (rabbitBroker) String() string { return "RabbitMQ" }
 
-func (rabbitBroker) start(t *testing.T, via daemon.Route) []*daemon.Server {
-	return rabbitmqbroker.StartCluster(t, clusterSize, via)
+func (rabbitBroker) start(t *testing.T, via daemon.Route) nodes {
+	return daemons(rabbitmqbroker.StartCluster(t, clusterSize, via))
 }
 
 // rabbitChannel is a channel with publisher confirms, on a connection of its own.

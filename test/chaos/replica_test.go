@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
@@ -66,8 +67,20 @@ func listen(t *testing.T, record func(report)) (reports *os.File, stop func()) {
 
 // buildPlugin builds the transport plugin for a broker.
 func buildPlugin(t *testing.T, b broker) host.Plugin {
-	name := strings.ToLower(b.String())
+	name := strings.TrimSuffix(strings.ToLower(b.String()), "queue")
 	return host.Plugin{Name: name, Path: programtest.Path(t, "./plugins/"+name+"/longshore-transport-"+name)}
+}
+
+// freeze suspends the replica with its plugin, as when a virtual machine is suspended.
+func (r *replica) freeze(t *testing.T, reports *timeline) (thaw func()) {
+	signal := func(s syscall.Signal) {
+		r.Process.Signal(s)
+		if pid := reports.pluginPID(r.Name); pid != 0 {
+			check(t, syscall.Kill(pid, s))
+		}
+	}
+	signal(syscall.SIGSTOP)
+	return func() { signal(syscall.SIGCONT) }
 }
 
 // hasFailed reports whether the replica has exited by itself, or has failed to shut down.

@@ -43,7 +43,7 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 	defer func() {
 		r.failed = t.Failed()
 		results = append(results, r)
-		check(t, c.restore()) // for the next trial, if this one has ended early
+		c.restore(t) // for the next trial, if this one has ended early
 	}()
 	tr := newTrial(t, c, topics(fmt.Sprint(f.name, len(results))))
 	reports, stopListening := listen(t, tr.record)
@@ -125,7 +125,7 @@ func (tr *trial) oldestPair() []*replica { return tr.running()[:len(teams)] }
 func (tr *trial) restore() {
 	tr.Helper()
 	tr.note("restoring the cluster")
-	check(tr.T, tr.cluster.restore())
+	tr.cluster.restore(tr.T)
 	tr.awaitAllNodes()
 	tr.note("all nodes have caught up")
 	tr.recoveries = append(tr.recoveries, tr.awaitAllReplicas())
@@ -179,7 +179,7 @@ func (tr *trial) worksFully(of team, first int) bool {
 func (tr *trial) drain(stopListening func()) {
 	stopReading := background(tr.T, func(ctx context.Context) {
 		persist(ctx, func() error {
-			return tr.cluster.read(ctx, tr.cluster.nodes[0].URL, tr.topics, func(id int) {
+			return tr.cluster.read(ctx, tr.cluster.urls(0)[0], tr.topics, func(id int) {
 				tr.ledger.record(id, history.Event{Kind: history.Forwarded})
 			})
 		})

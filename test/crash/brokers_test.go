@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
@@ -73,16 +74,40 @@ func TestGuaranteesHoldOnKafka(t *testing.T) {
 	})
 }
 
+func TestGuaranteesHoldOnPostgresQueue(t *testing.T) {
+	t.Parallel()
+	server := postgres.New(t, "fsync=off")
+	settings := object{"url": server.Database(t)}
+	newSuite(t, func(t *testing.T) source {
+		return source{
+			Plugin: plugin(t, "postgres"), Settings: settings, Options: object{"group": "service", "lease": takeover},
+			sender: settings, partitioned: true,
+		}
+	}).testAloneAndInGroups(t, server)
+}
+
 // takeover is how long a broker waits for a killed consumer. It is far below the defaults,
 // because every kill costs that long.
 const takeover = "6s"
 
-// testWithGroups runs the usual tests, and then those of a consumer group. The latter restart
-// the broker, so they need it to themselves.
+// testWithGroups starts a broker and runs all tests on it.
 func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.T, address string) source) {
 	t.Parallel()
 	broker := daemon.Start(t, setup)
 	s := newSuite(t, func(t *testing.T) source { return newSource(t, broker.URL) })
+	s.testAloneAndInGroups(t, daemonServer{broker})
+}
+
+// testAloneAndInGroups runs the usual tests, and then those of a consumer group. The latter restart
+// the broker, so they need it to themselves.
+func (s *suite) testAloneAndInGroups(t *testing.T, broker server) {
 	t.Run("alone", s.testAlone) // returns when its parallel subtests have finished
 	s.testGroup(t, consumerGroup, broker)
 }
+
+// daemonServer is a server that shuts down on SIGTERM.
+type daemonServer struct{ server *daemon.Server }
+
+func (s daemonServer) ShutDown(tb testing.TB) { check(tb, s.server.Process.Stop()) }
+func (s daemonServer) Stop()                  { s.server.Process.Kill() }
+func (s daemonServer) Start(tb testing.TB)    { check(tb, s.server.Start()) }

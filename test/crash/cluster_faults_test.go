@@ -38,7 +38,7 @@ const (
 	kill     faultKind = "kill"
 	shutDown faultKind = "shut down"
 	// A frozen host's plugin stays connected, so Pulsar leaves its keys and unacked messages with
-	// it. Only its claims and locks move.
+	// it. Only its claims and locks move. On the postgres transport, its leases expire too.
 	freeze faultKind = "freeze"
 	// cutOff also kills the plugin, as if the broker had timed out. The keys and messages move too,
 	// and the host wakes up with work that others have done.
@@ -92,9 +92,13 @@ func schedule() [][]fault {
 	return rounds
 }
 
-func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
+func TestGuaranteesHoldOnPostgreSQL(t *testing.T) { testReplicas(t, onPulsar) }
+
+func TestReplicasTakeOverOnPostgresQueue(t *testing.T) { testReplicas(t, onPostgresQueue) }
+
+func testReplicas(t *testing.T, newBroker func(*cluster) clusterBroker) {
 	t.Parallel()
-	c := newCluster(t)
+	c := newCluster(t, newBroker)
 	stopLoad := c.startLoad()
 	defer stopLoad()
 	c.await("the load", func() bool { return c.jobs.finishedTotal >= fewMessages && c.receipts >= fewMessages })
@@ -117,8 +121,8 @@ func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
 	stopLoad()
 	c.drain()
 	c.stop()
-	t.Logf("PostgreSQL, seed %d: %d replicas killed, %d shut down, %d frozen, %d frozen and cut off, %d isolated; %d database restarts",
-		*seed, counts[kill], counts[shutDown], counts[freeze], counts[cutOff], counts[isolate], counts[restart])
+	t.Logf("PostgreSQL with %s, seed %d: %d replicas killed, %d shut down, %d frozen, %d frozen and cut off, %d isolated; %d database restarts",
+		c.config.Plugin.Name, *seed, counts[kill], counts[shutDown], counts[freeze], counts[cutOff], counts[isolate], counts[restart])
 	t.Logf("takeover (target 15s): claims released after %s; an interrupted retry ran again after %s",
 		c.takeover.summary(c.takeover.claims), c.takeover.summary(c.takeover.retries))
 	c.audit()

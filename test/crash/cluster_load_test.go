@@ -61,9 +61,10 @@ func (c *cluster) sendJob(backlog *[keys][]int) {
 	if skip {
 		return
 	}
-	backlog[id%keys] = append(backlog[id%keys], id)
-	_, err := c.sender.Publish(c.ctx, id, host.WithOptions(object{"key": strconv.Itoa(id % keys)}))
-	if err != nil {
+	_, err := c.sender.Publish(c.ctx, id, c.broker.withKey(strconv.Itoa(id%keys)))
+	if err == nil {
+		backlog[id%keys] = append(backlog[id%keys], id)
+	} else if !c.broker.crashes {
 		c.cancel(fmt.Errorf("send job %d: %w", id, err))
 	}
 	c.locked(func() { c.jobs.published(id, err) })
@@ -147,15 +148,15 @@ func (c *cluster) drain() {
 	c.t.Helper()
 	const outboxIsEmpty = "SELECT NOT EXISTS (SELECT FROM longshore.outbox)"
 	check(c.t, c.poll(outboxIsEmpty))
-	c.broker.AwaitBacklog(c.config.Prefix+jobsTopic, serviceName, 0)
-	c.broker.AwaitBacklog(c.config.Prefix+paymentsTopic, serviceName, 0)
+	c.broker.awaitEmpty(c.config.Prefix+jobsTopic, serviceName)
+	c.broker.awaitEmpty(c.config.Prefix+paymentsTopic, serviceName)
 	c.await("an empty journal", func() bool {
 		stats, err := c.journal.LocalStats(c.ctx)
 		return err == nil && len(stats) == 0
 	})
 	check(c.t, c.poll(outboxIsEmpty))
-	c.broker.AwaitBacklog(c.config.Prefix+paymentsTopic, "peer", 0)
-	c.broker.AwaitBacklog(c.config.Prefix+receiptsTopic, "peer", 0)
+	c.broker.awaitEmpty(c.config.Prefix+paymentsTopic, peerGroup)
+	c.broker.awaitEmpty(c.config.Prefix+receiptsTopic, peerGroup)
 }
 
 // audit checks and reports what became of the messages.

@@ -30,7 +30,6 @@ import (
 	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
-	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -45,7 +44,7 @@ var clusters atomic.Int64
 type cluster struct {
 	t        *testing.T
 	config   replica
-	broker   *pulsarbroker.Broker
+	broker   clusterBroker
 	server   *postgres.Server
 	pool     *pgxpool.Pool
 	journal  *pgjournal.Journal // without a host
@@ -85,15 +84,13 @@ type member struct {
 }
 
 // newCluster returns once all replicas are ready.
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, server: postgres.New(t), broker: pulsar.Broker(t), members: map[int]*member{}, unbooked: map[int]bool{}}
+func newCluster(t *testing.T, newBroker func(*cluster) clusterBroker) *cluster {
+	c := &cluster{t: t, server: postgres.New(t), members: map[int]*member{}, unbooked: map[int]bool{}}
 	atLeastOnce := map[core.Stage]core.Guarantee{core.StageInFlight: {MayDuplicate: true}}
 	c.jobs = ledger{mode: orderedStore, workload: mixed, guarantees: atLeastOnce, keepsOrder: true}
 	c.payments = ledger{mode: local, workload: mixed, guarantees: atLeastOnce, inbox: true}
-	c.config = replica{
-		Plugin: plugin(t, "pulsar"), Settings: object{"url": c.broker.URL()}, Prefix: fmt.Sprintf("cluster%d-", clusters.Add(1)),
-		Database: c.server.Database(t), Dir: tempdir.Short(t),
-	}
+	c.config = replica{Prefix: fmt.Sprintf("cluster%d-", clusters.Add(1)), Database: c.server.Database(t), Dir: tempdir.Short(t)}
+	c.broker = newBroker(c)
 	c.ctx, c.cancel = context.WithCancelCause(t.Context())
 	c.pool = postgres.Pool(t, c.config.Database)
 	_, err := c.pool.Exec(c.ctx, booksSchema)
@@ -131,7 +128,7 @@ func (c *cluster) startPeer() {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("peer", c.config.Plugin, c.config.Settings)
 	c.sender = host.To[int](h, e.To(c.config.Prefix+jobsTopic))
-	inOrder := host.Options(object{"subscription": "peer", "type": "exclusive"})
+	inOrder := host.Options(c.broker.peerOptions)
 	host.Handle(e.Subscription(c.config.Prefix+paymentsTopic, inOrder), func(_ context.Context, m *host.Message[int]) error {
 		c.locked(func() {
 			c.payments.add(history.Event{Kind: history.Arrived, Message: messageName(m.Value), ID: m.Header(core.IDHeader)})
@@ -160,6 +157,9 @@ func (c *cluster) start(n int) {
 		address := fmt.Sprintf("%s:%d", database.Host, database.Port)
 		m := &member{network: tcpproxy.Start(c.t, address, readChunk)}
 		config.Database = strings.Replace(config.Database, address, m.network.Address(), 1)
+		if config.Settings["url"] == c.config.Database { // the topics are there too
+			config.Settings = object{"url": config.Database}
+		}
 		c.tasks.Go(func() {
 			defer childproc.Pin()()
 			if err := c.runProcess(m, config); err != nil {

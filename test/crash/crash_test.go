@@ -154,9 +154,9 @@ func plugin(t *testing.T, name string) host.Plugin {
 	return host.Plugin{Name: name, Path: programtest.Path(t, "./plugins/"+name+"/longshore-transport-"+name)}
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
+func check(tb testing.TB, err error) {
+	tb.Helper()
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/childproc"
-	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
@@ -43,7 +42,14 @@ var consumerGroup = groupPlan{name: "group", size: 3, faults: []groupFault{
 type group struct {
 	*round
 	plan   groupPlan
-	broker *daemon.Server // nil unless a fault kills it
+	broker server // nil unless a fault kills it
+}
+
+// server is a broker that keeps its address and its data through a restart.
+type server interface {
+	ShutDown(testing.TB)
+	Stop() // like a crash
+	Start(testing.TB)
 }
 
 type instance struct {
@@ -54,7 +60,7 @@ type instance struct {
 }
 
 // testGroup has every fault happen once in a round. Longer runs add rounds in random order.
-func (s *suite) testGroup(t *testing.T, plan groupPlan, broker *daemon.Server) {
+func (s *suite) testGroup(t *testing.T, plan groupPlan, broker server) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	for i := range 1 + (*faultRounds+len(plan.faults)-1)/len(plan.faults) {
 		m := []mode{defaultMode, {Name: "no-journal", NoJournal: true}, local}[i%3]
@@ -184,10 +190,10 @@ func (g *group) killPlugin(in *instance) {
 func (g *group) restartBroker() {
 	g.t.Helper()
 	g.locked(func() { g.addFault(history.Note, 0, "broker shut down") })
-	check(g.t, g.broker.Process.Stop())
-	check(g.t, g.broker.Start())
+	g.broker.ShutDown(g.t)
+	g.broker.Start(g.t)
 	g.awaitProgress()
 	g.locked(func() { g.addFault(history.Note, 0, "broker killed") })
-	g.broker.Process.Kill()
-	check(g.t, g.broker.Start())
+	g.broker.Stop()
+	g.broker.Start(g.t)
 }

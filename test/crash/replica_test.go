@@ -81,6 +81,8 @@ type replica struct {
 	Prefix   string // of the topics
 	Database string
 	Dir      string
+
+	JobOptions, PaymentOptions object // of the subscriptions
 }
 
 // runningReplica is the service of a child process. As its journal, it adds traps and reports the
@@ -122,9 +124,9 @@ func (r *runningReplica) newHost() *host.Host {
 	h := host.New(append(patientOptions(log), host.WithJournal(r))...)
 	source := h.Endpoint("source", r.Plugin, r.Settings)
 
-	// Pulsar gives a key to another consumer only once the previous one has acked its messages or
-	// has disconnected. The order through stored retries is then up to the journal.
-	jobs := source.Subscription(r.Prefix+jobsTopic, host.Options(object{"subscription": serviceName, "type": "key_shared"}))
+	// The broker gives a key to another consumer only once the previous one has acked or lost its
+	// messages. The order through stored retries is then up to the journal.
+	jobs := source.Subscription(r.Prefix+jobsTopic, host.Options(r.JobOptions))
 	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
 	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
 		r.events.report(eventStarted, m.Value)
@@ -133,7 +135,7 @@ func (r *runningReplica) newHost() *host.Host {
 	}, s.rules(h)...)
 
 	// Duplicates can run at the same time on different replicas.
-	payments := source.Subscription(r.Prefix+paymentsTopic, host.Options(object{"subscription": serviceName, "type": "shared"}))
+	payments := source.Subscription(r.Prefix+paymentsTopic, host.Options(r.PaymentOptions))
 	r.receipts = host.To[receipt](h, source.To(r.Prefix+receiptsTopic))
 	host.Handle(payments, r.book, host.Inbox(), host.Publishes(r.receipts),
 		host.Workers(workers), host.LocalRetries(), host.MaxAttempts(s.MaxAttempts), host.StoreDeadLetters())

@@ -139,6 +139,15 @@ func (s *Server) Stop() {
 	<-s.daemon.Process.Exited()
 }
 
+// ShutDown ends the server gracefully. It disconnects the clients instead of waiting for them.
+func (s *Server) ShutDown(tb testing.TB) {
+	tb.Helper()
+	s.daemon.Process.Signal(syscall.SIGINT)
+	if err := s.daemon.Process.Stop(); err != nil { // its SIGTERM alone would wait for the clients
+		tb.Fatal(err)
+	}
+}
+
 // Log returns what the server has logged since it last started.
 func (s *Server) Log() string { return s.daemon.Output() }
 

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import "github.com/longshore-go/longshore/host"
+
+// peerGroup is the test's own consumer group.
+const peerGroup = "peer"
+
+// clusterBroker is how the test uses the broker of a cluster. The functions that return one also
+// configure the replicas for it.
+type clusterBroker struct {
+	peerOptions object // deliver in the order of publishing
+	withKey     func(key string) host.SendOption
+	awaitEmpty  func(topic, group string) // waits until a group has acked all messages
+	crashes     bool                      // with the database, so a publish can fail
+}
+
+func onPulsar(c *cluster) clusterBroker {
+	broker := pulsar.Broker(c.t)
+	c.config.Plugin, c.config.Settings = plugin(c.t, "pulsar"), object{"url": broker.URL()}
+	c.config.JobOptions = object{"subscription": serviceName, "type": "key_shared"}
+	c.config.PaymentOptions = object{"subscription": serviceName, "type": "shared"}
+	return clusterBroker{
+		peerOptions: object{"subscription": peerGroup, "type": "exclusive"},
+		withKey:     func(key string) host.SendOption { return host.WithOptions(object{"key": key}) },
+		awaitEmpty:  func(topic, group string) { broker.AwaitBacklog(topic, group, 0) },
+	}
+}
+
+// onPostgresQueue keeps the topics in the journal's database, so a crash or an isolation affects both.
+func onPostgresQueue(c *cluster) clusterBroker {
+	const isEmpty = "SELECT messages = 0 FROM longshore_queue.status WHERE topic = $1 AND group_name = $2"
+	c.config.Plugin, c.config.Settings = plugin(c.t, "postgres"), object{"url": c.config.Database}
+	c.config.JobOptions = object{"group": serviceName, "lease": takeover}
+	c.config.PaymentOptions = c.config.JobOptions
+	return clusterBroker{
+		peerOptions: object{"group": peerGroup},
+		withKey:     host.WithKey,
+		awaitEmpty:  func(topic, group string) { check(c.t, c.poll(isEmpty, topic, group)) },
+		crashes:     true,
+	}
+}
