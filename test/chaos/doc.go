@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package chaos tests a service on clusters of NATS, Kafka, RabbitMQ and Pulsar while their
-// nodes fail, and on single nodes while the network drops its packets. README.md describes
+// Package chaos tests a service on clusters of NATS, Kafka, RabbitMQ, Pulsar and PostgreSQL while
+// their nodes fail, and on single nodes while the network drops its packets. README.md describes
 // the faults and the checks.
 //
 // A cluster fault has a trial of its own, with new topics and two teams of two replicas. One team is a

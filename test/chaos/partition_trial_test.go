@@ -26,6 +26,8 @@ const (
 	quietAfter = 3 * time.Second
 	// stragglerTime outlasts NATS's ack wait, and the kernel's next retransmission after a cut.
 	stragglerTime = 35 * time.Second
+	// backlogTries allows for the other replica getting all of the slow keys.
+	backlogTries = 10
 )
 
 // relayName selects the name of the replica that relays the outbox, which ends in its process ID.
@@ -102,19 +104,30 @@ func (tr *partitionTrial) note(text string) {
 // occupyVictim makes sure that the cut meets running handlers, prefetched messages, an open inbox
 // transaction and the relay.
 func (tr *partitionTrial) occupyVictim() {
-	tr.load.changeKeys() // the old ones may wait behind retries
-	before := tr.load.version
-	layout := tr.broker.layout()
-	tr.load.sendBacklog(layout.shards)
-	if layout.keysMove { // a key's first update is leased before the others are published
-		before += layout.shards
+	for tries := 1; !tr.sendBacklog(); tries++ {
+		if tries == backlogTries {
+			tr.Fatalf("the victim got no slow key in %d tries", tries)
+		}
 	}
-	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
 	var relay string
 	check(tr.T, tr.load.pool.QueryRow(tr.Context(), relayName).Scan(&relay))
 	if pid := tr.victim.Process.PID(); !strings.HasSuffix(relay, fmt.Sprint(":", pid)) {
 		tr.Fatalf("the relay is %s, want the victim with process ID %d", relay, pid)
 	}
+}
+
+// sendBacklog sends slow updates, and reports whether the victim is working on them in each flow.
+func (tr *partitionTrial) sendBacklog() bool {
+	tr.load.changeKeys() // the old ones may wait behind retries
+	before, layout := tr.load.version, tr.broker.layout()
+	tr.load.sendBacklog(layout.shards)
+	last := tr.load.version
+	if layout.keysMove { // a key's first update is leased alone, before the others are published
+		before += layout.shards
+	}
+	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
+	pastBacklog := func(f flow) bool { return tr.load.ledgers[f].hasStartedAfter(tr.victim.Name, last) }
+	return !layout.keysMove || !slices.ContainsFunc(consumedFlows, pastBacklog)
 }
 
 // cut drops packets until the work has been taken over, and the partition has lasted its time.

@@ -22,21 +22,23 @@
 // exactly one effect for each message. Committed outbox messages must arrive in commit order with
 // stable IDs, and others must not arrive. The run reports how long takeovers took.
 //
+// The same run is repeated on the transport postgres, with its topics in the journal's database.
+//
 // Two replicas on PostgreSQL and NATS cancel 10,000 named messages as they fall due, and are killed
 // in turn. A message must be sent if and only if no cancel has won, and never early.
 //
-// On NATS, RabbitMQ and Kafka, three members of one consumer group join, leave and crash under
-// load, and the broker is restarted and killed. No message may be lost.
+// On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
+// under load, and the broker is restarted and killed. No message may be lost.
 //
 // Mosquitto is shut down and restarted under load, with persistence, while the service runs and
 // while it is down. No message may be lost. The load stays within the broker's default queue limit.
 //
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
-//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka PostgreSQL"
+//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka PostgresQueue PostgreSQL"
 //
-// PostgreSQL selects the runs with replicas, and FAULTS is the number of random faults there, in each
-// group and for Mosquitto.
+// PostgresQueue selects all runs on the transport postgres, and PostgreSQL the other runs with
+// replicas. FAULTS is the number of random faults for replicas, in each group and for Mosquitto.
 // The seed selects the kill points, but process scheduling still varies between runs.
 // Mosquitto is not killed, because it then loses confirmed messages. Pulsar is not killed either, and
 // SIGKILL does not simulate a power failure.
