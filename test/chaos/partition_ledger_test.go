@@ -59,10 +59,12 @@ func newFlowLedger(f flow) *flowLedger {
 	}
 }
 
-func (l *flowLedger) note(text string) {
+// add adds an event that concerns no update.
+func (l *flowLedger) add(e history.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.events = append(l.events, history.Event{Kind: history.Note, Text: text, At: time.Since(l.began)})
+	e.At = time.Since(l.began)
+	l.events = append(l.events, e)
 }
 
 // record adds an event of an update. Record Published or Committed before sending it.
@@ -114,8 +116,10 @@ func (l *flowLedger) audit(t *testing.T, r *partitionResult) {
 	r.messages += l.sent
 	r.lost += len(l.waiting)
 	r.repeated += l.repeated
+	// A handler that was frozen may still finish. Only history.Check can tell that from a stale key.
+	excused := l.flow == plainFlow && slices.ContainsFunc(l.events, func(e history.Event) bool { return e.Kind == history.Frozen })
 	for key, want := range l.newest {
-		if got := l.values[key]; got != want {
+		if got := l.values[key]; got != want && !excused {
 			r.stale++
 			t.Errorf("%s: key %s ends on version %d, want %d", l.flow, key, got, want)
 		}

@@ -96,8 +96,12 @@ func (tr *partitionTrial) record(r report) {
 func (tr *partitionTrial) note(text string) {
 	tr.Helper()
 	tr.Log(time.Now().Format(time.TimeOnly), text)
+	tr.addToAll(history.Event{Kind: history.Note, Text: text})
+}
+
+func (tr *partitionTrial) addToAll(e history.Event) {
 	for _, l := range tr.load.ledgers {
-		l.note(text)
+		l.add(e)
 	}
 }
 
@@ -141,7 +145,9 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 		heals = append(heals, victimHost.Drop(tr, p.traffic, portOf(tr.T, tr.databaseURL)))
 	}
 	if p.freezes {
-		heals = append(heals, tr.victim.freeze(tr.T, &tr.timeline))
+		thaw := tr.victim.freeze(tr.T, &tr.timeline)
+		tr.addToAll(history.Event{Kind: history.Frozen, Process: tr.victim.Name})
+		heals = append(heals, func() { tr.addToAll(history.Event{Kind: history.Thawed, Process: tr.victim.Name}) }, thaw)
 	}
 	began := time.Now()
 	tr.note("the cut begins")
