@@ -12,8 +12,8 @@ import (
 
 // abandonedQuery describes up to ten abandoned groups of the topic $1, or of all if it is empty.
 const abandonedQuery = `SELECT ARRAY(
-	SELECT format('%s of the topic %s, since %s', coalesce('the group ' || to_json(group_name), 'the messages without a group'),
-		to_json(topic), to_char(since, 'YYYY-MM-DD'))
+	SELECT format(CASE WHEN group_name IS NULL THEN 'the topic %2$s, which has no group, since %3$s'
+		ELSE 'the group %s of the topic %s, since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
 // FindDestination warns of the topic's abandoned groups, which keep every message. Every topic exists.

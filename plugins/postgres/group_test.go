@@ -158,7 +158,7 @@ func TestAbandonedGroupsAreReportedUntilTheyAreRemovedOrRead(t *testing.T) {
 			t.Errorf("got %v, want a warning that ends with %q", err, text)
 		}
 	}
-	expectWarning(findDestination("unread"), `reads the messages without a group of the topic "unread", since 2020-01-02`)
+	expectWarning(findDestination("unread"), `reads the topic "unread", which has no group, since 2020-01-02`)
 	expectWarning(conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}), `reads the group "gone" of the topic "t", since 2020-01-02`)
 	check(t, findDestination("other"))
 
