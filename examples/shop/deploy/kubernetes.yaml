@@ -15,7 +15,7 @@ spec:
           image: registry.example.com/shop:1
           args: ["run", "--admin", "0.0.0.0:9090"]
           env:
-            # - {name: KAFKA_BROKERS, value: "kafka:9092"} # only for a shop on Kafka
+            # - {name: KAFKA_BROKERS, value: "kafka:9092"} # without it, the broker is PostgreSQL
             - {name: SHOP_ADDRESS, value: "0.0.0.0:8080"}
           envFrom:
             - secretRef: {name: shop}

@@ -98,7 +98,7 @@ func runKafka(ctx context.Context, file string) error {
 	log.Print("Starting Kafka...")
 	kafka, err := daemon.New(kafkabroker.Config{Partitions: 4}.Setup)
 	if err != nil && ctx.Err() != nil {
-		return nil // Ctrl-C also ends the programs that prepare Kafka
+		return nil //nolint:nilerr // Ctrl-C also ends the programs that prepare Kafka
 	}
 	if err != nil {
 		return err
