@@ -15,7 +15,23 @@ import (
 
 // realisticOnPostgres is the part of BenchmarkRealistic in which PostgreSQL is the broker. Each
 // sample starts with new tables. longshore has default settings, and its journal in the same
-// database. The rivals are tuned separately for the backlog and for the paced case.
+// database. The rivals are tuned separately for the backlog and for the paced case. They may
+// prefetch, but a semaphore limits them to 64 handler calls. Every publisher stores its waiting
+// messages in one batch. The server has default settings, except that it allows 300 connections.
+//
+// River has one queue with 2,000 workers, 10 connections, no job timeout and no log. It fetches
+// every 20 ms for the backlog, and every millisecond when paced. Jobs are inserted with
+// InsertManyFast. Their retry delay is too short to involve River's scheduler. River does not
+// delete finished jobs during a sample, and its free version cannot keep key order.
+//
+// A watermill-sql subscriber handles one message at a time, so the keys are spread over 96 tables,
+// each with a subscriber and a connection. It uses pgx and the queue schema, with BYTEA payloads,
+// batches of 100 and no ack deadline. A failed message moves to a retry table in the transaction
+// that acks it. The paced case has 8 tables, each polled every millisecond.
+//
+// In key order, watermill uses the Retry middleware, which stops a table while it waits. Its rate
+// then follows the number of tables, so it gets 256, and is measured on the first half of the
+// backlog. Unlike longshore, it does not store attempt counts.
 func realisticOnPostgres(b *testing.B) {
 	pg := newPGServer(b, "max_connections=300")
 	url := pg.URL("postgres")

@@ -110,6 +110,7 @@ func (o *orders) onPostgres(t sqlTables) {
 }
 
 // retryPublisher inserts a failed message in the transaction that acks it, which saves a commit.
+// The retry delay counts from the start of that transaction.
 type retryPublisher struct{}
 
 func (retryPublisher) Publish(topic string, messages ...*message.Message) error {

@@ -26,7 +26,7 @@ const (
 )
 
 // outboxSchema stores bytes, which saves PostgreSQL from parsing them as JSON.
-var outboxSchema = sql.DefaultPostgreSQLSchema{GeneratePayloadType: func(string) string { return "BYTEA" }}
+var outboxSchema = sql.DefaultPostgreSQLSchema{GeneratePayloadType: bytea}
 
 // production is watermill's side of the production benchmark. A forwarder publishes one message at a
 // time, so the way to go faster in key order is to spread the keys over several outbox tables.
