@@ -47,10 +47,6 @@ func (l *listener) watch(r *reader) (stop func()) {
 	}
 }
 
-func (l *listener) wakeGroup(id int32) {
-	l.wake(func(r *reader) bool { return r.group == id })
-}
-
 func (l *listener) wake(matches func(*reader) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -59,15 +59,19 @@ func (q queue) publish(first int, keys []string, delay time.Duration) {
 func (q queue) claim(ordered bool, room int, lease time.Duration) (all []leased, more bool) {
 	q.Helper()
 	var ids []int64
+	var attempts []int
+	var locations *string
 	l := leased{token: rand.Int64()}
-	claimed := q.conn.QueryRow(context.Background(), "SELECT ids, more FROM claim($1, $2, $3, $4, $5)", q.group, ordered, room, l.token, lease)
-	check(q, claimed.Scan(&ids, &more))
+	claimed := q.conn.QueryRow(context.Background(), "SELECT ids, locations::text, attempts, more FROM claim($1, $2, $3, $4, $5)", q.group, ordered, room, l.token, lease)
+	check(q, claimed.Scan(&ids, &locations, &attempts, &more))
 	if len(ids) == 0 {
 		return nil, more
 	}
-	const read = "SELECT id, attempt, convert_from(payload, 'UTF8')::integer FROM read($1, $2, $3, 1 << 30)"
-	rows, _ := q.conn.Query(context.Background(), read, q.group, ids, l.token)
-	_, err := pgx.ForEachRow(rows, []any{&l.id, &l.attempt, &l.number}, func() error {
+	const read = "SELECT i, convert_from(payload, 'UTF8')::integer FROM read($1, $2, $3::text::tid[], 1 << 30)"
+	rows, _ := q.conn.Query(context.Background(), read, q.group, ids, locations)
+	var i int
+	_, err := pgx.ForEachRow(rows, []any{&i, &l.number}, func() error {
+		l.id, l.attempt = ids[i-1], attempts[i-1]
 		all = append(all, l)
 		return nil
 	})

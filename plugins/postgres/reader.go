@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -43,6 +44,14 @@ type handle struct {
 	token   int64 // of the claim
 }
 
+// claimed is the result of the SQL function claim.
+type claimed struct {
+	token     int64
+	ids       []int64
+	attempts  []uint32
+	locations pgtype.Text // an array that only the server reads
+}
+
 func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	for wait := minPollInterval; ctx.Err() == nil; {
 		// An interrupted claim could leave messages leased to nobody.
@@ -61,23 +70,19 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 // claim leases messages and passes them to the driver. more means that another claim may find some.
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
-	token, began := rand.Int64(), time.Now() //nolint:gosec // it only tells claims apart
-	var ids []int64
+	c, began := claimed{token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
 	const query = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5)"
-	if err := r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, token, r.lease}, &ids, &more); err != nil || len(ids) == 0 {
+	err = r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, c.token, r.lease}, &c.ids, &c.locations, &c.attempts, &more)
+	if err != nil || len(c.ids) == 0 {
 		return false, more, err
 	}
-	deliveries, err := r.read(ctx, ids, token, room.Bytes)
-	// The host has no room for the rest, or reading has failed.
-	if n := len(deliveries); n > 0 {
-		ids = ids[slices.Index(ids, deliveries[n-1].Handle.(handle).message)+1:]
-	}
-	var surplus []any
-	for _, id := range ids {
-		surplus = append(surplus, handle{r.group, id, token})
+	deliveries, reached, err := r.read(ctx, c, room.Bytes)
+	var surplus []any // the host has no room for them, or reading has failed
+	for _, id := range c.ids[reached:] {
+		surplus = append(surplus, handle{r.group, id, c.token})
 	}
 	err = cmp.Or(err, r.release(ctx, surplus, actionUndo))
-	// The driver starts its own clock for the leases now.
+	// The driver starts its own clock for the leases now, and allows for a tenth to have passed.
 	if time.Since(began) > r.lease/10 {
 		deliveries = r.renew(ctx, deliveries)
 	}
@@ -85,34 +90,35 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 	return len(deliveries) > 0, more, err
 }
 
-// read returns the first of the leased messages, up to about maxBytes.
-func (r *reader) read(ctx context.Context, ids []int64, token, maxBytes int64) ([]pluginapi.Delivery, error) {
-	deliveries := make([]pluginapi.Delivery, 0, len(ids))
+// read returns the first claimed messages, up to about maxBytes, and how many of the IDs that covers.
+// A message is missing if its lease has expired and another replica has acked it.
+func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliveries []pluginapi.Delivery, reached int, err error) {
+	deliveries = make([]pluginapi.Delivery, 0, len(c.ids))
 	var (
-		id, bytes   int64
-		attempt     uint32
+		bytes       int64
 		publishedAt time.Time
 		headers     [][]byte
 		payload     []byte
 	)
-	err := r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		const query = "SELECT * FROM longshore_queue.read($1, $2, $3, $4)"
-		rows, _ := conn.Query(ctx, query, pgx.QueryExecModeCacheDescribe, r.group, ids, token, maxBytes) // ForEachRow returns the error
-		_, err := pgx.ForEachRow(rows, []any{&id, &attempt, &publishedAt, &headers, &payload}, func() error {
-			m := core.Message{Name: r.sub.Name, Headers: pairHeaders(headers), Payload: payload}
+	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		const query = "SELECT * FROM longshore_queue.read($1, $2, $3::text::tid[], $4)"
+		rows, _ := conn.Query(ctx, query, pgx.QueryExecModeCacheDescribe, r.group, c.ids, c.locations, maxBytes) // ForEachRow returns the error
+		_, err := pgx.ForEachRow(rows, []any{&reached, &publishedAt, &headers, &payload}, func() error {
+			id, m := c.ids[reached-1], core.Message{Name: r.sub.Name, Headers: pairHeaders(headers), Payload: payload}
 			bytes += int64(m.Size())
 			deliveries = append(deliveries, pluginapi.Delivery{
-				Handle: handle{r.group, id, token}, Message: m, Attempt: attempt, PublishedAt: publishedAt, Identity: identity(id, publishedAt),
+				Handle: handle{r.group, id, c.token}, Message: m, Attempt: c.attempts[reached-1],
+				PublishedAt: publishedAt, Identity: identity(id, publishedAt),
 			})
 			return nil
 		})
 		return err
 	})
 	if err != nil || len(deliveries) == 0 {
-		return nil, err
+		return nil, 0, err
 	}
 	r.averageSize = bytes / int64(len(deliveries))
-	return deliveries, nil
+	return deliveries, reached, nil
 }
 
 // renew extends the leases of deliveries that were slow to arrive, and returns those that it still holds.

@@ -48,7 +48,10 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 			fail(i, err)
 		}
 	}
-	s.listener.wakeGroup(changes[len(changes)-1].group) // an ack can release a key, and a requeue can be due at once
+	// An ack can release a key, and a requeue can be due at once.
+	group := changes[len(changes)-1].group
+	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action == actionRequeue && c.after == 0 })
+	s.listener.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
 }
 
 // settle applies changes, and returns the deliveries whose leases were still held.

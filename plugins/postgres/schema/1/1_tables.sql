@@ -47,6 +47,7 @@ CREATE TABLE deliveries (
 	run_end    bigint NOT NULL,
 	group_id   integer NOT NULL,
 	attempt    integer NOT NULL DEFAULT 0,
+	location   tid, -- where its message was; see find_message
 	scheduled  boolean NOT NULL DEFAULT false -- it joins its key only when it is due
 );
 CREATE INDEX deliveries_by_due ON deliveries (group_id, due, place) WHERE due IS NOT NULL;

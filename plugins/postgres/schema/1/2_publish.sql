@@ -48,7 +48,7 @@ CREATE FUNCTION store(
 ) RETURNS boolean LANGUAGE plpgsql
 SET search_path = longshore_queue, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
-	this_xid xid8 := pg_current_xact_id(); -- before any message ID, which late_ids relies on
+	this_xid xid8 := pg_current_xact_id(); -- before any message ID, which late_arrivals relies on
 	this_time timestamptz := clock_timestamp();
 	slots integer[];
 	fresh bigint[];

@@ -10,7 +10,8 @@ DECLARE
 BEGIN
 	WITH keys AS MATERIALIZED (
 		SELECT k.*, next.message_id AS next_id, next.due AS next_due FROM (
-			SELECT key, min(run_start) AS first, max(place) AS last, max(message_id) AS id FROM unnest(acked) GROUP BY key
+			SELECT key, min(run_start) AS first, max(place) AS last, max(message_id) AS id
+			FROM unnest(acked) WHERE key IS NOT NULL GROUP BY key
 		) k LEFT JOIN LATERAL (
 			SELECT message_id, due FROM deliveries WHERE group_id = g.id AND key = k.key AND place >= k.first ORDER BY place LIMIT 1
 		) next ON true
@@ -33,16 +34,18 @@ DECLARE
 	c cursors := locked.c;
 	at timestamptz := greatest(clock_timestamp(), c.due_from);
 	applied bigint[];
-	to_ack bigint[];
+	acked deliveries[];
+	acked_rows tid[];
 	to_move bigint[];
 	moves bigint[]; -- the indexes of to_move's verdicts
-	keyed deliveries[];
 BEGIN
-	SELECT array_agg(i), array_agg(id) FILTER (WHERE verdicts[i] = 'a'),
-		array_agg(id) FILTER (WHERE verdicts[i] <> 'a'), array_agg(i) FILTER (WHERE verdicts[i] <> 'a')
-	INTO applied, to_ack, to_move, moves FROM (
-		SELECT u.id, max(u.i) AS i FROM unnest(ids, tokens) WITH ORDINALITY u (id, token, i)
-		WHERE u.token = (SELECT lease FROM deliveries WHERE message_id = u.id) GROUP BY u.id
+	SELECT array_agg(i), array_agg(d) FILTER (WHERE is_ack), array_agg(ctid) FILTER (WHERE is_ack),
+		array_agg(id) FILTER (WHERE NOT is_ack), array_agg(i) FILTER (WHERE NOT is_ack)
+	INTO applied, acked, acked_rows, to_move, moves FROM (
+		SELECT DISTINCT ON (u.id) u.id, u.i, u.verdict = 'a' AS is_ack, found.d, found.ctid
+		FROM unnest(ids, tokens, verdicts) WITH ORDINALITY u (id, token, verdict, i),
+			LATERAL (SELECT d, ctid FROM deliveries d WHERE message_id = u.id AND lease = u.token OFFSET 0) found
+		ORDER BY u.id, u.i DESC
 	) held;
 	IF to_move IS NOT NULL THEN
 		UPDATE deliveries SET (due, lease, attempt) = (
@@ -51,15 +54,11 @@ BEGIN
 			FROM (SELECT moves[array_position(to_move, message_id)] AS i OFFSET 0) move)
 		WHERE message_id = ANY (to_move);
 	END IF;
-	IF to_ack IS NOT NULL THEN
-		WITH gone AS (DELETE FROM deliveries d WHERE message_id = ANY (to_ack) RETURNING d)
-		SELECT array_agg(d) INTO keyed FROM gone WHERE (d).key IS NOT NULL;
-		DELETE FROM messages WHERE ctid = ANY (ARRAY(
-			SELECT (SELECT ctid FROM messages WHERE topic = g.topic AND slot = g.slot AND id = u.id) FROM unnest(to_ack) u (id)));
-		c.admitted := c.admitted - cardinality(to_ack);
-	END IF;
-	IF keyed IS NOT NULL THEN
-		PERFORM release_keys(g, keyed, at);
+	IF acked IS NOT NULL THEN
+		DELETE FROM deliveries WHERE ctid = ANY (acked_rows);
+		DELETE FROM messages WHERE ctid = ANY (ARRAY(SELECT m.location FROM unnest(acked) d, find_message(g, d.message_id, d.location) m));
+		c.admitted := c.admitted - cardinality(acked);
+		PERFORM release_keys(g, acked, at);
 	END IF;
 	PERFORM save_cursor(c);
 	RETURN applied;
