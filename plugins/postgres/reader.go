@@ -97,7 +97,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 	var (
 		bytes       int64
 		publishedAt time.Time
-		headers     [][]byte
+		headers     pgtype.FlatArray[[]byte] // a plain slice would be scanned by reflection
 		payload     []byte
 	)
 	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
