@@ -12,8 +12,8 @@ import (
 
 // abandonedQuery describes up to ten abandoned groups of the topic $1, or of all if it is empty.
 const abandonedQuery = `SELECT ARRAY(
-	SELECT format(CASE WHEN group_name IS NULL THEN 'the topic %2$s, which has no group, since %3$s'
-		ELSE 'the group %s of the topic %s, since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
+	SELECT format(CASE WHEN group_name IS NULL THEN 'the topic %2$s has had messages but no group since %3$s'
+		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
 // FindDestination warns of the topic's abandoned groups, which keep every message. Every topic exists.
@@ -46,7 +46,7 @@ func (s *session) findAbandoned(ctx context.Context, topic string) error {
 	}
 	return &pluginapi.Finding{
 		Warning: true,
-		Message: "unread messages are piling up, because no replica reads " + strings.Join(groups, "; "),
+		Message: "unread messages are never deleted, and " + strings.Join(groups, "; "),
 		Fix:     "start a consumer, or call longshore_queue.remove_group(topic, group_name) for that row of the view longshore_queue.abandoned",
 	}
 }

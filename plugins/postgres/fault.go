@@ -18,14 +18,14 @@ var (
 	errUnconfirmed = errors.New("the primary has committed, but no standby has confirmed it: check the synchronous standby")
 )
 
-// faultBySQLState has the errors that leave the connection usable, or that a new one would not end.
+// faultBySQLState has the errors that leave the connection usable, or that reconnecting would not fix.
 // A key is a code or its class. The message is the fix.
 var faultBySQLState = map[string]core.Fault{
 	"28":    {Code: core.FaultDenied, Message: "check the user name, the password and the server's pg_hba.conf"},
 	"3D000": {Code: core.FaultNotFound, Message: "create the database, or correct its name"},
 	"42501": {Code: core.FaultDenied, Message: "grant the privileges in docs/reference/transports/postgres.md"},
 	"42704": {Code: core.FaultInvalid, Message: "remove that parameter from the URL"},
-	"22":    {Code: core.FaultInvalid, Message: "use a name that the database's encoding can store"},
+	"22P05": {Code: core.FaultInvalid, Message: "use a name that the database's encoding can store"},
 	"40":    {Code: core.FaultConflict, Transient: true, Message: "it will be repeated"},
 	"53":    {Code: core.FaultExhausted, Transient: true, Message: "check the server's disk, memory and max_connections"},
 	"55P03": {Code: core.FaultConflict, Transient: true, Message: "end the transaction that holds a lock in the schema longshore_queue"},

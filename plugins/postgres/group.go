@@ -58,7 +58,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		if g.temporary {
 			return s.db.call(ctx, "SELECT longshore_queue.remove_group($1, $2)", []any{g.topic, g.name}, nil)
 		}
-		return r.release(ctx, handles, actionRequeue)
+		return r.handBack(ctx, handles)
 	})
 	return sub.Poll(func(ctx context.Context, room pluginapi.Room) error {
 		err := r.fetch(ctx, room)
@@ -78,7 +78,7 @@ func (s *session) join(ctx context.Context, g group, existed bool) (id int32, er
 	}
 	switch log := s.log.With("topic", g.topic, "group", g.name); {
 	case created && existed:
-		log.Warn("the group was removed with its unacked messages, and has been created again")
+		log.Warn("the group was removed with its unacked messages, and has been created again; it missed those published in between")
 	case !created, g.temporary:
 	case isFirst:
 		log.Info("created the topic's first group")

@@ -111,11 +111,29 @@ func TestTemporaryGroupExpiresWithoutItsReplica(t *testing.T) {
 	f := newFixture(t)
 	f.db.exec("SELECT create_group('t', 'durable'), create_group('t', 'crashed', true), create_group('t', 'running', true)")
 	f.produce("1")
-	f.db.exec("UPDATE groups SET seen_at = seen_at - interval '5 minutes'; SELECT join_group('t', 'running', true)")
+	f.db.exec("UPDATE groups SET seen_at = seen_at - interval '4 minutes'; SELECT join_group('t', 'running', true)")
+	f.db.exec("UPDATE groups SET seen_at = seen_at - interval '1 minute'")
 	f.produce("2")
 	f.db.expectRows(statusQuery, "(t,crashed,1) (t,durable,2) (t,running,2)")
 	f.db.exec("SELECT sweep('epoch')")
 	f.db.expectRows(statusQuery, "(t,durable,2) (t,running,2)")
+}
+
+func TestReplicaLearnsThatItsTemporaryGroupHasMissedMessages(t *testing.T) {
+	f := newFixture(t)
+	f.db.exec("SELECT create_group('t', 'slow', true); UPDATE groups SET seen_at = seen_at - interval '5 minutes'")
+	f.db.expectRows("SELECT created FROM join_group('t', 'slow', true)", "(t)")
+}
+
+func TestMessagesCommittedForARemovedGroupReachNoOtherAndAreDeleted(t *testing.T) {
+	f := newFixture(t)
+	f.db.exec("SELECT create_group('t', 'first'), create_group('t', 'removed'), publish('waits', 'x')")
+	publisher := f.newClient()
+	publisher.exec("BEGIN; SELECT publish('t', 'x')")
+	f.db.exec("SELECT remove_group('t', 'removed'), create_group('t', 'new')")
+	publisher.exec("COMMIT")
+	f.db.exec("SELECT remove_leftovers()")
+	f.db.expectRows(statusQuery, "(t,first,1) (t,new,0) (waits,,1)")
 }
 
 func TestReplicaCreatesItsRemovedGroupAgain(t *testing.T) {
@@ -158,8 +176,8 @@ func TestAbandonedGroupsAreReportedUntilTheyAreRemovedOrRead(t *testing.T) {
 			t.Errorf("got %v, want a warning that ends with %q", err, text)
 		}
 	}
-	expectWarning(findDestination("unread"), `reads the topic "unread", which has no group, since 2020-01-02`)
-	expectWarning(conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}), `reads the group "gone" of the topic "t", since 2020-01-02`)
+	expectWarning(findDestination("unread"), `the topic "unread" has had messages but no group since 2020-01-02`)
+	expectWarning(conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}), `the group "gone" of the topic "t" has had no replica since 2020-01-02`)
 	check(t, findDestination("other"))
 
 	f.db.expectRows("SELECT remove_group(topic, group_name) FROM abandoned", "(1) (1)")

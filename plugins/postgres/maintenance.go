@@ -22,6 +22,9 @@ func (s *session) maintain(ctx context.Context) {
 		if i%sweepsPerHour == 0 {
 			sweptTo = time.Unix(0, 0) // for IDs that were locked or uncommitted when a sweep passed them
 			s.logAbandoned(ctx)
+			if err := s.db.call(ctx, "SELECT longshore_queue.remove_leftovers()", nil, nil); err != nil && ctx.Err() == nil {
+				s.log.Warn("could not delete the last messages of removed groups", "error", err)
+			}
 		}
 		var err error
 		sweptTo, err = s.db.sweep(ctx, sweptTo)

@@ -67,11 +67,10 @@ func (q queue) claim(ordered bool, room int, lease time.Duration) (all []leased,
 	if len(ids) == 0 {
 		return nil, more
 	}
-	const read = "SELECT i, convert_from(payload, 'UTF8')::integer FROM read($1, $2, $3::text::tid[], 1 << 30)"
+	const read = "SELECT convert_from(payload, 'UTF8')::integer FROM read($1, $2, $3::text::tid[], 1 << 30)"
 	rows, _ := q.conn.Query(context.Background(), read, q.group, ids, locations)
-	var i int
-	_, err := pgx.ForEachRow(rows, []any{&i, &l.number}, func() error {
-		l.id, l.attempt = ids[i-1], attempts[i-1]
+	_, err := pgx.ForEachRow(rows, []any{&l.number}, func() error {
+		l.id, l.attempt = ids[len(all)], attempts[len(all)]
 		all = append(all, l)
 		return nil
 	})

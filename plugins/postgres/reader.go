@@ -76,12 +76,9 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 	if err != nil || len(c.ids) == 0 {
 		return false, more, err
 	}
-	deliveries, reached, err := r.read(ctx, c, room.Bytes)
-	var surplus []any // the host has no room for them, or reading has failed
-	for _, id := range c.ids[reached:] {
-		surplus = append(surplus, handle{r.group, id, c.token})
-	}
-	err = cmp.Or(err, r.release(ctx, surplus, actionUndo))
+	deliveries, others, err := r.read(ctx, c, room.Bytes)
+	_, settleErr := r.db.settle(ctx, others)
+	err = cmp.Or(err, settleErr)
 	// The driver starts its own clock for the leases now, and allows for a tenth to have passed.
 	if time.Since(began) > r.lease/10 {
 		deliveries = r.renew(ctx, deliveries)
@@ -90,35 +87,42 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 	return len(deliveries) > 0, more, err
 }
 
-// read returns the first claimed messages, up to about maxBytes, and how many of the IDs that covers.
-// A message is missing if its lease has expired and another replica has acked it.
-func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliveries []pluginapi.Delivery, reached int, err error) {
+// read returns the first claimed messages, up to about maxBytes, and verdicts for the others. It
+// returns those verdicts after an error too.
+func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliveries []pluginapi.Delivery, others []change, err error) {
 	deliveries = make([]pluginapi.Delivery, 0, len(c.ids))
 	var (
+		count       int
 		bytes       int64
-		publishedAt time.Time
+		publishedAt pgtype.Timestamptz
 		headers     pgtype.FlatArray[[]byte] // a plain slice would be scanned by reflection
 		payload     []byte
 	)
+	add := func() error {
+		h, attempt := handle{r.group, c.ids[count], c.token}, c.attempts[count]
+		count++
+		if !publishedAt.Valid { // somebody has deleted the message, and its delivery must not block its key
+			others = append(others, change{h, actionAck, 0})
+			return nil
+		}
+		m := core.Message{Name: r.sub.Name, Headers: pairHeaders(headers), Payload: payload}
+		bytes += int64(m.Size())
+		deliveries = append(deliveries, pluginapi.Delivery{
+			Handle: h, Message: m, Attempt: attempt, PublishedAt: publishedAt.Time, Identity: identity(h.message, publishedAt.Time),
+		})
+		return nil
+	}
 	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		const query = "SELECT * FROM longshore_queue.read($1, $2, $3::text::tid[], $4)"
 		rows, _ := conn.Query(ctx, query, pgx.QueryExecModeCacheDescribe, r.group, c.ids, c.locations, maxBytes) // ForEachRow returns the error
-		_, err := pgx.ForEachRow(rows, []any{&reached, &publishedAt, &headers, &payload}, func() error {
-			id, m := c.ids[reached-1], core.Message{Name: r.sub.Name, Headers: pairHeaders(headers), Payload: payload}
-			bytes += int64(m.Size())
-			deliveries = append(deliveries, pluginapi.Delivery{
-				Handle: handle{r.group, id, c.token}, Message: m, Attempt: c.attempts[reached-1],
-				PublishedAt: publishedAt, Identity: identity(id, publishedAt),
-			})
-			return nil
-		})
+		_, err := pgx.ForEachRow(rows, []any{&publishedAt, &headers, &payload}, add)
 		return err
 	})
-	if err != nil || len(deliveries) == 0 {
-		return nil, 0, err
+	for _, id := range c.ids[count:] {
+		others = append(others, change{handle{r.group, id, c.token}, actionUndo, 0})
 	}
-	r.averageSize = bytes / int64(len(deliveries))
-	return deliveries, reached, nil
+	r.averageSize = bytes / int64(max(len(deliveries), 1))
+	return deliveries, others, err
 }
 
 // renew extends the leases of deliveries that were slow to arrive, and returns those that it still holds.
@@ -131,11 +135,11 @@ func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) []p
 	return slices.DeleteFunc(deliveries, func(d pluginapi.Delivery) bool { return !held[d.Handle.(handle)] })
 }
 
-// release ends the leases of deliveries now.
-func (r *reader) release(ctx context.Context, handles []any, action string) error {
+// handBack makes deliveries due at once. Their attempts stay used, because a handler may have left them.
+func (r *reader) handBack(ctx context.Context, handles []any) error {
 	changes := make([]change, len(handles))
 	for i, h := range handles {
-		changes[i] = change{h.(handle), action, 0}
+		changes[i] = change{h.(handle), actionRequeue, 0}
 	}
 	_, err := r.db.settle(ctx, changes)
 	return err

@@ -5,11 +5,13 @@
 package postgres_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
 func TestLargeMessagesStayWithinTheByteWindowWithoutUsingAttempts(t *testing.T) {
@@ -39,6 +41,35 @@ func TestLargeMessagesStayWithinTheByteWindowWithoutUsingAttempts(t *testing.T) 
 			}
 		})
 	}
+}
+
+func TestDeletedMessageDoesNotComeBackOrBlockOthers(t *testing.T) {
+	f := newFixture(t)
+	q := newQueue(f.db, "t")
+	q.publish(1, []string{"k", "k"}, 0)
+	q.claim(true, 1, 0)
+	f.db.exec("DELETE FROM messages WHERE payload = '1'")
+	sub := f.subscribe(f.connect(), options{Group: "g"})
+	sub.ack(sub.expect("2"))
+	f.db.expectRows("SELECT (SELECT count(*) FROM deliveries WHERE message_id > 0), admitted FROM cursors", "(0,0)")
+}
+
+func TestLeasedMessagesAreFoundAfterTheTableIsRewritten(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"a", "b", "c"}, 0)
+	all, _ := q.claim(true, 3, 0)
+	q.settle(acks(all[:1])...)
+	q.exec("VACUUM FULL messages")
+	q.expectDrained(3, "[2 3]")
+	q.expectRows("SELECT count(*) FROM messages", "(0)")
+}
+
+func TestLargeBacklogIsEstimated(t *testing.T) {
+	f := emptyFixture(t)
+	f.db.exec(strings.Replace(postgres.MigrationSQL(), "max_counted CONSTANT integer := 100000", "max_counted CONSTANT integer := 100", 1))
+	q := newQueue(f.db, "t")
+	q.exec("SELECT publish('t', 'x'), publish('other', 'x') FROM generate_series(1, 1000)")
+	q.expectRows(fmt.Sprintf("SELECT unread FROM backlog(%d)", q.group), "(1005)")
 }
 
 func TestMessagesArriveAfterTheListenerHasFailed(t *testing.T) {

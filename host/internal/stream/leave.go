@@ -35,8 +35,8 @@ func (s *Source) Leave() *core.Fault {
 		return nil
 	}
 	var fault *core.Fault
-	switch {
-	case !slices.ContainsFunc(c.Profiles, keepsNoOrderAcrossReplicas), !slices.ContainsFunc(c.Profiles, locksNoKeys):
+	switch blocksOthers := !slices.ContainsFunc(c.Profiles, locksNoKeys); {
+	case blocksOthers, !slices.ContainsFunc(c.Profiles, keepsNoOrderAcrossReplicas):
 		fault = ErrLeftGroup
 	case c.ownership.required && !slices.ContainsFunc(c.Profiles, needsItsConsumer):
 		fault = ErrSteppedBack

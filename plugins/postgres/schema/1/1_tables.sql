@@ -5,7 +5,8 @@ CREATE TABLE migrations (
 );
 
 -- A group reads the messages in its slot of a topic. A topic without groups keeps its messages in
--- slot 0, which its first group takes. Temporary groups have negative slots.
+-- slot 0, which its first group takes. Other slots are never used twice. Those of temporary
+-- groups are negative.
 CREATE TABLE groups (
 	id      integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
 	topic   text COLLATE "C" NOT NULL,
@@ -30,7 +31,7 @@ CREATE TABLE messages (
 	PRIMARY KEY (topic, slot, id)
 );
 -- The expression keeps the planner from confusing this index with the primary key.
-CREATE INDEX messages_by_xid ON messages (hashtextextended(topic, slot), xid);
+CREATE INDEX messages_by_xid ON messages (hashtextextended(topic, slot), xid, id);
 
 -- The state of each message that a group has reached. A row with a negative message_id is a
 -- marker; see release_keys.

@@ -32,9 +32,10 @@ END $$;
 
 -- Wakes the replicas that wait for a topic. PostgreSQL commits notifying transactions one at a
 -- time, so only one of a topic's concurrent publishers notifies. Polling finds the other messages.
+-- The lock changes each second, so that a long transaction does not keep it from the others.
 CREATE FUNCTION notify_readers(topic text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-	IF pg_try_advisory_xact_lock('messages'::regclass::integer, hashtext(topic) & 255) THEN
+	IF pg_try_advisory_xact_lock('messages'::regclass::integer, hashtext(topic || date_trunc('second', clock_timestamp())) & 1023) THEN
 		IF pg_notification_queue_usage() < 0.5 THEN -- a full queue would fail the commit
 			PERFORM pg_notify('longshore_queue', topic);
 		END IF;

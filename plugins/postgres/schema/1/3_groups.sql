@@ -36,8 +36,7 @@ END $$;
 CREATE FUNCTION create_group(topic text, name text, temporary boolean DEFAULT false) RETURNS boolean
 LANGUAGE plpgsql SET search_path = longshore_queue, pg_temp AS $$
 DECLARE
-	slots integer[];
-	slot integer := 0;
+	is_first boolean;
 	new_id integer;
 BEGIN
 	PERFORM check_name('topic', topic), check_name('group', name);
@@ -45,16 +44,9 @@ BEGIN
 	IF EXISTS (SELECT FROM groups g WHERE g.topic = create_group.topic AND g.name = create_group.name) THEN
 		RETURN false;
 	END IF;
-	slots := ARRAY(SELECT g.slot FROM groups g WHERE g.topic = create_group.topic);
-	-- Only the first group takes slot 0. A later one must not inherit what a removed group left there.
-	IF 0 <= ANY (slots) THEN
-		slot := (SELECT max(s) + 1 FROM unnest(slots) s);
-	END IF;
-	INSERT INTO groups (topic, name, slot) VALUES (topic, name, CASE WHEN temporary THEN -1 ELSE slot END)
-	RETURNING id INTO new_id;
-	IF temporary THEN
-		UPDATE groups SET slot = -new_id - 1 WHERE id = new_id;
-	END IF;
+	is_first := NOT temporary AND NOT EXISTS (SELECT FROM groups g WHERE g.topic = create_group.topic AND g.slot >= 0);
+	INSERT INTO groups (topic, name, slot) VALUES (topic, name, CASE WHEN is_first THEN 0 ELSE -1 END) RETURNING id INTO new_id;
+	UPDATE groups SET slot = CASE WHEN temporary THEN -1 - id ELSE id END WHERE id = new_id AND NOT is_first;
 	INSERT INTO cursors (group_id) VALUES (new_id);
 	RETURN true;
 END $$;
@@ -68,7 +60,11 @@ BEGIN
 	created := false;
 	LOOP
 		SELECT * INTO g FROM groups WHERE groups.topic = join_group.topic AND groups.name = join_group.name;
-		EXIT WHEN FOUND;
+		IF FOUND AND has_expired(g) THEN -- it has missed messages, which its replica must learn
+			PERFORM remove_group(topic, name);
+		ELSIF FOUND THEN
+			EXIT;
+		END IF;
 		created := create_group(topic, name, temporary);
 	END LOOP;
 	group_id := g.id;

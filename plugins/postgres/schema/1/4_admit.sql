@@ -16,16 +16,16 @@ CREATE FUNCTION late_arrivals(g groups, c cursors, n integer) RETURNS arrival[] 
 BEGIN
 	RETURN ARRAY(
 		SELECT m::arrival FROM (
-			SELECT x, x FROM pg_snapshot_xip(c.snapshot) x
+			SELECT pg_snapshot_xip(c.snapshot)
 			UNION ALL
-			SELECT pg_snapshot_xmax(c.snapshot), c.horizon
-		) open (first, last), LATERAL (
-			SELECT id, ctid, key, not_before FROM messages
-			WHERE hashtextextended(topic, slot) = hashtextextended(g.topic, g.slot) AND xid BETWEEN open.first AND open.last
-			OFFSET 0
+			SELECT generate_series(pg_snapshot_xmax(c.snapshot)::text::bigint, c.horizon::text::bigint - 1)::text::xid8
+		) open (xid), LATERAL (
+			SELECT id, ctid, key, not_before FROM messages x
+			WHERE hashtextextended(topic, slot) = hashtextextended(g.topic, g.slot) AND x.xid = open.xid AND id <= c.last_id
+				-- A restored message can have the ID of any transaction of this server.
+				AND (SELECT true FROM deliveries WHERE message_id = x.id) IS NULL
+			ORDER BY id LIMIT n
 		) m
-		-- A restored message can have the ID of any transaction of this server.
-		WHERE m.id <= c.last_id AND (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
 		ORDER BY m.id LIMIT n);
 END $$;
 

@@ -101,38 +101,40 @@ BEGIN
 	c.snapshot := fresh.snapshot;
 	c.horizon := pg_current_xact_id();
 	c.server_start := pg_postmaster_start_time();
-	c.admitted := c.admitted + cardinality(arrivals);
 	c.due_from := at;
 	IF cardinality(due_now) = room THEN
 		c.due_from := (due_now[room]).due;
 		more := true;
 	END IF;
 	IF cardinality(due_now) > 0 THEN
+		c.admitted := c.admitted - (SELECT count(*) FROM unnest(due_now) WHERE scheduled);
 		arrivals := end_waits(g, due_now) || arrivals;
 		leased := lease_due(g, due_now, at, room, token, at + hold);
 	END IF;
 	IF cardinality(arrivals) > 0 THEN
 		leased := leased || admit(g, arrivals, c.last_place, ordered, at, room - cardinality(leased), token, at + hold);
 		c.last_place := c.last_place + cardinality(arrivals);
+		c.admitted := c.admitted + cardinality(arrivals);
 	END IF;
 	PERFORM save_cursor(c);
 	SELECT array_agg(message_id), array_agg(location), array_agg(attempt) INTO ids, locations, attempts
 	FROM (SELECT * FROM unnest(leased) ORDER BY place) d;
 END $$;
 
--- Returns claimed messages in order, with their indexes, until their size reaches max_bytes. It is
+-- Returns claimed messages in order, until their size reaches max_bytes. It is
 -- separate from claim, so that a client that reads slowly does not hold the group's lock.
+-- A message that has been deleted is all NULL.
 CREATE FUNCTION read(group_id integer, ids bigint[], locations tid[], max_bytes bigint)
-RETURNS TABLE (i bigint, published_at timestamptz, headers bytea[], payload bytea) LANGUAGE plpgsql STABLE AS $$
+RETURNS TABLE (published_at timestamptz, headers bytea[], payload bytea) LANGUAGE plpgsql STABLE AS $$
 DECLARE
 	g groups := (SELECT x FROM groups x WHERE x.id = group_id);
 BEGIN
-	FOR i, published_at, headers, payload IN
-		SELECT u.i, m.published_at, m.headers, m.payload
-		FROM unnest(ids, locations) WITH ORDINALITY u (id, location, i), find_message(g, u.id, u.location) m
+	FOR published_at, headers, payload IN
+		SELECT m.published_at, m.headers, m.payload
+		FROM unnest(ids, locations) u (id, location) LEFT JOIN find_message(g, u.id, u.location) m ON true
 	LOOP
 		RETURN NEXT;
-		max_bytes := max_bytes - octet_length(payload) - pg_column_size(headers);
+		max_bytes := max_bytes - coalesce(octet_length(payload) + pg_column_size(headers), 0);
 		EXIT WHEN max_bytes <= 0;
 	END LOOP;
 END $$;

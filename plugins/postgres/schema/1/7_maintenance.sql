@@ -1,10 +1,20 @@
--- Returns the number of messages that a group has not reached, and of the others that it has not acked.
+-- Returns the number of messages that a group has not reached, and of the others that it has not
+-- acked. A large first number is estimated from the IDs, because counting would take too long.
 CREATE FUNCTION backlog(group_id integer, OUT unread bigint, OUT admitted bigint) LANGUAGE plpgsql STABLE AS $$
 DECLARE
+	max_counted CONSTANT integer := 100000;
 	g groups := (SELECT x FROM groups x WHERE x.id = group_id);
 	c cursors := cursor_of(group_id);
+	first bigint;
+	last bigint;
 BEGIN
-	SELECT count(*) INTO unread FROM messages WHERE topic = g.topic AND slot = g.slot AND id > c.last_id;
+	SELECT count(*), min(id), max(id) INTO unread, first, last FROM (
+		SELECT id FROM messages WHERE topic = g.topic AND slot = g.slot AND id > c.last_id ORDER BY id LIMIT max_counted
+	) m;
+	IF unread = max_counted THEN
+		SELECT max_counted * (id - first + 1.0) / (last - first + 1) INTO unread
+		FROM messages WHERE topic = g.topic AND slot = g.slot ORDER BY id DESC LIMIT 1;
+	END IF;
 	admitted := c.admitted;
 END $$;
 
@@ -37,18 +47,31 @@ FROM groups g FULL JOIN (
 	SELECT topic, slot, count(*) AS messages, min(published_at) AS oldest FROM messages GROUP BY topic, slot
 ) m USING (topic, slot);
 
--- The groups that no replica has read for a day, and messages that have waited that long for a
--- group. It reads only the first message of each slot.
-CREATE VIEW abandoned AS
+-- The slots that have messages but no group. It reads only the first message of each slot.
+CREATE VIEW unread_slots AS
 WITH RECURSIVE firsts AS (
 	(SELECT topic, slot, published_at FROM messages ORDER BY topic, slot, id LIMIT 1)
 	UNION ALL
 	SELECT next.* FROM firsts f, LATERAL (
 		SELECT topic, slot, published_at FROM messages WHERE (topic, slot) > (f.topic, f.slot) ORDER BY topic, slot, id LIMIT 1
 	) next
-), unused AS (
+)
+SELECT * FROM firsts f WHERE NOT EXISTS (SELECT FROM groups g WHERE g.topic = f.topic AND g.slot = f.slot);
+
+-- The groups that no replica has read for a day, and the topics that have waited that long for a group.
+CREATE VIEW abandoned AS
+SELECT * FROM (
 	SELECT topic, name AS group_name, seen_at AS since FROM groups WHERE slot >= 0
 	UNION ALL
-	SELECT topic, NULL, published_at FROM firsts f WHERE NOT EXISTS (SELECT FROM groups g WHERE g.topic = f.topic AND g.slot = f.slot)
-)
-SELECT * FROM unused WHERE since < now() - interval '1 day';
+	SELECT topic, NULL, published_at FROM unread_slots WHERE slot = 0
+) unused WHERE since < now() - interval '1 day';
+
+-- Deletes the messages that were committed for a group after its removal.
+CREATE FUNCTION remove_leftovers() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+	s record;
+BEGIN
+	FOR s IN SELECT topic, slot FROM unread_slots WHERE slot <> 0 LOOP
+		DELETE FROM messages WHERE topic = s.topic AND slot = s.slot;
+	END LOOP;
+END $$;
