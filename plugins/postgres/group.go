@@ -76,7 +76,8 @@ func (s *session) join(ctx context.Context, g group, existed bool) (id int32, er
 	if err := s.db.call(ctx, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst); err != nil {
 		return 0, fmt.Errorf("join the group %q: %w", g.name, err)
 	}
-	switch log := s.log.With("topic", g.topic, "group", g.name); {
+	log := s.log.With("topic", g.topic, "group", g.name)
+	switch {
 	case created && existed:
 		log.Warn("the group was removed with its unacked messages, and has been created again; it missed those published in between")
 	case !created, g.temporary:

@@ -98,24 +98,26 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 		headers     pgtype.FlatArray[[]byte] // a plain slice would be scanned by reflection
 		payload     []byte
 	)
-	add := func() error {
+	add := func() {
 		h, attempt := handle{r.group, c.ids[count], c.token}, c.attempts[count]
 		count++
 		if !publishedAt.Valid { // somebody has deleted the message, and its delivery must not block its key
 			others = append(others, change{h, actionAck, 0})
-			return nil
+			return
 		}
 		m := core.Message{Name: r.sub.Name, Headers: pairHeaders(headers), Payload: payload}
 		bytes += int64(m.Size())
 		deliveries = append(deliveries, pluginapi.Delivery{
 			Handle: h, Message: m, Attempt: attempt, PublishedAt: publishedAt.Time, Identity: identity(h.message, publishedAt.Time),
 		})
-		return nil
 	}
 	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		const query = "SELECT * FROM longshore_queue.read($1, $2, $3::text::tid[], $4)"
 		rows, _ := conn.Query(ctx, query, pgx.QueryExecModeCacheDescribe, r.group, c.ids, c.locations, maxBytes) // ForEachRow returns the error
-		_, err := pgx.ForEachRow(rows, []any{&publishedAt, &headers, &payload}, add)
+		_, err := pgx.ForEachRow(rows, []any{&publishedAt, &headers, &payload}, func() error {
+			add()
+			return nil
+		})
 		return err
 	})
 	for _, id := range c.ids[count:] {

@@ -17,6 +17,7 @@ import (
 )
 
 // schemaFiles has a directory for each version, whose files upgrade the version before it.
+// Databases never run a version again, so any change to a released one needs a new directory.
 //
 //go:embed schema
 var schemaFiles embed.FS

@@ -35,7 +35,8 @@ func (s *Source) Leave() *core.Fault {
 		return nil
 	}
 	var fault *core.Fault
-	switch blocksOthers := !slices.ContainsFunc(c.Profiles, locksNoKeys); {
+	blocksOthers := !slices.ContainsFunc(c.Profiles, locksNoKeys)
+	switch {
 	case blocksOthers, !slices.ContainsFunc(c.Profiles, keepsNoOrderAcrossReplicas):
 		fault = ErrLeftGroup
 	case c.ownership.required && !slices.ContainsFunc(c.Profiles, needsItsConsumer):
