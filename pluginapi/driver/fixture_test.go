@@ -203,12 +203,16 @@ func (b *broker) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(in
 func (b *broker) Ping(context.Context) error  { return b.get(&b.pingErr) }
 func (b *broker) Close(context.Context) error { b.record("close"); return nil }
 
-// put returns a fetch that delivers messages. A payload's first letter is its scope.
+// put returns a fetch that delivers messages. A payload's first letter is its scope and its key.
 func put(payloads ...string) fetch {
 	return func(sub *driver.Subscription) error {
 		var batch []pluginapi.Delivery
 		for _, p := range payloads {
-			batch = append(batch, pluginapi.Delivery{Handle: p, Scope: p[:1], Identity: []byte(p), Message: core.Message{Payload: []byte(p)}})
+			m := core.Message{Payload: []byte(p)}
+			if sub.Capabilities.OrdersKeys {
+				m.Headers = core.Headers{{Name: "partition-key", Value: []byte(p[:1])}}
+			}
+			batch = append(batch, pluginapi.Delivery{Handle: p, Scope: p[:1], Identity: []byte(p), Message: m})
 		}
 		sub.Put(batch...)
 		return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // transitShare allows for a tenth of a lease to have passed at the broker before Put.
@@ -43,3 +44,29 @@ func (s keyedStream) ConfirmOwnership(context.Context) (time.Duration, error) {
 
 // sureTime returns how long a new delivery's lease is sure to last.
 func (l *ledger) sureTime() time.Duration { return l.leaseTime - l.leaseTime/transitShare }
+
+// linkKeys links each new delivery to the previous unsettled one of its key.
+func (l *ledger) linkKeys(deliveries []pluginapi.Delivery) {
+	for i := range deliveries {
+		e := deliveries[i].Handle.(*entry)
+		e.key = deliveries[i].Message.Headers.Value("partition-key")
+		if e.key == "" || e.lease == nil {
+			continue
+		}
+		if previous := l.newest[e.key]; previous != nil {
+			previous.nextOfKey = e
+		}
+		l.newest[e.key] = e
+	}
+}
+
+// expireFollowers voids the later deliveries of e's key. Their leases can outlast that of e, and
+// they would then run before its redelivery.
+func (l *ledger) expireFollowers(e *entry) {
+	for next := e.nextOfKey; next != nil; next = next.nextOfKey {
+		if next.lease != nil && !next.released {
+			l.expireEntry(next) // which continues with the rest
+			return
+		}
+	}
+}

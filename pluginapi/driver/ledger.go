@@ -25,6 +25,7 @@ type ledger struct {
 	unsettled  int                 // deliveries that are not yet settled at the broker
 	leases     map[*lease]struct{} // leases that have not ended
 	identities map[string]*entry   // unsettled deliveries on a lease, by Delivery.Identity
+	newest     map[string]*entry   // with locksKeys, the last unsettled delivery of each key
 	revokes    int                 // counts the calls of revoke and revokeAll
 	added      uint64              // counts the deliveries
 	acks       lostAcks
@@ -49,6 +50,8 @@ type entry struct {
 	number        int // position in the scope, from 1; set to 0 by finish
 	lease         *lease
 	identity      string
+	key           string // set only with locksKeys
+	nextOfKey     *entry
 	serial        uint64 // position among all deliveries
 	taken         bool   // Receive has returned it
 	released      bool   // it gets no verdict, but can be handed back while its lease lasts
@@ -70,6 +73,7 @@ func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
 	l := ledger{cumulative: caps.Ack == core.AckCumulative, onExpiry: onExpiry, scopes: make(map[string]*scope)}
 	if caps.Unsettled == core.UnsettledOnTimeout {
 		l.leaseTime, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
+		l.newest = make(map[string]*entry)
 	}
 	return l
 }
@@ -116,6 +120,9 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 	for i := range entries {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))
+	}
+	if l.locksKeys { // after identify, so that no redelivery follows the delivery that it voids
+		l.linkKeys(deliveries)
 	}
 }
 
@@ -169,6 +176,9 @@ func (l *ledger) finish(e *entry) {
 		l.leave(e)
 		delete(l.identities, e.identity)
 	}
+	if e.key != "" && l.newest[e.key] == e {
+		delete(l.newest, e.key)
+	}
 	e.number = 0
 	l.advance(e.scope, 1)
 }
@@ -206,6 +216,7 @@ func (l *ledger) revokeAll(returns bool) {
 	clear(l.scopes)
 	clear(l.leases)
 	clear(l.identities)
+	clear(l.newest)
 	l.unsettled, l.acks = 0, lostAcks{}
 }
 
@@ -276,4 +287,5 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	e.expired, e.revokesBefore, l.expired = true, l.revokes, append(l.expired, e)
+	l.expireFollowers(e)
 }

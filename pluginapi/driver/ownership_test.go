@@ -182,3 +182,23 @@ func TestStaleOrLateExtensionOfALockedKeyVoidsItsDelivery(t *testing.T) {
 		b.wantOwnership(54 * time.Second)
 	})
 }
+
+func TestExpiredLeaseVoidsTheLaterDeliveriesOfItsKey(t *testing.T) {
+	runKeyed(t, func(_ *testing.T, b *broker) {
+		b.deliver("a1", "a2", "b1", "a3", "a4")
+		time.Sleep(30 * time.Second)
+		for _, payload := range []string{"a1", "b1", "a3", "a4"} {
+			b.settle(extendByAMinute, payload, pluginapi.ResultDone)
+		}
+		time.Sleep(30 * time.Second)
+		b.wantReceive(wide, "void a2a3a4, returns true")
+	})
+}
+
+func TestRedeliveryOfALockedKeyVoidsOnlyTheEarlierDeliveries(t *testing.T) {
+	runKeyed(t, func(_ *testing.T, b *broker) {
+		b.deliver("a1", "a2", "a3")
+		b.fetches <- put("a1", "a2")
+		b.wantReceive(wide, "void a1a2a3, returns true", "a1", "a2")
+	})
+}
