@@ -54,7 +54,8 @@
 // verdict without reaching the host. Other sources never get an ack twice.
 //
 // [Subscription.OnHandBack] returns leased messages at shutdown, and [Subscription.OnUnacked] sorts
-// redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches].
+// redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches]. For
+// one that bills each request, see [Subscription.BatchAcks].
 //
 // # Caveats
 //

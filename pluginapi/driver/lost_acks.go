@@ -116,22 +116,26 @@ func (s *Subscription) keepResending() {
 	for again := true; again; again = backoff.Sleep(s.ctx, resendInterval) {
 		select {
 		case <-s.reader.buffer.toResend:
-			s.flushAcks()
+			s.flushAcks(s.ctx)
 		case <-s.ctx.Done():
 		}
 	}
 }
 
-func (s *Subscription) flushAcks() {
+func (s *Subscription) flushAcks(ctx context.Context) {
 	buf := s.reader.buffer
 	buf.settling.Lock()
 	defer buf.settling.Unlock()
-	buf.resendAcks(s.ctx, s.session)
+	buf.resendAcks(ctx, s.session)
 }
 
 // resendAcks tries each unsent ack once. buf.settling is held.
 func (buf *receiveBuffer) resendAcks(ctx context.Context, session *session) {
-	acks := buf.takeUnsent()
+	buf.sendAcks(ctx, session, buf.takeUnsent())
+}
+
+// sendAcks sends acks from the front of the queue, and puts back those that may succeed later.
+func (buf *receiveBuffer) sendAcks(ctx context.Context, session *session, acks []unsentAck) {
 	if len(acks) == 0 {
 		return
 	}
@@ -155,7 +159,7 @@ func (buf *receiveBuffer) resendAcks(ctx context.Context, session *session) {
 		}
 	}
 	if len(abandoned) > 0 {
-		buf.log.Warn("acks failed again; expect duplicates on other replicas", "count", len(abandoned), "error", abandoned[0])
+		buf.log.Warn("acks failed; expect duplicates on other replicas", "count", len(abandoned), "error", abandoned[0])
 	}
 	if len(left) > 0 {
 		buf.update(func() { buf.ledger.acks.unsent = append(left, buf.ledger.acks.unsent...) })
@@ -166,7 +170,11 @@ func (buf *receiveBuffer) resendAcks(ctx context.Context, session *session) {
 func (buf *receiveBuffer) takeUnsent() []unsentAck {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
-	acks := buf.ledger.acks.unsent
-	buf.ledger.acks.unsent = nil
-	return slices.DeleteFunc(acks, func(a unsentAck) bool { return a.revokes != buf.ledger.revokes })
+	return buf.ledger.takeUnsent()
+}
+
+func (l *ledger) takeUnsent() []unsentAck {
+	acks := l.acks.unsent
+	l.acks.unsent = nil
+	return slices.DeleteFunc(acks, func(a unsentAck) bool { return a.revokes != l.revokes })
 }

@@ -27,6 +27,9 @@ type reader struct {
 	stopped chan struct{}
 	opened  chan error // gets nil at the first Poll, or else the error of the first Read
 
+	stopping   context.Context //nolint:containedctx // ends after the last Receive
+	stopIntake context.CancelFunc
+
 	buffer   *receiveBuffer               // set by the first Poll
 	confirms bool                         // the first Read called OnConfirm
 	openedAt time.Time                    // when the first Poll began
@@ -41,6 +44,7 @@ type reader struct {
 func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
 	r := &reader{link: l, registration: reg, inspected: caps, stopped: make(chan struct{}), opened: make(chan error, 1)}
 	r.ctx, r.stop = context.WithCancel(ctx)
+	r.stopping, r.stopIntake = context.WithCancel(r.ctx)
 	return r
 }
 

@@ -31,6 +31,7 @@ type receiveBuffer struct {
 	toReceive chan struct{}
 	toPoll    chan struct{}
 	toResend  chan struct{}
+	toFlush   chan struct{} // signaled when an ack starts to wait for its batch
 
 	// settling is held during Session.Settle, so that a revoke can wait for it. Lock it before mu.
 	settling callLock
@@ -69,6 +70,7 @@ func (l callLock) Unlock() { <-l }
 func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slog.Logger) *receiveBuffer {
 	buf := &receiveBuffer{caps: caps, log: log.With("subscription", r.Name), toReceive: make(chan struct{}, 1), toPoll: make(chan struct{}, 1)}
 	buf.toResend = make(chan struct{}, 1)
+	buf.toFlush = make(chan struct{}, 1)
 	buf.settling = make(callLock, 1)
 	buf.ledger = newLedger(caps, buf.expire)
 	buf.ledger.locksKeys = r.KeepOrder && caps.OrdersKeys && caps.Unsettled == core.UnsettledOnTimeout && caps.Extend

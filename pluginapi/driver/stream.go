@@ -37,7 +37,10 @@ func (s *stream) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Ba
 	return s.buffer.receive(ctx, room)
 }
 
-func (s *stream) StopIntake() { s.buffer.interruptFetch() }
+func (s *stream) StopIntake() {
+	s.buffer.interruptFetch()
+	s.stopIntake()
+}
 
 func (s *stream) SetPaused(paused bool) { s.buffer.setPaused(paused) }
 
@@ -104,6 +107,9 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 		return
 	}
 	defer session.release()
+	if s.batchAcks(ctx, session, vs) {
+		return
+	}
 	s.buffer.resendAcks(ctx, session) // first, so that a crash cannot leave only the earlier messages unacked
 	failingSince := cmp.Or(s.failingSince, time.Now())
 	s.failingSince = time.Time{}

@@ -49,6 +49,7 @@ type Subscription struct {
 	handBack     func(context.Context, []any) error
 	countUnacked func(context.Context) (int, error)
 	fetchLimit   int
+	ackBatch     int
 
 	onDemand func(wanted bool) error
 	wanted   bool // the last argument of onDemand
@@ -77,7 +78,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
-			s.flushAcks() // the next subscription does not know them
+			s.flushAcks(s.ctx) // the next subscription does not know them
 			return fmt.Errorf("%w (%s)", errNarrowed, field)
 		}
 	}
@@ -89,8 +90,11 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	}
 	buf := r.buffer
 	if r.leased() {
-		s.flushAcks() // before a fetch brings their messages back
+		s.flushAcks(s.ctx) // before a fetch brings their messages back
 		watcher.Go(s.keepResending)
+	}
+	if s.batchesAcks() {
+		watcher.Go(s.flushIdleAcks)
 	}
 	if s.restoresOrder() || buf.ledger.locksKeys {
 		r.extendAll(s.ctx)
@@ -145,6 +149,13 @@ func (s *Subscription) fetchOnce(g *gap, fetch fetchFunc) (found bool, err error
 	}
 	return found, err
 }
+
+// Stopping returns a channel that is closed when fetch will not be called again, as at shutdown.
+//
+// On some brokers, a canceled request can leave messages leased to nobody. There, fetch may ignore
+// its own context and Put what arrives later. It must still return soon after this channel closes or
+// Read's context ends.
+func (s *Subscription) Stopping() <-chan struct{} { return s.reader.stopping.Done() }
 
 // OnDemand sets the function that is called when the host starts and stops wanting messages. Set it
 // if the client receives messages outside fetch, as with a prefetch. Call OnDemand before Poll.

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// ackLinger is how long an incomplete batch waits for its next ack. Batches fill from ten messages a second.
+const ackLinger = 100 * time.Millisecond
+
+// BatchAcks makes acks wait until size of them can go to Settle together, without holding up the host.
+// Use it if the broker bills each request. Call it before Poll. It has an effect only with
+// [core.UnsettledOnTimeout].
+//
+// A smaller batch is sent 100 ms after its latest ack, before any other verdict, at shutdown, and
+// when no delivery is left to join it. After a crash, the messages of waiting acks are redelivered.
+// The host does not learn that an ack failed, so report a lasting cause with [Subscription.SetProblem].
+func (s *Subscription) BatchAcks(size int) { s.ackBatch = size }
+
+func (s *Subscription) batchesAcks() bool { return s.ackBatch > 1 && s.reader.leased() }
+
+// batchAcks queues vs and sends the complete batches. It does nothing and returns false unless all
+// of vs can wait.
+func (s *stream) batchAcks(ctx context.Context, session *session, vs []pluginapi.Verdict) bool {
+	sub := s.current.Load()
+	if sub == nil || !sub.batchesAcks() || sub.ctx.Err() != nil {
+		return false
+	}
+	due, ok := s.buffer.joinBatch(vs, sub.ackBatch)
+	s.buffer.sendAcks(ctx, session, due)
+	return ok
+}
+
+// joinBatch adds vs to the unsent acks, and takes those that are due.
+func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []unsentAck, ok bool) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	l := &buf.ledger
+	cannotWait := func(v pluginapi.Verdict) bool { return v.Kind != core.VerdictAck || v.Handle.(*entry).void() }
+	if slices.ContainsFunc(vs, cannotWait) {
+		return nil, false
+	}
+	acks := l.takeUnsent()
+	for _, v := range vs {
+		e := v.Handle.(*entry)
+		v.Handle = e.handle
+		l.acks.remember(e.identity, v)
+		acks = append(acks, unsentAck{verdict: v, revokes: l.revokes})
+	}
+	n := len(acks)
+	if l.unsettled > len(vs) {
+		n -= n % size
+	}
+	l.acks.unsent = acks[n:]
+	signal(buf.toFlush)
+	return acks[:n], true
+}
+
+// flushIdleAcks sends each batch that has stopped growing, and the last one when Read's context ends.
+func (s *Subscription) flushIdleAcks() {
+	buf := s.reader.buffer
+	// The host extends a lease when half is left, so a whole batch may take a quarter.
+	linger := min(ackLinger, buf.caps.MaxHold/time.Duration(4*s.ackBatch))
+	idle := time.NewTimer(linger)
+	defer idle.Stop()
+	for {
+		select {
+		case <-buf.toFlush:
+			idle.Reset(linger)
+		case <-idle.C:
+			s.flushAcks(s.ctx)
+		case <-s.ctx.Done():
+			s.flushAcks(s.session.ctx)
+			return
+		}
+	}
+}
