@@ -159,8 +159,8 @@ type Publishing struct {
 	// as when a broker's queue overflows. If a transport's description sets it, it applies
 	// to every destination.
 	Drops bool
-	// Compresses means that the broker limits a message's size after compression. A message
-	// above MaxBytes is then passed to the transport, which may still refuse it.
+	// Compresses means that the broker limits a message's size after compression or another encoding.
+	// A message above MaxBytes is then passed to the transport, which may still refuse it.
 	Compresses bool
 	// ForwardsCarry asks the host to pass a delivery's carry with its forwards, as it does with
 	// copies and dead letters. It applies if the delivery came from the same transport.

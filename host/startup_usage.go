@@ -98,8 +98,8 @@ func (s *servedSubscription) resolve(d core.Destination) core.Destination {
 func (s *servedSubscription) registration() *transportpb.Registration {
 	r := &transportpb.Registration{
 		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
-		KeepOrder: s.rules().keepOrder,
-		Workers:   uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(s.maxWindow().Messages, math.MaxUint32)),
+		KeepOrder: s.rules().keepOrder, KeepsDeadLetters: s.deadLetterName() != "",
+		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(s.maxWindow().Messages, math.MaxUint32)),
 	}
 	if !s.localByRule() {
 		rules := s.rules()

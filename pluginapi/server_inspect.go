@@ -114,6 +114,8 @@ func (d *description) parseRegistration(p *transportpb.Registration) (Registrati
 		Workers:    int(p.GetWorkers()),
 		MaxWindow:  int(p.GetMaxWindow()),
 		KeepOrder:  p.GetKeepOrder(),
+
+		KeepsDeadLetters: p.GetKeepsDeadLetters(),
 	}, diags
 }
 

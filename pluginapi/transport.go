@@ -214,6 +214,9 @@ type Registration struct {
 	Workers    int           // how many handler calls run at once; 0 if the host does not say
 	MaxWindow  int           // the host's largest window, in messages; 0 if the host does not say
 	KeepOrder  bool          // the host keeps the order of each key
+	// KeepsDeadLetters reports that the host stores or publishes the dead letters, so it does not
+	// depend on the broker's dead-letter queue. Unlike DeadLetter, it is set with local retries too.
+	KeepsDeadLetters bool
 }
 
 // Target is a destination that the host may publish to.

@@ -1322,7 +1322,7 @@ type Publishing struct {
 	// A confirmed message can be discarded when a consumer falls behind. In
 	// DescribeResponse, it applies to every destination.
 	Drops bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
-	// The broker limits a message's size after compression. The host then also
+	// The broker limits a message's size after compression or encoding. The host then also
 	// sends messages above max_bytes, which the plugin confirms, or refuses as
 	// TOO_LARGE.
 	Compresses bool `protobuf:"varint,11,opt,name=compresses,proto3" json:"compresses,omitempty"`
@@ -2233,9 +2233,11 @@ type Registration struct {
 	// The largest window that the host will grant, in messages; 0 = unknown.
 	MaxWindow uint32 `protobuf:"varint,12,opt,name=max_window,json=maxWindow,proto3" json:"max_window,omitempty"`
 	// The host keeps the order of each key (KeepOrder).
-	KeepOrder     bool `protobuf:"varint,13,opt,name=keep_order,json=keepOrder,proto3" json:"keep_order,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeepOrder bool `protobuf:"varint,13,opt,name=keep_order,json=keepOrder,proto3" json:"keep_order,omitempty"`
+	// The host stores or publishes the dead letters, even if dead_letter is empty.
+	KeepsDeadLetters bool `protobuf:"varint,14,opt,name=keeps_dead_letters,json=keepsDeadLetters,proto3" json:"keeps_dead_letters,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Registration) Reset() {
@@ -2355,6 +2357,13 @@ func (x *Registration) GetMaxWindow() uint32 {
 func (x *Registration) GetKeepOrder() bool {
 	if x != nil {
 		return x.KeepOrder
+	}
+	return false
+}
+
+func (x *Registration) GetKeepsDeadLetters() bool {
+	if x != nil {
+		return x.KeepsDeadLetters
 	}
 	return false
 }
@@ -5779,7 +5788,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\awarning\x18\x01 \x01(\bR\awarning\x12\x16\n" +
 	"\x06option\x18\x02 \x01(\tR\x06option\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x10\n" +
-	"\x03fix\x18\x04 \x01(\tR\x03fix\"\xe0\x02\n" +
+	"\x03fix\x18\x04 \x01(\tR\x03fix\"\x8e\x03\n" +
 	"\fRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -5797,7 +5806,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"max_window\x18\f \x01(\rR\tmaxWindow\x12\x1d\n" +
 	"\n" +
-	"keep_order\x18\r \x01(\bR\tkeepOrder\"\x83\x01\n" +
+	"keep_order\x18\r \x01(\bR\tkeepOrder\x12,\n" +
+	"\x12keeps_dead_letters\x18\x0e \x01(\bR\x10keepsDeadLetters\"\x83\x01\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\apurpose\x18\x02 \x01(\x0e2\x1f.longshore.transport.v1.PurposeR\apurpose\x12\x10\n" +
